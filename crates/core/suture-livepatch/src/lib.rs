@@ -15,6 +15,7 @@
 
 pub mod constants;
 pub mod dispatch;
+pub mod drift;
 pub mod hooks;
 pub mod image;
 pub mod install;

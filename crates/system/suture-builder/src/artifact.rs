@@ -41,7 +41,7 @@ pub(crate) fn take(
 }
 
 /// What a build lacks, and what to set.
-fn lacking(build: &Build<'_>) -> Option<(&'static str, &'static str)> {
+pub(crate) fn lacking(build: &Build<'_>) -> Option<(&'static str, &'static str)> {
     if build.relocations().is_empty() {
         return Some((
             "the relocations of its linker",

@@ -1,11 +1,14 @@
 //! Why there are no two builds.
 
+mod package;
+
 use std::io;
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
 use crate::Stage;
+pub use package::{PackageError, TwinDifference};
 
 /// Why there are no two builds. The source tree is as it was.
 #[derive(Debug, Error)]
@@ -115,72 +118,9 @@ pub enum BuildError {
         /// What differs.
         why: String,
     },
-    /// No package has installed the file.
-    #[error("`{}` belongs to no package", file.display())]
-    NoPackage {
-        /// Its path.
-        file: PathBuf,
-    },
-    /// There is no such package, here or in the archives.
-    #[error("the package `{}` is not installed, and the archives do not give it: {said}", package.escape_debug())]
-    NotInstalled {
-        /// As it was given.
-        package: String,
-        /// What the package manager said.
-        said: String,
-    },
-    /// A package has other files.
-    #[error("the package {package} has no program or library `{}`", file.display())]
-    NotInPackage {
-        /// Its name.
-        package: String,
-        /// What was looked for.
-        file: PathBuf,
-    },
-    /// A package has several programs, or none.
-    #[error("the package {package} has {} programs or libraries: {}", programs.len(), paths(programs))]
-    NotOneProgram {
-        /// Its name.
-        package: String,
-        /// What it has.
-        programs: Vec<PathBuf>,
-    },
-    /// Root directories can be made by root alone.
-    #[error("a package is built in a root directory of its own, which needs the rights of root")]
-    NotRoot,
-    /// The system does not say which release of a distribution it is.
-    #[error("/etc/os-release names no release of Debian or Ubuntu")]
-    UnknownDistribution,
-    /// Nobody has the source of the version.
-    #[error("the source of {package} {version} can't be had: {said}")]
-    NoSource {
-        /// Name of the source package.
-        package: String,
-        /// Its version.
-        version: String,
-        /// What the package manager said.
-        said: String,
-    },
-    /// The fix would be the version that runs.
-    #[error("{package} {version} is the version that runs")]
-    SameVersion {
-        /// Name of the source package.
-        package: String,
-        /// Its version.
-        version: String,
-    },
-    /// The package came out otherwise than it was shipped.
-    #[error("`{}` is not what {version} gives when it is built here; different: {}{}", file.display(), listed(sections), of(parts))]
-    NoTwin {
-        /// The program.
-        file: PathBuf,
-        /// Name and version of the source package.
-        version: String,
-        /// Sections that differ.
-        sections: Vec<String>,
-        /// What differs by name, if all of it has one.
-        parts: Vec<String>,
-    },
+    /// A package of the distribution can't be built again.
+    #[error(transparent)]
+    Package(#[from] PackageError),
     /// The fix changed nothing in the artifact.
     #[error("`{}` is the same without and with the patch", artifact.display())]
     SameArtifact {
@@ -214,7 +154,7 @@ impl BuildError {
             }
             Self::Failed { .. } => "see that the programs are installed and that there is room".to_owned(),
             Self::CommandFailed { log, left_out, .. } => {
-                format!("all that it said is in `{}`{}", log.display(), without(left_out))
+                format!("its whole output is in `{}`{}", log.display(), without(left_out))
             }
             Self::Interrupted { .. } => "nothing is left of the builds; run it again".to_owned(),
             Self::NotMadeAnew { .. } => {
@@ -237,38 +177,7 @@ impl BuildError {
                  -fdata-sections -Wl,--emit-relocs`"
                     .to_owned()
             }
-            Self::NoPackage { .. } => {
-                "name a file that a package has installed (`dpkg -S FILE`), or build from your own source with --source".to_owned()
-            }
-            Self::NotInstalled { .. } => {
-                "see how it is written (`apt-cache policy NAME`), run `apt-get update`, or give a directory that has the package with --sources"
-                    .to_owned()
-            }
-            Self::NotInPackage { .. } => {
-                "name one that `dpkg -L PACKAGE` or `apt-file list PACKAGE` shows".to_owned()
-            }
-            Self::NotOneProgram { .. } => {
-                "name the program or library with --installed FILE, or a process with --pid".to_owned()
-            }
-            Self::NotRoot => "run it with sudo; nothing is installed in the system itself".to_owned(),
-            Self::UnknownDistribution => "build from source with --source, --run and --artifact".to_owned(),
-            Self::NoSource { .. } => {
-                "give a directory that has its source package (.dsc and the files that it names) with --sources; snapshot.debian.org has \
-                 those of all versions"
-                    .to_owned()
-            }
-            Self::SameVersion { .. } => {
-                "name another version, or run `apt-get update` first: a newer one may be there".to_owned()
-            }
-            Self::NoTwin { parts, .. } if !parts.is_empty() => {
-                "if this does not matter, as the date or the version of a library in a text, accept each by its name with --accept; it is recorded"
-                    .to_owned()
-            }
-            Self::NoTwin { .. } => {
-                "another compiler or another library than on the day of the release makes the difference; nothing is made of a build \
-                 that was not proven to be the one that runs"
-                    .to_owned()
-            }
+            Self::Package(error) => error.help(),
             Self::SameArtifact { .. } => {
                 "see that the build compiles what the fix changes and links it into this program; another program or library may have \
                  the hole"
@@ -276,21 +185,6 @@ impl BuildError {
             }
         }
     }
-}
-
-fn paths(programs: &[PathBuf]) -> String {
-    let names: Vec<String> = programs.iter().map(|path| path.display().to_string()).collect();
-    if names.is_empty() { "only other files".to_owned() } else { names.join(", ") }
-}
-
-/// Names, or that there is nothing to name.
-fn listed(sections: &[String]) -> String {
-    if sections.is_empty() { "build-ids of different kinds".to_owned() } else { sections.join(", ") }
-}
-
-fn of(parts: &[String]) -> String {
-    let quoted: Vec<String> = parts.iter().map(|part| format!("`{}`", part.escape_debug())).collect();
-    if parts.is_empty() { String::new() } else { format!(", in {}", quoted.join(", ")) }
 }
 
 /// What of the source tree the command did not have.

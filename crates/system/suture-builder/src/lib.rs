@@ -32,9 +32,12 @@ mod scratch;
 mod tree;
 mod wrappers;
 
-pub use error::BuildError;
-pub use package::{Fix, Installed, PackageOrder, Program, Waiting, build_package, installed, program_of};
-pub use provenance::{Provenance, Shipped, Tool};
+pub use error::{BuildError, PackageError, TwinDifference};
+pub use package::{
+    Fix, Installed, Origins, PackageOrder, Program, Waiting, build_package, installed, prepare_package,
+    program_of,
+};
+pub use provenance::{PackageFile, Provenance, Shipped, Tool};
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,14 +1,14 @@
 //! Where two builds come from: what a reviewer needs to make them again.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::fmt;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::environment::{self, Environment};
-use crate::package::Root;
 use crate::scratch::Scratch;
 
 /// Where two builds come from.
@@ -52,9 +52,27 @@ pub struct Shipped {
     pub source: String,
     /// Version of its source.
     pub version: String,
-    /// What the build without the fix has other than the shipped one, and somebody has accepted.
+    /// Accepted differences between the twin and the shipped program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted: Vec<String>,
+    /// Other programs and libraries that the fix changes. Each needs a delta of its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub also_changed: Vec<PackageFile>,
+}
+
+/// A file of a binary package.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PackageFile {
+    /// Name of the package.
+    pub package: String,
+    /// Where the package installs it.
+    pub file: PathBuf,
+}
+
+impl fmt::Display for PackageFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", self.file.display(), self.package)
+    }
 }
 
 /// A tool.
@@ -93,16 +111,16 @@ impl Provenance {
         }
     }
 
-    /// Of a package that was built in `root`, from the source that `description` names with its digests.
+    /// For a package. `ask` runs a command in its build root, and `description` has the digests of its source.
     pub(crate) fn of_package(
-        root: &Root,
+        ask: &dyn Fn(&str) -> Option<String>,
         (package, description): (Shipped, &[u8]),
-        (directory, artifact): (&Path, &Path),
+        (command, directory, artifact): (&str, &Path, &Path),
         fix: &[u8],
         (old, new): (&[u8], &[u8]),
     ) -> Self {
         let tool = |name: &&str| {
-            let text = root.ask(&format!("{name} --version"))?;
+            let text = ask(&format!("{name} --version"))?;
             Some(Tool { name: (*name).to_owned(), version: text.lines().next()?.to_owned() })
         };
         Self {
@@ -112,7 +130,7 @@ impl Provenance {
             patch_sha256: sha256(fix),
             old_sha256: sha256(old),
             new_sha256: sha256(new),
-            command: "dpkg-buildpackage -b -uc -us".to_owned(),
+            command: command.to_owned(),
             artifact: artifact.display().to_string(),
             flags: vec!["--emit-relocs".to_owned()],
             environment: BTreeMap::new(),

@@ -44,6 +44,14 @@ pub(crate) fn copy(watch: &Watch, from: &Path, to: &Path) -> io::Result<Vec<Path
     Ok(caches)
 }
 
+/// Removes a directory with all that is in it, if it exists.
+pub(crate) fn remove(directory: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
 /// The plain files below `root`, relative to it.
 pub(crate) fn files(watch: &Watch, root: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();

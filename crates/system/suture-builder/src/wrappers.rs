@@ -178,13 +178,13 @@ exec {real} "$@" {hooks}
     )
 }
 
-fn script(path: &Path, body: &str) -> io::Result<()> {
+pub(crate) fn script(path: &Path, body: &str) -> io::Result<()> {
     fs::write(path, format!("#!/bin/sh\n{body}"))?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o755))
 }
 
 /// A path as a word for the shell.
-fn quoted(path: &Path) -> String {
+pub(crate) fn quoted(path: &Path) -> String {
     format!("'{}'", path.to_string_lossy().replace('\'', r"'\''"))
 }
 

@@ -3,6 +3,8 @@
 use std::io;
 
 use suture_delta::model::{JUMP_LEN, Range};
+use suture_elf::Build;
+use suture_livepatch::drift::{self, Drift};
 use suture_livepatch::image::{self, ImageError, PatchImage, RecordedSite, State};
 use suture_livepatch::maps::{self, Mapping};
 use suture_livepatch::memory::{Memory as _, Paged};
@@ -115,6 +117,11 @@ impl TargetProcess {
             .zip(found)
             .all(|(site, bytes)| site_state(site, bytes) == want || is_taken(site, bytes));
         as_wanted && image.data_settled()
+    }
+
+    /// The first byte of a module's code and constants that is neither as in `build` nor patched.
+    pub fn drift(&self, module: &Module, build: &Build<'_>) -> Option<Drift> {
+        drift::find(&self.memory, module, build, self.applied())
     }
 
     /// Whether any patch could be put into this process.

@@ -1,10 +1,11 @@
 //! `suture build`: a project from its source tree, or a package of the distribution.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{ArgGroup, Args, ValueHint};
 
-use super::{ComparisonArgs, ProcessArgs};
+use super::{ComparisonArgs, ProcessArgs, duration};
 
 /// Build a program without and with a fix, and write the delta between the two builds
 ///
@@ -29,7 +30,7 @@ pub(crate) struct BuildArgs {
     pub(crate) package: PackageArgs,
 
     /// The fix, as `git diff` or `diff -u` writes it
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, required_unless_present = "to")]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, required_unless_present_any = ["to", "prepare"])]
     pub(crate) patch: Option<PathBuf>,
 
     /// Where to write the delta; without this option the builds are only compared
@@ -89,15 +90,32 @@ pub(crate) struct PackageArgs {
     #[arg(long, value_name = "VERSION", conflicts_with_all = ["patch", "source"])]
     pub(crate) to: Option<String>,
 
+    /// Only build the package as it was shipped and prove it, so that a later fix takes less time
+    #[arg(long, conflicts_with_all = ["patch", "to", "source", "output", "keep"])]
+    pub(crate) prepare: bool,
+
     /// Accept a difference between the package built again and the shipped program
     ///
     /// Give the name that the refusal prints. Can be repeated.
     #[arg(long, value_name = "NAME", conflicts_with = "source")]
     pub(crate) accept: Vec<String>,
 
-    /// A directory with source packages that the archives don't have
+    /// A directory with source packages, binary packages or .buildinfo files that the archives don't have
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, conflicts_with = "source")]
     pub(crate) sources: Option<PathBuf>,
+
+    /// One more archive, such as a snapshot, written as in sources.list; can be repeated
+    #[arg(long = "archive", value_name = "'URL SUITE'", conflicts_with = "source")]
+    pub(crate) archives: Vec<String>,
+
+    /// The distribution's record of the build: use its path, its date and its versions of compilers
+    /// and libraries
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with = "source")]
+    pub(crate) buildinfo: Option<PathBuf>,
+
+    /// How long each of the two builds of a package may take
+    #[arg(long, value_name = "TIME", default_value = "6h", value_parser = duration::span, conflicts_with = "source")]
+    pub(crate) timeout: Duration,
 
     /// Where to keep builds for the next time, about 1 GB for each package [default:
     /// ~/.cache/suture]

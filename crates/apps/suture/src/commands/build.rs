@@ -105,6 +105,7 @@ fn failure(error: &BuildError) -> Failure {
     let what = "the two builds can't be made";
     let failure = match error {
         BuildError::Failed { .. } | BuildError::CommandFailed { .. } => Failure::unexpected(what),
+        BuildError::Package(error) if error.is_unexpected() => Failure::unexpected(what),
         BuildError::Interrupted { .. } => Failure::unexpected(what).with_code(INTERRUPTED),
         _ => Failure::usage(what),
     };

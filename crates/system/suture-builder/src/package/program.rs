@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use suture_elf::Build;
 
 use super::debian::Debian;
-use super::{Distribution, Package};
-use crate::error::BuildError;
+use super::distribution::{Distribution, Origins, Package};
+use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::tree;
 
@@ -19,22 +20,38 @@ pub struct Program {
     /// Its content as it runs: the file may have been replaced since.
     pub content: Vec<u8>,
     /// Its package, if that is not to be found by the file: it is not installed here.
-    pub(super) package: Option<Package>,
+    package: Option<Package>,
+    /// When the process that runs it was started.
+    started: Option<SystemTime>,
 }
 
 impl Program {
-    /// What an installed package has put at `file`, with its content as it runs.
+    /// A file of an installed package.
     pub fn installed(file: PathBuf, content: Vec<u8>) -> Self {
-        Self { file, content, package: None }
+        Self { file, content, package: None, started: None }
+    }
+
+    /// A file as a process has loaded it. Upgrades since `started` may have replaced it on disk.
+    pub fn running(file: PathBuf, content: Vec<u8>, started: SystemTime) -> Self {
+        Self { file, content, package: None, started: Some(started) }
+    }
+
+    /// The version of the package that has this content.
+    pub(super) fn package(&self, distribution: &dyn Distribution) -> Result<Package, BuildError> {
+        if let Some(package) = &self.package {
+            return Ok(package.clone());
+        }
+        let is_on_disk = std::fs::read(&self.file).is_ok_and(|installed| installed == self.content);
+        distribution.owner(&self.file, self.started.filter(|_| !is_on_disk))
     }
 }
 
 /// A file of the package `NAME` or `NAME=VERSION`: the one that is named, or the only program or library in it. A package that is not
-/// installed is looked for in the directory `sources`, and then in the archives.
+/// installed is looked for in the directory of `origins`, and then in the archives.
 ///
 /// # Errors
 /// The package can't be had, has no such file, or has several.
-pub fn program_of(package: &str, file: Option<&Path>, sources: Option<&Path>) -> Result<Program, BuildError> {
+pub fn program_of(package: &str, file: Option<&Path>, origins: Origins<'_>) -> Result<Program, BuildError> {
     let (name, version) =
         package.split_once('=').map_or((package, None), |(name, version)| (name, Some(version)));
     if let Some(files) = Debian.installed(name, version)? {
@@ -43,14 +60,14 @@ pub fn program_of(package: &str, file: Option<&Path>, sources: Option<&Path>) ->
         let (file, content) = choose(name, files.map(|file| (file.clone(), file)), file)?;
         return Ok(Program::installed(file, content));
     }
-    let failed = || BuildError::doing("laying out the package");
+    let failed = || BuildError::doing("unpacking the package");
     let watch = Watch::begin().map_err(BuildError::doing("watching for signals"))?;
     let directory = tempfile::tempdir().map_err(failed())?;
-    let shipped = Debian.lay_out_shipped(&watch, name, version, sources, directory.path())?;
+    let shipped = Debian.unpack_shipped(&watch, name, version, origins, directory.path())?;
     let files = tree::files(&watch, directory.path()).map_err(failed())?;
     let files = files.into_iter().map(|file| (Path::new("/").join(&file), directory.path().join(file)));
     let (file, content) = choose(name, files, file)?;
-    Ok(Program { file, content, package: Some(shipped) })
+    Ok(Program { file, content, package: Some(shipped), started: None })
 }
 
 /// The file that is meant, of files with where their content is.
@@ -58,17 +75,19 @@ fn choose(
     package: &str,
     files: impl Iterator<Item = (PathBuf, PathBuf)>,
     named: Option<&Path>,
-) -> Result<(PathBuf, Vec<u8>), BuildError> {
+) -> Result<(PathBuf, Vec<u8>), PackageError> {
     let is_in_path =
         |file: &Path| file.parent().is_some_and(|parent| parent.ends_with("bin") || parent.ends_with("sbin"));
     let read = |content: &Path| std::fs::read(content).ok().filter(|content| Build::parse(content).is_ok());
     let files: BTreeSet<(PathBuf, PathBuf)> = files.collect();
     if let Some(named) = named {
-        let places = super::debian::spellings(named);
+        let places = super::built::aliases(named);
         let content = files.iter().find(|(place, _)| places.contains(place));
         let content = content.and_then(|(place, content)| Some((place.clone(), read(content)?)));
-        return content
-            .ok_or_else(|| BuildError::NotInPackage { package: package.to_owned(), file: named.to_owned() });
+        return content.ok_or_else(|| PackageError::NotInPackage {
+            package: package.to_owned(),
+            file: named.to_owned(),
+        });
     }
     let builds = files.into_iter().filter_map(|(place, content)| Some((place, read(&content)?)));
     let (mut programs, others): (Vec<_>, Vec<_>) = builds.partition(|(place, _)| is_in_path(place));
@@ -81,5 +100,5 @@ fn choose(
         return Ok(programs.swap_remove(index));
     }
     let programs = programs.into_iter().map(|(place, _)| place).collect();
-    Err(BuildError::NotOneProgram { package: package.to_owned(), programs })
+    Err(PackageError::NotOneProgram { package: package.to_owned(), programs })
 }

@@ -1,22 +1,26 @@
-//! Root directories to build in: what a build installs and writes stays in there.
+//! Build roots: directories with a system of their own. A build installs and writes only there.
 
 use std::fs::File;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc;
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
 
 use crate::command::last_lines;
-use crate::error::BuildError;
+use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
+use crate::{tree, wrappers};
 
-/// Where packages are that were built, seen from inside.
-const BUILT: &str = "build/built";
-
-/// A root directory with its own system. Others who want it wait until this is dropped.
+/// A build root. Other commands that want it wait until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Root {
+pub(super) struct Root {
     directory: PathBuf,
-    /// Where the source stands while it is built, seen from inside.
-    pub(super) place: PathBuf,
+    /// Where the source is while it is built, seen from inside.
+    pub(super) build_path: PathBuf,
     _lock: File,
 }
 
@@ -24,7 +28,7 @@ impl Root {
     /// Takes the root directory `name` of the cache, which may be empty.
     pub(super) fn take(cache: &Path, name: &str) -> Result<Self, BuildError> {
         let roots = cache.join("roots");
-        let taken = || -> std::io::Result<File> {
+        let taken = || -> io::Result<File> {
             std::fs::create_dir_all(&roots)?;
             let lock = File::create(roots.join(format!("{name}.lock")))?;
             lock.lock()?;
@@ -32,21 +36,21 @@ impl Root {
         };
         let lock = taken()
             .map_err(BuildError::doing(format!("taking a root directory in `{}`", roots.display())))?;
-        Ok(Self { directory: roots.join(name), place: PathBuf::new(), _lock: lock })
+        Ok(Self { directory: roots.join(name), build_path: PathBuf::new(), _lock: lock })
     }
 
-    pub(crate) fn directory(&self) -> &Path {
+    pub(super) fn directory(&self) -> &Path {
         &self.directory
     }
 
     /// A path inside as it is seen from outside.
-    pub(crate) fn inside(&self, path: impl AsRef<Path>) -> PathBuf {
+    pub(super) fn inside(&self, path: impl AsRef<Path>) -> PathBuf {
         let path = path.as_ref();
         self.directory.join(path.strip_prefix("/").unwrap_or(path))
     }
 
     /// For temporary files of programs that work on the root from outside.
-    pub(crate) fn temporary(&self) -> PathBuf {
+    pub(super) fn temporary(&self) -> PathBuf {
         self.inside("tmp")
     }
 
@@ -60,55 +64,59 @@ impl Root {
     }
 
     fn mark(&self) -> PathBuf {
-        self.directory.join(".complete")
+        self.own("complete")
     }
 
-    /// Decides where the source stands while it is built: in `found`, which a program names, otherwise where it stood the last time, or in
-    /// `usual`. What was built elsewhere is forgotten.
-    pub(super) fn build_in(
-        &mut self,
-        found: Option<PathBuf>,
-        usual: &Path,
-        directory: &str,
-    ) -> std::io::Result<()> {
-        let note = self.inside("build/place");
+    /// A file or directory that Suture keeps in the root.
+    pub(super) fn own(&self, name: &str) -> PathBuf {
+        self.inside("suture").join(name)
+    }
+
+    /// Puts a shell script at a path inside, in the place of a file or a link that is there.
+    pub(super) fn write_script(&self, path: &str, body: &str) -> io::Result<()> {
+        let unfinished = self.own("script");
+        wrappers::script(&unfinished, body)?;
+        std::fs::rename(unfinished, self.inside(path))
+    }
+
+    /// Where the results of builds are kept.
+    pub(super) fn builds(&self) -> PathBuf {
+        self.own("builds")
+    }
+
+    /// Sets the build path: `known`, else that of the last time, else `usual`. Builds that were made
+    /// at another path are removed.
+    pub(super) fn build_at(&mut self, known: Option<PathBuf>, usual: PathBuf) -> io::Result<()> {
+        let note = self.own("build-path");
         let before = std::fs::read_to_string(&note).ok().map(PathBuf::from);
-        let place = found.or_else(|| before.clone()).unwrap_or_else(|| usual.to_owned());
-        if before.as_ref() != Some(&place) {
-            let _ = std::fs::remove_dir_all(self.inside(BUILT));
-            std::fs::create_dir_all(self.inside("build"))?;
-            std::fs::write(note, place.as_os_str().as_encoded_bytes())?;
+        self.build_path = known.or_else(|| before.clone()).unwrap_or(usual);
+        if before.as_ref() != Some(&self.build_path) {
+            tree::remove(&self.builds())?;
+            std::fs::write(note, self.build_path.as_os_str().as_encoded_bytes())?;
         }
-        self.place = place.join(directory);
         Ok(())
     }
 
-    /// Where the packages that were built are, or are to be: those of the source as it was shipped, and those with the fix `name`.
-    /// Of builds with a fix only the last one is kept.
-    pub(super) fn built(&self, name: &str) -> std::io::Result<[PathBuf; 2]> {
-        const AS_SHIPPED: &str = "shipped";
-        let directory = self.inside(BUILT);
-        std::fs::create_dir_all(&directory)?;
-        for entry in std::fs::read_dir(&directory)? {
-            let entry = entry?;
-            if entry.file_name() != name && entry.file_name() != AS_SHIPPED {
-                std::fs::remove_dir_all(entry.path())?;
-            }
-        }
-        Ok([AS_SHIPPED, name].map(|name| directory.join(name)))
-    }
-
-    /// Runs `script` inside, without a network and with nothing of this process's environment. All that it says is in a file
+    /// Runs `script` inside, without a network and with nothing of this process's environment. Its output goes to a file
     /// beside the root.
-    pub(super) fn run(&self, watch: &Watch, script: &str, which: &'static str) -> Result<(), BuildError> {
+    pub(super) fn run(
+        &self,
+        watch: &Watch,
+        script: &str,
+        which: &'static str,
+        timeout: Duration,
+    ) -> Result<(), BuildError> {
         let failed = || BuildError::doing("running the build of the package");
         let log_path = PathBuf::from(format!("{}.log", self.directory.display()));
         let log = File::create(&log_path).map_err(failed())?;
         let both = log.try_clone().map_err(failed())?;
         let mut command = self.command(script);
         command.stdin(Stdio::null()).stdout(log).stderr(both);
-        let status = watch.run(&mut command, |mut child| child.wait()).map_err(failed())?;
+        let status = watch.run(&mut command, |child| wait(child, timeout)).map_err(failed())?;
         watch.check().map_err(failed())?;
+        let Some(status) = status else {
+            return Err(PackageError::TooSlow { which, timeout, log: log_path }.into());
+        };
         if status.success() {
             return Ok(());
         }
@@ -117,8 +125,8 @@ impl Root {
         Err(BuildError::CommandFailed { which, status, last_lines, log: log_path, left_out: Vec::new() })
     }
 
-    /// What a command inside prints.
-    pub(crate) fn ask(&self, script: &str) -> Option<String> {
+    /// The output of a command inside.
+    pub(super) fn ask(&self, script: &str) -> Option<String> {
         let output = self.command(script).stdin(Stdio::null()).output().ok()?;
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
     }
@@ -136,22 +144,17 @@ impl Root {
     }
 }
 
-/// Runs a program of the system; an error has what it said.
-pub(super) fn tool(watch: &Watch, command: &mut Command) -> Result<Output, BuildError> {
-    const SAID_MAX: usize = 10;
-    let name = command.get_program().to_string_lossy().into_owned();
-    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).env("LC_ALL", "C.UTF-8");
-    let output = watch.run(command, std::process::Child::wait_with_output);
-    let output = output.map_err(|error| {
-        let missing = error.kind() == std::io::ErrorKind::NotFound;
-        let what = if missing { "which has to be installed" } else { "which failed" };
-        BuildError::doing(format!("running `{name}`, {what}"))(error)
-    })?;
-    if output.status.success() {
-        return Ok(output);
-    }
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    let lines: Vec<&str> = said.lines().collect();
-    let last = lines[lines.len().saturating_sub(SAID_MAX)..].join("\n");
-    Err(BuildError::doing(format!("running `{name}`"))(std::io::Error::other(last)))
+/// Waits for the leader of a process group. After `timeout` it kills the group and returns `None`.
+fn wait(mut child: Child, timeout: Duration) -> io::Result<Option<ExitStatus>> {
+    let group = Pid::from_raw(child.id().cast_signed());
+    let (send, ended) = mpsc::channel();
+    std::thread::scope(|scope| {
+        scope.spawn(move || send.send(child.wait()));
+        let status = ended.recv_timeout(timeout).ok();
+        if status.is_none() {
+            // It may have just ended by itself.
+            let _ = killpg(group, Signal::SIGKILL);
+        }
+        status.transpose()
+    })
 }

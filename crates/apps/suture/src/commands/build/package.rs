@@ -1,8 +1,10 @@
 //! `suture build --package NAME | --installed FILE | --pid PID`.
 
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
-use suture_builder::{Fix, PackageOrder, Program};
+use suture_builder::{Fix, Origins, PackageOrder, Program, Shipped, Stage};
+use suture_elf::Build;
 use suture_host::Failure;
 use suture_host::files;
 use suture_host::operation::explanation;
@@ -29,15 +31,19 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
         (Some(patch), _) => Fix::Patch(patch),
         (None, version) => Fix::Version(version.as_deref().unwrap_or("candidate")),
     };
-    let sources = args.package.sources.as_deref();
     // A line break in a text is typed as it was shown.
     let accepted: Vec<String> =
         args.package.accept.iter().map(|name| name.replace("\\n", "\n").replace("\\t", "\t")).collect();
-    let order = PackageOrder { program: &program, fix, accepted: &accepted, sources, cache: &cache };
+    let (origins, timeout) = (origins(&args.package)?, args.package.timeout);
+    let order = PackageOrder { program: &program, accepted: &accepted, origins, cache: &cache, timeout };
     let mut progress = None;
-    let pair = suture_builder::build_package(order, &mut |stage| {
-        progress = Some(Progress::start(&stage.to_string()));
-    });
+    let mut on_stage = |stage: Stage| progress = Some(Progress::start(&stage.to_string()));
+    if args.package.prepare {
+        let shipped = suture_builder::prepare_package(order, &mut on_stage);
+        drop(progress);
+        return prepared(file, &shipped.map_err(|error| failure(&error))?, console);
+    }
+    let pair = suture_builder::build_package(order, fix, &mut on_stage);
     drop(progress);
     let pair = pair.map_err(|error| failure(&error))?;
     if let Some(kept) = &kept {
@@ -45,7 +51,36 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
     }
     let old = BuildFile { path: file, content: &pair.old };
     let new = BuildFile { path: file, content: &pair.new };
-    comparison::run(&old, &new, &args.comparison, output.as_ref(), console, Some(&pair.provenance))
+    let exit =
+        comparison::run(&old, &new, &args.comparison, output.as_ref(), console, Some(&pair.provenance))?;
+    for other in pair.provenance.package.iter().flat_map(|package| &package.also_changed) {
+        console.note(&format!("the fix also changes {other}; make its delta with --installed"));
+    }
+    Ok(exit)
+}
+
+/// The answer of `--prepare`.
+fn prepared(file: &Path, package: &Shipped, console: &Console) -> Result<Exit, Failure> {
+    let file = file.display().to_string();
+    let document = serde_json::json!({ "schema": 1, "artifact": file, "package": package });
+    let Shipped { source, version, accepted, .. } = package;
+    let except = if accepted.is_empty() { "" } else { ", except for what was accepted" };
+    console.answer(&document, |_| {
+        format!("{file} is ready for a fix: a new build of {source} {version} equals it{except}\n")
+    })?;
+    Ok(Exit::Done)
+}
+
+fn origins(args: &PackageArgs) -> Result<Origins<'_>, Failure> {
+    let directory = args.sources.as_deref();
+    if let Some(directory) = directory {
+        std::fs::read_dir(directory).map_err(|error| {
+            Failure::usage(format!("`{}` can't be read", directory.display()))
+                .why(&error)
+                .help("--sources takes a directory")
+        })?;
+    }
+    Ok(Origins { directory, archives: &args.archives, buildinfo: args.buildinfo.as_deref() })
 }
 
 /// What is to be patched: where its package puts it, and its content as it runs.
@@ -56,7 +91,7 @@ fn program(args: &PackageArgs) -> Result<Program, Failure> {
     let file = match (&args.package, process, file) {
         (Some(package), ..) => {
             let file = args.installed.as_deref();
-            return suture_builder::program_of(package, file, args.sources.as_deref())
+            return suture_builder::program_of(package, file, origins(args)?)
                 .map_err(|error| failure(&error));
         }
         (None, Some(pid), file) => return of_process(pid, file.as_deref()),
@@ -91,7 +126,16 @@ fn of_process(pid: i32, library: Option<&Path>) -> Result<Program, Failure> {
         mapped(pid, module.base)
             .ok_or_else(|| failed(&"its mapped files can't be seen, which needs the rights of root"))?
     };
-    Ok(Program::installed(place(module), files::read(&link, ROLE)?))
+    let content = files::read(&link, ROLE)?;
+    // The twin is proven against the file, so the file must be what the process has in memory.
+    let drift = Build::parse(&content).ok().and_then(|build| process.drift(module, &build));
+    if let Some(drift) = drift {
+        return Err(Failure::usage(format!("process {pid} doesn't run `{}` as it was shipped", place(module).display()))
+            .why(&drift)
+            .help("remove probes and detach debuggers; to make the delta anyway, name the file alone with --installed"));
+    }
+    let started = SystemTime::now() - suture_process::age(pid).unwrap_or_default();
+    Ok(Program::running(place(module), content, started))
 }
 
 /// The link to the file that is mapped at an address.

@@ -54,12 +54,8 @@ impl Outdated {
 
 /// Finds what is outdated in each process.
 pub(super) fn mark(processes: &mut [Process]) -> Result<(), Failure> {
-    // What runs in a container has packages of its own.
-    let of_system = |process: &&mut Process| {
-        let root = |path: &Path| fs::metadata(path).map(|root| (root.dev(), root.ino())).ok();
-        root(Path::new(&format!("/proc/{}/root", process.pid))) == root(Path::new("/"))
-    };
-    let mut processes: Vec<&mut Process> = processes.iter_mut().filter(of_system).collect();
+    let mut processes: Vec<&mut Process> =
+        processes.iter_mut().filter(|process| is_of_system(process.pid)).collect();
     let files = processes.iter().flat_map(|process| process.builds.iter().map(|build| on_disk(&build.path)));
     let files: BTreeSet<PathBuf> = files.collect();
     let on_disk_now: BTreeMap<PathBuf, String> =
@@ -90,6 +86,18 @@ pub(super) fn mark(processes: &mut [Process]) -> Result<(), Failure> {
         process.outdated = outdated.collect();
     }
     Ok(())
+}
+
+/// Whether a process runs the packages of this system. A container has packages of its own. A daemon
+/// that has locked itself into a directory, as haproxy and postfix do, has not.
+fn is_of_system(pid: i32) -> bool {
+    let identity = |path: &Path| fs::metadata(path).map(|file| (file.dev(), file.ino())).ok();
+    let root = PathBuf::from(format!("/proc/{pid}/root"));
+    let is_outside = |program: PathBuf| {
+        let program = on_disk(&program.to_string_lossy());
+        root.join(program.strip_prefix("/").unwrap_or(&program)).symlink_metadata().is_err()
+    };
+    identity(&root) == identity(Path::new("/")) || suture_process::program(pid).is_ok_and(is_outside)
 }
 
 fn on_disk(path: &str) -> PathBuf {

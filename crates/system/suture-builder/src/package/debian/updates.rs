@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::debian;
+use super::database::of_source;
 use crate::error::BuildError;
+use crate::package::built::aliases;
+use crate::package::tool;
 
 /// What the package manager knows of a file that it has installed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,16 +44,16 @@ pub fn installed(files: &[PathBuf]) -> Result<BTreeMap<PathBuf, Installed>, Buil
     }
     let mut query = Command::new("dpkg-query");
     query.args(["-W", "-f", "${binary:Package}\\t${source:Version}\\n"]).args(&names);
-    let versions = said(&mut query)?;
+    let versions = tool::query(&mut query)?;
     let versions: BTreeMap<&str, &str> = versions.lines().filter_map(|line| line.split_once('\t')).collect();
     let mut policy = Command::new("apt-cache");
     policy.arg("policy").args(names.iter().map(|name| bare(name)));
-    let policy = said(&mut policy)?;
+    let policy = tool::query(&mut policy)?;
     let waiting = waiting(&policy);
     let known = owners.into_iter().filter_map(|(file, package)| {
         let version = *versions.get(&*package).or_else(|| versions.get(bare(&package)))?;
         // What was only built again has the same source.
-        let is_newer = |waiting: &&Waiting| debian::of_source(&waiting.version) != version;
+        let is_newer = |waiting: &&Waiting| of_source(&waiting.version) != version;
         let waiting = waiting.get(bare(&package)).filter(is_newer).cloned();
         let package = bare(&package).to_owned();
         Some((file, Installed { package, version: version.to_owned(), waiting }))
@@ -67,26 +69,18 @@ fn bare(package: &str) -> &str {
 /// The package that each file belongs to.
 fn owners(files: &[PathBuf]) -> Result<BTreeMap<PathBuf, String>, BuildError> {
     let mut query = Command::new("dpkg-query");
-    query.arg("--search").args(files.iter().flat_map(|file| debian::spellings(file)));
-    let text = said(&mut query)?;
+    query.arg("--search").args(files.iter().flat_map(|file| aliases(file)));
+    let text = tool::query(&mut query)?;
     let owners = text.lines().filter(|line| !line.starts_with("diversion ")).filter_map(|line| {
         let (packages, file) = line.split_once(": ")?;
         Some((Path::new(file), packages.split(", ").next()?))
     });
     let owners: BTreeMap<&Path, &str> = owners.collect();
     let owner = |file: &PathBuf| {
-        let owner = debian::spellings(file).iter().find_map(|file| owners.get(&**file).copied())?;
+        let owner = aliases(file).iter().find_map(|file| owners.get(&**file).copied())?;
         Some((file.clone(), owner.to_owned()))
     };
     Ok(files.iter().filter_map(owner).collect())
-}
-
-/// What a program of the package manager prints. It fails also where it knows only some of what it was asked for.
-fn said(command: &mut Command) -> Result<String, BuildError> {
-    let name = command.get_program().to_string_lossy().into_owned();
-    let output = command.env("LC_ALL", "C.UTF-8").output();
-    let output = output.map_err(BuildError::doing(format!("running `{name}`")))?;
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// The versions that an upgrade would install, from what the package manager says of each package:

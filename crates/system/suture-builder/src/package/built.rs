@@ -1,0 +1,107 @@
+//! The results of a build, kept in its build root: a directory for each binary package.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use suture_elf::{Build, twin};
+
+use super::root::Root;
+use crate::error::{BuildError, PackageError};
+use crate::interrupt::Watch;
+use crate::provenance::PackageFile;
+use crate::tree;
+
+/// The packages of one build, unpacked.
+pub(super) struct Built {
+    directory: PathBuf,
+}
+
+impl Built {
+    pub(super) fn as_shipped(root: &Root) -> Self {
+        Self { directory: root.builds().join("shipped/packages") }
+    }
+
+    /// The build with the fix of this digest. Only the last one is kept.
+    pub(super) fn with_fix(root: &Root, digest: &str) -> Self {
+        Self { directory: root.builds().join("fixed").join(digest) }
+    }
+
+    pub(super) fn exists(&self) -> bool {
+        self.directory.exists()
+    }
+
+    /// Lets `build` fill the directory, which appears only when it is complete.
+    pub(super) fn fill(&self, build: impl FnOnce(&Path) -> Result<(), BuildError>) -> Result<(), BuildError> {
+        let failed = || BuildError::doing("keeping the results of the build");
+        let parent = self.directory.parent().unwrap_or(&self.directory);
+        tree::remove(parent).and_then(|()| fs::create_dir_all(parent)).map_err(failed())?;
+        let unfinished = tempfile::tempdir_in(parent).map_err(failed())?;
+        build(unfinished.path())?;
+        fs::rename(unfinished.keep(), &self.directory).map_err(failed())
+    }
+
+    /// The content of a file of a package.
+    pub(super) fn read(&self, package: &str, file: &Path) -> Result<Vec<u8>, BuildError> {
+        let paths = aliases(file).map(|file| self.directory.join(package).join(relative(&file)));
+        let path = paths.into_iter().find(|path| path.symlink_metadata().is_ok_and(|file| file.is_file()));
+        let path = path
+            .ok_or_else(|| PackageError::NotBuilt { package: package.to_owned(), file: file.to_owned() })?;
+        fs::read(path).map_err(BuildError::doing("reading the results of the build"))
+    }
+
+    /// The programs and libraries of `before` that have other code or data here.
+    pub(super) fn changed_since(&self, watch: &Watch, before: &Self) -> Result<Vec<PackageFile>, BuildError> {
+        let compare = || -> io::Result<Vec<PackageFile>> {
+            let mut changed = Vec::new();
+            for path in tree::files(watch, &before.directory)? {
+                let new = match fs::read(self.directory.join(&path)) {
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                    new => new?,
+                };
+                if differ(&fs::read(before.directory.join(&path))?, &new) {
+                    let mut parts = path.iter();
+                    let package = parts.next().unwrap_or_default().to_string_lossy().into_owned();
+                    changed.push(PackageFile { package, file: Path::new("/").join(parts.as_path()) });
+                }
+            }
+            Ok(changed)
+        };
+        compare().map_err(BuildError::doing("comparing the results of the two builds"))
+    }
+}
+
+fn differ(old: &[u8], new: &[u8]) -> bool {
+    old != new
+        && matches!((Build::parse(old), Build::parse(new)), (Ok(old), Ok(new)) if !twin::differences(&old, &new).is_empty())
+}
+
+impl PackageFile {
+    pub(super) fn is(&self, package: &str, file: &Path) -> bool {
+        self.package == package && aliases(file).contains(&self.file)
+    }
+}
+
+/// The same file with and without `/usr`: packages name either, and one is a link to the other.
+pub(super) fn aliases(file: &Path) -> [PathBuf; 2] {
+    let other = match file.strip_prefix("/usr") {
+        Ok(rest) => Path::new("/").join(rest),
+        Err(_) => Path::new("/usr").join(relative(file)),
+    };
+    [file.to_owned(), other]
+}
+
+fn relative(file: &Path) -> &Path {
+    file.strip_prefix("/").unwrap_or(file)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_found_on_both_sides_of_the_link() {
+        assert_eq!(aliases(Path::new("/usr/bin/x")), ["/usr/bin/x", "/bin/x"].map(PathBuf::from));
+        assert_eq!(aliases(Path::new("/lib/y")), ["/lib/y", "/usr/lib/y"].map(PathBuf::from));
+    }
+}

@@ -1,0 +1,262 @@
+//! Installs packages into a build root.
+//!
+//! apt runs outside, with the root's own lists and status, and dpkg runs inside. So the system
+//! doesn't change, and the root needs no network.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::archives;
+use super::buildinfo::BuildInfo;
+use crate::error::{BuildError, PackageError};
+use crate::interrupt::Watch;
+use crate::package::distribution::{Origins, Package};
+use crate::package::root::Root;
+use crate::package::tool;
+use crate::tree;
+
+/// apt reads the system's settings, for its proxies. The system's hooks must not run for a root.
+const SETTINGS: &str = r#"#clear DPkg::Pre-Install-Pkgs;
+#clear DPkg::Pre-Invoke;
+#clear DPkg::Post-Invoke;
+#clear APT::Update;
+#clear APT::Install;
+#clear AptCli::Hooks;
+#clear APT::Default-Release;
+DPkg::Options:: "--force-unsafe-io";
+Dir::Bin::dpkg "/usr/bin/dpkg";
+Dir::Cache::pkgcache "pkgcache.bin";
+Dir::Cache::srcpkgcache "srcpkgcache.bin";
+APT::Sandbox::User "root";
+APT::Install-Recommends "false";
+Acquire::Languages "none";
+Acquire::Retries "3";
+"#;
+
+/// Installs a base system with compilers into an empty root. The cache keeps it for other roots.
+pub(super) fn install_base(watch: &Watch, root: &Root, cache: &Path) -> Result<(), BuildError> {
+    let failed = || BuildError::doing("making a build root");
+    let codename = archives::codename().ok_or(PackageError::UnknownDistribution)?;
+    let base = Root::take(cache, &format!("base-{codename}"))?;
+    let [archive, unfinished, stanzas, lines] =
+        ["tar", "new.tar", "sources", "list"].map(|end| base.directory().with_extension(end));
+    if !archive.exists() {
+        let mut command = Command::new("mmdebstrap");
+        command
+            .args([
+                "--mode=root",
+                "--variant=buildd",
+                "--skip=cleanup/apt/lists",
+                "--dpkgopt=force-unsafe-io",
+                &codename,
+            ])
+            .arg(&unfinished);
+        for (path, text) in [stanzas, lines].iter().zip(archives::of_system(&codename).map_err(failed())?) {
+            fs::write(path, &text).map_err(failed())?;
+            if !text.is_empty() {
+                command.arg(path);
+            }
+        }
+        if let Err(error) = tool::run(watch, &mut command) {
+            // It may have filled the disk, or not exist.
+            let _ = fs::remove_file(&unfinished);
+            return Err(error);
+        }
+        fs::rename(unfinished, &archive).map_err(failed())?;
+    }
+    tree::remove(root.directory()).and_then(|()| fs::create_dir_all(root.own("sources"))).map_err(failed())?;
+    tool::run(watch, Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(root.directory()))?;
+    fs::write(root.own("apt.conf"), SETTINGS).map_err(failed())?;
+    // Build dependencies must not start their services.
+    root.write_script("usr/sbin/policy-rc.d", "exit 101\n").map_err(failed())
+}
+
+/// Fetches the lists of all archives.
+pub(super) fn update(watch: &Watch, root: &Root, origins: Origins<'_>) -> Result<(), BuildError> {
+    let lines: String =
+        origins.archives.iter().map(|archive| archives::added(archive)).collect::<Result<_, _>>()?;
+    fs::write(root.inside("etc/apt/sources.list.d/added.list"), lines)
+        .map_err(BuildError::doing("adding archives"))?;
+    let updated = tool::attempt(
+        watch,
+        command("apt-get", root).args(["-qq", "-o", "APT::Update::Error-Mode=any", "update"]),
+    )?;
+    Ok(updated.map(drop).map_err(|said| PackageError::ArchiveUnusable { said })?)
+}
+
+/// Installs the build dependencies of a source package, without a record of their versions.
+///
+/// Programs contain the versions of the libraries that they were built with. So a package of the
+/// release gets the libraries of the release, and a security update gets the newest.
+pub(super) fn install_likely(
+    watch: &Watch,
+    root: &Root,
+    package: &Package,
+    dsc: &Path,
+) -> Result<(), BuildError> {
+    let listed = tool::run(watch, command("apt-cache", root).args(["madison", &package.source]))?;
+    let codename = archives::codename().unwrap_or_default();
+    if is_of_release(&listed, &package.version, &codename) {
+        prefer(root, &format!("Package: *\nPin: release n={codename}\nPin-Priority: 1001\n"))?;
+    }
+    install(watch, root, &["dist-upgrade"], &[])?;
+    install(watch, root, &["--arch-only", "build-dep"], &[dsc.to_owned()])
+}
+
+/// Installs the versions that the distribution has recorded, from `directory` or the archives. A
+/// version that neither has is replaced by the current one; [`substitutes`] names those.
+pub(super) fn install_recorded(
+    watch: &Watch,
+    root: &Root,
+    record: &BuildInfo,
+    directory: Option<&Path>,
+    dsc: &Path,
+) -> Result<(), BuildError> {
+    let pin = |(name, version): &(String, String)| {
+        format!("Package: {name}\nPin: version {version}\nPin-Priority: 1001\n")
+    };
+    prefer(root, &record.dependencies.iter().map(pin).collect::<Vec<_>>().join("\n"))?;
+    let names = record.dependencies.iter().map(|(name, _)| name);
+    let listed = tool::run(watch, command("apt-cache", root).arg("madison").args(names))?;
+    let available: BTreeSet<&str> =
+        rows(&listed).filter(|[.., archive]| archive.ends_with("Packages")).map(|[name, ..]| name).collect();
+    let mut wanted = Vec::new();
+    for (name, version) in &record.dependencies {
+        if let Some(file) = directory.and_then(|directory| find_deb(directory, name, Some(version))) {
+            // dpkg sees only files in the root.
+            let copy = root.temporary().join(format!("{name}.deb"));
+            fs::copy(&file, &copy).map_err(|error| BuildError::input("package", &file, error))?;
+            wanted.push(copy);
+        } else if available.contains(&**name) {
+            wanted.push(name.into());
+        }
+    }
+    install(watch, root, &["install"], &wanted)?;
+    install(watch, root, &["--arch-only", "build-dep"], &[dsc.to_owned()])
+}
+
+/// The recorded build dependencies that the root lacks, as `NAME=VERSION`.
+pub(super) fn substitutes(root: &Root, record: &BuildInfo) -> Vec<String> {
+    let installed = root.ask(r"dpkg-query -W -f '${Package}=${Version}\n'").unwrap_or_default();
+    let installed: BTreeSet<&str> = installed.lines().collect();
+    let recorded = record.dependencies.iter().map(|(name, version)| format!("{name}={version}"));
+    recorded.filter(|recorded| !installed.contains(&**recorded)).collect()
+}
+
+/// Installs a compiler cache if the archives have one, and removes the downloaded packages.
+pub(super) fn finish(watch: &Watch, root: &Root) -> Result<(), BuildError> {
+    match install(watch, root, &["--no-remove", "install", "ccache"], &[]) {
+        Err(BuildError::Package(PackageError::NoDependencies { said })) => {
+            tracing::info!(said, "building without a compiler cache")
+        }
+        installed => installed?,
+    }
+    tool::run(watch, command("apt-get", root).arg("clean")).map(drop)
+}
+
+/// Fetches a binary package: from the directory of `origins`, or else from the system's archives.
+pub(super) fn download(
+    watch: &Watch,
+    name: &str,
+    version: Option<&str>,
+    origins: Origins<'_>,
+    into: &Path,
+) -> Result<PathBuf, BuildError> {
+    if let Some(package) = origins.directory.and_then(|directory| find_deb(directory, name, version)) {
+        return Ok(package);
+    }
+    let wanted = version.map_or_else(|| name.to_owned(), |version| format!("{name}={version}"));
+    let mut command = Command::new("apt-get");
+    command.args(["-qq", "-o", "APT::Sandbox::User=root", "download", "--", &wanted]).current_dir(into);
+    let bare = name.split(':').next().unwrap_or(name);
+    let file = tool::attempt(watch, &mut command)?
+        .and_then(|_| find_deb(into, bare, None).ok_or_else(|| "apt fetched no such file".to_owned()));
+    Ok(file.map_err(|said| PackageError::NotInstalled { package: wanted, said })?)
+}
+
+/// The file of a package in a directory. Archives leave the epoch out of its name, and apt doesn't.
+fn find_deb(directory: &Path, name: &str, version: Option<&str>) -> Option<PathBuf> {
+    let is_it = |path: &PathBuf| {
+        let file = path.file_name().unwrap_or_default().to_string_lossy().replace("%3a", ":");
+        matches!(file.split('_').collect::<Vec<_>>()[..], [found, of, "amd64.deb" | "all.deb"]
+            if found == name && version.is_none_or(|version| without_epoch(version) == without_epoch(of)))
+    };
+    fs::read_dir(directory).ok()?.flatten().map(|entry| entry.path()).filter(is_it).max()
+}
+
+pub(super) fn without_epoch(version: &str) -> &str {
+    version.split_once(':').map_or(version, |(_, version)| version)
+}
+
+/// The version of the source that the system's archives have for an installed package.
+pub(super) fn candidate(watch: &Watch, package: &Package) -> Result<String, BuildError> {
+    let format = |text: &str, field: &str| -> Option<String> {
+        text.lines().find_map(|line| line.strip_prefix(field)).map(|value| value.trim().to_owned())
+    };
+    let text =
+        tool::run(watch, Command::new("apt-cache").args(["show", "--no-all-versions", &package.name]))?;
+    // `Source: name (version)` where it has another version than the package.
+    let of_source = format(&text, "Source:")
+        .and_then(|source| Some(source.split_once('(')?.1.trim_end_matches(')').to_owned()));
+    of_source.or_else(|| format(&text, "Version:")).ok_or_else(|| {
+        PackageError::NoSource {
+            package: package.source.clone(),
+            version: "candidate".to_owned(),
+            said: "the archives have no version of it".to_owned(),
+        }
+        .into()
+    })
+}
+
+fn prefer(root: &Root, pins: &str) -> Result<(), BuildError> {
+    fs::write(root.inside("etc/apt/preferences.d/suture"), pins)
+        .map_err(BuildError::doing("choosing versions"))
+}
+
+fn install(watch: &Watch, root: &Root, verb: &[&str], packages: &[PathBuf]) -> Result<(), BuildError> {
+    let mut command = command("apt-get", root);
+    command
+        .env("DEBIAN_FRONTEND", "noninteractive")
+        .env_remove("TMPDIR")
+        .args(["-q", "--yes", "--allow-downgrades"])
+        .args(verb)
+        .args(packages);
+    Ok(tool::attempt(watch, &mut command)?.map(drop).map_err(|said| PackageError::NoDependencies { said })?)
+}
+
+/// The rows of `apt-cache madison`: `NAME | VERSION | URL SUITE/COMPONENT KIND`.
+fn rows(listed: &str) -> impl Iterator<Item = [&str; 3]> {
+    listed.lines().filter_map(|line| line.split('|').map(str::trim).collect::<Vec<_>>().try_into().ok())
+}
+
+/// Whether a version is in the release, and not only in its updates.
+fn is_of_release(listed: &str, version: &str, codename: &str) -> bool {
+    rows(listed).any(|[_, found, archive]| {
+        let suite = archive.split_whitespace().nth(1).and_then(|place| place.split('/').next());
+        found == version && suite == Some(codename)
+    })
+}
+
+/// `apt-get` or `apt-cache` with the lists and the status of a root, and dpkg inside.
+pub(super) fn command(program: &str, root: &Root) -> Command {
+    let directory = root.directory().display();
+    let mut command = Command::new(program);
+    command.arg("-c").arg(root.own("apt.conf"));
+    command.args(["-o", &format!("Dir={directory}/"), "-o", &format!("DPkg::Chroot-Directory={directory}")]);
+    command
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_of_the_release_and_of_its_updates() {
+        let listed = "nginx | 1.22-9+deb12u12 | http://one/debian-security bookworm-security/main Sources\n\
+                      nginx | 1.22-9+deb12u9 | http://one/debian bookworm/main Sources\n";
+        assert!(is_of_release(listed, "1.22-9+deb12u9", "bookworm"));
+        assert!(!is_of_release(listed, "1.22-9+deb12u12", "bookworm"));
+    }
+}

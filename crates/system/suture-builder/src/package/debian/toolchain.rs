@@ -1,0 +1,43 @@
+//! The tools of a build root: linkers keep relocations, nothing strips, and compilers use a cache.
+
+use std::fs;
+use std::io;
+
+use crate::package::root::Root;
+use crate::wrappers;
+
+const LINKERS: [&str; 4] = ["ld", "ld.bfd", "ld.gold", "ld.lld"];
+
+/// Runs the real linker under its own name, without the options that strip.
+const LINKER: &str = r#"for argument; do
+  shift
+  case $argument in
+    -s|-S|--strip-all|--strip-debug) ;;
+    *) set -- "$@" "$argument" ;;
+  esac
+done
+exec "/suture/linkers/${0##*/}" --emit-relocs "$@"
+"#;
+
+/// Shell commands, run in the source tree, after which the build with the fix compiles only what
+/// the fix changes.
+///
+/// A wrong hit would lose a part of the fix. So the cache goes by the whole preprocessed source, and
+/// stays off where the assembler includes files, which the preprocessor doesn't see.
+pub(super) const USE_CACHE: &str = r#"export CCACHE_DIR=/suture/ccache CCACHE_NODIRECT=1 PATH=/usr/lib/ccache:$PATH
+! grep -rqE --include='*.[chsS]' --include='*.[ch][cpx]*' '\.inc(lude|bin)[[:space:]]+\\?"' . || export CCACHE_DISABLE=1
+"#;
+
+pub(super) fn wrap(root: &Root) -> io::Result<()> {
+    fs::create_dir_all(root.own("linkers"))?;
+    for name in LINKERS {
+        let Some(real) = root.ask(&format!("realpath -e /usr/bin/{name}")) else { continue };
+        fs::hard_link(root.inside(&real), root.inside(format!("{real}.for-{name}")))?;
+        std::os::unix::fs::symlink(format!("{real}.for-{name}"), root.own("linkers").join(name))?;
+        root.write_script(&format!("usr/bin/{name}"), LINKER)?;
+    }
+    for name in ["strip", "x86_64-linux-gnu-strip"] {
+        root.write_script(&format!("usr/bin/{name}"), wrappers::STRIP)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,57 @@
+//! The proof that a twin is the shipped program. No delta is made without it.
+
+use std::path::Path;
+
+use suture_elf::{Build, twin};
+
+use super::distribution::Package;
+use super::program::Program;
+use crate::artifact;
+use crate::error::{BuildError, PackageError, TwinDifference};
+
+/// Reads a build that has a build-id.
+pub(super) fn parse<'d>(file: &Path, content: &'d [u8]) -> Result<Build<'d>, BuildError> {
+    let not_a_build = |why: String| BuildError::NotABuild { artifact: file.to_owned(), why };
+    let build = Build::parse(content).map_err(|error| not_a_build(error.to_string()))?;
+    if build.build_id().is_none() {
+        return Err(not_a_build("it has no build-id".to_owned()));
+    }
+    Ok(build)
+}
+
+/// The twin `made` with the build-id of the shipped program, if all loaded bytes are equal or
+/// accepted. A twin whose data has only moved gets the layout of the shipped program.
+pub(super) fn proven(
+    program: &Program,
+    made: &[u8],
+    accepted: &[String],
+    package: &Package,
+    substitutes: Option<Vec<String>>,
+) -> Result<Vec<u8>, BuildError> {
+    let file = &program.file;
+    let (shipped, build) = (&parse(file, &program.content)?, &parse(file, made)?);
+    if let Some((missing, _)) = artifact::lacking(build) {
+        return Err(PackageError::FlagsIgnored { file: file.clone(), missing }.into());
+    }
+    let sections = twin::differences(shipped, build);
+    let parts = twin::parts(shipped, build).unwrap_or_default();
+    let is_accepted = !parts.is_empty() && parts.iter().all(|part| accepted.contains(part));
+    let is_shipped =
+        |twin: &Vec<u8>| Build::parse(twin).is_ok_and(|twin| twin::differences(shipped, &twin).is_empty());
+    let twin = if sections.is_empty() || is_accepted {
+        Some(made.to_vec())
+    } else {
+        twin::laid_out_as(shipped, build, made).filter(is_shipped)
+    };
+    twin.and_then(|twin| twin::with_build_id_of(shipped, &twin)).ok_or_else(|| {
+        let version = format!("{} {}", package.source, package.version);
+        PackageError::NoTwin(Box::new(TwinDifference {
+            file: file.clone(),
+            version,
+            sections,
+            parts,
+            substitutes,
+        }))
+        .into()
+    })
+}
