@@ -1,7 +1,7 @@
 //! Statements and trust roots: what strangers send, and what operators write.
 
 use suture_trust::{
-    Digest, Received, Statement, TrustRoot, is_strangers, read_lines, read_lines_for, verify,
+    Digest, Received, Statement, TrustRoot, is_untrusted, read_lines, read_lines_for, verify,
 };
 
 use crate::check_sentence;
@@ -47,8 +47,8 @@ pub fn statements(file: &[u8]) {
     let now = "2030-01-01T00:00:00Z".parse().expect("a time");
     let verified = verify(&root, Digest::of(b"the bundle"), &received, now);
     assert_eq!(verified.accepted.len() + verified.rejected.len(), signatures);
-    for rejected in verified.doubtful() {
-        assert!(!is_strangers(&root, received[rejected.index].envelope), "strangers are no doubt");
+    for rejected in verified.unverifiable() {
+        assert!(!is_untrusted(&root, received[rejected.index].envelope), "strangers are no doubt");
     }
     for rejected in &verified.rejected {
         check_sentence(&rejected.reason.to_string());

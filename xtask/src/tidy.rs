@@ -49,8 +49,8 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
     Ok(findings)
 }
 
-/// Arrows point down: core knows core, system knows core, apps know all. The folder of a crate is its layer. `suture-host` stands on the
-/// others of its folder, and is a layer of its own.
+/// Arrows point down: core knows core, system knows core, apps know all. The folder of a crate is its layer. `suture-host` is a layer
+/// above the other system crates, and `suture-fs` one below them.
 fn directions(manifests: &[Source]) -> Vec<String> {
     let layers: BTreeMap<&str, Layer> =
         manifests.iter().filter_map(|manifest| Some((name(manifest)?, Layer::of(&manifest.path)?))).collect();
@@ -69,6 +69,7 @@ fn directions(manifests: &[Source]) -> Vec<String> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Layer {
     Core,
+    Files,
     System,
     Host,
     Apps,
@@ -79,6 +80,7 @@ impl Layer {
         let mut folders = manifest.strip_prefix("crates/")?.split('/');
         match (folders.next()?, folders.next()?) {
             ("core", _) => Some(Self::Core),
+            ("system", "suture-fs") => Some(Self::Files),
             ("system", "suture-host") => Some(Self::Host),
             ("system", _) => Some(Self::System),
             ("apps", _) => Some(Self::Apps),

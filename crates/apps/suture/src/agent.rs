@@ -13,13 +13,16 @@
 
 mod catalog;
 mod checks;
+mod child;
 mod control;
 mod driver;
 mod inputs;
 mod messages;
 mod metrics;
 mod observe;
+mod problems;
 mod run;
+mod settings;
 mod worker;
 mod workers;
 

@@ -31,9 +31,9 @@ use console::Console;
 fn main() -> ExitCode {
     if means_patching() {
         // Before anything else: to read the arguments alone takes longer than the pause.
-        suture_process::be_modest();
+        suture_process::use_idle_priority();
     } else {
-        suture_process::be_as_usual();
+        suture_process::use_normal_priority();
     }
     if cfg!(linked_statically) {
         suture_process::leave_out_name_services();

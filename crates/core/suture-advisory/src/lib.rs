@@ -43,4 +43,4 @@ pub mod weakness;
 pub use error::AdvisoryError;
 pub use model::Advisory;
 pub use revision::{Update, Version};
-pub use stage::{Refusal, Stage};
+pub use stage::{Stage, StageError};

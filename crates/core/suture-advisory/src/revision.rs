@@ -13,7 +13,7 @@ use suture_case::model::Tlp;
 use suture_case::values::{Digest, Line, List, Moment};
 
 use crate::model::{Advisory, REVISIONS_MAX};
-use crate::stage::{self, Refusal, Stage};
+use crate::stage::{self, Stage, StageError};
 
 /// A semantic version without pre-release and build parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -139,7 +139,7 @@ impl Advisory {
     ///
     /// # Errors
     /// If nothing has changed, or a rule stands against it and no reason is given to overrule it.
-    pub fn revised(&self, update: &Update) -> Result<Self, Refusal> {
+    pub fn revised(&self, update: &Update) -> Result<Self, StageError> {
         let to = update.to.unwrap_or(self.stage);
         let forced = self.weigh(to, update)?;
         let mut next = self.clone();
@@ -161,7 +161,7 @@ impl Advisory {
         };
         let mut revisions = self.revision.to_vec();
         revisions.push(revision);
-        next.revision = List::new(revisions).map_err(|_| Refusal::Full)?;
+        next.revision = List::new(revisions).map_err(|_| StageError::Full)?;
         Ok(next)
     }
 
@@ -178,16 +178,18 @@ impl Advisory {
     }
 
     /// The reason that goes on record, if a rule stands against it that a reason overrules.
-    fn weigh(&self, to: Stage, update: &Update) -> Result<Option<Line>, Refusal> {
+    fn weigh(&self, to: Stage, update: &Update) -> Result<Option<Line>, StageError> {
         match (stage::permits(self, to, update), &update.force) {
-            (Ok(()), Some(_)) => Err(Refusal::NothingToForce),
+            (Ok(()), Some(_)) => Err(StageError::NothingToForce),
             (Ok(()), None) => Ok(None),
-            (Err(Refusal::TooEarly(_) | Refusal::Shortened { .. }), Some(reason)) => Ok(Some(reason.clone())),
+            (Err(StageError::TooEarly(_) | StageError::Shortened { .. }), Some(reason)) => {
+                Ok(Some(reason.clone()))
+            }
             (Err(refusal), _) => Err(refusal),
         }
     }
 
-    fn number(&self, last: Option<&Revision>, editorial: bool) -> Result<Version, Refusal> {
+    fn number(&self, last: Option<&Revision>, editorial: bool) -> Result<Version, StageError> {
         let Some(last) = last else {
             return Ok(if self.stage == Stage::Published { Version::FIRST } else { Version::FIRST_DRAFT });
         };
@@ -196,10 +198,10 @@ impl Advisory {
         }
         let products_changed = last.products != self.products_digest();
         if last.content == self.content_digest() && last.stage == self.stage {
-            return Err(Refusal::NothingChanged(last.number));
+            return Err(StageError::NothingChanged(last.number));
         }
         let change = match (products_changed, editorial) {
-            (true, true) => return Err(Refusal::NotEditorial(last.number)),
+            (true, true) => return Err(StageError::NotEditorial(last.number)),
             (true, false) => Change::Products,
             (false, true) => Change::Editorial,
             (false, false) => Change::Content,

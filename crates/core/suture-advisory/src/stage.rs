@@ -48,7 +48,7 @@ impl fmt::Display for Stage {
 
 /// Why there is no next version.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum Refusal {
+pub enum StageError {
     /// It says what the last version said.
     #[error("nothing has changed since version {0}")]
     NothingChanged(crate::Version),
@@ -91,7 +91,7 @@ pub enum Refusal {
     Full,
 }
 
-impl Refusal {
+impl StageError {
     /// How to go on.
     pub fn help(&self) -> &'static str {
         match self {
@@ -119,9 +119,9 @@ impl Refusal {
 }
 
 /// Whether `update` may bring `advisory` to the stage `to`. What a reason can overrule comes last.
-pub(crate) fn permits(advisory: &Advisory, to: Stage, update: &Update) -> Result<(), Refusal> {
+pub(crate) fn permits(advisory: &Advisory, to: Stage, update: &Update) -> Result<(), StageError> {
     if to < advisory.stage {
-        return Err(Refusal::Backwards { from: advisory.stage, to });
+        return Err(StageError::Backwards { from: advisory.stage, to });
     }
     match to {
         Stage::Draft => Ok(()),
@@ -131,27 +131,27 @@ pub(crate) fn permits(advisory: &Advisory, to: Stage, update: &Update) -> Result
     }
 }
 
-fn embargo(advisory: &Advisory) -> Result<(), Refusal> {
+fn embargo(advisory: &Advisory) -> Result<(), StageError> {
     if advisory.tlp < Tlp::Amber {
-        return Err(Refusal::TooOpen(advisory.tlp));
+        return Err(StageError::TooOpen(advisory.tlp));
     }
-    let says = advisory.disclose_at.ok_or(Refusal::NoDisclosureTime)?;
+    let says = advisory.disclose_at.ok_or(StageError::NoDisclosureTime)?;
     match promised(advisory) {
-        Some(told) if says < told => Err(Refusal::Shortened { told, says }),
+        Some(told) if says < told => Err(StageError::Shortened { told, says }),
         _ => Ok(()),
     }
 }
 
-fn publication(advisory: &Advisory, update: &Update) -> Result<(), Refusal> {
+fn publication(advisory: &Advisory, update: &Update) -> Result<(), StageError> {
     if advisory.summary.is_none() {
-        return Err(Refusal::Incomplete("what the vulnerability is (summary)"));
+        return Err(StageError::Incomplete("what the vulnerability is (summary)"));
     }
     let program = &advisory.program;
     if program.affected.is_empty() && program.fixed.is_empty() && advisory.hot_patch.is_empty() {
-        return Err(Refusal::Incomplete("which versions are affected or fixed (program)"));
+        return Err(StageError::Incomplete("which versions are affected or fixed (program)"));
     }
     match advisory.disclose_at.max(promised(advisory)).max(update.case_until) {
-        Some(until) if update.at < until => Err(Refusal::TooEarly(until)),
+        Some(until) if update.at < until => Err(StageError::TooEarly(until)),
         _ => Ok(()),
     }
 }

@@ -25,6 +25,6 @@ pub use catalog::{Bundle, Delta, PatchState, Process, Verdict};
 pub use health::{Check, Probe};
 pub use machine::Agent;
 pub use memory::{Memory, MemoryError};
-pub use messages::{Effect, End, Goal, Input, Order, Outcome, Refusal, Report};
+pub use messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
 pub use settings::{PatchRule, SETTINGS_BYTES_MAX, Settings, SettingsError, Source, Wanted};
 pub use status::{BundleStatus, Probation, ProcessStatus, Status};

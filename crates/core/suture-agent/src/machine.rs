@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::catalog::{Bundle, PatchState, Process, Verdict};
 use crate::memory::{CRASHES_MAX, Memory};
-use crate::messages::{Effect, End, Goal, Input, Order, Outcome, Refusal, Report};
+use crate::messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
 use crate::settings::{Settings, Wanted};
 use crate::trial::Trial;
 
@@ -34,7 +34,7 @@ pub(crate) struct Known {
 /// A refusal, and when the process is asked again.
 #[derive(Debug, Clone)]
 pub(crate) struct Refused {
-    pub(crate) refusal: Refusal,
+    pub(crate) refusal: ProcessRefusal,
     attempts: u32,
     until: Duration,
 }
@@ -185,7 +185,12 @@ impl Agent {
     }
 
     fn end(&mut self, pid: i32, end: &End, now: Duration, effects: &mut Vec<Effect>) {
-        let Some(known) = self.processes.remove(&pid) else { return };
+        let Some(mut known) = self.processes.remove(&pid) else { return };
+        // A patch can crash a process before its worker has answered.
+        let order = known.order.and_then(|order| self.orders.get(&order));
+        if let Some(Order { goal: Goal::Apply { dark: false, .. }, bundle, .. }) = order {
+            known.on_since.entry(bundle.clone()).or_insert(now);
+        }
         let how = match end {
             End::Well => return,
             End::Crashed(how) => format!("{} ({pid}) has crashed: {how}", known.process.name),
@@ -221,6 +226,9 @@ impl Agent {
             let Some(known) = self.processes.get_mut(&pid) else { continue };
             let Some(refusal) = refusal else {
                 known.refusals.remove(&order.bundle);
+                if matches!(order.goal, Goal::Apply { dark: false, .. }) {
+                    known.on_since.entry(order.bundle.clone()).or_insert(now);
+                }
                 is_done = true;
                 continue;
             };

@@ -61,12 +61,12 @@ pub struct Outcome {
     /// Its id.
     pub pid: i32,
     /// Why nothing was done, if that is so: a code, a reason, and how to go on.
-    pub refusal: Option<Refusal>,
+    pub refusal: Option<ProcessRefusal>,
 }
 
 /// Why a process was not operated on.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refusal {
+pub struct ProcessRefusal {
     /// The cause in one word.
     pub code: String,
     /// The reason.

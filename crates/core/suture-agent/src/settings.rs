@@ -19,6 +19,7 @@ const VERSION: i64 = 1;
 const FETCH_EVERY: Duration = Duration::from_mins(5);
 /// How long a patch is on probation.
 const PROBATION: Duration = Duration::from_mins(1);
+const WORKER_TIMEOUT: Duration = Duration::from_mins(2);
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 const CHECK_FAILURES: u32 = 3;
@@ -36,6 +37,8 @@ pub struct Settings {
     pub unverified: bool,
     /// The address at which the status is told in numbers, if it is.
     pub metrics: Option<String>,
+    /// How long a worker may take before it is killed.
+    pub worker_timeout: Duration,
     /// What is to be done with them. The first that fits a bundle and a process holds.
     pub patches: Vec<PatchRule>,
 }
@@ -119,6 +122,7 @@ struct File {
     channel: Option<Channel>,
     trust: Option<PathBuf>,
     metrics: Option<String>,
+    worker_timeout: Option<toml::Spanned<String>>,
     #[serde(default)]
     unverified: bool,
     #[serde(default)]
@@ -231,7 +235,14 @@ impl Settings {
             })
         };
         let patches = file.patch.into_iter().map(rule).collect::<Result<_, _>>()?;
-        Ok(Self { source, trust: file.trust, unverified: file.unverified, metrics: file.metrics, patches })
+        Ok(Self {
+            source,
+            trust: file.trust,
+            unverified: file.unverified,
+            metrics: file.metrics,
+            worker_timeout: span(file.worker_timeout.as_ref(), WORKER_TIMEOUT)?,
+            patches,
+        })
     }
 }
 

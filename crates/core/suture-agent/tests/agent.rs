@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use suture_agent::{
-    Agent, Bundle, Delta, Effect, End, Goal, Input, Memory, Outcome, PatchState, Probation, Process, Refusal,
-    Settings, Verdict,
+    Agent, Bundle, Delta, Effect, End, Goal, Input, Memory, Outcome, PatchState, Probation, Process,
+    ProcessRefusal, Settings, Verdict,
 };
 
 const OLD: &str = "aaaa";
@@ -116,7 +116,7 @@ impl World {
                             Goal::Revert => Vec::new(),
                         };
                     }
-                    let refusal = refusal.map(|code| Refusal {
+                    let refusal = refusal.map(|code| ProcessRefusal {
                         code: code.to_owned(),
                         why: "a thread is in the way".to_owned(),
                         help: None,
@@ -267,6 +267,29 @@ fn a_program_that_crashes_again_and_again_is_left_alone() {
     assert_eq!(world.state(1), PatchState::On, "what works is left as it is");
     world.give(Input::Retry("b1".to_owned()));
     assert_eq!(world.state(5), PatchState::On);
+}
+
+#[test]
+fn a_patch_that_crashes_before_anybody_has_seen_it_causes_no_crash_loop() {
+    for answer_comes_first in [false, true] {
+        let mut world = World::new("");
+        world.start(1);
+        world.pass(Duration::from_mins(5));
+        let mut crashes = 0;
+        for pid in 2..20 {
+            let process = Process { pid, patches: Vec::new(), ..world.processes[&1].clone() };
+            let effects = world.agent.step(Input::Seen(vec![process]), world.now);
+            let [Effect::Operate(order)] = &effects[..] else { break };
+            let mut inputs = [
+                Input::Ended { pid, end: End::Crashed("signal 11".to_owned()) },
+                Input::Operated { order: order.id, outcomes: vec![Outcome { pid, refusal: None }] },
+            ];
+            inputs.rotate_left(answer_comes_first.into());
+            inputs.into_iter().for_each(|input| world.give(input));
+            crashes += 1;
+        }
+        assert_eq!(crashes, 3);
+    }
 }
 
 #[test]

@@ -43,7 +43,7 @@ pub struct Tile {
 
 /// A node's place: the hashes `first..first + count` of a tile, which are the leaves of the node's subtree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Place {
+pub struct TileRange {
     /// The file.
     pub tile: Tile,
     /// First hash in it.
@@ -100,7 +100,7 @@ impl Tile {
     }
 }
 
-impl Place {
+impl TileRange {
     /// Where the hash of `node` comes from in a log of `size` entries that has all its leaves.
     ///
     /// # Panics

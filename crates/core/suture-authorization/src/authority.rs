@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 use suture_policy::{
-    Ask, Class, DEFAULT_PACK, Facts, Node, Pack, PackError, PatchFacts, Principal, Question, QuestionError,
-    Source, Switch, Verdict, decide, default_pack,
+    Class, DEFAULT_PACK, Facts, Node, Pack, PackError, PatchFacts, PolicyRequest, Principal, RequestError,
+    RequestKind, Source, Switch, Verdict, decide, default_pack,
 };
 use suture_trust::{Digest, RootError, TrustRoot};
 use thiserror::Error;
@@ -83,7 +83,7 @@ impl Authority {
     ///
     /// # Errors
     /// They can't be asked, about any patch.
-    pub fn try_out(&self) -> Result<(), QuestionError> {
+    pub fn try_out(&self) -> Result<(), RequestError> {
         let now = Timestamp::UNIX_EPOCH;
         let facts = Facts {
             now: statements::moment(now),
@@ -92,9 +92,9 @@ impl Authority {
             emergency: None,
             authors: Vec::new(),
         };
-        let ask = Ask::Run { node: self.node.clone(), switch: Switch::On };
+        let ask = RequestKind::Run { node: self.node.clone(), switch: Switch::On };
         let principals = self.principals(now);
-        let question = Question { ask: &ask, facts: &facts, statements: &[], principals: &principals };
+        let question = PolicyRequest { ask: &ask, facts: &facts, statements: &[], principals: &principals };
         decide(&self.pack, &question).map(drop)
     }
 }

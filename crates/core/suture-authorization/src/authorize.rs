@@ -1,12 +1,14 @@
 //! The question, put together and asked.
 
 use jiff::Timestamp;
-use suture_policy::{Ask, CaseFacts, Decision, Facts, PatchFacts, Question, QuestionError, Switch, decide};
+use suture_policy::{
+    CaseFacts, Decision, Facts, PatchFacts, PolicyRequest, RequestError, RequestKind, Switch, decide,
+};
 use suture_trust::{Lines, Received, Verified, verify};
 use thiserror::Error;
 
 use crate::refusal::{Standing, standing};
-use crate::unverifiable::{Doubts, doubts};
+use crate::unverifiable::{UnverifiableLines, doubts};
 use crate::{Authority, Gaps, Patch, facts, statements};
 
 /// What is to happen with a patch.
@@ -42,7 +44,7 @@ pub struct Authorization {
     /// What the patch is.
     pub facts: PatchFacts,
     /// What they were asked.
-    pub ask: Ask,
+    pub ask: RequestKind,
     /// What the rules say.
     pub decision: Decision,
 }
@@ -52,13 +54,13 @@ pub struct Authorization {
 pub enum AuthorizeError {
     /// Among what was said there may be a refusal that can't be read.
     #[error("{0}")]
-    Doubtful(Doubts),
+    Doubtful(UnverifiableLines),
     /// Nobody has said what the patch does and how it is taken back.
     #[error("{0}")]
     Incomplete(Gaps),
     /// The rules can't be asked.
     #[error(transparent)]
-    Question(#[from] QuestionError),
+    PolicyRequest(#[from] RequestError),
 }
 
 /// Asks the rules of `authority` whether `patch` may be used so, with what was said about it, at the time `now`. What the
@@ -94,18 +96,19 @@ pub fn authorize(
     let statements = statements::statements(&verified, patch, now);
     let ask = ask(authority, wanted);
     let principals = authority.principals(now);
-    let question = Question { ask: &ask, facts: &facts, statements: &statements, principals: &principals };
+    let question =
+        PolicyRequest { ask: &ask, facts: &facts, statements: &statements, principals: &principals };
     let decision = decide(&authority.pack, &question)?;
     let refusals = standing(&authority.root, &verified, now);
     Ok(Authorization { verified, left_out: lines.left_out, refusals, facts: patch_facts, ask, decision })
 }
 
-fn ask(authority: &Authority, wanted: &Use) -> Ask {
+fn ask(authority: &Authority, wanted: &Use) -> RequestKind {
     let node = authority.node.clone();
     match wanted {
-        Use::Run { dark } => Ask::Run { node, switch: if *dark { Switch::Dark } else { Switch::On } },
+        Use::Run { dark } => RequestKind::Run { node, switch: if *dark { Switch::Dark } else { Switch::On } },
         // Nobody can have agreed on a point with one machine alone.
-        Use::Activate => Ask::Activate { node, agreed_point: false },
-        Use::Publish { by, .. } => Ask::Publish { by: by.clone() },
+        Use::Activate => RequestKind::Activate { node, agreed_point: false },
+        Use::Publish { by, .. } => RequestKind::Publish { by: by.clone() },
     }
 }

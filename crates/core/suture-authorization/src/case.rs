@@ -9,7 +9,7 @@ use suture_case::model::{Axis, DeltaSummary};
 use suture_case::severity::Rating;
 use suture_case::{Case, Classification, model};
 use suture_policy::{
-    CaseFacts, Class, Facts, Impact, Impacts, Moment, Pack, PatchFacts, Principal, QuestionError,
+    CaseFacts, Class, Facts, Impact, Impacts, Moment, Pack, PatchFacts, Principal, RequestError,
     RouteDecision, Score, Severity, Verdict, route,
 };
 
@@ -99,7 +99,7 @@ pub fn route_of(
     found: &Classification,
     rules: Rules<'_>,
     now: Timestamp,
-) -> Result<Routed, QuestionError> {
+) -> Result<Routed, RequestError> {
     let CaseView { facts, mut assumed } = view(case, found);
     let has_analysis = case.delta.is_some() || case.full_update.is_some();
     if has_analysis && found.class.counts.is_none() {

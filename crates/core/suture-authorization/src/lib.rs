@@ -33,4 +33,4 @@ pub use case::{CaseView, Routed, Rules, route_of, view};
 pub use facts::{because, class, touches, unseen};
 pub use patch::{Gaps, Patch, PatchError};
 pub use refusal::Standing;
-pub use unverifiable::Doubts;
+pub use unverifiable::UnverifiableLines;

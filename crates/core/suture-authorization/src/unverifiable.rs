@@ -13,7 +13,7 @@ const SHOWN_MAX: usize = 8;
 
 /// Lines of a file of statements that may be refusals.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Doubts(Vec<Doubt>);
+pub struct UnverifiableLines(Vec<Doubt>);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Doubt {
@@ -23,22 +23,22 @@ struct Doubt {
 }
 
 /// The lines that may be refusals of somebody in the trust root, if there are any.
-pub(crate) fn doubts(verified: &Verified, lines: &Lines) -> Option<Doubts> {
+pub(crate) fn doubts(verified: &Verified, lines: &Lines) -> Option<UnverifiableLines> {
     let unread = lines
         .unread
         .iter()
         .map(|unread| Doubt { line: unread.line, why: format!("it is no DSSE envelope: {}", unread.why) });
     let line = |index: usize| lines.envelopes.get(index).map_or(0, |(line, _)| *line);
-    let doubtful = verified.doubtful();
+    let doubtful = verified.unverifiable();
     let doubtful =
         doubtful.map(|rejected| Doubt { line: line(rejected.index), why: rejected.reason.to_string() });
     let mut doubts: Vec<Doubt> = unread.chain(doubtful).collect();
     doubts.sort();
     doubts.dedup();
-    (!doubts.is_empty()).then_some(Doubts(doubts))
+    (!doubts.is_empty()).then_some(UnverifiableLines(doubts))
 }
 
-impl fmt::Display for Doubts {
+impl fmt::Display for UnverifiableLines {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (number, Doubt { line, why }) in self.0.iter().take(SHOWN_MAX).enumerate() {
             let end = if number == 0 { "" } else { "\n" };

@@ -130,7 +130,7 @@ pub enum BundleError {
     },
     /// The manifest says the same as the manifest of these members does, but not in the same bytes.
     #[error("the bundle's manifest.json is not in its one spelling, first at byte {offset}")]
-    ManifestSpelling {
+    ManifestNotCanonical {
         /// First byte that differs.
         offset: usize,
     },
@@ -158,7 +158,7 @@ impl BundleError {
             | Self::Trailing { .. }
             | Self::Manifest { .. }
             | Self::NotAsListed { .. }
-            | Self::ManifestSpelling { .. } => {
+            | Self::ManifestNotCanonical { .. } => {
                 "fetch it again and compare its SHA-256 with the one that was signed; use nothing of it"
             }
         }

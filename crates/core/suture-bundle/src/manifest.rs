@@ -93,7 +93,7 @@ fn explain(text: &[u8], spelling: &[u8], expected: &Manifest) -> BundleError {
         return differ(&more.name, "it is listed, but not there");
     }
     let offset = text.iter().zip(spelling).position(|(a, b)| a != b);
-    BundleError::ManifestSpelling { offset: offset.unwrap_or(text.len().min(spelling.len())) }
+    BundleError::ManifestNotCanonical { offset: offset.unwrap_or(text.len().min(spelling.len())) }
 }
 
 fn fault(error: &serde_json::Error) -> BundleError {

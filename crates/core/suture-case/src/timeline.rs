@@ -43,7 +43,7 @@ pub struct Act {
 
 /// What is to be written down.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
+pub struct TimelineEntry {
     /// When.
     pub at: Moment,
     /// Who.
@@ -112,7 +112,7 @@ impl Timeline {
     ///
     /// # Errors
     /// If the timeline is full.
-    pub fn append(&mut self, entry: Entry) -> Result<(), CaseError> {
+    pub fn append(&mut self, entry: TimelineEntry) -> Result<(), CaseError> {
         let last = self.text.trim_end_matches('\n').rsplit('\n').next().filter(|line| !line.is_empty());
         let act = Act {
             n: self.acts.len() as u64 + 1,

@@ -23,7 +23,7 @@ use std::fmt;
 
 use sha2::{Digest, Sha256};
 
-pub use error::{FormatError, Invalid, Place, Rule};
+pub use error::{DeltaPart, FormatError, Invalid, Rule};
 pub use read::{is_one, read};
 pub use write::write;
 

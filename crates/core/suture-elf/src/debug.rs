@@ -44,7 +44,7 @@ pub use inlined::{Inlined, InlinedCode};
 pub use lines::SourceLine;
 pub use sections::DebugSections;
 pub use shape::{
-    Aggregate, AggregateKind, Enumeration, Member, Place, PointerKind, Shape, Variant, Variants,
+    Aggregate, AggregateKind, Enumeration, Member, MemberPosition, PointerKind, Shape, Variant, Variants,
 };
 pub use touched::{Signature, Uses};
 pub use variables::{Declared, VariableInfo};

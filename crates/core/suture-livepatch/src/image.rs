@@ -50,7 +50,7 @@ pub const DATA_SAVED_OFFSET: u64 = 44;
 /// Offset of the time of the last change, seconds since 1970, 8 bytes.
 pub const CHANGED_AT_OFFSET: u64 = 48;
 /// Offset of the word that is 1 from before a function of the patch image is called until its thread is patch image again, 4 bytes.
-pub const CALL_UNDERWAY_OFFSET: u64 = 56;
+pub const CALL_PENDING_OFFSET: u64 = 56;
 /// Offset of the user id of who applied the patch, 4 bytes.
 const BY_UID_OFFSET: usize = 192;
 /// Offset of the name of that user, padded with zeros.
@@ -74,7 +74,7 @@ const BODY_CHECK_OFFSET: usize = 32;
 /// How far a patch has come in one process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum State {
+pub enum ImageState {
     /// In place but not part of the program yet: its hooks have not agreed.
     Installed,
     /// Part of the program, on or off as the switch says.
@@ -89,7 +89,7 @@ pub struct Head {
     /// Whether new code runs.
     pub switch: bool,
     /// How far the patch has come.
-    pub state: State,
+    pub state: ImageState,
     /// What its hooks have done; [`Prepared::Old`] for ever if it has none.
     pub prepared: Prepared,
     /// How many unwinders of the process know the frames of the patch image.
@@ -306,7 +306,7 @@ impl Record {
 pub enum ImageError {
     /// The memory is no patch image: leftover of a patcher that was killed before it finished mapping.
     #[error("the memory at {0:#x} is named like a patch image but holds none")]
-    NoHome(u64),
+    NoImage(u64),
     /// The record is damaged.
     #[error("the record of the patch at {address:#x} is damaged: {what}")]
     Damaged {
@@ -364,9 +364,9 @@ fn registered(head: &[u8]) -> u8 {
 pub fn decode(memory: &dyn Memory, base: u64, room: &mut u64) -> Result<PatchImage, ImageError> {
     let damaged = |what: &str| ImageError::Damaged { address: base, what: what.to_owned() };
     let mut head = [0; HEAD_LEN as usize];
-    memory.read(base, &mut head).map_err(|_| ImageError::NoHome(base))?;
+    memory.read(base, &mut head).map_err(|_| ImageError::NoImage(base))?;
     if head[..16] != MAGIC || word(&head, SELF_ADDRESS_OFFSET) != base {
-        return Err(ImageError::NoHome(base));
+        return Err(ImageError::NoImage(base));
     }
     let len = word(&head, BODY_LEN_OFFSET);
     if len > BODY_LEN_MAX.min(*room) {
@@ -384,7 +384,7 @@ pub fn decode(memory: &dyn Memory, base: u64, room: &mut u64) -> Result<PatchIma
     }
     let record = serde_json::from_slice(&body).map_err(|e| damaged(&e.to_string()))?;
     sound::check(&record, base).map_err(damaged)?;
-    let state = State::from_code(head[STATE_OFFSET as usize]).ok_or_else(|| damaged("unknown state"))?;
+    let state = ImageState::from_code(head[STATE_OFFSET as usize]).ok_or_else(|| damaged("unknown state"))?;
     let prepared = Prepared::from_code(head[STATE_OFFSET as usize + 1]);
     let prepared = prepared.ok_or_else(|| damaged("unknown state of its hooks"))?;
     let head = Head {
@@ -421,7 +421,7 @@ impl PatchImage {
     }
 }
 
-impl State {
+impl ImageState {
     /// The byte at [`STATE_OFFSET`].
     pub fn code(self) -> u8 {
         match self {

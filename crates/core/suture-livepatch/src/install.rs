@@ -9,8 +9,8 @@ use suture_delta::model::{
 
 use crate::hooks::Prepared;
 use crate::image::{
-    self, BODY_LEN_MAX, HEAD_LEN, Head, PatchImage, RECORD_SCHEMA, Record, RecordedCopy, RecordedExport,
-    RecordedFunction, RecordedHooks, RecordedOverwrite, RecordedSite, State,
+    self, BODY_LEN_MAX, HEAD_LEN, Head, ImageState, PatchImage, RECORD_SCHEMA, Record, RecordedCopy,
+    RecordedExport, RecordedFunction, RecordedHooks, RecordedOverwrite, RecordedSite,
 };
 use crate::link::{self, Choice, ImageLayout, LinkError, Linked, Part, Resolver, Value};
 use crate::outcome::Refusal;
@@ -145,7 +145,7 @@ impl From<LinkError> for Refusal {
 fn head(order: &Order<'_>) -> Head {
     Head {
         switch: false,
-        state: State::Installed,
+        state: ImageState::Installed,
         prepared: Prepared::Old,
         frames_registered: 0,
         ever_on: false,

@@ -15,7 +15,7 @@
 use std::collections::BTreeSet;
 
 use crate::image::{PatchImage, SWITCH_OFFSET};
-use crate::operation::{Effect, Input, Now, Operation, Throw};
+use crate::operation::{Commit, Effect, Input, Now, Operation};
 use crate::outcome::{End, Outcome, Refusal};
 use crate::switch::Write;
 
@@ -37,7 +37,7 @@ struct Member {
 enum Progress {
     /// It can go on with this.
     Answered(Input),
-    Throws(Throw),
+    Throws(Commit),
     Waits(u64),
     Over(Outcome),
 }
@@ -47,7 +47,7 @@ enum Progress {
 enum Asked {
     One(usize),
     /// Of all that want to throw.
-    Throw,
+    Commit,
     /// Of all that wait.
     Wait,
 }
@@ -77,7 +77,7 @@ impl Joint {
         for (index, member) in self.members.iter_mut().enumerate() {
             let is_answered = match (self.asked, &member.progress) {
                 (Asked::One(asked), _) => asked == index,
-                (Asked::Throw, progress) => matches!(progress, Progress::Throws(_)),
+                (Asked::Commit, progress) => matches!(progress, Progress::Throws(_)),
                 (Asked::Wait, progress) => matches!(progress, Progress::Waits(_)),
             };
             if is_answered {
@@ -108,7 +108,7 @@ impl Joint {
         for (index, member) in self.members.iter_mut().enumerate() {
             let Progress::Answered(input) = &member.progress else { continue };
             member.progress = match member.operation.step(input.clone(), now) {
-                Effect::Throw(throw) => Progress::Throws(throw),
+                Effect::Commit(throw) => Progress::Throws(throw),
                 Effect::Wait { ms } => Progress::Waits(ms),
                 Effect::Finish(outcome) => Progress::Over(outcome),
                 effect => {
@@ -124,7 +124,9 @@ impl Joint {
     fn abandon(&mut self) -> bool {
         let why = self.members.iter().find_map(|member| match &member.progress {
             Progress::Over(Outcome { end: End::Refused(why), .. }) => Some(why.clone()),
-            Progress::Over(Outcome { end: End::Failed(why), .. }) => Some(Refusal::Unsupported(why.clone())),
+            Progress::Over(Outcome { end: End::Failed(why), .. }) => {
+                Some(Refusal::Unsupported(why.to_string()))
+            }
             _ => None,
         });
         let Some(why) = why else { return false };
@@ -158,8 +160,8 @@ impl Joint {
             return Effect::Finish(sum(&self.outcomes()));
         }
         let throw = together(&throws);
-        self.asked = Asked::Throw;
-        Effect::Throw(throw)
+        self.asked = Asked::Commit;
+        Effect::Commit(throw)
     }
 }
 
@@ -176,12 +178,12 @@ fn sum(outcomes: &[Outcome]) -> Outcome {
 }
 
 /// One stop for all.
-fn together(throws: &[(&PatchImage, &Throw)]) -> Throw {
+fn together(throws: &[(&PatchImage, &Commit)]) -> Commit {
     if let [(_, only)] = throws {
         return (*only).clone();
     }
     let mut all =
-        Throw { forbidden: Vec::new(), entries: Vec::new(), expected: Vec::new(), writes: Vec::new() };
+        Commit { forbidden: Vec::new(), entries: Vec::new(), expected: Vec::new(), writes: Vec::new() };
     for (_, throw) in throws {
         all.forbidden.extend_from_slice(&throw.forbidden);
         all.entries.extend_from_slice(&throw.entries);
@@ -199,7 +201,7 @@ fn together(throws: &[(&PatchImage, &Throw)]) -> Throw {
 
 /// The writes of all. Where the patches are at different places, their switches are thrown by writes that follow each other, so that a
 /// patcher would have to be killed between these to leave some old and some new. One that takes the place of another comes behind it.
-fn writes(throws: &[(&PatchImage, &Throw)]) -> Vec<Write> {
+fn writes(throws: &[(&PatchImage, &Commit)]) -> Vec<Write> {
     let mut places = BTreeSet::new();
     let is_apart = throws
         .iter()

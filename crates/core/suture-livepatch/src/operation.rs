@@ -22,9 +22,9 @@ mod describe;
 use suture_delta::model::Range;
 
 use crate::hooks::{Hook, Prepared};
-use crate::image::{CHANGED_AT_OFFSET, PatchImage, STATE_OFFSET, State, UNWINDER_OBJECT_OFFSETS};
+use crate::image::{CHANGED_AT_OFFSET, ImageState, PatchImage, STATE_OFFSET, UNWINDER_OBJECT_OFFSETS};
 use crate::install::Installation;
-use crate::outcome::{End, Outcome, Refusal};
+use crate::outcome::{End, Fault, Outcome, Refusal};
 use crate::switch::{self, Direction, Write};
 
 /// What is asked for.
@@ -63,7 +63,7 @@ pub enum Effect {
     Poke(Vec<Write>),
     /// Stop every thread, make sure that none is in a forbidden range, write, and let go. Answered by
     /// [`Input::Switched`].
-    Throw(Throw),
+    Commit(Commit),
     /// Let time pass. Answered by [`Input::Done`].
     Wait {
         /// Milliseconds.
@@ -86,7 +86,7 @@ pub struct Call {
 
 /// One stop of the whole process.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Throw {
+pub struct Commit {
     /// Code that no thread may be in or return into, with the function's name.
     pub forbidden: Vec<(Range, String)>,
     /// Addresses in forbidden ranges at which a thread may stand all the same: entries, where nothing of
@@ -133,7 +133,7 @@ pub enum Input {
         pause_us: u64,
     },
     /// It went wrong.
-    Failed(String),
+    Failed(Fault),
     /// The effect was not carried out: another operation that belongs to this one was refused.
     Abandoned {
         /// Why that one was.
@@ -147,7 +147,7 @@ pub struct Operation {
     goal: Goal,
     image: PatchImage,
     /// What the switch and the state were, and will be again if the operation is refused.
-    before: (Direction, State),
+    before: (Direction, ImageState),
     /// Where the switch is to go; `None` for a patch that is only to be put in place.
     way: Option<Direction>,
     settled: bool,
@@ -174,7 +174,7 @@ enum Step {
     RegisterFrames,
     Hook(Hook),
     Mark,
-    Throw,
+    Commit,
     Backoff,
     Over,
 }
@@ -200,12 +200,12 @@ impl Operation {
         let current = Direction::of(image.head.switch);
         let state = match (goal, image.head.state) {
             // It never came to be part of the program.
-            (Goal::Apply { .. }, State::Installed) => State::Reverted,
+            (Goal::Apply { .. }, ImageState::Installed) => ImageState::Reverted,
             (_, state) => state,
         };
         let way = match goal {
             Goal::Apply { dark: false } => Some(Direction::On),
-            Goal::Apply { dark: true } => (state == State::Applied).then_some(current),
+            Goal::Apply { dark: true } => (state == ImageState::Applied).then_some(current),
             Goal::Toggle(direction) => Some(direction),
             Goal::Revert => Some(Direction::Off),
         };
@@ -259,8 +259,8 @@ impl Operation {
                 self.register_frames(now)
             }
             Step::Mark | Step::Backoff => self.go_on(now),
-            Step::RegisterFrames | Step::Hook(_) | Step::Throw => {
-                self.finish(End::Failed(format!("the answer to {:?} does not fit", self.at)))
+            Step::RegisterFrames | Step::Hook(_) | Step::Commit => {
+                self.finish(End::Failed(Fault::Bug("an input doesn't answer the last effect")))
             }
             Step::Over => self.finish(End::Done),
         }
@@ -268,15 +268,15 @@ impl Operation {
 
     fn begin(&mut self, now: Now) -> Effect {
         match (self.goal, self.image.head.state) {
-            (Goal::Revert, State::Reverted) => self.finish(End::Already),
-            (Goal::Apply { .. } | Goal::Toggle(_), State::Applied) if self.is_there() => {
+            (Goal::Revert, ImageState::Reverted) => self.finish(End::Already),
+            (Goal::Apply { .. } | Goal::Toggle(_), ImageState::Applied) if self.is_there() => {
                 self.finish(End::Already)
             }
-            (Goal::Apply { .. }, State::Installed | State::Reverted) => self.install(),
-            (Goal::Toggle(_), State::Installed | State::Reverted) => {
+            (Goal::Apply { .. }, ImageState::Installed | ImageState::Reverted) => self.install(),
+            (Goal::Toggle(_), ImageState::Installed | ImageState::Reverted) => {
                 self.finish(End::Refused(Refusal::NotApplied))
             }
-            (_, State::Applied) | (Goal::Revert, State::Installed) => self.go_on(now),
+            (_, ImageState::Applied) | (Goal::Revert, ImageState::Installed) => self.go_on(now),
         }
     }
 
@@ -319,7 +319,7 @@ impl Operation {
             return self.hook(hook, now);
         }
         let is_on = way == Direction::On;
-        if is_on && self.image.head.state != State::Applied {
+        if is_on && self.image.head.state != ImageState::Applied {
             self.become_applied();
             return self.say(now);
         }
@@ -337,7 +337,7 @@ impl Operation {
     fn arrive(&mut self, now: Now) -> Effect {
         match (&self.refusal, self.goal) {
             (Some(_), _) => self.image.head.state = self.before.1,
-            (None, Goal::Revert) => self.image.head.state = State::Reverted,
+            (None, Goal::Revert) => self.image.head.state = ImageState::Reverted,
             (None, Goal::Apply { .. } | Goal::Toggle(_)) => self.become_applied(),
         }
         if self.image.head.progress() != self.said {
@@ -372,13 +372,13 @@ impl Operation {
 
     fn become_applied(&mut self) {
         let head = &mut self.image.head;
-        if head.state != State::Applied {
-            (head.state, head.ever_on) = (State::Applied, false);
+        if head.state != ImageState::Applied {
+            (head.state, head.ever_on) = (ImageState::Applied, false);
         }
     }
 
     fn throw(&mut self, direction: Direction, now: Now) -> Effect {
-        self.at = Step::Throw;
+        self.at = Step::Commit;
         self.attempts += 1;
         let record = &self.image.record;
         let forbidden = record.forbidden(direction);
@@ -402,13 +402,13 @@ impl Operation {
             }))
             .collect();
         let writes = switch::writes(&self.image, direction, now.unix_s);
-        Effect::Throw(Throw { forbidden, entries, expected, writes })
+        Effect::Commit(Commit { forbidden, entries, expected, writes })
     }
 
     fn switched(&mut self, pause_us: u64, now: Now) -> Effect {
         self.pause_us_max = self.pause_us_max.max(pause_us);
-        let Some(direction) = self.way.filter(|_| self.at == Step::Throw) else {
-            return self.finish(End::Failed("the switch was thrown unasked".to_owned()));
+        let Some(direction) = self.way.filter(|_| self.at == Step::Commit) else {
+            return self.finish(End::Failed(Fault::Bug("the patch was switched without a request")));
         };
         let on = direction == Direction::On;
         let head = &mut self.image.head;
@@ -431,7 +431,7 @@ impl Operation {
             Step::Hook(hook) => {
                 self.take_back(Refusal::Hook { hook: hook.name, result: i64::from(result as i32) }, now)
             }
-            _ => self.finish(End::Failed("a function came back that was not called".to_owned())),
+            _ => self.finish(End::Failed(Fault::Bug("a function returned that was not called"))),
         }
     }
 
@@ -439,7 +439,7 @@ impl Operation {
     fn crashed(&mut self, signal: i32, now: Now) -> Effect {
         match self.at {
             Step::Hook(hook) => self.take_back(Refusal::HookCrashed { hook: hook.name, signal }, now),
-            _ => self.finish(End::Failed(format!("a function of the process raised signal {signal}"))),
+            _ => self.finish(End::Failed(Fault::CallCrashed { signal })),
         }
     }
 
@@ -450,7 +450,7 @@ impl Operation {
         }
         let wait_ms = self.backoff_ms;
         let in_time = now.steady_ms.saturating_add(wait_ms) < self.deadline_ms;
-        if self.at == Step::Throw && why.is_passing() && in_time {
+        if self.at == Step::Commit && why.is_passing() && in_time {
             self.backoff_ms = (self.backoff_ms * 2).min(BACKOFF_MAX_MS);
             self.at = Step::Backoff;
             return Effect::Wait { ms: wait_ms };
@@ -461,7 +461,7 @@ impl Operation {
     /// Goes back to where the process was before the operation, and reports why. One that only finishes what another has begun goes no further.
     fn take_back(&mut self, why: Refusal, now: Now) -> Effect {
         if let Some(first) = &self.refusal {
-            let why = format!("{first} and taking that back was refused: {why}");
+            let why = Fault::RollbackRefused { first: Box::new(first.clone()), rollback: Box::new(why) };
             return self.finish(End::Failed(why));
         }
         self.refusal = Some(why);

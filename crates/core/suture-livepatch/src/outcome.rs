@@ -1,7 +1,11 @@
 //! How an operation on one process ended: the one type from which command line, JSON and journal print.
 
+mod fault;
+
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+
+pub use fault::Fault;
 
 /// The row of one process in the answer of `apply`, `revert` and `toggle`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,7 +35,7 @@ pub enum End {
     /// Nothing was changed, and this is why.
     Refused(Refusal),
     /// Something unexpected; the process goes on, on old or on new code.
-    Failed(String),
+    Failed(Fault),
 }
 
 /// One frame of a stack, as a refusal shows it.

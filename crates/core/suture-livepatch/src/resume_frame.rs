@@ -28,7 +28,7 @@ pub struct ThreadContext {
 /// The frame, ready to be written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResumeFrame {
-    /// Where the bytes go, and the stack pointer with which [`WAY_HOME_CODE`] must be entered.
+    /// Where the bytes go, and the stack pointer with which [`RESUME_CODE`] must be entered.
     pub address: u64,
     /// The frame.
     pub bytes: Vec<u8>,
@@ -40,7 +40,7 @@ pub const RED_ZONE: u64 = 128;
 /// Unblocks the signals, takes back the registers, and returns to where the thread was, over the red zone.
 ///
 /// Registers that neither a system call nor a function may change (r12 to r15) are not in the frame.
-pub const WAY_HOME_CODE: [u8; 28] = [
+pub const RESUME_CODE: [u8; 28] = [
     0x58, // pop %rax               rt_sigprocmask
     0x5f, // pop %rdi               SIG_SETMASK
     0x5e, // pop %rsi               the mask, two words on
@@ -74,7 +74,7 @@ const MASK_INDEX: u64 = 5;
 const FRAME_LEN: u64 = RED_ZONE + WORDS * 8;
 
 impl ResumeFrame {
-    /// The frame that takes a thread back to `context`, by [`WAY_HOME_CODE`] at `code`.
+    /// The frame that takes a thread back to `context`, by [`RESUME_CODE`] at `code`.
     ///
     /// A system call from which the thread was taken is repeated by the thread itself when it comes patch image
     /// this way ([`Registers::rewound`]). `None` if the stack pointer leaves no room.

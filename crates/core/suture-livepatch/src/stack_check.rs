@@ -59,7 +59,7 @@ pub enum Verdict {
     /// Its stack can't be followed, and what lies beyond may lead into a forbidden function; to be treated like a busy one.
     Undecided {
         /// What is unknown.
-        doubt: Doubt,
+        doubt: Uncertainty,
         /// The forbidden function that a word of the stack may lead into, if there is one.
         function: Option<String>,
         /// The stack as far as it could be.
@@ -69,7 +69,7 @@ pub enum Verdict {
 
 /// What is unknown of a thread's stacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub enum Doubt {
+pub enum Uncertainty {
     /// The stack on which it runs can't be followed.
     #[error("{0}")]
     Unfollowed(#[from] StopReason),
@@ -235,7 +235,7 @@ fn judge_left(
     let counts = |word, slot| unwinder.may_count(word, slot, memory);
     match search_memory(forbidden, Range { start: from, ..own }, memory, &counts) {
         Found::Nothing => Verdict::Clear,
-        found => Verdict::Undecided { doubt: Doubt::Left, function: found.function(), stack },
+        found => Verdict::Undecided { doubt: Uncertainty::Left, function: found.function(), stack },
     }
 }
 
@@ -266,7 +266,7 @@ enum Found<'a> {
     /// One that could.
     Function(&'a str),
     /// The words don't tell: not all can be read, or the thread may have left another stack behind.
-    Doubt,
+    Uncertainty,
 }
 
 impl Found<'_> {
@@ -277,7 +277,7 @@ impl Found<'_> {
     fn function(&self) -> Option<String> {
         match self {
             Self::Function(function) => Some((*function).to_owned()),
-            Self::Nothing | Self::Doubt => None,
+            Self::Nothing | Self::Uncertainty => None,
         }
     }
 }
@@ -285,7 +285,7 @@ impl Found<'_> {
 /// Searches what lies beyond the last frame that could be followed.
 fn search_beyond<'a>(forbidden: &'a Forbidden, reached: u64, live: &LiveStack<'_>) -> Found<'a> {
     if !live.range.contains(reached) {
-        return Found::Doubt;
+        return Found::Uncertainty;
     }
     search_memory(forbidden, Range { start: reached, ..live.range }, live, &|_, _| true)
 }
@@ -300,10 +300,10 @@ fn search_memory<'a>(
 ) -> Found<'a> {
     let range = Range { start: range.start & !(WORD_LEN - 1), ..range };
     if range.end.saturating_sub(range.start) > SEARCH_LEN_MAX {
-        return Found::Doubt;
+        return Found::Uncertainty;
     }
     // The saved registers of an interrupted frame could straddle two pieces, so there is only one.
-    let Ok(bytes) = memory.read_vec(range.start, range.end - range.start) else { return Found::Doubt };
+    let Ok(bytes) = memory.read_vec(range.start, range.end - range.start) else { return Found::Uncertainty };
     search_words(forbidden, &bytes, range, counts)
 }
 
@@ -333,7 +333,7 @@ fn search_words<'a>(
             doubt |= !rsp.is_some_and(|rsp| range.contains(rsp));
         }
     }
-    if doubt { Found::Doubt } else { Found::Nothing }
+    if doubt { Found::Uncertainty } else { Found::Nothing }
 }
 
 /// How many words before the segment registers the kernel saves rsp (`struct sigcontext_64`, in

@@ -1,6 +1,6 @@
 //! The record of a patch that the released version 0.1.0 has left in a process is read.
 
-use suture_livepatch::image::{State, decode};
+use suture_livepatch::image::{ImageState, decode};
 use suture_livepatch::memory::{Memory, MemoryError};
 
 const RECORD: &[u8] = include_bytes!("../../../../fixtures/released/patch-record");
@@ -29,7 +29,10 @@ fn a_patch_of_the_released_version_is_known() {
     bytes.resize(4096, 0);
     let image = Image { base: BASE, bytes };
     let image = decode(&image, BASE, &mut (1 << 20)).unwrap();
-    assert_eq!((image.head.state, image.head.switch, image.head.by.as_str()), (State::Applied, true, "root"));
+    assert_eq!(
+        (image.head.state, image.head.switch, image.head.by.as_str()),
+        (ImageState::Applied, true, "root")
+    );
     assert_eq!(image.record.name, "greet");
     let sites: Vec<&str> = image.record.sites.iter().map(|site| site.name.as_str()).collect();
     assert_eq!(sites, ["greet"]);

@@ -3,7 +3,7 @@
 use std::hint::black_box;
 
 use criterion::{Criterion, criterion_group, criterion_main};
-use suture_policy::{Pack, Question, decide, default_pack, example};
+use suture_policy::{Pack, PolicyRequest, decide, default_pack, example};
 
 /// A bundle that touches consensus, with ten statements of which all count.
 const TEN: &str = include_str!("ten-statements.toml");
@@ -13,7 +13,7 @@ fn decision(criterion: &mut Criterion) {
     assert_eq!(question.statements.len(), 10);
     let pack = default_pack().expect("the default pack can be loaded");
     let decide_on = |pack: &Pack| {
-        let question = Question {
+        let question = PolicyRequest {
             ask: question.ask.as_ref().expect("it is about a patch"),
             facts: &question.facts,
             statements: &question.statements,

@@ -4,8 +4,8 @@
 //! pairs are tried; where pairs are not, everybody together. A list is then never longer than it has to be, and is
 //! empty if nobody in the trust root can help.
 
-use crate::decide::{Scene, State};
-use crate::error::QuestionError;
+use crate::decide::{RequirementState, Scene};
+use crate::error::RequestError;
 use crate::model::{Kind, Principal};
 use crate::rule::Rule;
 
@@ -17,8 +17,8 @@ pub(crate) fn find<'a>(
     scene: &Scene<'_, 'a, '_>,
     rule: &Rule,
     kind: Kind,
-    state: State,
-) -> Result<Vec<&'a Principal>, QuestionError> {
+    state: RequirementState,
+) -> Result<Vec<&'a Principal>, RequestError> {
     let mut willing = Vec::new();
     for person in scene.without_statement(kind).filter(|person| person.can_sign) {
         if scene.signing(person, kind)?.allow() {
@@ -44,8 +44,8 @@ pub(crate) fn find<'a>(
 /// Those who help together with one other, where nobody does alone.
 fn in_pairs<'a>(
     willing: &[&'a Principal],
-    helps: impl Fn(&[&'a Principal]) -> Result<bool, QuestionError>,
-) -> Result<Vec<&'a Principal>, QuestionError> {
+    helps: impl Fn(&[&'a Principal]) -> Result<bool, RequestError>,
+) -> Result<Vec<&'a Principal>, RequestError> {
     let mut found = vec![false; willing.len()];
     for (first, person) in willing.iter().enumerate() {
         for (second, other) in willing.iter().enumerate().skip(first + 1) {

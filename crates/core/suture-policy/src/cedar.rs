@@ -13,7 +13,7 @@ use cedar_policy::{
 };
 
 use crate::count::Ledger;
-use crate::error::QuestionError;
+use crate::error::RequestError;
 use crate::model::{CaseFacts, Class, Emergency, Facts, Node, PatchFacts, Principal};
 use crate::pack::schema;
 use crate::timestamp::Moment;
@@ -62,7 +62,7 @@ fn uid(kind: &'static str, id: &str) -> EntityUid {
 }
 
 /// People with their roles and teams, and a node with its labels.
-pub(crate) fn entities(node: Option<&Node>, people: &[Principal]) -> Result<Entities, QuestionError> {
+pub(crate) fn entities(node: Option<&Node>, people: &[Principal]) -> Result<Entities, RequestError> {
     let mut entities = Vec::with_capacity(people.len() + 1);
     if let Some(node) = node {
         let labels = Value::new_set(node.labels.iter().cloned().map(Value::new_string));
@@ -82,7 +82,7 @@ pub(crate) fn signing_request(
     person: &str,
     action: &str,
     signed_at: Moment,
-) -> Result<Request, QuestionError> {
+) -> Result<Request, RequestError> {
     let mut fields = vec![("now", moment(around.facts.now)), ("signed_at", moment(signed_at))];
     fields.extend(authors(around));
     fields.extend(around.facts.case.as_ref().map(|case| ("case", case_record(case))));
@@ -96,7 +96,7 @@ pub(crate) fn use_request(
     patch: &PatchFacts,
     usage: Use<'_>,
     circumstances: Circumstances<'_, '_>,
-) -> Result<Request, QuestionError> {
+) -> Result<Request, RequestError> {
     let ledger = circumstances.ledger;
     let class = patch.class(ledger.accepts_laxer());
     let mut fields = vec![
@@ -117,7 +117,7 @@ pub(crate) fn use_request(
 }
 
 /// May the case take a route?
-pub(crate) fn route_request(facts: &Facts, case: &CaseFacts, action: &str) -> Result<Request, QuestionError> {
+pub(crate) fn route_request(facts: &Facts, case: &CaseFacts, action: &str) -> Result<Request, RequestError> {
     let mut fields = vec![("now", moment(facts.now)), ("case", case_record(case))];
     fields.extend(facts.patch.as_ref().map(|patch| ("patch", patch_record(patch, patch.class(false)))));
     fields.extend(facts.emergency.map(|emergency| ("emergency", emergency_record(emergency))));
@@ -129,13 +129,13 @@ fn request(
     action: &str,
     resource: EntityUid,
     fields: Vec<(&'static str, Value)>,
-) -> Result<Request, QuestionError> {
+) -> Result<Request, RequestError> {
     let context = Context::from_pairs(fields.into_iter().map(|(name, value)| (name.to_owned(), value)));
     let context = context.map_err(misfit)?;
     Request::new(principal, uid("Action", action), resource, context, Some(schema())).map_err(misfit)
 }
 
-fn person_entity(person: &Principal) -> Result<Entity, QuestionError> {
+fn person_entity(person: &Principal) -> Result<Entity, RequestError> {
     let team = uid("Team", &person.team);
     let attributes = HashMap::from([("team".to_owned(), Value::new_entity_uid(team.clone()))]);
     let roles = person.roles.iter().map(|role| uid("Role", role));
@@ -227,6 +227,6 @@ fn long(number: u64) -> Value {
     Value::new_long(i64::try_from(number).unwrap_or(i64::MAX))
 }
 
-fn misfit(error: impl std::fmt::Display) -> QuestionError {
-    QuestionError::Schema(crate::error::one_line(&error.to_string()))
+fn misfit(error: impl std::fmt::Display) -> RequestError {
+    RequestError::Schema(crate::error::one_line(&error.to_string()))
 }

@@ -10,8 +10,8 @@ use cedar_policy::Entities;
 use serde::Serialize;
 
 use crate::cedar::{self, Surroundings};
-use crate::error::QuestionError;
-use crate::model::{Ask, Facts, Kind, PatchFacts, Principal, Question, Statement};
+use crate::error::RequestError;
+use crate::model::{Facts, Kind, PatchFacts, PolicyRequest, Principal, RequestKind, Statement};
 use crate::pack::Pack;
 use crate::rule::Rule;
 use crate::timestamp::Moment;
@@ -187,7 +187,7 @@ impl<'a> Ledger<'a> {
 }
 
 /// Checks the sizes of a question before anything is made of it.
-pub(crate) fn check(question: &Question<'_>) -> Result<(), QuestionError> {
+pub(crate) fn check(question: &PolicyRequest<'_>) -> Result<(), RequestError> {
     let facts = question.facts;
     limit("statements", question.statements.len(), STATEMENTS_MAX)?;
     limit("authors", facts.authors.len(), NAMES_MAX)?;
@@ -195,7 +195,7 @@ pub(crate) fn check(question: &Question<'_>) -> Result<(), QuestionError> {
     for statement in question.statements {
         name("the signer of a statement", &statement.by)?;
     }
-    if let Ask::Run { node, .. } | Ask::Activate { node, .. } = question.ask {
+    if let RequestKind::Run { node, .. } | RequestKind::Activate { node, .. } = question.ask {
         name("the name of the node", &node.name)?;
         limit("labels of the node", node.labels.len(), NAMES_MAX)?;
         node.labels.iter().try_for_each(|label| name("a label of the node", label))?;
@@ -204,7 +204,7 @@ pub(crate) fn check(question: &Question<'_>) -> Result<(), QuestionError> {
 }
 
 /// Checks what is known.
-pub(crate) fn check_facts(facts: &Facts) -> Result<(), QuestionError> {
+pub(crate) fn check_facts(facts: &Facts) -> Result<(), RequestError> {
     facts.authors.iter().try_for_each(|author| name("an author", author))?;
     if let Some(case) = &facts.case {
         name("the name of the case", &case.id)?;
@@ -214,13 +214,13 @@ pub(crate) fn check_facts(facts: &Facts) -> Result<(), QuestionError> {
         name("the digest of the patch", &patch.digest)?;
     }
     match facts.emergency {
-        Some(emergency) if emergency.ends < emergency.started => Err(QuestionError::Emergency),
+        Some(emergency) if emergency.ends < emergency.started => Err(RequestError::Emergency),
         _ => Ok(()),
     }
 }
 
 /// Checks a trust root.
-pub(crate) fn check_principals(principals: &[Principal]) -> Result<(), QuestionError> {
+pub(crate) fn check_principals(principals: &[Principal]) -> Result<(), RequestError> {
     limit("people in the trust root", principals.len(), PRINCIPALS_MAX)?;
     let mut seen = BTreeSet::new();
     for person in principals {
@@ -229,7 +229,7 @@ pub(crate) fn check_principals(principals: &[Principal]) -> Result<(), QuestionE
         limit("roles of a person", person.roles.len(), NAMES_MAX)?;
         person.roles.iter().try_for_each(|role| name("a role", role))?;
         if !seen.insert(&person.name) {
-            return Err(QuestionError::Twice(person.name.clone()));
+            return Err(RequestError::Twice(person.name.clone()));
         }
     }
     Ok(())
@@ -238,10 +238,10 @@ pub(crate) fn check_principals(principals: &[Principal]) -> Result<(), QuestionE
 /// Counts what has been signed about `patch`.
 pub(crate) fn count<'a, 'p>(
     pack: &'p Pack,
-    question: &Question<'a>,
+    question: &PolicyRequest<'a>,
     patch: &PatchFacts,
     entities: &Entities,
-) -> Result<Count<'a, 'p>, QuestionError> {
+) -> Result<Count<'a, 'p>, RequestError> {
     let mut genuine = Vec::new();
     let mut set_aside = Vec::new();
     for statement in question.statements {
@@ -276,7 +276,7 @@ pub(crate) fn count<'a, 'p>(
 
 /// Why a statement does not count, whatever the rules say; otherwise who signed it.
 fn plain_fault<'a>(
-    question: &Question<'a>,
+    question: &PolicyRequest<'a>,
     patch: &PatchFacts,
     statement: &Statement,
 ) -> Result<&'a Principal, Why> {
@@ -306,7 +306,7 @@ fn stops(statement: &Statement) -> bool {
 
 /// Names and teams of the authors: those whom the bundle names, and whoever has signed so, permitted or not.
 fn authors(
-    question: &Question<'_>,
+    question: &PolicyRequest<'_>,
     genuine: &[(&Statement, &Principal)],
 ) -> (BTreeSet<String>, BTreeSet<String>) {
     let signed = genuine.iter().filter(|(statement, _)| statement.kind == Kind::Authored);
@@ -343,10 +343,10 @@ fn aside(statement: &Statement, why: Why) -> SetAside {
     SetAside { by: statement.by.clone(), kind: statement.kind, at: statement.at, why }
 }
 
-fn limit(what: &'static str, count: usize, limit: usize) -> Result<(), QuestionError> {
-    if count > limit { Err(QuestionError::TooMany { what, count, limit }) } else { Ok(()) }
+fn limit(what: &'static str, count: usize, limit: usize) -> Result<(), RequestError> {
+    if count > limit { Err(RequestError::TooMany { what, count, limit }) } else { Ok(()) }
 }
 
-fn name(what: &'static str, name: &str) -> Result<(), QuestionError> {
-    if name.is_empty() || name.len() > NAME_BYTES_MAX { Err(QuestionError::Name(what)) } else { Ok(()) }
+fn name(what: &'static str, name: &str) -> Result<(), RequestError> {
+    if name.is_empty() || name.len() > NAME_BYTES_MAX { Err(RequestError::Name(what)) } else { Ok(()) }
 }

@@ -16,8 +16,8 @@ use serde::Serialize;
 use crate::candidates;
 use crate::cedar::{self, Asker, Circumstances, Surroundings, Use};
 use crate::count::{self, Count, Ledger, SetAside};
-use crate::error::QuestionError;
-use crate::model::{Ask, Class, Kind, PatchFacts, Principal, Question, Switch};
+use crate::error::RequestError;
+use crate::model::{Class, Kind, PatchFacts, PolicyRequest, Principal, RequestKind, Switch};
 use crate::pack::{MatchedRules, Pack};
 use crate::rule::{Effect, Rule};
 use crate::timestamp::Moment;
@@ -68,7 +68,7 @@ pub struct Requirement {
     /// The rule as a sentence.
     pub says: String,
     /// Whether it is there.
-    pub state: State,
+    pub state: RequirementState,
     /// The statement that it asks for, if it asks for one.
     pub kind: Option<Kind>,
     /// Who has made such a statement.
@@ -82,7 +82,7 @@ pub struct Requirement {
 /// How far a requirement is there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum State {
+pub enum RequirementState {
     /// It is not, and should have been by now.
     Overdue,
     /// It is not.
@@ -99,9 +99,9 @@ pub enum State {
 ///
 /// # Errors
 /// When the question can't be asked; that is never a permission.
-pub fn decide(pack: &Pack, question: &Question<'_>) -> Result<Decision, QuestionError> {
+pub fn decide(pack: &Pack, question: &PolicyRequest<'_>) -> Result<Decision, RequestError> {
     count::check(question)?;
-    let patch = question.facts.patch.as_ref().ok_or(QuestionError::Missing("patch"))?;
+    let patch = question.facts.patch.as_ref().ok_or(RequestError::Missing("patch"))?;
     let usage = usage(question)?;
     let entities = usage.entities(question.principals)?;
     let counted = count::count(pack, question, patch, &entities)?;
@@ -123,15 +123,15 @@ pub fn decide(pack: &Pack, question: &Question<'_>) -> Result<Decision, Question
     let state_of = |rule: &Rule| {
         let speaks = |voices: &MatchedRules<'_>| voices.forbids.iter().any(|other| other.id == rule.id);
         match (speaks(&actual), speaks(&calm)) {
-            (true, _) if at_start.as_ref().is_some_and(|voices| !speaks(voices)) => State::Overdue,
-            (true, _) => State::Missing,
-            (false, true) => State::Owed,
-            (false, false) => State::There,
+            (true, _) if at_start.as_ref().is_some_and(|voices| !speaks(voices)) => RequirementState::Overdue,
+            (true, _) => RequirementState::Missing,
+            (false, true) => RequirementState::Owed,
+            (false, false) => RequirementState::There,
         }
     };
     let needed = scene.needed(&asked)?;
     let state_of = |rule: &Rule| match state_of(rule) {
-        State::There if !needed.contains(rule.id.as_str()) => State::NotNeeded,
+        RequirementState::There if !needed.contains(rule.id.as_str()) => RequirementState::NotNeeded,
         state => state,
     };
     let concerned = asked.iter().chain(&actual.forbids).chain(&calm.forbids);
@@ -162,18 +162,18 @@ pub fn decide(pack: &Pack, question: &Question<'_>) -> Result<Decision, Question
 /// When the question can't be asked.
 pub fn may_sign(
     pack: &Pack,
-    question: &Question<'_>,
+    question: &PolicyRequest<'_>,
     by: &str,
     kind: Kind,
-) -> Result<(bool, Vec<Spoken>), QuestionError> {
+) -> Result<(bool, Vec<Spoken>), RequestError> {
     count::check(question)?;
-    let patch = question.facts.patch.as_ref().ok_or(QuestionError::Missing("patch"))?;
+    let patch = question.facts.patch.as_ref().ok_or(RequestError::Missing("patch"))?;
     let usage = usage(question)?;
     let entities = usage.entities(question.principals)?;
     let counted = count::count(pack, question, patch, &entities)?;
     let scene = Scene::new(pack, question, patch, usage, &entities, &counted);
     let person = question.principals.iter().find(|person| person.name == by);
-    let person = person.ok_or_else(|| QuestionError::Unknown(by.to_owned()))?;
+    let person = person.ok_or_else(|| RequestError::Unknown(by.to_owned()))?;
     let voices = scene.signing(person, kind)?;
     let spoken = voices.forbids.iter().chain(&voices.permits).map(|rule| Spoken::of(rule)).collect();
     Ok((voices.allow(), spoken))
@@ -194,7 +194,7 @@ impl Spoken {
 /// One question with everything that does not change between its evaluations.
 pub(crate) struct Scene<'s, 'a, 'p> {
     pack: &'p Pack,
-    pub(crate) question: &'s Question<'a>,
+    pub(crate) question: &'s PolicyRequest<'a>,
     patch: &'s PatchFacts,
     counted: &'s Count<'a, 'p>,
     around: Surroundings<'s>,
@@ -205,7 +205,7 @@ pub(crate) struct Scene<'s, 'a, 'p> {
 impl<'s, 'a, 'p> Scene<'s, 'a, 'p> {
     fn new(
         pack: &'p Pack,
-        question: &'s Question<'a>,
+        question: &'s PolicyRequest<'a>,
         patch: &'s PatchFacts,
         usage: Use<'a>,
         entities: &'s Entities,
@@ -221,13 +221,13 @@ impl<'s, 'a, 'p> Scene<'s, 'a, 'p> {
         Circumstances { now: facts.now, emergency: facts.emergency, ledger: &self.counted.ledger }
     }
 
-    fn ask(&self, circumstances: Circumstances<'_, '_>) -> Result<MatchedRules<'p>, QuestionError> {
+    fn ask(&self, circumstances: Circumstances<'_, '_>) -> Result<MatchedRules<'p>, RequestError> {
         let request = cedar::use_request(&self.around, self.patch, self.usage, circumstances)?;
         Ok(self.pack.ask(&request, self.entities))
     }
 
     /// What forbids with these statements, in an emergency or not.
-    fn asked(&self, ledger: &Ledger<'a>) -> Result<Vec<&'p Rule>, QuestionError> {
+    fn asked(&self, ledger: &Ledger<'a>) -> Result<Vec<&'p Rule>, RequestError> {
         let mut asked = BTreeMap::new();
         let emergency = self.question.facts.emergency.map(Some);
         for emergency in [None].into_iter().chain(emergency) {
@@ -238,7 +238,7 @@ impl<'s, 'a, 'p> Scene<'s, 'a, 'p> {
     }
 
     /// Those of these rules that the class that counts asks for, and those whose own statements are what makes them silent.
-    fn needed(&self, asked: &[&'p Rule]) -> Result<BTreeSet<&'p str>, QuestionError> {
+    fn needed(&self, asked: &[&'p Rule]) -> Result<BTreeSet<&'p str>, RequestError> {
         let ledger = &self.counted.ledger;
         let class_alone = self.asked(&ledger.only(Kind::AcceptedLaxer))?;
         let mut needed: BTreeSet<&str> = class_alone.iter().map(|rule| rule.id.as_str()).collect();
@@ -254,10 +254,10 @@ impl<'s, 'a, 'p> Scene<'s, 'a, 'p> {
         Ok(needed)
     }
 
-    fn requirement(&self, rule: &Rule, state: State) -> Result<Requirement, QuestionError> {
+    fn requirement(&self, rule: &Rule, state: RequirementState) -> Result<Requirement, RequestError> {
         let there = rule.cure.map(|kind| self.counted.ledger.of(kind)).into_iter().flatten();
         let could = match rule.cure {
-            Some(kind) if !matches!(state, State::There | State::NotNeeded) => {
+            Some(kind) if !matches!(state, RequirementState::There | RequirementState::NotNeeded) => {
                 candidates::find(self, rule, kind, state)?
             }
             _ => Vec::new(),
@@ -274,13 +274,13 @@ impl<'s, 'a, 'p> Scene<'s, 'a, 'p> {
                 .question
                 .facts
                 .emergency
-                .filter(|_| state == State::Owed)
+                .filter(|_| state == RequirementState::Owed)
                 .map(|emergency| emergency.ends),
         })
     }
 
     /// What the rules say to such a statement of `person`, made now.
-    pub(crate) fn signing(&self, person: &Principal, kind: Kind) -> Result<MatchedRules<'p>, QuestionError> {
+    pub(crate) fn signing(&self, person: &Principal, kind: Kind) -> Result<MatchedRules<'p>, RequestError> {
         let now = self.question.facts.now;
         let request = cedar::signing_request(&self.around, self.patch, &person.name, kind.action(), now)?;
         Ok(self.pack.ask(&request, self.entities))
@@ -291,14 +291,14 @@ impl<'s, 'a, 'p> Scene<'s, 'a, 'p> {
         &self,
         rule: &Rule,
         kind: Kind,
-        state: State,
+        state: RequirementState,
         people: &[&'a Principal],
-    ) -> Result<bool, QuestionError> {
+    ) -> Result<bool, RequestError> {
         let mut ledger = self.counted.ledger.clone();
         for person in people {
             ledger.add(kind, person);
         }
-        let emergency = self.question.facts.emergency.filter(|_| state != State::Owed);
+        let emergency = self.question.facts.emergency.filter(|_| state != RequirementState::Owed);
         let circumstances = Circumstances { now: self.question.facts.now, emergency, ledger: &ledger };
         let request = cedar::use_request(&self.around, self.patch, self.usage, circumstances)?;
         let response = cedar_policy::Authorizer::new().is_authorized(&request, &rule.alone, self.entities);
@@ -318,7 +318,7 @@ impl<'s, 'a, 'p> Scene<'s, 'a, 'p> {
 }
 
 impl Use<'_> {
-    fn entities(&self, principals: &[Principal]) -> Result<Entities, QuestionError> {
+    fn entities(&self, principals: &[Principal]) -> Result<Entities, RequestError> {
         match self.asker {
             Asker::Node(node) => cedar::entities(Some(node), principals),
             Asker::Person(_) => cedar::entities(None, principals),
@@ -326,13 +326,13 @@ impl Use<'_> {
     }
 }
 
-fn usage<'a>(question: &Question<'a>) -> Result<Use<'a>, QuestionError> {
+fn usage<'a>(question: &PolicyRequest<'a>) -> Result<Use<'a>, RequestError> {
     let (asker, switch, agreed_point) = match question.ask {
-        Ask::Run { node, switch } => (Asker::Node(node), *switch, false),
-        Ask::Activate { node, agreed_point } => (Asker::Node(node), Switch::On, *agreed_point),
-        Ask::Publish { by } => {
+        RequestKind::Run { node, switch } => (Asker::Node(node), *switch, false),
+        RequestKind::Activate { node, agreed_point } => (Asker::Node(node), Switch::On, *agreed_point),
+        RequestKind::Publish { by } => {
             let publisher = question.principals.iter().find(|person| person.name == *by);
-            let publisher = publisher.ok_or_else(|| QuestionError::Unknown(by.clone()))?;
+            let publisher = publisher.ok_or_else(|| RequestError::Unknown(by.clone()))?;
             (Asker::Person(&publisher.name), Switch::Dark, false)
         }
     };

@@ -43,7 +43,7 @@ impl PackError {
 
 /// A question that can't be asked.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum QuestionError {
+pub enum RequestError {
     /// More of something than anybody needs.
     #[error("{count} {what}, more than {limit}")]
     TooMany {

@@ -23,9 +23,9 @@ mod read;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::decide::{Decision, State, decide};
-use crate::error::QuestionError;
-use crate::model::{Ask, Facts, Kind, Principal, Question, Statement};
+use crate::decide::{Decision, RequirementState, decide};
+use crate::error::RequestError;
+use crate::model::{Facts, Kind, PolicyRequest, Principal, RequestKind, Statement};
 use crate::pack::Pack;
 use crate::route::{Route, RouteDecision, route};
 use crate::timestamp::Moment;
@@ -41,7 +41,7 @@ pub struct Example {
     /// The line of its file that it begins on, from 1.
     pub line: usize,
     /// What is to happen; `None` if a route is asked for.
-    pub ask: Option<Ask>,
+    pub ask: Option<RequestKind>,
     /// What is known.
     pub facts: Facts,
     /// What has been signed.
@@ -86,7 +86,7 @@ pub enum Answer {
 #[derive(Debug, Clone)]
 pub struct Checked {
     /// The answer, if the question could be asked.
-    pub answer: Result<Answer, QuestionError>,
+    pub answer: Result<Answer, RequestError>,
     /// In what it is not as expected, one line each; empty if it is.
     pub mismatches: Vec<String>,
 }
@@ -96,7 +96,7 @@ impl Example {
     ///
     /// # Errors
     /// When the question can't be asked.
-    pub fn ask(&self, pack: &Pack) -> Result<Answer, QuestionError> {
+    pub fn ask(&self, pack: &Pack) -> Result<Answer, RequestError> {
         let Some(ask) = &self.ask else {
             let signed = self.statements.iter().filter(|statement| statement.kind == Kind::Authored);
             let authors = signed.map(|statement| statement.by.clone()).chain(self.facts.authors.clone());
@@ -104,7 +104,7 @@ impl Example {
             return route(pack, &facts, &self.people).map(|decision| Answer::Route(Box::new(decision)));
         };
         let question =
-            Question { ask, facts: &self.facts, statements: &self.statements, principals: &self.people };
+            PolicyRequest { ask, facts: &self.facts, statements: &self.statements, principals: &self.people };
         decide(pack, &question).map(|decision| Answer::Decision(Box::new(decision)))
     }
 
@@ -157,8 +157,8 @@ impl Expectation {
         same("rules", self.rules.as_ref(), answer.rules());
         match answer {
             Answer::Decision(decision) => {
-                same("owed", self.owed.as_ref(), in_state(decision, State::Owed));
-                same("overdue", self.overdue.as_ref(), in_state(decision, State::Overdue));
+                same("owed", self.owed.as_ref(), in_state(decision, RequirementState::Owed));
+                same("overdue", self.overdue.as_ref(), in_state(decision, RequirementState::Overdue));
                 same("set aside", self.set_aside.as_ref(), keeping_out(decision));
                 for (rule, expected) in &self.could {
                     let requirement =
@@ -194,7 +194,7 @@ fn ids(rules: &[crate::decide::Spoken], forbids: bool) -> BTreeSet<String> {
     rules.iter().filter(|rule| rule.forbids == forbids).map(|rule| rule.rule.clone()).collect()
 }
 
-fn in_state(decision: &Decision, state: State) -> BTreeSet<String> {
+fn in_state(decision: &Decision, state: RequirementState) -> BTreeSet<String> {
     let found = decision.requirements.iter().filter(|requirement| requirement.state == state);
     found.map(|requirement| requirement.rule.clone()).collect()
 }

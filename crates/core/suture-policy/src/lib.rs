@@ -34,14 +34,14 @@ mod rule;
 mod timestamp;
 
 pub use count::{SetAside, Why};
-pub use decide::{Decision, Requirement, Spoken, State, decide, may_sign};
+pub use decide::{Decision, Requirement, RequirementState, Spoken, decide, may_sign};
 pub use default_pack::{DEFAULT_EXAMPLES, DEFAULT_PACK, SCHEMA, default_pack};
-pub use error::{PackError, QuestionError};
+pub use error::{PackError, RequestError};
 pub use model::{
-    Ask, CaseFacts, Class, Emergency, Facts, Impact, Impacts, Kind, Node, PatchFacts, Principal, Question,
-    Score, Severity, Statement, Switch, Verdict,
+    CaseFacts, Class, Emergency, Facts, Impact, Impacts, Kind, Node, PatchFacts, PolicyRequest, Principal,
+    RequestKind, Score, Severity, Statement, Switch, Verdict,
 };
-pub use pack::{Pack, Source, Stranger};
+pub use pack::{Pack, Source, UnknownName};
 pub use route::{Role, Route, RouteDecision, RouteVerdict, route};
 pub use rule::{Effect, Rule};
 pub use timestamp::Moment;

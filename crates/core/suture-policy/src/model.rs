@@ -11,9 +11,9 @@ use crate::timestamp::Moment;
 
 /// One question to a pack.
 #[derive(Debug, Clone, Copy)]
-pub struct Question<'a> {
+pub struct PolicyRequest<'a> {
     /// What is to happen.
-    pub ask: &'a Ask,
+    pub ask: &'a RequestKind,
     /// What is known.
     pub facts: &'a Facts,
     /// What has been signed about it; verified.
@@ -24,7 +24,7 @@ pub struct Question<'a> {
 
 /// What is to happen with a patch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Ask {
+pub enum RequestKind {
     /// It is put into processes of a node.
     Run {
         /// Where.
@@ -46,7 +46,7 @@ pub enum Ask {
     },
 }
 
-impl Ask {
+impl RequestKind {
     /// The action of the schema.
     pub const fn action(&self) -> &'static str {
         match self {

@@ -60,7 +60,7 @@ struct Sets {
 
 /// A name in a rule that the trust root does not have: the rule can't mean anybody.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Stranger {
+pub struct UnknownName {
     /// `Role`, `Team` or `Person`.
     pub what: String,
     /// The name.
@@ -135,14 +135,14 @@ impl Pack {
     }
 
     /// Names in the rules that nobody in the trust root has.
-    pub fn strangers(&self, principals: &[Principal]) -> Vec<Stranger> {
+    pub fn unknown_names(&self, principals: &[Principal]) -> Vec<UnknownName> {
         let known = |what: &str, name: &str| match what {
             "Role" => principals.iter().any(|somebody| somebody.roles.iter().any(|role| role == name)),
             "Team" => principals.iter().any(|somebody| somebody.team == name),
             _ => principals.iter().any(|somebody| somebody.name == name),
         };
         let strangers = self.named.iter().filter(|(what, name)| !known(what, name));
-        strangers.map(|(what, name)| Stranger { what: what.clone(), name: name.clone() }).collect()
+        strangers.map(|(what, name)| UnknownName { what: what.clone(), name: name.clone() }).collect()
     }
 
     /// Asks all rules that are about the action of the request.

@@ -12,7 +12,7 @@ use serde::Serialize;
 use crate::cedar::{self, Surroundings};
 use crate::count;
 use crate::decide::Spoken;
-use crate::error::QuestionError;
+use crate::error::RequestError;
 use crate::model::{CaseFacts, Facts, Kind, Principal};
 use crate::pack::{MatchedRules, Pack};
 use crate::timestamp::Moment;
@@ -87,10 +87,10 @@ impl Route {
 ///
 /// # Errors
 /// When the question can't be asked.
-pub fn route(pack: &Pack, facts: &Facts, principals: &[Principal]) -> Result<RouteDecision, QuestionError> {
+pub fn route(pack: &Pack, facts: &Facts, principals: &[Principal]) -> Result<RouteDecision, RequestError> {
     count::check_principals(principals)?;
     count::check_facts(facts)?;
-    let case = facts.case.as_ref().ok_or(QuestionError::Missing("case"))?;
+    let case = facts.case.as_ref().ok_or(RequestError::Missing("case"))?;
     let entities = cedar::entities(None, principals)?;
     let mut answers = Vec::new();
     for route in Route::ALL {
@@ -130,7 +130,7 @@ fn roles(
     principals: &[Principal],
     entities: &Entities,
     voices: &MatchedRules<'_>,
-) -> Result<Vec<Role>, QuestionError> {
+) -> Result<Vec<Role>, RequestError> {
     let mut roles: Vec<Role> = Vec::new();
     for role in voices.permits.iter().flat_map(|rule| &rule.roles) {
         if roles.iter().any(|other| other.role == *role) {
@@ -156,7 +156,7 @@ fn independent<'a>(
     principals: &'a [Principal],
     entities: &Entities,
     reviewers: Vec<&'a Principal>,
-) -> Result<Vec<&'a Principal>, QuestionError> {
+) -> Result<Vec<&'a Principal>, RequestError> {
     let Some(patch) = &facts.patch else { return Ok(reviewers) };
     let authors: BTreeSet<String> = facts.authors.iter().cloned().collect();
     let teams =

@@ -52,4 +52,4 @@ pub use statement_lines::{
     read_lines_for_any,
 };
 pub use summary::{Summary, Verdict};
-pub use verify::{Accepted, Received, Rejected, SKEW_MAX, Verified, is_strangers, verify};
+pub use verify::{Accepted, Received, Rejected, SKEW_MAX, Verified, is_untrusted, verify};

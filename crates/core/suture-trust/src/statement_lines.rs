@@ -70,19 +70,19 @@ pub fn read_lines_for(bytes: &[u8], root: &TrustRoot) -> Result<Lines, TooMuch> 
 /// # Errors
 /// A limit is passed, by lines of which some may count.
 pub fn read_lines_for_any(bytes: &[u8], roots: &[TrustRoot]) -> Result<Lines, TooMuch> {
-    let is_strangers = |envelope: &Envelope| roots.iter().all(|root| names_strangers(root, envelope));
-    read(bytes, |envelope| !roots.is_empty() && is_strangers(envelope))
+    let is_untrusted = |envelope: &Envelope| roots.iter().all(|root| names_strangers(root, envelope));
+    read(bytes, |envelope| !roots.is_empty() && is_untrusted(envelope))
 }
 
-fn read(bytes: &[u8], is_strangers: impl Fn(&Envelope) -> bool) -> Result<Lines, TooMuch> {
+fn read(bytes: &[u8], is_untrusted: impl Fn(&Envelope) -> bool) -> Result<Lines, TooMuch> {
     if bytes.len() > FILE_LEN_MAX {
         return Err(TooMuch::Bytes(bytes.len()));
     }
     let mut read = Lines::default();
     let (mut strangers, mut others) = (0, 0);
     for (line, envelope) in lines(bytes) {
-        let is_strangers = envelope.as_ref().is_ok_and(&is_strangers);
-        let count = if is_strangers { &mut strangers } else { &mut others };
+        let is_untrusted = envelope.as_ref().is_ok_and(&is_untrusted);
+        let count = if is_untrusted { &mut strangers } else { &mut others };
         *count += 1;
         match envelope {
             _ if *count > ENVELOPES_MAX => {}
@@ -95,7 +95,7 @@ fn read(bytes: &[u8], is_strangers: impl Fn(&Envelope) -> bool) -> Result<Lines,
     }
     if strangers > ENVELOPES_MAX {
         // All or none, so that the order of the lines makes no difference.
-        read.envelopes.retain(|(_, envelope)| !is_strangers(envelope));
+        read.envelopes.retain(|(_, envelope)| !is_untrusted(envelope));
         read.left_out = strangers;
     }
     Ok(read)

@@ -98,7 +98,7 @@ impl Verified {
     }
 
     /// What may be a refusal of somebody in the root, and can't be judged: nobody can tell then that there is none.
-    pub fn doubtful(&self) -> impl Iterator<Item = &Rejected> {
+    pub fn unverifiable(&self) -> impl Iterator<Item = &Rejected> {
         // Under another signature of the same envelope it may have been read after all.
         let is_read = |index: usize| {
             self.accepted.iter().any(|accepted| accepted.index == index)
@@ -118,7 +118,7 @@ impl Verified {
 
 impl Rejected {
     /// Whether nobody in `root` has signed it: then it says nothing, neither for a bundle nor against it.
-    pub fn is_strangers(&self, root: &TrustRoot) -> bool {
+    pub fn is_untrusted(&self, root: &TrustRoot) -> bool {
         match &self.reason {
             Reason::UnknownKey => true,
             Reason::NotAStatement(_) | Reason::TooMuchToTry => !self.may_be_refusal,
@@ -137,7 +137,7 @@ impl Rejected {
 ///
 /// A line that was damaged and names no key is one as well. To stop a patch for it would let everybody stop every patch with a
 /// line of their own; what `suture sign` writes always names its key, and is found.
-pub fn is_strangers(root: &TrustRoot, envelope: &Envelope) -> bool {
+pub fn is_untrusted(root: &TrustRoot, envelope: &Envelope) -> bool {
     let pae = envelope.pae();
     envelope.signatures.iter().all(|signature| {
         root.key(&signature.key).is_none()

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use suture_audit_log::tile::{self, BUNDLE_BYTES_MAX, Place, Shelf, TILE_BYTES_MAX, Tile, WIDTH};
+use suture_audit_log::tile::{self, BUNDLE_BYTES_MAX, Shelf, TILE_BYTES_MAX, Tile, TileRange, WIDTH};
 use suture_audit_log::tree::{self, Node, Nodes};
 use suture_audit_log::{Entry, Hash, NOTE_BYTES_MAX, ProofFile, SignedCheckpoint};
 
@@ -167,7 +167,7 @@ impl Nodes for TileNodes<'_> {
     type Error = Error;
 
     fn node(&mut self, node: Node) -> Result<Hash, Error> {
-        let place = Place::of(node, self.reader.size());
+        let place = TileRange::of(node, self.reader.size());
         let content = self.tile(&place.tile)?;
         let hash = place.hash(content);
         hash.ok_or_else(|| Error::Damaged {

@@ -10,7 +10,7 @@ use crate::padded_archive::Packed;
 use crate::policy::{self, kept};
 use crate::refusals::Court;
 use crate::seal::{self, Embargo};
-use crate::{ChannelError, Place, Refusal, channel_dir, directories, embargo_record};
+use crate::{ChannelDir, ChannelError, Rejection, channel_dir, directories, embargo_record};
 
 /// What was put into the channel.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,11 +32,11 @@ const POLICY_TESTS: &str = "tests";
 /// is replaced.
 ///
 /// # Errors
-/// The name is none, a refusal that is known is not among the statements ([`Refusal::RefusalDropped`]), a line of them can't be
-/// judged ([`Refusal::Doubtful`]), it was put in under embargo before ([`Refusal::UnderEmbargo`], [`Refusal::Shortened`]), it is
+/// The name is none, a refusal that is known is not among the statements ([`Rejection::RefusalDropped`]), a line of them can't be
+/// judged ([`Rejection::Doubtful`]), it was put in under embargo before ([`Rejection::UnderEmbargo`], [`Rejection::Shortened`]), it is
 /// under embargo and public already, it is too long to be encrypted, or the directory can't be written.
 pub fn add_bundle(
-    place: &Place,
+    place: &ChannelDir,
     name: &str,
     bundle: &[u8],
     statements: Option<&[u8]>,
@@ -66,13 +66,13 @@ pub fn add_bundle(
 }
 
 /// What was put in under embargo is not put in beside that in the clear: `reveal` does that, at its time or with a reason.
-fn refuse_sealed(place: &Place, name: &str, bundle: &[u8]) -> Result<(), ChannelError> {
+fn refuse_sealed(place: &ChannelDir, name: &str, bundle: &[u8]) -> Result<(), ChannelError> {
     let digest = embargo_record::sha256(bundle);
     let found = embargo_record::records(place)?.into_iter().find(|(entry, record)| {
         (entry.in_content && record.name == name) || (record.holds() && record.bundle_sha256() == digest)
     });
     match found {
-        Some((_, record)) => Err(Refusal::UnderEmbargo { name: record.name, until: record.until }.into()),
+        Some((_, record)) => Err(Rejection::UnderEmbargo { name: record.name, until: record.until }.into()),
         None => Ok(()),
     }
 }
@@ -83,7 +83,7 @@ fn refuse_sealed(place: &Place, name: &str, bundle: &[u8]) -> Result<(), Channel
 /// # Errors
 /// The directory holds something else than a trust policy, one that nodes can't use, or can't be read; or the channel's
 /// can't be written.
-pub fn add_policy(place: &Place, directory: &Path) -> Result<Added, ChannelError> {
+pub fn add_policy(place: &ChannelDir, directory: &Path) -> Result<Added, ChannelError> {
     let files = policy_files(directory)?;
     policy::check(&files).map_err(|why| {
         ChannelError::input(format!("the trust policy `{}`", directory.display()), why, policy::HELP)
@@ -169,7 +169,7 @@ fn no_policy(directory: &Path, why: String) -> ChannelError {
     ChannelError::input(format!("the trust policy `{}`", directory.display()), why, help)
 }
 
-pub(crate) fn add_clear(place: &Place, name: &str, files: &[Packed]) -> Result<Added, ChannelError> {
+pub(crate) fn add_clear(place: &ChannelDir, name: &str, files: &[Packed]) -> Result<Added, ChannelError> {
     let mut names = Vec::new();
     for file in files {
         let kind = Kind::Bundle(file.name.clone());
@@ -187,7 +187,7 @@ pub(crate) fn add_clear(place: &Place, name: &str, files: &[Packed]) -> Result<A
 }
 
 /// Names of all files that the next publication will contain.
-pub(crate) fn content_names(place: &Place) -> Result<Vec<String>, ChannelError> {
+pub(crate) fn content_names(place: &ChannelDir) -> Result<Vec<String>, ChannelError> {
     let mut names = content_files(place)?;
     names.extend(kept::read(place)?.into_keys().map(target));
     names.sort();
@@ -196,7 +196,7 @@ pub(crate) fn content_names(place: &Place) -> Result<Vec<String>, ChannelError> 
 }
 
 /// Names of all files in `content`.
-pub(crate) fn content_files(place: &Place) -> Result<Vec<String>, ChannelError> {
+pub(crate) fn content_files(place: &ChannelDir) -> Result<Vec<String>, ChannelError> {
     let entries = directories::entries(&place.content())?;
     let names = entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned());
     let mut names: Vec<String> = names.filter(|name| !name.starts_with('.')).collect();
@@ -205,7 +205,7 @@ pub(crate) fn content_files(place: &Place) -> Result<Vec<String>, ChannelError> 
 }
 
 /// Links lead to files that nobody has put into the channel; what is no file has no content to sign.
-pub(crate) fn check_content(place: &Place) -> Result<(), ChannelError> {
+pub(crate) fn check_content(place: &ChannelDir) -> Result<(), ChannelError> {
     let directory = place.content();
     for name in content_files(place)? {
         let path = directory.join(&name);
@@ -219,6 +219,6 @@ pub(crate) fn check_content(place: &Place) -> Result<(), ChannelError> {
     Ok(())
 }
 
-pub(crate) fn put(place: &Place, kind: &Kind, content: &[u8]) -> Result<(), ChannelError> {
+pub(crate) fn put(place: &ChannelDir, kind: &Kind, content: &[u8]) -> Result<(), ChannelError> {
     channel_dir::replace(&place.content().join(kind.target()), content)
 }

@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::limits::FILE_LEN_MAX;
-use crate::{ChannelError, Place, Plan, channel_dir, cleanup, metadata};
+use crate::{ChannelDir, ChannelError, Plan, channel_dir, cleanup, metadata};
 
 /// One file to write, as a whole.
 #[derive(Debug, Clone)]
@@ -69,7 +69,7 @@ impl Write {
 
 /// Writes everything, has `swept` away what is in the channel no more, and gives what could not be done once it was public.
 pub(crate) fn carry_out(
-    place: &Place,
+    place: &ChannelDir,
     plan: &Plan,
     swept: impl FnOnce() -> Result<(), ChannelError>,
 ) -> Result<Vec<String>, ChannelError> {
@@ -103,7 +103,7 @@ pub(crate) fn carry_out(
 }
 
 /// Takes back what was written of a publication that has failed. What can't be now is by the next command.
-fn undone(place: &Place, written: &[Write], error: ChannelError) -> ChannelError {
+fn undone(place: &ChannelDir, written: &[Write], error: ChannelError) -> ChannelError {
     let _ = cleanup::clear(place);
     match written.iter().find(|write| write.is_root()) {
         // Clients follow it already, so it stays.

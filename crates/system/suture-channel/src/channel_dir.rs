@@ -14,7 +14,6 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -27,7 +26,7 @@ use crate::{ChannelError, Keys, Lifetimes, Role, cleanup, directories, metadata}
 
 /// A channel's directory.
 #[derive(Debug, Clone)]
-pub struct Place {
+pub struct ChannelDir {
     directory: PathBuf,
     /// Whom those believe who keep it: whose refusals count.
     trust: Option<TrustRoot>,
@@ -49,10 +48,9 @@ pub(crate) struct Lock(#[expect(dead_code, reason = "the lock is the open file")
 
 /// Version of `channel.toml`.
 const SCHEMA: u32 = 1;
-/// How the names of files begin that are being written.
-pub(crate) const UNFINISHED: &str = ".new-";
+pub(crate) use suture_fs::UNFINISHED;
 
-impl Place {
+impl ChannelDir {
     /// The channel in `directory`.
     pub fn new(directory: &Path) -> Self {
         Self { directory: directory.to_owned(), trust: None }
@@ -204,17 +202,7 @@ pub(crate) fn read(path: &Path, limit: u64) -> Result<Option<Vec<u8>>, ChannelEr
 
 /// Writes a file as a whole or not at all, and lets everyone read it whom the umask lets.
 pub(crate) fn replace(path: &Path, content: &[u8]) -> Result<(), ChannelError> {
-    let directory = path.parent().unwrap_or(Path::new("."));
-    let write = || -> io::Result<()> {
-        let mode = fs::Permissions::from_mode(0o666);
-        let mut file =
-            tempfile::Builder::new().prefix(UNFINISHED).permissions(mode).tempfile_in(directory)?;
-        file.write_all(content)?;
-        file.as_file().sync_all()?;
-        file.persist(path).map_err(|error| error.error)?;
-        File::open(directory)?.sync_all()
-    };
-    write().map_err(ChannelError::at(path))
+    suture_fs::replace(path, |file| file.write_all(content)).map_err(ChannelError::at(path))
 }
 
 /// Removes a file, if it is there.

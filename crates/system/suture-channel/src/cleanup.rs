@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::carry_out::Write;
 use crate::limits::TARGETS_LEN_MAX;
 use crate::published::Published;
-use crate::{ChannelError, Place, Role, channel_dir};
+use crate::{ChannelDir, ChannelError, Role, channel_dir};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -30,7 +30,7 @@ const SCHEMA: u32 = 1;
 const NOTE_LEN_MAX: u64 = 2 * TARGETS_LEN_MAX;
 
 /// Notes what is about to be written. Timestamp and root are not among it: where they are the publication is public, or about to be.
-pub(crate) fn note(place: &Place, writes: &[Write]) -> Result<(), ChannelError> {
+pub(crate) fn note(place: &ChannelDir, writes: &[Write]) -> Result<(), ChannelError> {
     let writes = writes.iter().filter(|write| !write.is_timestamp() && !write.is_root());
     let (targets, metadata): (Vec<&Write>, Vec<_>) =
         writes.partition(|write| write.path.starts_with(place.targets()));
@@ -47,12 +47,12 @@ fn names(writes: &[&Write]) -> BTreeSet<String> {
 }
 
 /// The publication that was noted is complete.
-pub(crate) fn forget(place: &Place) -> Result<(), ChannelError> {
+pub(crate) fn forget(place: &ChannelDir) -> Result<(), ChannelError> {
     channel_dir::remove(&file(place))
 }
 
 /// Takes away what is left. The lock says that nobody is writing.
-pub(crate) fn clear(place: &Place) -> Result<(), ChannelError> {
+pub(crate) fn clear(place: &ChannelDir) -> Result<(), ChannelError> {
     let own = place.directory();
     let pending = own.join("pending");
     for directory in [own.to_owned(), pending, place.content(), place.metadata(), place.targets()] {
@@ -74,7 +74,7 @@ pub(crate) fn clear(place: &Place) -> Result<(), ChannelError> {
 }
 
 /// Takes away what the channel does not show.
-fn take_back(place: &Place, note: &Note) -> Result<(), ChannelError> {
+fn take_back(place: &ChannelDir, note: &Note) -> Result<(), ChannelError> {
     let published = Published::read(place)?;
     let shown: BTreeSet<String> =
         published.files().into_iter().map(|(name, sha256)| format!("{sha256}.{name}")).collect();
@@ -105,6 +105,6 @@ fn inside(directory: &Path, name: &str) -> PathBuf {
     directory.join(Path::new(name).file_name().unwrap_or_default())
 }
 
-pub(crate) fn file(place: &Place) -> PathBuf {
+pub(crate) fn file(place: &ChannelDir) -> PathBuf {
     place.directory().join("pending/publication.json")
 }

@@ -5,9 +5,9 @@ use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
-use crate::{ChannelError, Place};
+use crate::{ChannelDir, ChannelError};
 
-pub(crate) fn create(place: &Place) -> Result<(), ChannelError> {
+pub(crate) fn create(place: &ChannelDir) -> Result<(), ChannelError> {
     for directory in [place.metadata(), place.targets(), place.content(), place.directory().join("pending")] {
         fs::create_dir_all(&directory).map_err(ChannelError::at(&directory))?;
     }
@@ -17,7 +17,7 @@ pub(crate) fn create(place: &Place) -> Result<(), ChannelError> {
 
 /// Makes those again that a copy lacks because they were empty. `content` was not if files are public: without it the next
 /// publication would take every patch away from the nodes.
-pub(crate) fn complete(place: &Place) -> Result<(), ChannelError> {
+pub(crate) fn complete(place: &ChannelDir) -> Result<(), ChannelError> {
     let content = place.content();
     if !content.exists() && !entries(&place.targets())?.is_empty() {
         return Err(ChannelError::input(

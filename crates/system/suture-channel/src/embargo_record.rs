@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use crate::limits::FILE_LEN_MAX;
 use crate::name::{self, Kind, STATEMENTS};
 use crate::padded_archive::Packed;
-use crate::{ChannelError, Place, Refusal, channel_dir, directories, metadata};
+use crate::{ChannelDir, ChannelError, Rejection, channel_dir, directories, metadata};
 
 /// What is known of a bundle under embargo.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,7 +112,7 @@ impl Sealed {
     /// The bundle and the statements about it.
     pub(crate) fn read(
         &self,
-        place: &Place,
+        place: &ChannelDir,
         opaque: &str,
     ) -> Result<(Vec<u8>, Option<Vec<u8>>), ChannelError> {
         let mut files = self.files(place, opaque).map_err(|why| unknown(&[(opaque.to_owned(), why)]))?;
@@ -125,7 +125,7 @@ impl Sealed {
     }
 
     /// Its files, if they are what they were.
-    pub(crate) fn files(&self, place: &Place, opaque: &str) -> Result<Vec<Packed>, String> {
+    pub(crate) fn files(&self, place: &ChannelDir, opaque: &str) -> Result<Vec<Packed>, String> {
         let directory = place.embargo().join(opaque);
         let read = |file: &SealedFile| {
             let content = channel_dir::read(&directory.join(&file.name), FILE_LEN_MAX)
@@ -139,7 +139,7 @@ impl Sealed {
     }
 
     /// Whether it is what it was, with what the world gets of it.
-    fn check(&self, place: &Place, entry: &Entry) -> Result<(), String> {
+    fn check(&self, place: &ChannelDir, entry: &Entry) -> Result<(), String> {
         self.files(place, &entry.opaque)?;
         let target = Kind::Sealed(entry.opaque.clone()).target();
         let is_there = || place.content_sha256(&target).map_err(|error| error.to_string());
@@ -151,7 +151,7 @@ impl Sealed {
 }
 
 /// All that is or was in the channel under embargo, by opaque names.
-pub(crate) fn entries(place: &Place) -> Result<Vec<Entry>, ChannelError> {
+pub(crate) fn entries(place: &ChannelDir) -> Result<Vec<Entry>, ChannelError> {
     let listed = |directory: PathBuf| -> Result<Vec<String>, ChannelError> {
         let entries = directories::entries(&directory)?;
         Ok(entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned()).collect())
@@ -170,7 +170,7 @@ pub(crate) fn entries(place: &Place) -> Result<Vec<Entry>, ChannelError> {
 }
 
 /// What is known of embargoes that hold or of which something is in the channel.
-pub(crate) fn records(place: &Place) -> Result<Vec<(Entry, Sealed)>, ChannelError> {
+pub(crate) fn records(place: &ChannelDir) -> Result<Vec<(Entry, Sealed)>, ChannelError> {
     let known = entries(place)?.into_iter().filter_map(|entry| {
         let record = entry.record.clone().ok()?;
         (entry.in_content || record.state != State::Replaced).then_some((entry, record))
@@ -179,7 +179,7 @@ pub(crate) fn records(place: &Place) -> Result<Vec<(Entry, Sealed)>, ChannelErro
 }
 
 /// Of what nobody here can say what it is or when it ends, with the reason.
-pub(crate) fn all_unknown(place: &Place) -> Result<Vec<(String, String)>, ChannelError> {
+pub(crate) fn all_unknown(place: &ChannelDir) -> Result<Vec<(String, String)>, ChannelError> {
     let unknown = entries(place)?.into_iter().filter_map(|entry| {
         let why = match &entry.record {
             Ok(record) if record.state == State::Replaced && !entry.in_content => None,
@@ -195,7 +195,7 @@ pub(crate) fn all_unknown(place: &Place) -> Result<Vec<(String, String)>, Channe
 pub(crate) fn unknown(unknown: &[(String, String)]) -> ChannelError {
     let lines =
         unknown.iter().map(|(opaque, why)| format!("{}: {why}", Kind::Sealed(opaque.clone()).target()));
-    Refusal::EmbargoUnknown { lines: lines.collect::<Vec<_>>().join("\n") }.into()
+    Rejection::EmbargoUnknown { lines: lines.collect::<Vec<_>>().join("\n") }.into()
 }
 
 fn read_record(path: &Path) -> Result<Sealed, String> {
@@ -211,7 +211,7 @@ fn read_record(path: &Path) -> Result<Sealed, String> {
 
 /// Writes a record with its files, as a whole or not at all.
 pub(crate) fn write(
-    place: &Place,
+    place: &ChannelDir,
     opaque: &str,
     record: &Sealed,
     files: &[Packed],
@@ -238,7 +238,7 @@ fn write_record(directory: &Path, record: &Sealed) -> Result<(), ChannelError> {
 
 /// Takes what is encrypted out, as something else takes its place. Who has it is remembered as long as it is public.
 pub(crate) fn replace(
-    place: &Place,
+    place: &ChannelDir,
     public: &BTreeMap<String, String>,
     opaque: &str,
     record: &Sealed,
@@ -254,7 +254,7 @@ pub(crate) fn replace(
 
 /// Ends an embargo: what is encrypted is taken out, and what was declared holds no more. What is known of it is kept until a
 /// publication has seen whether its case is still secret.
-pub(crate) fn end(place: &Place, opaque: &str, record: &Sealed) -> Result<(), ChannelError> {
+pub(crate) fn end(place: &ChannelDir, opaque: &str, record: &Sealed) -> Result<(), ChannelError> {
     channel_dir::remove(&place.content().join(Kind::Sealed(opaque.to_owned()).target()))?;
     if record.files(place, opaque).is_err() {
         return forget(place, opaque);
@@ -263,12 +263,12 @@ pub(crate) fn end(place: &Place, opaque: &str, record: &Sealed) -> Result<(), Ch
 }
 
 /// Forgets what nobody can read.
-pub(crate) fn forget(place: &Place, opaque: &str) -> Result<(), ChannelError> {
+pub(crate) fn forget(place: &ChannelDir, opaque: &str) -> Result<(), ChannelError> {
     remove_directory(&place.embargo().join(opaque))
 }
 
 /// Removes what is known of what is in the channel no more and which is secret no more: it was replaced, or is among `over`.
-pub(crate) fn sweep(place: &Place, over: &BTreeSet<String>) -> Result<(), ChannelError> {
+pub(crate) fn sweep(place: &ChannelDir, over: &BTreeSet<String>) -> Result<(), ChannelError> {
     for entry in entries(place)? {
         let is_over =
             entry.record.is_ok_and(|record| record.state == State::Replaced || over.contains(&entry.opaque));
@@ -292,12 +292,12 @@ fn remove_directory(directory: &Path) -> Result<(), ChannelError> {
 }
 
 /// A bundle that nodes get twice, in the clear and encrypted or encrypted twice, is one that they refuse.
-pub(crate) fn check_twice(place: &Place) -> Result<(), ChannelError> {
+pub(crate) fn check_twice(place: &ChannelDir) -> Result<(), ChannelError> {
     let mut seen = BTreeSet::new();
     for (_, record) in records(place)?.into_iter().filter(|(entry, _)| entry.in_content) {
         let clear = place.content().join(Kind::Bundle(record.name.clone()).target());
         if clear.exists() || !seen.insert(record.name.clone()) {
-            return Err(Refusal::Twice { name: record.name }.into());
+            return Err(Rejection::Twice { name: record.name }.into());
         }
     }
     Ok(())

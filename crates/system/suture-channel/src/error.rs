@@ -14,7 +14,7 @@ use crate::Role;
 pub enum ChannelError {
     /// What was offered can't be trusted.
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] Rejection),
     /// Something that was given can't be used.
     #[error("{what}: {why}")]
     Input {
@@ -53,7 +53,7 @@ pub enum ChannelError {
 
 /// Why what was offered can't be trusted.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum Refusal {
+pub enum Rejection {
     /// Rollback attack: something older than what is known (TUF 5.3.5, 5.4.3, 5.5.5).
     #[error(
         "rollback: version {offered} of the {role} metadata is offered, and version {known} has been seen before"
@@ -291,7 +291,7 @@ pub enum Refusal {
     Other(String),
 }
 
-impl Refusal {
+impl Rejection {
     /// A word for scripts.
     pub fn code(&self) -> &'static str {
         match self {
@@ -395,7 +395,7 @@ pub(crate) fn shown(text: &str) -> String {
     shown
 }
 
-impl Refusal {
+impl Rejection {
     /// A refusal in somebody else's words.
     pub(crate) fn other(why: impl std::fmt::Display) -> Self {
         Self::Other(shown(&why.to_string()))

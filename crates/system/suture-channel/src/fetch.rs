@@ -23,7 +23,7 @@ use crate::limits::{
     SNAPSHOT_LEN_MAX, TARGETS_LEN_MAX, TIMESTAMP_LEN_MAX, TRIES_MAX,
 };
 use crate::name::Kind;
-use crate::{ChannelError, Identities, Refusal, Role, embargo, identity, metadata, padded_archive, policy};
+use crate::{ChannelError, Identities, Rejection, Role, embargo, identity, metadata, padded_archive, policy};
 
 use chain::Roots;
 use delivery::Directory;
@@ -79,7 +79,7 @@ async fn run(request: &Fetch<'_>) -> Result<Delivery, ChannelError> {
         && !roots.connect(seen, trusted.pinned()).await?
     {
         let what = format!("the datastore `{}`", request.datastore.display());
-        return Err(Refusal::OtherChannel { what }.into());
+        return Err(Rejection::OtherChannel { what }.into());
     }
     let scratch = trusted.scratch()?;
     let loaded = load(request, transport.clone(), &trusted, scratch.path()).await;
@@ -102,7 +102,7 @@ async fn run(request: &Fetch<'_>) -> Result<Delivery, ChannelError> {
         let is_newest = newest.version.get() == version && metadata::digest(newest)? == digest;
         if !(is_newest || trusted.has_digest(version, &digest) || roots.has(version, &digest).await?) {
             let what = format!("what is in `{}`", request.out.display());
-            return Err(Refusal::OtherChannel { what }.into());
+            return Err(Rejection::OtherChannel { what }.into());
         }
     }
     trusted.keep(scratch.path(), request.now)?;
@@ -129,7 +129,7 @@ async fn check_channel(
         first
     };
     if named.iter().any(|named| *named != first) {
-        return Err(Refusal::SignedForAnother { url: request.url.to_string() }.into());
+        return Err(Rejection::SignedForAnother { url: request.url.to_string() }.into());
     }
     Ok(())
 }
@@ -175,9 +175,9 @@ async fn load(
 }
 
 /// TUF 5.3.10, 5.4.4, 5.5.6, 5.6.6 and, for delegated roles, 5.6.7: nothing that has expired counts.
-fn check_expiry(repository: &Repository, now: Timestamp) -> Result<(), Refusal> {
+fn check_expiry(repository: &Repository, now: Timestamp) -> Result<(), Rejection> {
     let check = |role: &str, expired: Timestamp| {
-        if expired > now { Ok(()) } else { Err(Refusal::Expired { role: role.to_owned(), expired, now }) }
+        if expired > now { Ok(()) } else { Err(Rejection::Expired { role: role.to_owned(), expired, now }) }
     };
     check("root", repository.root().signed.expires)?;
     check("timestamp", repository.timestamp().signed.expires)?;
@@ -185,14 +185,14 @@ fn check_expiry(repository: &Repository, now: Timestamp) -> Result<(), Refusal> 
     check("targets", repository.targets().signed.expires)?;
     each_delegated(&repository.targets().signed, &mut |role| match &role.targets {
         Some(targets) => check(&role.name, targets.signed.expires),
-        None => Err(Refusal::RoleDropped { role: role.name.clone() }),
+        None => Err(Rejection::RoleDropped { role: role.name.clone() }),
     })
 }
 
 fn each_delegated(
     targets: &Targets,
-    check: &mut impl FnMut(&schema::DelegatedRole) -> Result<(), Refusal>,
-) -> Result<(), Refusal> {
+    check: &mut impl FnMut(&schema::DelegatedRole) -> Result<(), Rejection>,
+) -> Result<(), Rejection> {
     for role in targets.delegations.iter().flat_map(|delegations| &delegations.roles) {
         check(role)?;
         if let Some(targets) = &role.targets {
@@ -203,8 +203,11 @@ fn each_delegated(
 }
 
 /// The files of a channel in the order of their names, checked against the limits before a byte of them is asked for.
-fn wanted(repository: &Repository, limits: &Limits) -> Result<BTreeMap<Kind, (TargetName, Target)>, Refusal> {
-    let too_much = |what, found, limit| Refusal::TooMuch { what, found, limit };
+fn wanted(
+    repository: &Repository,
+    limits: &Limits,
+) -> Result<BTreeMap<Kind, (TargetName, Target)>, Rejection> {
+    let too_much = |what, found, limit| Rejection::TooMuch { what, found, limit };
     let top = &repository.targets().signed;
     let mut files = BTreeMap::new();
     let mut total: u64 = 0;
@@ -215,7 +218,7 @@ fn wanted(repository: &Repository, limits: &Limits) -> Result<BTreeMap<Kind, (Ta
         }
         // The role that answers for a name, if several list it: the first in the order of delegation (TUF 5.6.7).
         let target = top.find_target(name, false);
-        let target = target.map_err(|_| Refusal::OutsidePaths { name: name.raw().to_owned() })?;
+        let target = target.map_err(|_| Rejection::OutsidePaths { name: name.raw().to_owned() })?;
         let kind = Kind::parse(name.raw())?;
         let is_policy = matches!(kind, Kind::Policy(_));
         let len_max = if is_policy { limits.file_len_max.min(POLICY_LEN_MAX) } else { limits.file_len_max };
@@ -250,7 +253,7 @@ async fn download(
                 continue;
             }
             let sealed = content(repository, name).await?;
-            let damaged = |why| Refusal::Sealed { name: opaque.clone(), why };
+            let damaged = |why| Rejection::Sealed { name: opaque.clone(), why };
             match embargo::unseal(&sealed, request.identities).map_err(damaged)? {
                 None => directory.not_for_us(opaque, target.length),
                 Some(plain) => {
@@ -273,7 +276,7 @@ async fn download(
         let old = request.out.join("trust");
         policy::check_whole(&policy, root, &old)
             .and_then(|()| policy::check(&policy))
-            .map_err(|why| Refusal::TrustPolicy(shown(&why)))?;
+            .map_err(|why| Rejection::TrustPolicy(shown(&why)))?;
     }
     directory.finish(repository, request.now)
 }
@@ -281,7 +284,7 @@ async fn download(
 /// The content of a file, no longer than was signed and with the digest that was signed (TUF 5.7).
 async fn content(repository: &Repository, name: &TargetName) -> Result<Vec<u8>, ChannelError> {
     let stream = repository.read_target(name).await.map_err(explain::target)?;
-    let stream = stream.ok_or_else(|| Refusal::OutsidePaths { name: name.raw().to_owned() })?;
+    let stream = stream.ok_or_else(|| Rejection::OutsidePaths { name: name.raw().to_owned() })?;
     stream.into_vec().await.map_err(explain::target)
 }
 

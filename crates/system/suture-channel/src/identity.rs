@@ -11,7 +11,7 @@ use tough::schema::Root;
 
 use crate::limits::ROOT_LEN_MAX;
 use crate::metadata::{self, Document};
-use crate::{ChannelError, Place};
+use crate::{ChannelDir, ChannelError};
 
 /// The field: the SHA-256 of what is signed of the first root.
 const CHANNEL: &str = "channel_sha256";
@@ -36,7 +36,7 @@ pub(crate) fn of_root(root: &Root) -> Result<Option<String>, ChannelError> {
 }
 
 /// The channel in a directory, of which this is the newest root.
-pub(crate) fn of_place(place: &Place, newest: &Root) -> Result<String, ChannelError> {
+pub(crate) fn of_place(place: &ChannelDir, newest: &Root) -> Result<String, ChannelError> {
     if let Some(channel) = of_root(newest)? {
         return Ok(channel);
     }

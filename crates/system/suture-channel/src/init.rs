@@ -6,7 +6,7 @@ use std::num::NonZeroU64;
 use jiff::Timestamp;
 
 use crate::rotate::{self, RootState};
-use crate::{ChannelError, Keys, Lifetimes, Place, Role, RoleSigner, metadata};
+use crate::{ChannelDir, ChannelError, Keys, Lifetimes, Role, RoleSigner, metadata};
 
 /// What a channel begins with.
 #[derive(Debug, Clone)]
@@ -25,7 +25,7 @@ pub struct Founding {
 /// # Errors
 /// There is a channel already, a role has no keys, or the directory can't be written.
 pub fn init(
-    place: &Place,
+    place: &ChannelDir,
     founding: &Founding,
     signers: &[&dyn RoleSigner],
     now: Timestamp,

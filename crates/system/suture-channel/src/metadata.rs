@@ -15,7 +15,7 @@ use tough::schema::{
 };
 
 use crate::name::PATCHES_PATHS;
-use crate::{ChannelError, Keys, PublicKey, Refusal, Role, RoleSigner, channel_dir, identity};
+use crate::{ChannelError, Keys, PublicKey, Rejection, Role, RoleSigner, channel_dir, identity};
 
 /// The version of the specification that documents name.
 const SPECIFICATION: &str = "1.0.0";
@@ -77,7 +77,7 @@ pub(crate) fn sign<T: schema::Role>(
 ) -> Result<Document<T>, ChannelError> {
     let (missing, candidates) = keys.missing(signers);
     if missing > 0 {
-        return Err(Refusal::KeysMissing { role, missing, candidates }.into());
+        return Err(Rejection::KeysMissing { role, missing, candidates }.into());
     }
     let may: Vec<&PublicKey> = keys.keys.iter().chain(also.iter().flat_map(|keys| &keys.keys)).collect();
     let signatures = signatures(&signed, &may, signers)?;

@@ -9,7 +9,7 @@
 //! ```
 
 use crate::limits::NAME_LEN_MAX;
-use crate::{Refusal, Role};
+use crate::{Rejection, Role};
 
 /// Ending of the file with the statements about a bundle.
 pub const STATEMENTS: &str = ".intoto.jsonl";
@@ -34,8 +34,8 @@ impl Kind {
     ///
     /// # Errors
     /// It is none, or would not be a plain file name.
-    pub fn parse(name: &str) -> Result<Self, Refusal> {
-        let unsafe_name = |why| Refusal::UnsafeName { name: name.escape_debug().to_string(), why };
+    pub fn parse(name: &str) -> Result<Self, Rejection> {
+        let unsafe_name = |why| Rejection::UnsafeName { name: name.escape_debug().to_string(), why };
         let (kind, rest) = name.split_once('.').ok_or_else(|| unsafe_name("it does not say what it is"))?;
         check(rest).map_err(unsafe_name)?;
         match kind {

@@ -9,12 +9,12 @@ use suture_trust::TrustRoot;
 use crate::embargo_record::{self, Entry, Sealed, State};
 use crate::name::{Kind, STATEMENTS};
 use crate::published::Published;
-use crate::{ChannelError, Place, metadata, refusals};
+use crate::{ChannelDir, ChannelError, metadata, refusals};
 
 /// What becomes public with a publication, and what must not.
 #[derive(Debug)]
 pub struct News<'a> {
-    place: &'a Place,
+    place: &'a ChannelDir,
     /// Names in the channel that are new or have new content.
     pub names: &'a [String],
     /// What is signed already, by SHA-256: nothing else is shown to those who have to agree.
@@ -54,7 +54,11 @@ pub struct Bundle {
 }
 
 impl<'a> News<'a> {
-    pub(crate) fn of(place: &'a Place, names: &'a [String], signed: &'a BTreeMap<String, String>) -> Self {
+    pub(crate) fn of(
+        place: &'a ChannelDir,
+        names: &'a [String],
+        signed: &'a BTreeMap<String, String>,
+    ) -> Self {
         Self { place, names, signed, over: RefCell::default() }
     }
 

@@ -19,8 +19,8 @@ use crate::name::Kind;
 use crate::policy::{self, Files, kept};
 use crate::published::{Current, Published};
 use crate::{
-    ChannelError, Keys, News, Place, Refusal, Role, RoleSigner, add, directories, embargo, embargo_record,
-    identity, refusals, rotate,
+    ChannelDir, ChannelError, Keys, News, Rejection, Role, RoleSigner, add, directories, embargo,
+    embargo_record, identity, refusals, rotate,
 };
 
 /// What is to be signed anew.
@@ -59,10 +59,10 @@ pub struct Publication {
 /// Makes a plan and carries it out.
 ///
 /// # Errors
-/// Keys are missing ([`Refusal::KeysMissing`]), a bundle lacks a refusal ([`Refusal::RefusalDropped`]), the trust policy can't
+/// Keys are missing ([`Rejection::KeysMissing`]), a bundle lacks a refusal ([`Rejection::RefusalDropped`]), the trust policy can't
 /// be used, or the directory can't be read or written.
 pub fn publish(
-    place: &Place,
+    place: &ChannelDir,
     scope: Scope,
     signers: &[&dyn RoleSigner],
     now: Time,
@@ -85,7 +85,7 @@ pub fn publish(
 /// # Errors
 /// Those of [`publish`], and those of `agreed`.
 pub fn publish_if<E: From<ChannelError>>(
-    place: &Place,
+    place: &ChannelDir,
     scope: Scope,
     signers: &[&dyn RoleSigner],
     now: Time,
@@ -110,7 +110,7 @@ pub fn publish_if<E: From<ChannelError>>(
 /// # Errors
 /// As [`publish`].
 pub fn plan(
-    place: &Place,
+    place: &ChannelDir,
     scope: Scope,
     signers: &[&dyn RoleSigner],
     now: Time,
@@ -120,7 +120,7 @@ pub fn plan(
 
 /// All that a publication is made from.
 struct Press<'a> {
-    place: &'a Place,
+    place: &'a ChannelDir,
     scope: Scope,
     signers: &'a [&'a dyn RoleSigner],
     now: Time,
@@ -134,7 +134,7 @@ struct Press<'a> {
 
 impl<'a> Press<'a> {
     fn load(
-        place: &'a Place,
+        place: &'a ChannelDir,
         scope: Scope,
         signers: &'a [&'a dyn RoleSigner],
         now: Time,
@@ -392,11 +392,11 @@ fn check_root(root: &Document<Root>, old: Option<&Document<Root>>) -> Result<(),
     sets.extend(old.map(|old| keys_of(&old.signed.signed, Role::Root)).transpose()?);
     let state = rotate::state(&root.signed, &sets);
     if let Some((missing, candidates)) = state.missing.into_iter().find(|(missing, _)| *missing > 0) {
-        return Err(Refusal::KeysMissing { role: Role::Root, missing, candidates }.into());
+        return Err(Rejection::KeysMissing { role: Role::Root, missing, candidates }.into());
     }
     let by = old.into_iter().map(|old| &old.signed.signed).chain([&root.signed.signed]);
     for signed_by in by {
-        signed_by.verify_role(&root.signed).map_err(Refusal::other)?;
+        signed_by.verify_role(&root.signed).map_err(Rejection::other)?;
     }
     Ok(())
 }

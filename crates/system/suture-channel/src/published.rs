@@ -10,7 +10,7 @@ use tough::schema::{Root, Snapshot, Targets, Timestamp};
 
 use crate::limits::{ROOT_LEN_MAX, SNAPSHOT_LEN_MAX, TARGETS_LEN_MAX, TIMESTAMP_LEN_MAX};
 use crate::metadata::{Document, sha256};
-use crate::{ChannelError, Place, Role, directories};
+use crate::{ChannelDir, ChannelError, Role, directories};
 
 /// The newest root, and what the timestamp leads to.
 pub(crate) struct Published {
@@ -29,7 +29,7 @@ pub(crate) struct Current {
 }
 
 impl Published {
-    pub(crate) fn read(place: &Place) -> Result<Self, ChannelError> {
+    pub(crate) fn read(place: &ChannelDir) -> Result<Self, ChannelError> {
         let directory = place.metadata();
         let versions = versions(place)?;
         let newest =
@@ -78,7 +78,7 @@ impl Published {
 }
 
 impl Current {
-    fn read(place: &Place, timestamp: Document<Timestamp>) -> Result<Self, ChannelError> {
+    fn read(place: &ChannelDir, timestamp: Document<Timestamp>) -> Result<Self, ChannelError> {
         let damaged = |what: String| {
             let help = "restore the channel's directory from a copy";
             ChannelError::input(format!("`{}`", place.metadata().display()), what, help)
@@ -101,7 +101,7 @@ impl Current {
     }
 }
 
-fn versions(place: &Place) -> Result<Vec<(Role, u64)>, ChannelError> {
+fn versions(place: &ChannelDir) -> Result<Vec<(Role, u64)>, ChannelError> {
     let entries = directories::entries(&place.metadata())?;
     let version = |name: &str| {
         let (version, file) = name.split_once('.')?;

@@ -25,11 +25,11 @@ use crate::error::shown;
 use crate::limits::FILE_LEN_MAX;
 use crate::name::{Kind, STATEMENTS};
 use crate::published::Published;
-use crate::{ChannelError, Place, Refusal, add, channel_dir, embargo_record, policy};
+use crate::{ChannelDir, ChannelError, Rejection, add, channel_dir, embargo_record, policy};
 
 /// Who judges refusals, and what nodes have been told.
 pub(crate) struct Court<'a> {
-    place: &'a Place,
+    place: &'a ChannelDir,
     /// By whom is believed; a refusal counts by any of them.
     roots: Vec<TrustRoot>,
     /// What is public and may be a refusal, by the bundle.
@@ -56,7 +56,7 @@ pub struct Dropped {
 }
 
 impl<'a> Court<'a> {
-    pub(crate) fn open(place: &'a Place) -> Result<Self, ChannelError> {
+    pub(crate) fn open(place: &'a ChannelDir) -> Result<Self, ChannelError> {
         let public = Published::read(place)?.files();
         let waiting = place.read_content(&Kind::Policy(policy::ROOT.to_owned()).target())?;
         let waiting = waiting.and_then(|text| parse_root(&text));
@@ -80,15 +80,15 @@ impl<'a> Court<'a> {
         let public = self.public.get(&digest).map(|public| self.judge(digest, public)).unwrap_or_default();
         let mut known = remembered.refusals.iter().chain(&public.refusals);
         if let Some((_, dropped)) = known.find(|(said, _)| !offered.refusals.contains_key(*said)) {
-            return Err(Refusal::RefusalDropped { name: name.to_owned(), reason: reason(dropped) }.into());
+            return Err(Rejection::RefusalDropped { name: name.to_owned(), reason: reason(dropped) }.into());
         }
         if !remembered.doubts.is_empty() {
             let file = format!("{digest}{STATEMENTS}");
             let lines = remembered.told();
-            return Err(Refusal::DoubtfulMemory { name: name.to_owned(), file, lines }.into());
+            return Err(Rejection::DoubtfulMemory { name: name.to_owned(), file, lines }.into());
         }
         if !offered.doubts.is_empty() {
-            return Err(Refusal::Doubtful { name: name.to_owned(), lines: offered.told() }.into());
+            return Err(Rejection::Doubtful { name: name.to_owned(), lines: offered.told() }.into());
         }
         self.add(digest, &offered)
     }
@@ -198,7 +198,7 @@ impl Judged {
         };
         verified.of(Says::Refused).for_each(|refusal| add(refusal.index, &refusal.principal));
         let mut doubtful = Vec::new();
-        for rejected in verified.doubtful() {
+        for rejected in verified.unverifiable() {
             match &rejected.principal {
                 // Somebody has signed it who may refuse, and what they say only others can read.
                 Some(principal) => add(rejected.index, principal),
@@ -232,7 +232,7 @@ fn told(rejected: &Rejected, root: &TrustRoot) -> String {
 }
 
 /// The same for everything that is about to be published, whoever has put it there.
-pub(crate) fn keep_all(place: &Place) -> Result<(), ChannelError> {
+pub(crate) fn keep_all(place: &ChannelDir) -> Result<(), ChannelError> {
     let court = Court::open(place)?;
     for target in add::content_names(place)? {
         let Ok(Kind::Bundle(name)) = Kind::parse(&target) else { continue };
@@ -258,7 +258,7 @@ pub(crate) fn keep_all(place: &Place) -> Result<(), ChannelError> {
 ///
 /// # Errors
 /// Nobody is known here who could have signed anything, or the directory can't be read or written.
-pub fn drop_doubtful(place: &Place, bundle: &[u8]) -> Result<Vec<Dropped>, ChannelError> {
+pub fn forget_unverifiable(place: &ChannelDir, bundle: &[u8]) -> Result<Vec<Dropped>, ChannelError> {
     let _lock = place.lock()?;
     let court = Court::open(place)?;
     let digest = Digest::of(bundle);
@@ -287,7 +287,7 @@ pub fn drop_doubtful(place: &Place, bundle: &[u8]) -> Result<Vec<Dropped>, Chann
 
 /// The trust root of the policy that is public, if it can be read: what nodes go by.
 pub(crate) fn public_root(
-    place: &Place,
+    place: &ChannelDir,
     public: &BTreeMap<String, String>,
 ) -> Result<Option<TrustRoot>, ChannelError> {
     let name = Kind::Policy(policy::ROOT.to_owned()).target();
@@ -301,7 +301,7 @@ fn parse_root(text: &[u8]) -> Option<TrustRoot> {
 
 /// What nodes have been told that may be a refusal. What can't be read of a bundle's statements is about that bundle.
 fn public_refusals(
-    place: &Place,
+    place: &ChannelDir,
     public: &BTreeMap<String, String>,
     roots: &[TrustRoot],
 ) -> Result<BTreeMap<Digest, Lines>, ChannelError> {
@@ -328,7 +328,7 @@ fn public_refusals(
 }
 
 /// A file that is public, as it was published.
-fn public_file(place: &Place, name: &str, digest: &str) -> Result<Vec<u8>, ChannelError> {
+fn public_file(place: &ChannelDir, name: &str, digest: &str) -> Result<Vec<u8>, ChannelError> {
     let path = place.targets().join(format!("{digest}.{name}"));
     // One that was lost is written again from what the channel contains.
     for content in [channel_dir::read(&path, FILE_LEN_MAX)?, place.read_content(name)?] {

@@ -11,7 +11,7 @@ use crate::name::{Kind, STATEMENTS};
 use crate::policy::{Files, kept};
 use crate::published::Published;
 use crate::refusals::Court;
-use crate::{ChannelError, Place, channel_dir, metadata};
+use crate::{ChannelDir, ChannelError, channel_dir, metadata};
 
 /// A file that was taken out.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,7 +27,12 @@ pub struct Removed {
 }
 
 impl Removed {
-    fn new(place: &Place, public: &BTreeMap<String, String>, name: String, sha256: Option<String>) -> Self {
+    fn new(
+        place: &ChannelDir,
+        public: &BTreeMap<String, String>,
+        name: String,
+        sha256: Option<String>,
+    ) -> Self {
         let is_public = public.contains_key(&name);
         let served = sha256.as_ref().filter(|sha256| public.get(&name) != Some(sha256));
         let served = served.map(|sha256| place.targets().join(format!("{sha256}.{name}")));
@@ -62,7 +67,7 @@ pub struct Taken {
 ///
 /// # Errors
 /// There is no such bundle; nobody can say when its embargo ends, and `early` is not given; or the directory can't be written.
-pub fn remove(place: &Place, name: &str, early: bool) -> Result<Taken, ChannelError> {
+pub fn remove(place: &ChannelDir, name: &str, early: bool) -> Result<Taken, ChannelError> {
     let _lock = place.lock()?;
     let public = Published::read(place)?.files();
     let mut taken = Taken::default();
@@ -106,7 +111,7 @@ pub fn remove(place: &Place, name: &str, early: bool) -> Result<Taken, ChannelEr
 }
 
 /// Statements go with their bundle: without it they would be of nothing, and it without them not what policy agreed to.
-fn refuse_statements(place: &Place, name: &str) -> Result<(), ChannelError> {
+fn refuse_statements(place: &ChannelDir, name: &str) -> Result<(), ChannelError> {
     match name.strip_suffix(STATEMENTS) {
         Some(bundle) if exists(place, &format!("bundle.{bundle}")) => Err(ChannelError::input(
             format!("`{}`", name.escape_debug()),
@@ -140,7 +145,7 @@ fn nothing(name: &str, held: &[Held]) -> ChannelError {
 ///
 /// # Errors
 /// No policy waits, the public one can't be had, or the directory can't be written; nothing is changed then.
-pub fn remove_policy(place: &Place) -> Result<Vec<Removed>, ChannelError> {
+pub fn remove_policy(place: &ChannelDir) -> Result<Vec<Removed>, ChannelError> {
     let _lock = place.lock()?;
     let public = Published::read(place)?.files();
     let restored = public_policy(place, &public)?;
@@ -170,7 +175,7 @@ pub fn remove_policy(place: &Place) -> Result<Vec<Removed>, ChannelError> {
 }
 
 /// The trust policy that nodes get.
-fn public_policy(place: &Place, public: &BTreeMap<String, String>) -> Result<Files, ChannelError> {
+fn public_policy(place: &ChannelDir, public: &BTreeMap<String, String>) -> Result<Files, ChannelError> {
     let mut files = Files::new();
     for (target, sha256) in public {
         let Ok(Kind::Policy(name)) = Kind::parse(target) else { continue };
@@ -187,7 +192,7 @@ fn public_policy(place: &Place, public: &BTreeMap<String, String>) -> Result<Fil
 }
 
 /// Refusals of what goes, so that they are known if it comes again.
-fn remember(place: &Place, name: &str, [bundle, statements]: &[String; 2]) -> Result<(), ChannelError> {
+fn remember(place: &ChannelDir, name: &str, [bundle, statements]: &[String; 2]) -> Result<(), ChannelError> {
     let read = |name: &String| channel_dir::read(&place.content().join(name), FILE_LEN_MAX);
     match (read(bundle)?, read(statements)?) {
         (Some(bundle), Some(statements)) => Court::open(place)?.remember(name, &bundle, &statements),
@@ -196,7 +201,7 @@ fn remember(place: &Place, name: &str, [bundle, statements]: &[String; 2]) -> Re
 }
 
 fn take_out(
-    place: &Place,
+    place: &ChannelDir,
     public: &BTreeMap<String, String>,
     name: String,
 ) -> Result<Option<Removed>, ChannelError> {
@@ -207,6 +212,6 @@ fn take_out(
     Ok(Some(Removed::new(place, public, name, sha256)))
 }
 
-fn exists(place: &Place, name: &str) -> bool {
+fn exists(place: &ChannelDir, name: &str) -> bool {
     place.content().join(name).exists()
 }

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use crate::add::{self, Added};
 use crate::embargo_record::{self, Entry, Sealed};
 use crate::name::Kind;
-use crate::{ChannelError, Place, Refusal};
+use crate::{ChannelDir, ChannelError, Rejection};
 
 /// What was revealed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,8 +23,8 @@ pub struct Revealed {
 ///
 /// # Errors
 /// Nothing of that name is under embargo, the disclosure time has not come and `early` is not given
-/// ([`Refusal::Embargoed`]), or the directory can't be read or written.
-pub fn reveal(place: &Place, name: &str, early: bool, now: Timestamp) -> Result<Revealed, ChannelError> {
+/// ([`Rejection::Embargoed`]), or the directory can't be read or written.
+pub fn reveal(place: &ChannelDir, name: &str, early: bool, now: Timestamp) -> Result<Revealed, ChannelError> {
     let _lock = place.lock()?;
     let known = embargo_record::records(place)?;
     let (entry, record) = find(place, &known, name)?;
@@ -32,7 +32,7 @@ pub fn reveal(place: &Place, name: &str, early: bool, now: Timestamp) -> Result<
     let due = |other: &Sealed| early || !other.holds() || other.until <= now;
     let mut same = known.iter().map(|(_, other)| other).filter(|other| is_same(other));
     if let Some(held) = same.find(|other| !due(other)) {
-        return Err(Refusal::Embargoed { name: held.name.clone(), until: held.until, now }.into());
+        return Err(Rejection::Embargoed { name: held.name.clone(), until: held.until, now }.into());
     }
     refuse_other(place, entry, record)?;
     let files = record.files(place, &entry.opaque);
@@ -47,7 +47,7 @@ pub fn reveal(place: &Place, name: &str, early: bool, now: Timestamp) -> Result<
 }
 
 /// One that was taken out does not take the place of another that is there in the clear.
-fn refuse_other(place: &Place, entry: &Entry, record: &Sealed) -> Result<(), ChannelError> {
+fn refuse_other(place: &ChannelDir, entry: &Entry, record: &Sealed) -> Result<(), ChannelError> {
     let there = place.content_sha256(&Kind::Bundle(record.name.clone()).target())?;
     match there {
         Some(there) if !entry.in_content && there != record.bundle_sha256() => {
@@ -61,7 +61,7 @@ fn refuse_other(place: &Place, entry: &Entry, record: &Sealed) -> Result<(), Cha
 
 /// The one that is in the channel, or else the one that is secret for the longest.
 fn find<'a>(
-    place: &Place,
+    place: &ChannelDir,
     known: &'a [(Entry, Sealed)],
     name: &str,
 ) -> Result<&'a (Entry, Sealed), ChannelError> {

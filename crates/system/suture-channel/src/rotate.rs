@@ -10,7 +10,7 @@ use tough::schema::{Root, Signature, Signed};
 use crate::limits::ROOT_LEN_MAX;
 use crate::metadata::{self, Document, keys_of};
 use crate::published::Published;
-use crate::{ChannelError, Keys, Place, PublicKey, Role, RoleSigner, channel_dir, identity};
+use crate::{ChannelDir, ChannelError, Keys, PublicKey, Role, RoleSigner, channel_dir, identity};
 
 /// Keys that roles get instead of those they have.
 #[derive(Debug, Clone, Default)]
@@ -45,7 +45,7 @@ impl RootState {
 /// # Errors
 /// There is nothing to change and nothing to sign, or the directory can't be read or written.
 pub fn rotate(
-    place: &Place,
+    place: &ChannelDir,
     rotation: &Rotation,
     signers: &[&dyn RoleSigner],
     now: Timestamp,
@@ -83,7 +83,7 @@ pub fn rotate(
 
 /// The root that waits; one that is published already is left from a publication that was cut short.
 pub(crate) fn read_pending(
-    place: &Place,
+    place: &ChannelDir,
     published: Option<&Document<Root>>,
 ) -> Result<Option<Document<Root>>, ChannelError> {
     let pending: Option<Document<Root>> = Document::read(&place.pending_root(), ROOT_LEN_MAX)?;
@@ -93,7 +93,7 @@ pub(crate) fn read_pending(
 
 /// Writes a root that waits, with the signatures that it has and those that the signers give.
 pub(crate) fn put_pending(
-    place: &Place,
+    place: &ChannelDir,
     root: Root,
     mut signatures: Vec<Signature>,
     old: Option<&Root>,
@@ -139,7 +139,7 @@ fn changed(
     metadata::root(version, expires, &named, channel)
 }
 
-fn no_root(place: &Place) -> ChannelError {
+fn no_root(place: &ChannelDir) -> ChannelError {
     let what = format!("`{}`", place.pending_root().display());
     ChannelError::input(what, "there is no root, neither published nor waiting", "restore it from a copy")
 }

@@ -10,7 +10,7 @@ use crate::embargo_record::{self, Sealed};
 use crate::name::{Kind, STATEMENTS};
 use crate::padded_archive::{self, Packed};
 use crate::published::Published;
-use crate::{ChannelError, Place, Refusal, channel_dir, directories};
+use crate::{ChannelDir, ChannelError, Rejection, channel_dir, directories};
 
 /// That and how something must not be known yet.
 pub struct Embargo<'a> {
@@ -24,7 +24,7 @@ pub struct Embargo<'a> {
 
 /// Puts it in encrypted. Nothing is taken out before that is done: who is stopped in between has both, and `publish` refuses that.
 pub(crate) fn add(
-    place: &Place,
+    place: &ChannelDir,
     name: &str,
     files: &[Packed],
     embargo: &Embargo<'_>,
@@ -39,7 +39,7 @@ pub(crate) fn add(
     if let Some(until) = later.map(|record| record.until).max().filter(|until| *until > embargo.until)
         && !embargo.early
     {
-        return Err(Refusal::Shortened { name: name.to_owned(), until, wanted: embargo.until }.into());
+        return Err(Rejection::Shortened { name: name.to_owned(), until, wanted: embargo.until }.into());
     }
     let parcel = padded_archive::pack(files).map_err(|why| input(why, "make the bundle smaller"))?;
     let encrypted = embargo::seal(&parcel, embargo.recipients)?;
@@ -67,7 +67,7 @@ pub(crate) fn add(
 
 /// What has been public can't be made secret again, under no name; whatever else is in the channel in the clear can.
 fn refuse_public(
-    place: &Place,
+    place: &ChannelDir,
     public: &BTreeMap<String, String>,
     bundle: &Packed,
 ) -> Result<(), ChannelError> {
@@ -88,7 +88,7 @@ fn refuse_public(
 }
 
 /// Takes a bundle in the clear with its statements out of what is to be published.
-fn remove_clear(place: &Place, name: &str) -> Result<Vec<String>, ChannelError> {
+fn remove_clear(place: &ChannelDir, name: &str) -> Result<Vec<String>, ChannelError> {
     let mut removed = Vec::new();
     for name in [name.to_owned(), format!("{name}{STATEMENTS}")] {
         let target = Kind::Bundle(name).target();

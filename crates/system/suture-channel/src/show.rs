@@ -8,7 +8,7 @@ use tough::schema::Root;
 use crate::metadata::{Document, keys_of, sha256};
 use crate::published::Published;
 use crate::rotate::{self, RootState};
-use crate::{ChannelError, Keys, Place, PublicKey, Refusal, Role, add, embargo_record};
+use crate::{ChannelDir, ChannelError, Keys, PublicKey, Rejection, Role, add, embargo_record};
 
 /// A channel at a moment.
 #[derive(Debug, Clone)]
@@ -72,7 +72,7 @@ pub struct SealedView {
 ///
 /// # Errors
 /// There is none in the directory, or it is damaged.
-pub fn show(place: &Place, now: Timestamp) -> Result<Overview, ChannelError> {
+pub fn show(place: &ChannelDir, now: Timestamp) -> Result<Overview, ChannelError> {
     let settings = place.settings()?;
     let published = Published::read(place)?;
     let waiting = rotate::read_pending(place, published.root.as_ref())?;
@@ -140,7 +140,7 @@ pub fn show_root(file: &[u8], now: Timestamp) -> Result<Overview, ChannelError> 
     let roles = roles.collect::<Result<_, ChannelError>>()?;
     let signed = rotate::state(&document.signed, &[keys_of(root, Role::Root)?]);
     if signed.is_complete() {
-        root.verify_role(&document.signed).map_err(Refusal::other)?;
+        root.verify_role(&document.signed).map_err(Rejection::other)?;
     }
     let pending = Some(signed).filter(|state| !state.is_complete());
     Ok(Overview { roles, pending, targets: Vec::new(), sealed: Vec::new(), unknown: Vec::new() })
@@ -172,7 +172,7 @@ fn version_and_expiry(published: &Published, role: Role) -> Option<(u64, Timesta
     }
 }
 
-fn targets(place: &Place, published: &Published) -> Result<Vec<TargetView>, ChannelError> {
+fn targets(place: &ChannelDir, published: &Published) -> Result<Vec<TargetView>, ChannelError> {
     let mut views: BTreeMap<String, TargetView> = BTreeMap::new();
     let lists = published.current.iter().flat_map(|current| [&current.targets, &current.patches]);
     for (name, target) in lists.flat_map(|list| &list.signed.signed.targets) {

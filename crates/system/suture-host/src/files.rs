@@ -10,6 +10,7 @@ use std::path::Path;
 use suture_delta::Delta;
 use suture_delta::format::{self, DeltaId};
 use suture_elf::skippable;
+use suture_fs::{directory_of, replace};
 
 use crate::Failure;
 
@@ -221,25 +222,6 @@ pub fn make_executable(path: &Path) -> Result<(), Failure> {
     made.map_err(|error| {
         Failure::unexpected(format!("`{}` can't be made executable", path.display())).why(&error)
     })
-}
-
-fn replace<E: From<std::io::Error>>(
-    path: &Path,
-    write: impl FnOnce(&mut File) -> Result<(), E>,
-) -> Result<(), E> {
-    let mut file = tempfile::Builder::new().permissions(permissions()).tempfile_in(directory_of(path))?;
-    write(file.as_file_mut())?;
-    file.as_file().sync_all()?;
-    file.persist(path).map(drop).map_err(|error| error.error.into())
-}
-
-fn directory_of(path: &Path) -> &Path {
-    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
-}
-
-/// What `creat` would give; the umask takes its part.
-fn permissions() -> std::fs::Permissions {
-    std::os::unix::fs::PermissionsExt::from_mode(0o666)
 }
 
 fn read_up_to(path: &Path, role: &str, limit: u64) -> Result<Vec<u8>, Failure> {

@@ -4,7 +4,7 @@
 //! many. What is only kept from files can be given up for others and counts as free; that something could be swapped out does not.
 
 use suture_delta::model::Range;
-use suture_livepatch::image::{PatchImage, State};
+use suture_livepatch::image::{ImageState, PatchImage};
 use suture_livepatch::operation::Goal;
 use suture_livepatch::outcome::Refusal;
 use suture_livepatch::switch::Direction;
@@ -25,7 +25,7 @@ const FIRST: (&str, &str, [&str; 2]) =
 
 /// Whether an operation takes memory: one that makes new code run does. The way back is open always.
 pub(crate) fn is_needed(goal: Goal, image: &PatchImage, is_settled: bool) -> bool {
-    let is_there = image.head.state == State::Applied && image.head.switch && is_settled;
+    let is_there = image.head.state == ImageState::Applied && image.head.switch && is_settled;
     !is_there && !matches!(goal, Goal::Revert | Goal::Toggle(Direction::Off))
 }
 

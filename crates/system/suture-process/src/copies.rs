@@ -8,7 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use suture_delta::model::JUMP_LEN;
 use suture_livepatch::image::{
-    CHANGED_AT_OFFSET, DATA_SAVED_OFFSET, PatchImage, RecordedCopy, STATE_OFFSET, SWITCH_OFFSET, State,
+    CHANGED_AT_OFFSET, DATA_SAVED_OFFSET, ImageState, PatchImage, RecordedCopy, STATE_OFFSET, SWITCH_OFFSET,
 };
 use suture_livepatch::memory::Memory as _;
 use suture_livepatch::modules::{MARK_LEN, Mark, Module};
@@ -30,7 +30,7 @@ impl TargetProcess {
     pub(crate) fn is_lost(&self, image: &PatchImage) -> bool {
         let record = &image.record;
         let is_empty = record.sites.is_empty() && record.overwrites.is_empty();
-        if image.head.state == State::Reverted || is_empty {
+        if image.head.state == ImageState::Reverted || is_empty {
             return false;
         }
         match self.module_of(image) {
@@ -58,10 +58,10 @@ impl TargetProcess {
     pub(crate) fn forget_lost(&mut self, unix_s: u64) -> Result<(), Refusal> {
         for mut image in std::mem::take(&mut self.lost) {
             let base = image.record.image.start;
-            image.head.state = State::Reverted;
+            image.head.state = ImageState::Reverted;
             (image.head.switch, image.head.data_saved, image.head.changed_at) = (false, false, unix_s);
             let writes = [
-                (STATE_OFFSET, &[State::Reverted.code()][..]),
+                (STATE_OFFSET, &[ImageState::Reverted.code()][..]),
                 (SWITCH_OFFSET, &[0]),
                 (DATA_SAVED_OFFSET, &[0]),
                 (CHANGED_AT_OFFSET, &unix_s.to_le_bytes()),

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use suture_delta::model::Range;
 use suture_livepatch::image::PatchImage;
 use suture_livepatch::install::Installation;
-use suture_livepatch::operation::{Call, Expected, Input, Throw};
-use suture_livepatch::outcome::Refusal;
+use suture_livepatch::operation::{Call, Commit, Expected, Input};
+use suture_livepatch::outcome::{Fault, Refusal};
 use suture_livepatch::stack_check::{self, Forbidden, Verdict};
 use suture_livepatch::switch::Write;
 
@@ -137,7 +137,7 @@ impl<'p, 'j> Executor<'p, 'j> {
         if let Err(error) =
             writer::while_running(&self.target.memory, |writer| install::refill(writer, installation))
         {
-            return Ok(Input::Failed(format!("filling {:#x}: {error}", image.start)));
+            return Ok(Input::Failed(Fault::Write { address: image.start, error: error.to_string() }));
         }
         self.choose(installation)?;
         Ok(Input::Done)
@@ -162,16 +162,19 @@ impl<'p, 'j> Executor<'p, 'j> {
         Ok(match (called, returned) {
             (Ok(Called::Returned(result)), Ok(())) => Input::Returned(result),
             (Ok(Called::Crashed(signal)), Ok(())) => Input::Crashed(signal),
-            (Ok(Called::StillRunning), _) => Input::Failed(format!(
-                "{} had not returned after {FUNCTION_MAX:?}; thread {tid} goes on with it",
-                call.what
-            )),
-            (Err(error), _) | (_, Err(error)) => Input::Failed(format!("running {}: {error}", call.what)),
+            (Ok(Called::StillRunning), _) => Input::Failed(Fault::CallPending {
+                function: call.what.to_owned(),
+                waited: FUNCTION_MAX,
+                thread: tid,
+            }),
+            (Err(error), _) | (_, Err(error)) => {
+                Input::Failed(Fault::Call { function: call.what.to_owned(), error: error.to_string() })
+            }
         })
     }
 
     /// Stops the process, and writes if every thread is clear.
-    pub(crate) fn throw(&mut self, throw: &Throw) -> Input {
+    pub(crate) fn throw(&mut self, throw: &Commit) -> Input {
         let target = self.target;
         if !self.is_alone {
             if let Some(pid) = proc::memory_sharer(target.pid) {
@@ -213,7 +216,7 @@ impl<'p, 'j> Executor<'p, 'j> {
         match result {
             Ok(()) => Input::Switched { pause_us },
             Err(StopError::Refused(why)) => Input::Refused { why, pause_us },
-            Err(StopError::Act(error)) => Input::Failed(format!("writing to the process: {error}")),
+            Err(StopError::Act(error)) => Input::Failed(Fault::Switch { error: error.to_string() }),
         }
     }
 
@@ -375,7 +378,7 @@ fn check_calls(loan: &mut BorrowedThread<'_>, stub: u64) -> Result<(), Refusal> 
 
 /// Writes what stands there already wherever a throw is going to write: afterwards the pages are in memory and the process's own.
 /// What is written belongs to patching alone, or is code that is as expected.
-fn rehearse(target: &TargetProcess, writer: &Writer<'_>, throw: &Throw) -> io::Result<()> {
+fn rehearse(target: &TargetProcess, writer: &Writer<'_>, throw: &Commit) -> io::Result<()> {
     for write in &throw.writes {
         let Write::Bytes { address, bytes } = write else { continue };
         let mut found = vec![0; bytes.len()];
@@ -394,7 +397,7 @@ fn rehearse(target: &TargetProcess, writer: &Writer<'_>, throw: &Throw) -> io::R
 fn write(
     target: &TargetProcess,
     writer: &Writer<'_>,
-    throw: &Throw,
+    throw: &Commit,
     stand: &dyn Fn() -> bool,
 ) -> Result<(), StopError> {
     as_expected(target, throw)?;
@@ -416,7 +419,7 @@ fn write(
     Ok(())
 }
 
-fn as_expected(target: &TargetProcess, throw: &Throw) -> Result<(), StopError> {
+fn as_expected(target: &TargetProcess, throw: &Commit) -> Result<(), StopError> {
     let addresses: Vec<u64> = throw.expected.iter().map(|expected| expected.address).collect();
     let found =
         target.memory.through(|thread| sys::read_pieces::<5>(thread, &addresses)).map_err(StopError::Act)?;

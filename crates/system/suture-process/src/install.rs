@@ -12,7 +12,7 @@ use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 
 use suture_delta::model::Range;
-use suture_livepatch::image::{PatchImage, State};
+use suture_livepatch::image::{ImageState, PatchImage};
 use suture_livepatch::install::Installation;
 use suture_livepatch::link::{PAGE, Part, Protection};
 use suture_livepatch::maps::Mapping;
@@ -280,7 +280,7 @@ impl Left {
 pub(crate) fn is_whole(maps: &[Mapping], image: &PatchImage) -> bool {
     let stack = image.record.call_stack.start;
     let mapping = maps.iter().find(|mapping| mapping.range.contains(stack));
-    image.head.state != State::Installed || mapping.is_some_and(|mapping| mapping.writable)
+    image.head.state != ImageState::Installed || mapping.is_some_and(|mapping| mapping.writable)
 }
 
 /// The place of a patch image that never came to stand there, if the first of these mappings is its beginning.
@@ -320,9 +320,9 @@ fn left_descriptors(pid: i32) -> Vec<u64> {
 
 /// Fills a mapped patch image again. What belongs to the unwinders in its head stays as it is.
 pub(crate) fn refill(writer: &Writer<'_>, installation: &Installation) -> io::Result<()> {
-    use suture_livepatch::image::{STATE_OFFSET, State, UNWINDER_OBJECT_LEN, UNWINDER_OBJECT_OFFSETS};
+    use suture_livepatch::image::{ImageState, STATE_OFFSET, UNWINDER_OBJECT_LEN, UNWINDER_OBJECT_OFFSETS};
     let base = installation.image.record.image.start;
-    writer.write(base + STATE_OFFSET, &[State::Installed.code()])?;
+    writer.write(base + STATE_OFFSET, &[ImageState::Installed.code()])?;
     for part in &installation.parts {
         if part.range.start != base {
             writer.write(part.range.start, &part.bytes)?;

@@ -23,8 +23,6 @@ use suture_livepatch::outcome::Refusal;
 
 use crate::{lock, sys};
 
-/// Names a directory to use in place of the default.
-const STATE_DIR_VARIABLE: &str = "SUTURE_STATE_DIR";
 /// Longest journal of one process that is read back, in bytes.
 const JOURNAL_LEN_MAX: u64 = 16 << 20;
 
@@ -76,14 +74,13 @@ pub(crate) struct Journal {
 impl Journal {
     /// Opens the journal of process `pid`, started at `start` (ticks since boot), waiting until then for
     /// another patcher to finish with it.
-    pub(crate) fn open(pid: i32, start: u64, until: Instant) -> Result<Self, Refusal> {
-        let directory = directory();
+    pub(crate) fn open(directory: &Path, pid: i32, start: u64, until: Instant) -> Result<Self, Refusal> {
         let path = directory.join(format!("{pid}-{start}.journal"));
         let failed = |error: &io::Error| Refusal::Journal {
             path: path.display().to_string(),
             error: error.to_string(),
         };
-        create_directory(&directory).map_err(|error| failed(&error))?;
+        create_directory(directory).map_err(|error| failed(&error))?;
         let lock = open(&directory.join(format!("{pid}-{start}.lock"))).map_err(|error| failed(&error))?;
         lock::lock_in_time(&lock, until)?;
         let file = open(&path).map_err(|error| failed(&error))?;
@@ -127,19 +124,6 @@ impl Journal {
             Entry::Returned => None,
             Entry::Process { .. } | Entry::Begin { .. } | Entry::End { .. } => lent,
         })
-    }
-}
-
-fn directory() -> PathBuf {
-    if let Some(named) = std::env::var_os(STATE_DIR_VARIABLE) {
-        return named.into();
-    }
-    if sys::effective_uid() == 0 {
-        return "/run/suture".into();
-    }
-    match std::env::var_os("XDG_RUNTIME_DIR") {
-        Some(runtime) => Path::new(&runtime).join("suture"),
-        None => std::env::temp_dir().join(format!("suture-{}", sys::effective_uid())),
     }
 }
 

@@ -16,6 +16,7 @@
 mod address_space;
 mod cgroup;
 mod cgroup_memory;
+mod config;
 mod copies;
 mod cpus;
 mod events;
@@ -48,12 +49,13 @@ mod together;
 mod tracee;
 mod writer;
 
+pub use config::Config;
 pub use events::{ProcessEvent, ProcessEvents};
-pub use operation::{Patch, Request, operate, operate_on_several};
+pub use operation::{Patch, Request, operate};
 pub use patience::{interrupt, is_interrupted};
 pub use sys::{
-    Readiness, be_as_usual, be_modest, be_urgent, calls_made, effective_uid, leave_out_name_services,
-    user_name,
+    Readiness, calls_made, effective_uid, leave_out_name_services, use_idle_priority, use_normal_priority,
+    use_realtime_priority, user_name,
 };
 pub use target::{Patchability, TargetProcess};
 

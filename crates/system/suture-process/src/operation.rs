@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use suture_delta::model::Delta;
-use suture_livepatch::image::{PatchImage, State};
+use suture_livepatch::image::{ImageState, PatchImage};
 use suture_livepatch::joint::Joint;
 use suture_livepatch::operation::{Effect, Goal, Input, Now, Operation};
-use suture_livepatch::outcome::{End, Outcome, Refusal};
+use suture_livepatch::outcome::{End, Fault, Outcome, Refusal};
 use suture_livepatch::switch::{Direction, Write};
 
+use crate::config::Config;
 use crate::executor::Executor;
 use crate::install::InstallError;
 use crate::journal::{Entry, Journal};
@@ -78,23 +79,19 @@ const BACK_MIN: Duration = Duration::from_secs(5);
 /// How often another place is looked for when the one that was free is taken meanwhile.
 const PLACES_MAX: usize = 8;
 
-/// Carries out one operation on process `pid`.
-pub fn operate(pid: i32, request: &Request<'_>) -> Outcome {
-    match operate_on_several(pid, std::slice::from_ref(request)) {
-        Ok(mut outcomes) => outcomes.swap_remove(0),
-        Err((_, outcome)) => outcome,
-    }
-}
-
 /// Carries out operations with the same goal for several patches: all of them, their switches thrown in one stop of the process, or none.
 /// An outcome for each; there must be one at least.
 ///
 /// # Errors
 /// Which patch was refused, and why. The process is as it was before, or the outcome says in what it is not.
-pub fn operate_on_several(pid: i32, requests: &[Request<'_>]) -> Result<Vec<Outcome>, (usize, Outcome)> {
+pub fn operate(
+    config: &Config,
+    pid: i32,
+    requests: &[Request<'_>],
+) -> Result<Vec<Outcome>, (usize, Outcome)> {
     let _modest = Modest::begin();
     sys::outlive_file_limits();
-    carry_out(pid, requests).map_err(|(which, outcome)| (which, with_cause(pid, outcome)))
+    carry_out(config, pid, requests).map_err(|(which, outcome)| (which, with_cause(pid, outcome)))
 }
 
 /// The outcome of an operation that was refused, with what was in the way of it in the first place.
@@ -134,10 +131,10 @@ fn has_gone_by(pid: i32, time: Duration) -> bool {
     }
 }
 
-fn carry_out(pid: i32, requests: &[Request<'_>]) -> Result<Vec<Outcome>, (usize, Outcome)> {
+fn carry_out(config: &Config, pid: i32, requests: &[Request<'_>]) -> Result<Vec<Outcome>, (usize, Outcome)> {
     let begun = Instant::now();
     let deadline = requests.iter().map(|request| request.deadline).max().unwrap_or_default();
-    let (_lock, mut journal) = begin(pid, deadline).map_err(|why| (0, refused(why)))?;
+    let (_lock, mut journal) = begin(config, pid, deadline).map_err(|why| (0, refused(why)))?;
     let replaced = if requests.iter().any(|request| request.replace) {
         replacement::find(pid, requests).map_err(|(which, why)| (which, refused(why)))?
     } else {
@@ -296,11 +293,11 @@ enum Attempt {
 }
 
 /// The process is this patcher's alone while the lock lives.
-fn begin(pid: i32, time: Duration) -> Result<(ProcessLock, Journal), Refusal> {
+fn begin(config: &Config, pid: i32, time: Duration) -> Result<(ProcessLock, Journal), Refusal> {
     let until = Instant::now() + time;
     let (_, start) = proc::state_and_start(pid).map_err(|_| Refusal::Gone)?;
     let lock = ProcessLock::take(pid, until)?;
-    let journal = Journal::open(pid, start, until)?;
+    let journal = Journal::open(&config.state_directory, pid, start, until)?;
     // No patcher's any more: whoever traces it now is a debugger.
     match crate::stop_the_world::traced(pid) {
         Some(refusal) => Err(refusal),
@@ -402,7 +399,7 @@ fn perform(
             Effect::Refill(installation) => executor.refill(&installation)?,
             Effect::Call(call) => executor.call(joint.image(), call),
             Effect::Poke(writes) => poke(target, &writes),
-            Effect::Throw(throw) => executor.throw(&throw),
+            Effect::Commit(throw) => executor.throw(&throw),
             Effect::Wait { ms } => {
                 std::thread::sleep(Duration::from_millis(ms));
                 Input::Done
@@ -420,10 +417,10 @@ fn has_lost_module(pid: i32, image: &PatchImage) -> bool {
 fn poke(target: &TargetProcess, writes: &[Write]) -> Input {
     for write in writes {
         let Write::Bytes { address, bytes } = write else {
-            return Input::Failed("a copy in a running process".to_owned());
+            return Input::Failed(Fault::Bug("memory was to be copied while the process runs"));
         };
         if let Err(error) = target.memory.write(*address, bytes) {
-            return Input::Failed(format!("writing to {address:#x}: {error}"));
+            return Input::Failed(Fault::Write { address: *address, error: error.to_string() });
         }
     }
     Input::Done
@@ -431,11 +428,11 @@ fn poke(target: &TargetProcess, writes: &[Write]) -> Input {
 
 /// Reads back what was written: the sites must say what the outcome claims.
 fn verified(target: &TargetProcess, image: &PatchImage, outcome: Outcome) -> Outcome {
-    let was_written = image.head.state != State::Installed && matches!(outcome.end, End::Done);
+    let was_written = image.head.state != ImageState::Installed && matches!(outcome.end, End::Done);
     if !was_written || target.is_settled(image) || proc::has_gone(target.pid) {
         return outcome;
     }
-    let end = End::Failed("what was written is not what stands there now".to_owned());
+    let end = End::Failed(Fault::Overwritten);
     Outcome { end, ..outcome }
 }
 

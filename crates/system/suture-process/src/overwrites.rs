@@ -5,7 +5,7 @@
 
 use suture_delta::model::{BuildKind, Delta, Overwrite, Range};
 use suture_livepatch::constants::Content;
-use suture_livepatch::image::{PatchImage, RecordedOverwrite, State};
+use suture_livepatch::image::{ImageState, PatchImage, RecordedOverwrite};
 use suture_livepatch::install::Installation;
 use suture_livepatch::link::Protection;
 use suture_livepatch::memory::{Memory as _, MemoryError};
@@ -128,7 +128,8 @@ fn are_zeros(target: &TargetProcess, from: u64, len: u64) -> Result<bool, Refusa
 /// Refused unless the constants that an applied patch changes hold what it or the build has given them. A patcher that was killed
 /// may have left some of them old and some new.
 pub(crate) fn unchanged(target: &TargetProcess, image: &PatchImage) -> Result<(), Refusal> {
-    let is_constant = |object: &&RecordedOverwrite| object.constant && image.head.state == State::Applied;
+    let is_constant =
+        |object: &&RecordedOverwrite| object.constant && image.head.state == ImageState::Applied;
     for object in image.record.overwrites.iter().filter(is_constant) {
         let found = read(target, object.address, object.size)?;
         let saved = read(target, object.saved, object.size)?;

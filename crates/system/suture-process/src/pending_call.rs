@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use suture_livepatch::image::{CALL_UNDERWAY_OFFSET, Record};
+use suture_livepatch::image::{CALL_PENDING_OFFSET, Record};
 use suture_livepatch::memory::Memory as _;
 use suture_livepatch::outcome::Refusal;
 
@@ -23,7 +23,7 @@ const RETRY: Duration = Duration::from_millis(2);
 /// # Errors
 /// [`Refusal::Busy`] if one is at the deadline.
 pub(crate) fn come_home(target: &TargetProcess, image: &Record, deadline: Instant) -> Result<(), Refusal> {
-    let word = image.image.start + CALL_UNDERWAY_OFFSET;
+    let word = image.image.start + CALL_PENDING_OFFSET;
     let failed = |error: std::io::Error| stop_the_world::refused(target.pid, &error);
     let mut bytes = [0; 4];
     loop {

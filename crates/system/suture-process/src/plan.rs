@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use suture_delta::model::{BuildKind, Delta, JUMP_LEN, Range};
-use suture_livepatch::image::{PatchImage, State};
+use suture_livepatch::image::{ImageState, PatchImage};
 use suture_livepatch::install::{self, Installation, Order};
 use suture_livepatch::modules::Module;
 use suture_livepatch::operation::Goal;
@@ -66,7 +66,7 @@ pub(crate) fn plan(
     let register_frames = unwinders(&request.patch, module, &scope);
     match (request.goal, request.patch, image) {
         (Goal::Apply { .. }, Patch::Delta { id, delta }, image) => {
-            let applied = image.filter(|image| image.head.state == State::Applied);
+            let applied = image.filter(|image| image.head.state == ImageState::Applied);
             if let Some(image) = applied {
                 // The sites lead to those above it, and it can't be off below them.
                 if !above(target, image).is_empty() {
@@ -100,7 +100,7 @@ fn subject<'p>(
     let named = || target.images.iter().filter(|image| image.record.id.starts_with(patch.id()));
     let of_home = || named().filter_map(|image| target.module_of(image)).next_back();
     let bias = bias.or_else(|| of_delta().or_else(of_home).map(|module| module.bias))?;
-    let is_applied = |image: &&PatchImage| image.head.state == State::Applied;
+    let is_applied = |image: &&PatchImage| image.head.state == ImageState::Applied;
     let mut here = named().filter(|image| image.record.bias == bias);
     // Of a patch that was applied, reverted and applied elsewhere, the living patch image counts.
     let image = here.clone().find(is_applied);
@@ -240,7 +240,7 @@ fn prepare(
     if let Some(parked) = parked.filter(|parked| crate::install::is_whole(&target.maps, parked)) {
         let mut again = install::prepare(&order, &layout, parked.record.image.start, &before, scope)?;
         // What a patcher was killed in the middle of has never run.
-        let is_new = parked.head.state == State::Installed;
+        let is_new = parked.head.state == ImageState::Installed;
         if again.image.record == parked.record
             && (is_new || overwrites::may_begin_anew(target, delta, &again)?)
         {

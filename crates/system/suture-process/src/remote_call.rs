@@ -11,7 +11,7 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use suture_livepatch::dispatch::{self, Dispatch};
-use suture_livepatch::image::{CALL_UNDERWAY_OFFSET, Record};
+use suture_livepatch::image::{CALL_PENDING_OFFSET, Record};
 use suture_livepatch::memory::Memory as _;
 use suture_livepatch::outcome::Refusal;
 use suture_livepatch::registers::{NO_SYSTEM_CALL, Registers};
@@ -192,7 +192,7 @@ impl<'m> BorrowedThread<'m> {
         time: Duration,
     ) -> io::Result<Called> {
         let stub = image.text.start + CALL_STUB_OFFSET;
-        let underway = image.image.start + CALL_UNDERWAY_OFFSET;
+        let underway = image.image.start + CALL_PENDING_OFFSET;
         let way_home = self.lay_way_home(image.text.start, true)?;
         let block = Block { function, arguments, errno: image.errno, way_home, underway };
         let block = self.lay_block(image.call_stack.end, &block)?;

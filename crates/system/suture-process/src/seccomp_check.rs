@@ -23,7 +23,7 @@ const STRICT: u32 = 1;
 
 /// What the modes of its threads tell of a process without a look into the filters, for which a thread would have to
 /// be stopped.
-pub(crate) fn prospect(pid: i32) -> Result<Patchability, Refusal> {
+pub(crate) fn patchability(pid: i32) -> Result<Patchability, Refusal> {
     let threads = proc::threads(pid).map_err(|_| Refusal::Gone)?;
     // A thread that has ended meanwhile is none of those that could be borrowed.
     let modes: Vec<u32> =

@@ -5,7 +5,7 @@
 
 use suture_delta::model::Range;
 use suture_livepatch::outcome::Refusal;
-use suture_livepatch::stack_check::{self, Doubt, Forbidden, LiveStack, Verdict};
+use suture_livepatch::stack_check::{self, Forbidden, LiveStack, Uncertainty, Verdict};
 use suture_livepatch::unwind::{Stack, Unwinder};
 
 use crate::address_space::AddressSpace;
@@ -25,7 +25,7 @@ pub(crate) struct Obstacle {
     /// The function that it is in, or may return into.
     function: Option<String>,
     /// What is unknown of its stack, if that is in the way.
-    doubt: Option<Doubt>,
+    doubt: Option<Uncertainty>,
     stack: Stack,
     /// Where the thread will be clear, if that is known.
     pub(crate) way_out: Option<u64>,
@@ -134,7 +134,7 @@ impl Look for Looker<'_> {
             let function = obstacle.function.unwrap_or_default();
             return Refusal::Busy { thread, thread_name, function, is_first: false, stack };
         };
-        let place = stack.last().filter(|_| doubt != Doubt::Left).map(|frame| frame.place.as_str());
+        let place = stack.last().filter(|_| doubt != Uncertainty::Left).map(|frame| frame.place.as_str());
         let place = place.filter(|place| !place.is_empty()).map(|place| format!(" ({place})"));
         let beyond = obstacle.function.map(|function| format!("; a word beyond may lead into {function}"));
         let why = format!("{doubt}{}{}", place.unwrap_or_default(), beyond.unwrap_or_default());

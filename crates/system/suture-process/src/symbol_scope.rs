@@ -1,7 +1,7 @@
 //! Names of the delta that only the process can resolve.
 
 use suture_delta::model::{Delta, Reference, Resolution};
-use suture_livepatch::image::{PatchImage, State};
+use suture_livepatch::image::{ImageState, PatchImage};
 use suture_livepatch::link::{Resolver, Value};
 use suture_livepatch::memory::{Memory as _, Paged};
 use suture_livepatch::modules::Module;
@@ -121,7 +121,7 @@ impl<'p> Scope<'p> {
 
     fn patch(&self, id: &str, symbol: u32) -> Result<u64, String> {
         let applied = |image: &&PatchImage| {
-            image.record.id == id && image.record.bias == self.bias && image.head.state == State::Applied
+            image.record.id == id && image.record.bias == self.bias && image.head.state == ImageState::Applied
         };
         let image =
             self.target.images.iter().find(applied).ok_or_else(|| format!("patch {id} is not applied"))?;

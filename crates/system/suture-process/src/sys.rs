@@ -34,7 +34,7 @@ pub(crate) use context_switches::{Event, Left, Switches};
 pub(crate) use cpu_stoppers::CpuStoppers;
 pub use name_services::{leave_out_name_services, user_name};
 pub(crate) use priority::{Modest, Urgent};
-pub use priority::{be_as_usual, be_modest, be_urgent};
+pub use priority::{use_idle_priority, use_normal_priority, use_realtime_priority};
 pub(crate) use queries::{
     descriptor, has_thread, is_free, is_ordinary, peek_at, peek_file, peek_spans, run_time,
 };

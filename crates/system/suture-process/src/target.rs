@@ -5,7 +5,7 @@ use std::io;
 use suture_delta::model::{JUMP_LEN, Range};
 use suture_elf::Build;
 use suture_livepatch::drift::{self, Drift};
-use suture_livepatch::image::{self, ImageError, PatchImage, RecordedSite, State};
+use suture_livepatch::image::{self, ImageError, ImageState, PatchImage, RecordedSite};
 use suture_livepatch::maps::{self, Mapping};
 use suture_livepatch::memory::{Memory as _, Paged};
 use suture_livepatch::modules::{self, Module};
@@ -90,7 +90,7 @@ impl TargetProcess {
 
     /// Patches that are part of the program, on or off, oldest first.
     pub fn applied(&self) -> impl Iterator<Item = &PatchImage> {
-        self.images.iter().filter(|image| image.head.state == State::Applied)
+        self.images.iter().filter(|image| image.head.state == ImageState::Applied)
     }
 
     /// Whether jumps and changed objects are as the switch of a patch says. They are not while an operation is under way, nor after one that
@@ -125,11 +125,11 @@ impl TargetProcess {
     }
 
     /// Whether any patch could be put into this process.
-    pub fn prospect(&self) -> Patchability {
+    pub fn patchability(&self) -> Patchability {
         if let Some(refusal) = self.obstacle() {
             return Patchability::Blocked(refusal);
         }
-        seccomp_check::prospect(self.pid).unwrap_or_else(Patchability::Blocked)
+        seccomp_check::patchability(self.pid).unwrap_or_else(Patchability::Blocked)
     }
 
     /// What the file of the program lacks that a delta is made from. A delta that was made from a complete copy of the same build

@@ -5,7 +5,7 @@
 //! are thrown in one stop of the process. If a place refuses, those that have changed are changed back.
 
 use suture_livepatch::operation::Goal;
-use suture_livepatch::outcome::{End, Outcome};
+use suture_livepatch::outcome::{End, Fault, Outcome};
 use suture_livepatch::switch::Direction;
 
 /// A patch in one loaded copy of its module.
@@ -106,21 +106,13 @@ fn steps(goal: Goal) -> Vec<Step> {
 fn take_back(changed: &[(Subject, Option<Goal>)], refused: &mut Outcome, hands: &mut dyn Hands) {
     for (subject, back) in changed.iter().rev() {
         let ended = back.map(|back| hands.operate(&[(back, *subject)], true));
-        let why = match ended.iter().flatten().next().map(|outcome| &outcome.end) {
-            Some(End::Done | End::Already) => continue,
-            Some(End::Refused(why)) => why.to_string(),
-            Some(End::Failed(why)) => why.clone(),
-            None => "it can't be put back".to_owned(),
-        };
-        let first = match &refused.end {
-            End::Refused(why) => why.to_string(),
-            End::Failed(why) => why.clone(),
-            End::Done | End::Already => String::new(),
-        };
-        let place = subject.copy.map(|copy| format!(" in the copy at {copy:#x}")).unwrap_or_default();
-        refused.end = End::Failed(format!(
-            "{first}; what was changed before could not be changed back{place}, so that old and new code run beside each other: {why}"
-        ));
+        let rollback = ended.into_iter().flatten().next();
+        if rollback.as_ref().is_some_and(Outcome::is_success) {
+            continue;
+        }
+        let (first, rollback) =
+            (Box::new(refused.end.clone()), rollback.map(|outcome| Box::new(outcome.end)));
+        refused.end = End::Failed(Fault::Mixed { first, copy: subject.copy, rollback });
     }
 }
 

@@ -1,16 +1,12 @@
 //! Asks whether a program is well.
 
-use std::io::Read as _;
 use std::net::{TcpStream, ToSocketAddrs as _};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use suture_agent::{Check, Probe};
 
-/// How often a command is looked at that has not ended.
-const POLL: Duration = Duration::from_millis(5);
-/// As much of what a failed command says as is told.
-const OUTPUT_MAX: u64 = 4096;
+use super::child;
 
 /// Asks once. The reason, if the answer is bad.
 pub(super) fn ask(check: &Check, pids: &[i32]) -> Result<(), String> {
@@ -29,7 +25,8 @@ pub(super) fn ask(check: &Check, pids: &[i32]) -> Result<(), String> {
             let elapsed = begun.elapsed().as_secs_f64();
             let mut before = before.into_iter();
             each(pids, |pid| {
-                let used = suture_process::cpu_time(pid)?.checked_sub(before.next().flatten()?)?;
+                let before = before.next().flatten()?;
+                let used = suture_process::cpu_time(pid)?.checked_sub(before)?;
                 let percent = used.as_secs_f64() / elapsed * 100.0;
                 (percent > f64::from(*most)).then(|| format!("it uses {percent:.0} %"))
             })
@@ -48,37 +45,19 @@ fn each(pids: &[i32], mut fault: impl FnMut(i32) -> Option<String>) -> Result<()
 
 fn command(words: &[String], timeout: Duration) -> Result<(), String> {
     let [program, arguments @ ..] = words else { return Ok(()) };
-    let mut command = Command::new(program);
-    command.args(arguments).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut child = command.spawn().map_err(|error| format!("it can't be started: {error}"))?;
-    let deadline = Instant::now() + timeout;
-    loop {
-        match child.try_wait() {
-            Ok(Some(status)) if status.success() => return Ok(()),
-            Ok(Some(status)) => {
-                let mut said = String::new();
-                if let Some(stderr) = child.stderr.take() {
-                    // What it has said is a help, and nothing depends on it.
-                    let _ = stderr.take(OUTPUT_MAX).read_to_string(&mut said);
-                }
-                let said = said.lines().next().map(|line| format!(": {line}")).unwrap_or_default();
-                return Err(format!("{status}{said}"));
-            }
-            Ok(None) if Instant::now() >= deadline => {
-                let _ = child.kill();
-                let _ = child.wait();
-                return Err(format!("no answer within {} ms", timeout.as_millis()));
-            }
-            Ok(None) => std::thread::sleep(POLL),
-            Err(error) => return Err(error.to_string()),
-        }
-    }
+    child::run(Command::new(program).args(arguments), timeout)
 }
 
 fn connection(address: &str, timeout: Duration) -> Result<(), String> {
-    let mut addresses = address.to_socket_addrs().map_err(|error| error.to_string())?;
-    let address = addresses.next().ok_or("the name has no address")?;
-    TcpStream::connect_timeout(&address, timeout).map(drop).map_err(|error| error.to_string())
+    let mut why = "the name has no address".to_owned();
+    // `localhost` has two addresses, and a server may listen on either.
+    for address in address.to_socket_addrs().map_err(|error| error.to_string())? {
+        match TcpStream::connect_timeout(&address, timeout) {
+            Ok(_) => return Ok(()),
+            Err(error) => why = error.to_string(),
+        }
+    }
+    Err(why)
 }
 
 fn page(url: &str, timeout: Duration) -> Result<(), String> {
@@ -88,7 +67,7 @@ fn page(url: &str, timeout: Duration) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write as _;
+    use std::io::{Read as _, Write as _};
     use std::net::TcpListener;
 
     use super::*;

@@ -22,7 +22,7 @@ const STATUS: &str = "status";
 const RETRY: &str = "retry ";
 
 /// What somebody wants of the agent.
-pub(super) enum Question {
+pub(super) enum Query {
     Status,
     Retry(String),
 }
@@ -59,8 +59,8 @@ fn answer(mut stream: &UnixStream, agent: &Sender<Message>) -> std::io::Result<(
     BufReader::new(stream.take(QUESTION_MAX)).read_line(&mut line)?;
     let line = line.trim_end();
     let question = match line.strip_prefix(RETRY) {
-        Some(name) => Question::Retry(name.to_owned()),
-        None if line == STATUS => Question::Status,
+        Some(name) => Query::Retry(name.to_owned()),
+        None if line == STATUS => Query::Status,
         None => return Ok(()),
     };
     let (reply, replied) = channel();

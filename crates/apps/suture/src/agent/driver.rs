@@ -10,14 +10,15 @@ use suture_agent::{Agent, Effect, End, Goal, Input, Memory, Order, Settings, Sou
 use suture_host::files;
 use suture_process::ProcessEvent;
 
-use super::control::Question;
+use super::control::Query;
 use super::inputs::Fingerprint;
 use super::messages::{Message, Running, end, outcomes};
 use super::observe::{Look, Observer};
-use super::run::read_settings;
+use super::problems::Problems;
+use super::settings::read_settings;
 use super::worker::{Operation, Prepare, Request};
 use super::workers::Workers;
-use super::{StateDirectory, catalog, checks};
+use super::{StateDirectory, catalog, checks, child};
 
 /// How often files that decide something are looked at.
 const FILES_EVERY: Duration = Duration::from_secs(2);
@@ -28,6 +29,8 @@ const PROCESSES_EVERY_UNTOLD: Duration = Duration::from_secs(1);
 const RULES_EVERY: Duration = Duration::from_mins(5);
 /// How often the worker that waits is replaced, before what the rules have told it is too old.
 const READY_EVERY: Duration = Duration::from_secs(50);
+/// A fetch that takes longer is killed, so that the next one can start.
+const FETCH_TIMEOUT: Duration = Duration::from_hours(1);
 /// When a program that was just started is looked at again, where libraries are to be patched: it loads them in the meantime.
 const LIBRARIES_AFTER: [Duration; 3] =
     [Duration::from_millis(20), Duration::from_millis(250), Duration::from_secs(2)];
@@ -40,22 +43,6 @@ struct Due {
     rules: Duration,
     ready: Duration,
     fetch: Duration,
-}
-
-/// What keeps the agent from its work, by its subject. Each is told once.
-#[derive(Default)]
-struct Problems(Vec<(&'static str, String)>);
-
-impl Problems {
-    fn set(&mut self, subject: &'static str, problem: Option<String>) {
-        let old = self.0.iter().position(|(known, _)| *known == subject).map(|at| self.0.remove(at).1);
-        if let Some(problem) = problem {
-            if old.as_ref() != Some(&problem) {
-                tracing::warn!("{problem}");
-            }
-            self.0.push((subject, problem));
-        }
-    }
 }
 
 /// The state machine with its surroundings.
@@ -221,7 +208,7 @@ impl Driver {
                 self.due.files = Duration::ZERO;
             }
             Message::Asked(question, reply) => {
-                if let Question::Retry(name) = question {
+                if let Query::Retry(name) = question {
                     self.step(Input::Retry(name));
                 }
                 let text = serde_json::to_string(&self.running()).unwrap_or_default();
@@ -254,6 +241,9 @@ impl Driver {
             self.due.files = now + FILES_EVERY;
             tell_systemd(NotifyState::Watchdog);
             self.look_at_files(now);
+            if self.problems.has("memory") {
+                self.remember();
+            }
         }
         if self.due.processes <= now {
             self.due.processes = now + if self.is_told { PROCESSES_EVERY } else { PROCESSES_EVERY_UNTOLD };
@@ -345,11 +335,7 @@ impl Driver {
         }
         let agent = self.sender.clone();
         std::thread::spawn(move || {
-            let fetched = command.output().map_err(|error| error.to_string()).and_then(|output| {
-                let said = String::from_utf8_lossy(&output.stderr).into_owned();
-                if output.status.success() { Ok(()) } else { Err(said.trim().replace('\n', " ")) }
-            });
-            let _ = agent.send(Message::Fetched(fetched));
+            let _ = agent.send(Message::Fetched(child::run(&mut command, FETCH_TIMEOUT)));
         });
     }
 
@@ -430,12 +416,12 @@ impl Driver {
         request: &Request,
         message: impl FnOnce(Result<T, String>) -> Message + Send + 'static,
     ) {
-        let job = self.workers.begin(request);
+        let (job, timeout) = (self.workers.begin(request), self.settings.worker_timeout);
         let agent = self.sender.clone();
         // An agent that has ended needs no answer.
         let tell = move |answer| drop(agent.send(message(answer)));
         std::thread::spawn(move || match job {
-            Ok(job) => job.answer(tell),
+            Ok(job) => job.answer(timeout, tell),
             Err(error) => tell(Err(error.to_string())),
         });
     }
@@ -450,13 +436,7 @@ impl Driver {
             source,
             told_by_kernel: self.is_told,
             unexamined: self.observer.unexamined(),
-            problems: self
-                .problems
-                .0
-                .iter()
-                .map(|(_, problem)| problem.clone())
-                .chain(self.observer.blindness())
-                .collect(),
+            problems: self.problems.texts().chain(self.observer.blindness()).collect(),
         }
     }
 }

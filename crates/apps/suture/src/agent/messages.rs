@@ -4,10 +4,10 @@ use std::sync::mpsc::Sender;
 
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
-use suture_agent::{Bundle, End, Outcome, Refusal, Status};
+use suture_agent::{Bundle, End, Outcome, ProcessRefusal, Status};
 use suture_process::ProcessEvent;
 
-use super::control::Question;
+use super::control::Query;
 use super::worker::ProcessResult;
 
 /// What the agent's thread is told by others.
@@ -28,7 +28,7 @@ pub(super) enum Message {
         answer: Result<(), String>,
     },
     Fetched(Result<(), String>),
-    Asked(Question, Sender<String>),
+    Asked(Query, Sender<String>),
     Stop,
 }
 
@@ -53,12 +53,16 @@ pub(super) fn outcomes(results: Result<Vec<ProcessResult>, String>, pids: &[i32]
         Ok(results) => {
             let outcome = |result: ProcessResult| Outcome {
                 pid: result.pid,
-                refusal: result.refusal.map(|why| Refusal { code: why.code, why: why.why, help: why.help }),
+                refusal: result.refusal.map(|why| ProcessRefusal {
+                    code: why.code,
+                    why: why.why,
+                    help: why.help,
+                }),
             };
             results.into_iter().map(outcome).collect()
         }
         Err(why) => {
-            let refusal = Refusal {
+            let refusal = ProcessRefusal {
                 code: "worker".to_owned(),
                 why: format!("the process that should have done it has failed: {why}"),
                 help: None,

@@ -12,7 +12,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use super::control::Question;
+use super::control::Query;
 use super::messages::{Message, Running};
 
 /// Whoever says nothing for so long is not waited for.
@@ -65,7 +65,7 @@ fn answer(mut stream: &TcpStream, agent: &Sender<Message>) -> io::Result<()> {
 
 fn page(agent: &Sender<Message>) -> Option<String> {
     let (reply, replied) = channel();
-    agent.send(Message::Asked(Question::Status, reply)).ok()?;
+    agent.send(Message::Asked(Query::Status, reply)).ok()?;
     let running: Running = serde_json::from_str(&replied.recv_timeout(PATIENCE).ok()?).ok()?;
     let (processes, problems) = (Family::<Labels, Count>::default(), Count::default());
     for bundle in &running.status.bundles {

@@ -31,7 +31,7 @@ pub(super) enum Look {
 #[derive(Debug, Default)]
 pub(super) struct Observer {
     /// The build-id of each program file that was started.
-    programs: HashMap<FileKey, Option<String>>,
+    programs: HashMap<FileKey, String>,
     /// Processes that have been looked at, whether they are of interest or not.
     known: HashSet<i32>,
     /// The build-id of each file that processes have mapped, by device and inode. Inodes are used again, so that it is not kept for long.
@@ -43,21 +43,34 @@ pub(super) struct Observer {
 impl Observer {
     /// A process has just begun to run a program. Nothing can be in it yet, so that one look at its file is enough if that is known.
     pub(super) fn started(&mut self, pid: i32, is_wanted: &dyn Fn(&str) -> bool) -> Option<Process> {
+        // If the program can't be identified now, the next sweep examines the process.
+        self.known.remove(&pid);
+        let build = self.build_of_program(pid)?;
         self.known.insert(pid);
+        is_wanted(&build).then(|| process(pid, vec![build], Vec::new()))
+    }
+
+    /// The build-id of the program that a process runs; empty if it has none.
+    fn build_of_program(&mut self, pid: i32) -> Option<String> {
         let key = file_key(pid)?;
-        let build = if let Some(build) = self.programs.get(&key) {
-            build.clone()?
-        } else {
-            let target = TargetProcess::examine(pid).ok()?;
-            let program = target.modules.iter().find(|module| module.is_executable);
-            let build = program.and_then(|module| module.build_id.clone());
+        if let Some(build) = self.programs.get(&key) {
+            return Some(build.clone());
+        }
+        let target = TargetProcess::examine(pid).ok()?;
+        let program = target.modules.iter().find(|module| module.is_executable && !module.is_interpreter)?;
+        let build = program.build_id.clone().unwrap_or_default();
+        // The answer belongs to the file only if the process has neither ended nor called `exec`
+        // meanwhile, and the file is not a loader that was asked to run another program.
+        let path = suture_process::program(pid).ok()?;
+        let is_file =
+            path.to_string_lossy().trim_end_matches(DELETED) == program.path.trim_end_matches(DELETED);
+        if is_file && file_key(pid) == Some(key) {
             if self.programs.len() >= PROGRAMS_MAX {
                 self.programs.clear();
             }
             self.programs.insert(key, build.clone());
-            build?
-        };
-        is_wanted(&build).then(|| process(pid, vec![build], Vec::new()))
+        }
+        Some(build)
     }
 
     /// Looks at a process as a whole.

@@ -7,13 +7,14 @@ use std::sync::mpsc::{Sender, channel};
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
-use suture_agent::{Memory, SETTINGS_BYTES_MAX, Settings};
+use suture_agent::Memory;
 use suture_host::{Failure, files};
 use suture_process::ProcessEvents;
 
 use super::driver::Driver;
 use super::messages::Message;
-use super::{StateDirectory, control, metrics, others_may_write};
+use super::settings::read_settings;
+use super::{StateDirectory, control, metrics};
 use crate::exit::Exit;
 
 /// Runs until it is told to stop. Patches stay where they are.
@@ -53,18 +54,6 @@ fn lock(state: &StateDirectory) -> Result<File, Failure> {
             .help("`suture agent status` shows what it does; a second one needs another --state")),
         Err(std::fs::TryLockError::Error(error)) => Err(files::unwritable(&path, &error)),
     }
-}
-
-/// The settings, if nobody else can have changed them.
-pub(super) fn read_settings(path: &Path) -> Result<Settings, Failure> {
-    let unusable = || Failure::usage(format!("the settings `{}` can't be used", path.display()));
-    let text = files::read_text_up_to(path, "the settings", SETTINGS_BYTES_MAX as u64)?;
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    if let Some(why) = others_may_write(path).or_else(|| others_may_write(directory)) {
-        return Err(unusable().with_code("unsafe-settings").why(&why).help("let root alone write to it"));
-    }
-    Settings::parse(&text)
-        .map_err(|error| unusable().why(&error).help("`suture help agent-settings` describes them"))
 }
 
 /// What can't be read is put aside: without it patches are tried again that would be left alone.

@@ -22,7 +22,7 @@ use suture_livepatch::outcome::End;
 use suture_livepatch::switch::Direction;
 use suture_process::{Readiness, TargetProcess};
 
-use super::{PATIENCE, inputs};
+use super::{PATIENCE, inputs, others_may_write};
 use crate::console::Console;
 use crate::exit::Exit;
 
@@ -192,6 +192,14 @@ fn permit(
             .why("this machine has no trust root")
             .help("set one up (`suture help trust-root-format`), or write `unverified = true` into the settings"));
     }
+    if trust_dir::find(trust).is_none()
+        && let Some(why) = others_may_write(file)
+    {
+        return Err(Failure::refused(format!("`{}` may not run", file.display()))
+            .with_code("unsafe-bundle")
+            .why(&format!("{why}, and no trust root verifies it"))
+            .help("let only root write to it, or set up a trust root"));
+    }
     let terms = Terms { trust, case: None };
     permission::require(patch, file, terms, &Use::Run { dark }, &|text| tracing::debug!("{text}"))
 }
@@ -253,7 +261,7 @@ fn operate(operation: &Operation, ready: Option<Ready>) -> Result<Vec<ProcessRes
     let is_young = |pid: &i32| suture_process::age(*pid).is_some_and(|age| age < JUST_STARTED);
     let are_young = operation.pids.iter().all(is_young);
     if are_young {
-        suture_process::be_urgent();
+        suture_process::use_realtime_priority();
     }
     let act = Act::begin(name, is_the_way_back, &|text| tracing::warn!("{text}"))?;
     let done = patches(operation, ready, is_the_way_back).and_then(|patches| {
@@ -314,7 +322,7 @@ fn patches(
 fn result(row: &Row) -> ProcessResult {
     let refusal = match &row.outcome.end {
         End::Done | End::Already => None,
-        End::Failed(why) => Some(Reason { code: "unexpected".to_owned(), why: why.clone(), help: None }),
+        End::Failed(why) => Some(Reason { code: "unexpected".to_owned(), why: why.to_string(), help: None }),
         End::Refused(refusal) => {
             let explained = row.explained(refusal);
             Some(Reason {

@@ -2,9 +2,12 @@
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
+use nix::sys::signal::{Signal, kill};
 use serde::de::DeserializeOwned;
 
+use super::child;
 use super::worker::{Prepare, Request};
 
 /// A worker that was started, and maybe told what to get ready.
@@ -70,19 +73,29 @@ impl Drop for Workers {
 }
 
 impl Job {
-    /// Waits for the answer, tells it at once, and for the end of the worker after that.
-    pub(super) fn answer<T: DeserializeOwned>(mut self, tell: impl FnOnce(Result<T, String>)) {
-        let mut line = String::new();
-        let read = self.0.stdout.take().map(|stdout| BufReader::new(stdout).read_line(&mut line));
-        if let Some(Ok(1..)) = read {
-            tell(serde_json::from_str(&line).map_err(|error| format!("its answer can't be read: {error}")));
-            let _ = self.0.wait();
-            return;
-        }
-        tell(Err(match self.0.wait() {
-            Ok(status) => format!("it has ended without an answer ({status})"),
-            Err(error) => error.to_string(),
+    /// Waits for the answer and passes it on. A worker that has none after `timeout` is killed: that
+    /// releases the target, and the next operation finishes the work.
+    pub(super) fn answer<T: DeserializeOwned>(
+        mut self,
+        timeout: Duration,
+        tell: impl FnOnce(Result<T, String>),
+    ) {
+        let (pid, stdout) = (child::pid(&self.0), self.0.stdout.take());
+        let line = child::within(
+            timeout,
+            || _ = kill(pid, Signal::SIGKILL),
+            || BufReader::new(stdout?).lines().next()?.ok(),
+        );
+        tell(line.and_then(|line| match line {
+            Some(line) => {
+                serde_json::from_str(&line).map_err(|error| format!("its answer can't be read: {error}"))
+            }
+            None => Err(match self.0.wait() {
+                Ok(status) => format!("it has ended without an answer ({status})"),
+                Err(error) => error.to_string(),
+            }),
         }));
+        let _ = self.0.wait();
     }
 }
 

@@ -154,7 +154,7 @@ pub(crate) struct AddArgs {
 
     /// Forget recorded refusals of this bundle that no known key has signed
     #[arg(long = "forget-unverifiable", visible_alias = "drop-doubtful", requires = "bundle")]
-    pub(crate) drop_doubtful: bool,
+    pub(crate) forget_unverifiable: bool,
 
     /// Encrypt the bundle until this time, such as 2026-11-26T12:00:00Z
     #[arg(long, value_name = "TIME", requires = "bundle")]

@@ -15,7 +15,7 @@ pub(super) mod place;
 use serde::Serialize;
 use suture_advisory::from_case::TooMany;
 use suture_advisory::model::{Publisher, PublisherCategory};
-use suture_advisory::{Advisory, Refusal, Stage, Update, csaf, html, markdown, openvex, osv};
+use suture_advisory::{Advisory, Stage, StageError, Update, csaf, html, markdown, openvex, osv};
 use suture_case::values::Line;
 use suture_host::Failure;
 use suture_host::audit::act::{Act, content};
@@ -29,7 +29,7 @@ use crate::args::advisory::{
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
-use place::Place;
+use place::ChannelDir;
 use suture_host::operation::entries::subject;
 
 pub(super) fn run(args: &AdvisoryArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
@@ -42,7 +42,7 @@ pub(super) fn run(args: &AdvisoryArgs, act: &Act, console: &Console) -> Result<E
 }
 
 fn new(args: &NewArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let place = Place::find(&args.case, &args.place.cases)?;
+    let place = ChannelDir::find(&args.case, &args.place.cases)?;
     let stored = place.open_case()?;
     act.on(stored.subject());
     let file = place.file();
@@ -76,7 +76,7 @@ fn new(args: &NewArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
 }
 
 fn update(args: &UpdateArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let place = Place::find(&args.case, &args.place.cases)?;
+    let place = ChannelDir::find(&args.case, &args.place.cases)?;
     let stored = place.open_case()?;
     act.on(stored.subject());
     let file = place.file();
@@ -114,7 +114,7 @@ fn render(args: &RenderArgs, act: &Act, console: &Console) -> Result<Exit, Failu
     let bundle = bundled::patch(args)?;
     let file = match &bundle {
         Some(patch) => bundled::advisory_file(patch, args)?,
-        None => Place::find(&args.case, &args.place.cases)?.file(),
+        None => ChannelDir::find(&args.case, &args.place.cases)?.file(),
     };
     let (text, mut advisory) = place::read(&file)?;
     act.on(content("advisory", text.as_bytes()));
@@ -174,7 +174,7 @@ fn check_version(file: &std::path::Path, advisory: &Advisory) -> Result<(), Fail
 }
 
 fn show(args: &ShowArgs, console: &Console) -> Result<Exit, Failure> {
-    let file = Place::find(&args.case, &args.place.cases)?.file();
+    let file = ChannelDir::find(&args.case, &args.place.cases)?.file();
     let (_, advisory) = place::read(&file)?;
     documents::answer(&file, &advisory, console)?;
     Ok(Exit::Done)
@@ -201,9 +201,9 @@ pub(super) fn too_many(error: &TooMany) -> Failure {
     Failure::usage("the advisory would say too much").why(error).help("say the rest behind a reference")
 }
 
-fn refused(file: &std::path::Path, refusal: &Refusal) -> Failure {
+fn refused(file: &std::path::Path, refusal: &StageError) -> Failure {
     let what = format!("there is no next version of `{}`", file.display());
-    let code = if matches!(refusal, Refusal::Backwards { .. }) { "stage" } else { "embargo" };
+    let code = if matches!(refusal, StageError::Backwards { .. }) { "stage" } else { "embargo" };
     let failure =
         if refusal.is_rule() { Failure::refused(what).with_code(code) } else { Failure::usage(what) };
     failure.why(refusal).help(refusal.help())

@@ -98,7 +98,7 @@ fn examined(pid: i32) -> Result<(Process, PathBuf), Failure> {
     let target = TargetProcess::examine(pid).map_err(|refusal| {
         explanation::because(Failure::by_target(format!("process {pid} can't be examined")), pid, &refusal)
     })?;
-    let (patchable, why) = match target.prospect() {
+    let (patchable, why) = match target.patchability() {
         Patchability::Clear => (Some(true), None),
         Patchability::Open(why) => (None, Some(why)),
         Patchability::Blocked(refusal) => (Some(false), Some(refusal.to_string())),

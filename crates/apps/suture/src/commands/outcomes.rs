@@ -109,7 +109,7 @@ fn line(row: &Row) -> Line<'_> {
             let Explanation { reason, help } = row.explained(refusal);
             (Some(reason), Some(help))
         }
-        End::Failed(why) => (Some(why.clone()), None),
+        End::Failed(why) => (Some(why.to_string()), None),
         End::Done | End::Already => (None, None),
     };
     Line {
@@ -156,7 +156,7 @@ fn reason(row: &Row, page: &mut Page) {
         End::Done | End::Already => {}
         End::Failed(why) => {
             page.heading(&format!("{} failed", row.pid));
-            page.prose(INDENT, "", Tone::Plain, why);
+            page.prose(INDENT, "", Tone::Plain, &why.to_string());
         }
         End::Refused(refusal) => {
             page.heading(&format!("{} refused: {}", row.pid, refusal.code()));
@@ -219,7 +219,7 @@ mod tests {
             row(4711, End::Done, 1_312, 1),
             row(17, End::Already, 0, 0),
             row(4712, End::Refused(busy), 410, 23),
-            row(4714, End::Failed("the journal is full".to_owned()), 0, 0),
+            row(4714, End::Failed(suture_livepatch::outcome::Fault::Overwritten), 0, 0),
         ]
     }
 

@@ -16,7 +16,7 @@ use super::case;
 use crate::args::{PolicyArgs, PolicyCommand, PolicyRouteArgs, PolicyTryArgs};
 use crate::console::Console;
 use crate::exit::Exit;
-use suture_policy::QuestionError;
+use suture_policy::RequestError;
 use suture_policy::example::{self, Answer, Example};
 
 pub(super) fn run(args: &PolicyArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
@@ -51,10 +51,10 @@ fn answer(question: &Example, pack: &suture_policy::Pack, console: &Console) -> 
     match (&question.ask, &question.facts.patch, answer) {
         (Some(ask), Some(patch), Answer::Decision(decision)) => {
             let about = decision::About::new(ask, &patch.digest);
-            decision::answer(&about, &decision, &pack.strangers(&question.people), console)
+            decision::answer(&about, &decision, &pack.unknown_names(&question.people), console)
         }
         (_, _, Answer::Route(decision)) => route::answer(&question.facts, &[], &decision, console),
-        (_, _, Answer::Decision(_)) => Err(unanswerable(&QuestionError::Missing("patch"))),
+        (_, _, Answer::Decision(_)) => Err(unanswerable(&RequestError::Missing("patch"))),
     }
 }
 
@@ -69,6 +69,6 @@ fn question(file: &std::path::Path, parse: Parse) -> Result<Example, Failure> {
     })
 }
 
-fn unanswerable(error: &QuestionError) -> Failure {
+fn unanswerable(error: &RequestError) -> Failure {
     Failure::usage("the question can't be answered").why(error).help("correct the facts, then try again")
 }

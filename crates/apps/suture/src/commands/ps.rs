@@ -92,7 +92,7 @@ fn process(target: &TargetProcess) -> Process {
         let build_id = module.build_id.clone()?;
         Some(Build { name: module.name.clone(), path: module.path.clone(), build_id })
     });
-    let (patchable, why) = match target.prospect() {
+    let (patchable, why) = match target.patchability() {
         Patchability::Clear => (Some(true), None),
         Patchability::Open(why) => (None, Some(why)),
         Patchability::Blocked(refusal) => (Some(false), Some(refusal.to_string())),

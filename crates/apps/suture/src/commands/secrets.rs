@@ -6,13 +6,13 @@ use suture_advisory::leak::Secrets;
 use suture_delta::Delta;
 use suture_host::Failure;
 
-use super::advisory::place::{self, Place};
+use super::advisory::place::{self, ChannelDir};
 use super::case::store::Store;
 
 /// What a case says that is not public.
 pub(super) fn of_case(named: &Path, cases: &Path, secrets: &mut Secrets) -> Result<(), Failure> {
-    let place = Place::find(named, cases)?;
-    let Place::Case { cases, id } = &place else {
+    let place = ChannelDir::find(named, cases)?;
+    let ChannelDir::Case { cases, id } = &place else {
         return Err(
             Failure::usage(format!("`{}` is no case", named.display())).help("name a case or its directory")
         );

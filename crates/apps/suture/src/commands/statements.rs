@@ -87,7 +87,7 @@ pub(super) fn run(args: &StatementsArgs, act: &Act, console: &Console) -> Result
     };
     console.answer(&document, |look| text(&document, look))?;
     let lost = root.iter().zip(&verified).flat_map(|(root, verified)| {
-        verified.rejected.iter().filter(|rejected| !rejected.is_strangers(root))
+        verified.rejected.iter().filter(|rejected| !rejected.is_untrusted(root))
     });
     let all_count = lost.count() == 0 && document.unread.is_empty();
     let is_unknown = document.advisory.as_ref().is_some_and(|advisory| advisory.committed_by.is_none());

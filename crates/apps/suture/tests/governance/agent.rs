@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::fixture::{Server, open, sign, sign_all};
+use crate::other_clock::{clocked, jump};
 use crate::patch;
 use crate::publishing::{add, prepared, publish};
 use crate::transcript::{run, suture};
@@ -100,4 +101,58 @@ fn the_agent_follows_a_channel() {
         std::thread::sleep(Duration::from_millis(10));
     }
     server.awaits("fixed");
+}
+
+#[test]
+fn expired_metadata_keeps_patches_in_place_and_lets_no_new_one_in() {
+    let here = prepared("agent-expired", &[]);
+    sign_all(&here, "fix.bundle");
+    add(&here, &[]);
+    publish(&here, "cora", &[]).unwrap();
+    let settings = format!(
+        "trust = \"agent/channel/trust\"\n[channel]\nurl = \"file://{}/channel/public\"\n\
+         root = \"channel/public/metadata/1.root.json\"\n[[patch]]\nbundle = \"*\"\n",
+        here.display()
+    );
+    let server = Server::start(&here, "server");
+    let agent = start(&here, &settings);
+    until(&here, "the patch", |bundle| bundle["processes"][0]["state"] == "on");
+    drop(agent);
+    fs::copy(here.join("server"), here.join("server-2")).unwrap();
+    let second = Server::start(&here, "server-2");
+    let _agent = start_years_later(&here, 5);
+    until(&here, "the refusal", |bundle| {
+        let state = |server: &Server| {
+            let mut processes = bundle["processes"].as_array()?.iter();
+            processes.find(|process| process["pid"].as_i64() == server.pid().parse().ok())?["state"].as_str()
+        };
+        bundle["why"].to_string().contains("was good until")
+            && [state(&server), state(&second)] == [Some("on"), Some("absent")]
+    });
+    second.awaits("count");
+}
+
+#[test]
+fn a_clock_that_jumps_neither_ends_a_probation_nor_stops_its_checks() {
+    let here = open("agent-clock");
+    patch::bundle(&here);
+    let settings = "version = 1\nfolder = \".\"\nunverified = true\n[[patch]]\nbundle = \"fix.bundle\"\nprobation = \"1h\"\n\
+                    [[patch.check]]\ncommand = [\"test\", \"!\", \"-e\", \"ill\"]\nevery = \"20ms\"\n";
+    fs::write(here.join("agent.toml"), settings).unwrap();
+    let server = Server::start(&here, "server");
+    let agent = start_years_later(&here, 1);
+    server.awaits("fixed");
+    for years in [10, -10] {
+        jump(agent.0.id(), years);
+        until(&here, "the probation", |bundle| bundle["probation"] == "running");
+    }
+    fs::write(here.join("ill"), "").unwrap();
+    until(&here, "the rollback", |bundle| {
+        bundle["probation"] == "failed" && bundle["processes"][0]["state"] == "absent"
+    });
+}
+
+fn start_years_later(here: &Path, years: i64) -> Agent {
+    let mut command = clocked(here, years, &["agent", "--settings", "agent.toml", "--state", "agent"]);
+    Agent(command.stderr(Stdio::null()).spawn().unwrap())
 }

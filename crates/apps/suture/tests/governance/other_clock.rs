@@ -3,7 +3,7 @@
 //! It is static, so that no library can be put before its C library: in a copy of it, the function that reads the clock is another.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::process::Command;
 
@@ -28,6 +28,21 @@ pub(crate) fn clocked(here: &Path, years: i64, arguments: &[&str]) -> Command {
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
     }
     suture_in(&program, here, arguments)
+}
+
+/// Lets the clock of a running [`clocked`] program jump, and that of the children that it has now.
+pub(crate) fn jump(pid: u32, years: i64) {
+    let bytes = fs::read(env!("CARGO_BIN_EXE_suture")).unwrap();
+    let address = object::File::parse(&*bytes).unwrap().symbol_by_name("clock_gettime").unwrap().address();
+    let write = |pid: &str| {
+        let memory = fs::File::options().write(true).open(format!("/proc/{pid}/mem"))?;
+        memory.write_all_at(&clock_ahead_by(years * YEAR_S), address)
+    };
+    write(&pid.to_string()).unwrap();
+    for child in fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap().split_whitespace() {
+        // It may have ended.
+        let _ = write(child);
+    }
 }
 
 /// `int clock_gettime(clockid_t clock, struct timespec *now)` by the system call, with so many seconds more on `CLOCK_REALTIME`.

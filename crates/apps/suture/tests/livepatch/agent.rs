@@ -2,13 +2,15 @@
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
+use nix::sys::signal::{Signal, kill, killpg};
+use nix::unistd::Pid;
 use serde_json::Value;
 
 use crate::asks_three;
-use crate::effort::repeats;
 use crate::support::{FLAGS, Pair, Ran, Target, compilation, finish, root, run};
 use crate::surroundings::{Helper, assert_new, assert_old, is_root, own_build, until};
 
@@ -203,7 +205,7 @@ fn there_is_one_agent_and_its_settings_are_its_owner_s() {
 /// Killed again and again, whatever it is doing: each process runs on, and the next agent finishes what was begun.
 #[test]
 fn an_agent_that_is_killed_at_any_moment_loses_nothing() {
-    let runs = repeats(200) as u64;
+    let runs = 200_u64;
     let pair = own_build("c/answers.c");
     let mut agent = Agent::prepare(&pair, "");
     let mut target = pair.start();
@@ -211,10 +213,14 @@ fn an_agent_that_is_killed_at_any_moment_loses_nothing() {
         let state = if run % 2 == 0 { "on" } else { "removed" };
         agent.write_settings(&format!("unverified = true\n[[patch]]\nbundle = \"*\"\nstate = \"{state}\"\n"));
         let mut command = agent.command(&[]);
-        command.arg("--settings").arg(agent.settings()).stderr(Stdio::null());
+        command.arg("--settings").arg(agent.settings()).stderr(Stdio::null()).process_group(0);
         let killed = Helper(command.spawn().expect("suture starts"));
         // The moments are spread over what it does from its start to its first operation.
         std::thread::sleep(std::time::Duration::from_micros(run * 7919 % 90_000));
+        // In two of three runs its workers die with it; otherwise they outlive it.
+        if run % 3 != 0 {
+            killpg(Pid::from_raw(killed.0.id() as i32), Signal::SIGKILL).unwrap();
+        }
         drop(killed);
         // It is answered by the old or the new code, and by nothing else.
         asks_three(&mut target);
@@ -267,21 +273,25 @@ fn somebody_s(pair: &Pair) -> Target {
 
 #[test]
 fn without_its_rights_the_agent_says_whom_it_can_not_patch() {
-    const RIGHTS: [&str; 3] = ["+sys_ptrace", "+dac_override", "+checkpoint_restore"];
+    const RIGHTS: [&str; 4] = ["+sys_ptrace", "+dac_override", "+checkpoint_restore", "+net_admin"];
     if !is_root() {
         return;
     }
     let pair = own_build("c/answers.c");
-    for missing in [None, Some("+sys_ptrace"), Some("+dac_override")] {
+    for missing in [None].into_iter().chain(RIGHTS.map(Some)) {
         let mut target = somebody_s(&pair);
         assert_old(&mut target);
         let agent = Agent::prepare(&pair, "");
         let rights = RIGHTS.iter().filter(|right| Some(**right) != missing).copied();
         let rights = ["-all"].into_iter().chain(rights).collect::<Vec<_>>().join(",");
         let _running = wrapped(&agent, &["setpriv", "--bounding-set", &rights]);
-        if missing.is_none() {
-            agent.until_patch_is(&target, "on");
-            assert_new(&mut target);
+        // The other two only give names in stack traces, and exec events instead of polling.
+        let is_enough = !matches!(missing, Some("+sys_ptrace" | "+dac_override"));
+        if is_enough {
+            for target in [&mut target, &mut somebody_s(&pair)] {
+                agent.until_patch_is(target, "on");
+                assert_new(target);
+            }
         } else {
             until("word of this very process", || {
                 let status = agent.ask(&["status"]).json;
@@ -382,4 +392,82 @@ fn a_library_is_patched_in_programs_that_load_it_later() {
     agent.until_patch_is(&first, "on");
     let second = pair.start_opener("c/library_host.c", "gcc -O2");
     agent.until_patch_is(&second, "on");
+}
+
+#[test]
+fn a_worker_that_hangs_or_dies_is_replaced() {
+    let pair = own_build("c/answers.c");
+    let agent = Agent::prepare(&pair, "");
+    agent.write_settings("worker_timeout = \"3s\"\nunverified = true\n[[patch]]\nbundle = \"*\"\n");
+    let agent = agent.restarted();
+    let id = agent.process.as_ref().expect("an agent").0.id();
+    until("the catalog", || agent.bundle_status().is_object());
+    for signal in [Signal::SIGSTOP, Signal::SIGKILL] {
+        let mut worker = 0;
+        until("the one worker that waits", || {
+            let children = std::fs::read_to_string(format!("/proc/{id}/task/{id}/children")).unwrap();
+            worker = children.trim().parse().unwrap_or(0);
+            worker > 0 && kill(Pid::from_raw(worker), signal).is_ok()
+        });
+        let mut target = pair.start();
+        agent.until_patch_is(&target, "on");
+        assert_new(&mut target);
+        until("the end of the worker", || !PathBuf::from(format!("/proc/{worker}")).exists());
+    }
+}
+
+#[test]
+fn bundles_that_are_too_large_or_writable_by_others_are_refused_by_name() {
+    let pair = own_build("c/answers.c");
+    let mut target = pair.start();
+    let agent = Agent::prepare(&pair, "");
+    std::fs::File::create(agent.folder().join("fix.large.bundle")).unwrap().set_len(64 << 30).unwrap();
+    let set_mode = |mode| {
+        std::fs::set_permissions(
+            pair.directory().join("bundles/fix.delta"),
+            std::fs::Permissions::from_mode(mode),
+        )
+        .unwrap()
+    };
+    set_mode(0o666);
+    let agent = agent.restarted();
+    let says = |why: &str| until(why, || agent.ask(&["status"]).json["bundles"].to_string().contains(why));
+    says("longer than");
+    says("others may write");
+    if is_root() {
+        std::os::unix::fs::chown(agent.bundle(), Some(65534), None).unwrap();
+        set_mode(0o644);
+        says("belongs to the user with the id 65534");
+    }
+    assert_old(&mut target);
+    std::os::unix::fs::chown(agent.bundle(), Some(suture_process::effective_uid()), None).unwrap();
+    set_mode(0o644);
+    agent.until_patch_is(&target, "on");
+}
+
+/// Each start is two programs in quick succession, and most have ended before the agent looks.
+#[test]
+fn a_storm_of_short_starts_through_a_wrapper_hides_no_program() {
+    let pair = own_build("c/answers.c");
+    let agent = Agent::start(&pair, "");
+    until("the catalog", || agent.bundle_status().is_object());
+    let storm = r#"for _ in $(seq 300); do env "$0" < /dev/null > /dev/null & done; wait"#;
+    run(Command::new("sh").args(["-c", storm]).arg(&pair.old));
+    let mut target = pair.start();
+    agent.until_patch_is(&target, "on");
+    assert_new(&mut target);
+}
+
+#[test]
+fn a_replaced_file_is_patched_in_memory_and_a_fixed_build_is_left_alone() {
+    let pair = own_build("c/answers.c");
+    let mut before = pair.start();
+    assert_old(&mut before);
+    std::fs::rename(&pair.new, &pair.old).unwrap();
+    let mut after = pair.start();
+    assert_new(&mut after);
+    let agent = Agent::start(&pair, "");
+    agent.until_patch_is(&before, "on");
+    assert_new(&mut before);
+    assert_eq!(pair.state(&after), "none");
 }

@@ -16,6 +16,7 @@ mod packaged;
 #[allow(dead_code, reason = "other tests use more of it")]
 mod patch;
 mod program;
+mod recorded_builds;
 mod redis;
 #[path = "../cli/transcript.rs"]
 #[allow(dead_code, reason = "other tests use more of it")]

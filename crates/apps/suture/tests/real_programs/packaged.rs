@@ -79,6 +79,9 @@ fn a_stock_server_is_patched_as_it_runs() {
         let done = suture(here, &[verb, delta, "--pid", &pid]);
         assert_eq!(done.status.code(), Some(0), "{}", String::from_utf8_lossy(&done.stdout));
         assert!(answer(port).contains(wanted), "{verb}");
+        // Suture's own changes of memory don't count against the proof.
+        let proven = suture(here, &["build", "--cache", cache, "--pid", &pid, "--prepare"]);
+        assert_eq!(proven.status.code(), Some(0), "{}", String::from_utf8_lossy(&proven.stdout));
     }
 
     // What does not apply is told before anything is built, and the name of the package does as well.
@@ -92,6 +95,19 @@ fn a_stock_server_is_patched_as_it_runs() {
     let refused = suture(here, &["build", "--cache", cache, "--installed", SERVER, "--to", "candidate"]);
     assert_eq!(refused.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&refused.stdout).contains("is the version that runs"));
+
+    // Somebody else changes the first byte of its code, which runs only at the start.
+    let maps = fs::read_to_string(format!("/proc/{pid}/maps")).unwrap();
+    let code = maps.lines().find(|line| line.contains("r-xp") && line.ends_with(SERVER)).unwrap();
+    let address = u64::from_str_radix(code.split('-').next().unwrap(), 16).unwrap();
+    let write = format!("set {{char}}{address} = 0xcc");
+    assert!(
+        Command::new("gdb").args(["-batch", "-p", &pid, "-ex", &write]).output().unwrap().status.success()
+    );
+    let refused = suture(here, &[&of_process[..], &[patch]].concat());
+    assert!(
+        String::from_utf8_lossy(&refused.stdout).contains(&format!("differs from the file at {address:#x}"))
+    );
 }
 
 #[test]
@@ -107,15 +123,16 @@ fn what_no_package_has_installed() {
 }
 
 /// A file is replaced under a process as an upgrade does it, in a mount namespace of its own.
+/// The process has changed its root directory, as many daemons do.
 #[test]
 fn what_was_replaced_on_disk_is_outdated() {
     const SCRIPT: &str = r#"
 cp -r /usr/lib/openssh "$1"
-cp /bin/sleep "$1/openssh/ssh-pkcs11-helper"
+cp /usr/bin/perl "$1/openssh/ssh-pkcs11-helper"
 mount --bind "$1/openssh" /usr/lib/openssh
-/usr/lib/openssh/ssh-pkcs11-helper 300 &
+/usr/lib/openssh/ssh-pkcs11-helper -e 'chroot shift; sleep 300' "$1" &
 trap 'kill $!' EXIT
-until [ "$(readlink /proc/$!/exe)" = /usr/lib/openssh/ssh-pkcs11-helper ]; do :; done
+until [ "$(readlink /proc/$!/root)" = "$1" ]; do :; done
 cp /usr/lib/openssh/ssh-sk-helper "$1/openssh/new"
 mv "$1/openssh/new" "$1/openssh/ssh-pkcs11-helper"
 "$2" --json ps --outdated --pid $!

@@ -1,6 +1,6 @@
 //! Stages and versions: what may follow what, and which number it has.
 
-use suture_advisory::{Advisory, Refusal, Stage, Update};
+use suture_advisory::{Advisory, Stage, StageError, Update};
 use suture_case::model::Tlp;
 use suture_case::values::List;
 
@@ -41,32 +41,32 @@ fn what_is_refused() {
     let published = in_stage(Stage::Published);
     let refused = |advisory: &Advisory, update: &Update| advisory.revised(update).unwrap_err();
     let now = "2026-10-30T12:00:00Z";
-    let early = Refusal::TooEarly(moment("2026-11-02T16:00:00Z"));
+    let early = StageError::TooEarly(moment("2026-11-02T16:00:00Z"));
     assert_eq!(refused(&embargoed, &update(Some(Stage::Published), now)), early);
     assert_eq!(refused(&draft, &update(Some(Stage::Published), now)), early);
     let of_case = Update {
         case_until: Some(moment("2027-01-01T00:00:00Z")),
         ..update(Some(Stage::Published), "2026-11-02T16:00:00Z")
     };
-    assert_eq!(refused(&embargoed, &of_case), Refusal::TooEarly(moment("2027-01-01T00:00:00Z")));
+    assert_eq!(refused(&embargoed, &of_case), StageError::TooEarly(moment("2027-01-01T00:00:00Z")));
     // A time that was moved in the file does not undo what recipients were told.
     let moved = Advisory { disclose_at: Some(moment("2026-10-30T10:00:00Z")), ..embargoed.clone() };
     assert_eq!(refused(&moved, &update(Some(Stage::Published), now)), early);
-    assert!(matches!(refused(&moved, &update(None, now)), Refusal::Shortened { .. }));
+    assert!(matches!(refused(&moved, &update(None, now)), StageError::Shortened { .. }));
     let none = Advisory { disclose_at: None, ..draft.clone() };
-    assert_eq!(refused(&none, &update(Some(Stage::Embargoed), now)), Refusal::NoDisclosureTime);
+    assert_eq!(refused(&none, &update(Some(Stage::Embargoed), now)), StageError::NoDisclosureTime);
     let open = Advisory { tlp: Tlp::Green, ..draft.clone() };
-    assert_eq!(refused(&open, &update(Some(Stage::Embargoed), now)), Refusal::TooOpen(Tlp::Green));
+    assert_eq!(refused(&open, &update(Some(Stage::Embargoed), now)), StageError::TooOpen(Tlp::Green));
     for (advisory, to) in [(&embargoed, Stage::Draft), (&published, Stage::Embargoed)] {
         let refusal = refused(advisory, &Update { force: Some(line("please")), ..update(Some(to), now) });
-        assert_eq!(refusal, Refusal::Backwards { from: advisory.stage, to });
+        assert_eq!(refusal, StageError::Backwards { from: advisory.stage, to });
     }
-    assert!(matches!(refused(&published, &update(None, now)), Refusal::NothingChanged(_)));
+    assert!(matches!(refused(&published, &update(None, now)), StageError::NothingChanged(_)));
     let mut other = published.clone();
     other.program.fixed = List::default();
     assert!(matches!(
         refused(&other, &Update { editorial: true, ..update(None, now) }),
-        Refusal::NotEditorial(_)
+        StageError::NotEditorial(_)
     ));
     let late = "2026-11-03T00:00:00Z";
     for empty in [
@@ -80,10 +80,10 @@ fn what_is_refused() {
             ..embargoed.clone()
         },
     ] {
-        assert!(matches!(refused(&empty, &update(Some(Stage::Published), late)), Refusal::Incomplete(_)));
+        assert!(matches!(refused(&empty, &update(Some(Stage::Published), late)), StageError::Incomplete(_)));
     }
     let forced = Update { force: Some(line("why not")), ..update(Some(Stage::Published), late) };
-    assert_eq!(refused(&embargoed, &forced), Refusal::NothingToForce);
+    assert_eq!(refused(&embargoed, &forced), StageError::NothingToForce);
 }
 
 #[test]

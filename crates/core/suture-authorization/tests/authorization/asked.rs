@@ -1,7 +1,7 @@
 //! What was said, in the words of rules, and what they answer.
 
 use suture_authorization::{Authority, AuthorityFiles, Patch, Use};
-use suture_policy::{Class, Source, State};
+use suture_policy::{Class, RequirementState, Source};
 use suture_trust::Role;
 
 use crate::fixture::{
@@ -30,7 +30,7 @@ fn a_patch_runs_when_all_of_it_is_signed() {
         less.remove(missing);
         let authorization = ask(&authority, &patch, &less, &RUN, LATER);
         assert!(!authorization.decision.allowed);
-        assert_eq!(rules(&authorization, State::Missing).len(), 1);
+        assert_eq!(rules(&authorization, RequirementState::Missing).len(), 1);
     }
     // What is signed about another patch is worth nothing.
     let other = self::patch("wire", None);
@@ -50,11 +50,11 @@ fn a_class_laxer_than_the_computed_one_is_accepted_by_another_team_or_it_stops()
         Class::Replicated,
         "until somebody accepts it, what is computed counts"
     );
-    assert!(rules(&authorization, State::Missing).contains(&"laxer-class-is-accepted"));
+    assert!(rules(&authorization, RequirementState::Missing).contains(&"laxer-class-is-accepted"));
     said.push(sign(&patch, "ray", laxer()));
     let authorization = ask(&authority, &patch, &said, &RUN, LATER);
     assert_eq!(authorization.decision.class, Class::Local);
-    assert!(rules(&authorization, State::There).contains(&"laxer-class-is-accepted"));
+    assert!(rules(&authorization, RequirementState::There).contains(&"laxer-class-is-accepted"));
 }
 
 #[test]
@@ -65,12 +65,12 @@ fn a_stricter_class_counts_as_it_is_declared() {
         (authorization.facts.declared, authorization.decision.class),
         (Class::Replicated, Class::Replicated)
     );
-    assert!(rules(&authorization, State::Missing).contains(&"replicated-goes-dark"));
-    assert!(!rules(&authorization, State::Missing).contains(&"laxer-class-is-accepted"));
+    assert!(rules(&authorization, RequirementState::Missing).contains(&"replicated-goes-dark"));
+    assert!(!rules(&authorization, RequirementState::Missing).contains(&"laxer-class-is-accepted"));
     let dark = ask(&authority, &patch, &everything(&patch), &Use::Run { dark: true }, LATER);
-    assert!(!rules(&dark, State::Missing).contains(&"replicated-goes-dark"));
+    assert!(!rules(&dark, RequirementState::Missing).contains(&"replicated-goes-dark"));
     let switched = ask(&authority, &patch, &everything(&patch), &Use::Activate, LATER);
-    assert!(rules(&switched, State::Missing).contains(&"replicated-at-agreed-point"));
+    assert!(rules(&switched, RequirementState::Missing).contains(&"replicated-at-agreed-point"));
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_refusal_stops_until_its_signer_withdraws_it() {
         let authorization = ask(&authority, &patch, said, &RUN, LATER);
         assert_ne!(
             authorization.decision.allowed,
-            rules(&authorization, State::Missing) == ["refusal-blocks"]
+            rules(&authorization, RequirementState::Missing) == ["refusal-blocks"]
         );
         !authorization.decision.allowed
     };
@@ -147,7 +147,10 @@ fn the_first_declaration_of_an_emergency_counts() {
     said.pop();
     let state = |said: &[_], at| {
         let authorization = ask(&authority, &patch, said, &RUN, at);
-        (authorization.decision.allowed, rules(&authorization, State::Owed).contains(&"independent-review"))
+        (
+            authorization.decision.allowed,
+            rules(&authorization, RequirementState::Owed).contains(&"independent-review"),
+        )
     };
     assert_eq!(state(&said, LATER), (false, false));
     said.push(sign(&patch, "cora", emergency(SIGNED, "2030-06-01T10:00:00Z")));
@@ -169,5 +172,5 @@ fn only_people_of_the_trust_root_are_heard() {
     let files = AuthorityFiles { root: &without_bot, rules: &[], node: None, host: "here" };
     let authorization = ask(&Authority::read(&files).unwrap(), &patch, &everything(&patch), &RUN, LATER);
     assert_eq!(authorization.verified.rejected[0].reason.code(), "unknown-key");
-    assert_eq!(rules(&authorization, State::Missing), ["rehearsal-passed"]);
+    assert_eq!(rules(&authorization, RequirementState::Missing), ["rehearsal-passed"]);
 }

@@ -3,7 +3,7 @@
 use suture_authorization::{CaseView, Patch, Rules, Use, route_of, view};
 use suture_case::table::built_in;
 use suture_case::{Case, classify};
-use suture_policy::{CaseFacts, Impact, Pack, Route, Severity, Source, State, default_pack};
+use suture_policy::{CaseFacts, Impact, Pack, RequirementState, Route, Severity, Source, default_pack};
 
 use crate::fixture::{SIGNED, ask_about, authority, bundle, everything, rules, time};
 
@@ -97,7 +97,7 @@ fn an_embargo_of_the_case_holds_for_publications() {
     let publish = |encrypted, leaks| Use::Publish { by: "cora".to_owned(), encrypted, leaks };
     let missing = |wanted: &Use, case: Option<&CaseFacts>, now: &str| {
         let authorization = ask_about(&authority, &patch, &said, wanted, case, now);
-        rules(&authorization, State::Missing).into_iter().map(str::to_owned).collect::<Vec<_>>()
+        rules(&authorization, RequirementState::Missing).into_iter().map(str::to_owned).collect::<Vec<_>>()
     };
     let during = "2030-06-02T00:00:00Z";
     assert_eq!(missing(&publish(false, 0), Some(&facts), during), ["embargo-is-encrypted"]);

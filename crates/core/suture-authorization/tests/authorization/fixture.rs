@@ -9,7 +9,7 @@ use suture_bundle::{Facts, MemberName, delta_name};
 use suture_delta::report::{CriticalPath, Readers, Report, Way};
 use suture_delta::{Delta, format};
 use suture_dossier::{Draft, Origin, draft};
-use suture_policy::{CaseFacts, Source, State};
+use suture_policy::{CaseFacts, RequirementState, Source};
 use suture_trust::{
     Acceptance, Emergency, Envelope, IN_TOTO, Kind, Lines, Predicate, PublicKey, Refusal, Role, Said,
     SignError, Signer, Statement, Subject, Withdrawal,
@@ -279,7 +279,7 @@ pub(crate) fn lines(said: &[Envelope]) -> Lines {
 }
 
 /// Rules whose requirement is in this state.
-pub(crate) fn rules(authorization: &Authorization, state: State) -> Vec<&str> {
+pub(crate) fn rules(authorization: &Authorization, state: RequirementState) -> Vec<&str> {
     let requirements = authorization.decision.requirements.iter();
     requirements
         .filter(|requirement| requirement.state == state)

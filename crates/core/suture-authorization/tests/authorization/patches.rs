@@ -6,7 +6,7 @@ use suture_authorization::{
 };
 use suture_delta::format;
 use suture_delta::report::{CriticalPath, Report, Unmatched, Way};
-use suture_policy::{Class, Source, State};
+use suture_policy::{Class, RequirementState, Source};
 use suture_trust::{Digest, Lines};
 
 use crate::fixture::{
@@ -147,7 +147,8 @@ fn what_was_not_marked_is_not_taken_for_harmless() {
                 (Class::Replicated, word, unmatched)
             );
             assert_eq!(authorization.decision.class, Class::Replicated);
-            let missing = rules(&authorization, State::Missing).contains(&"laxer-class-is-accepted");
+            let missing =
+                rules(&authorization, RequirementState::Missing).contains(&"laxer-class-is-accepted");
             assert_eq!(missing, word != "replicated", "{word}");
         }
     }

@@ -264,7 +264,7 @@ fn manifests_that_are_not_those_of_the_members() {
     assert_eq!(read(&more), Err(BundleError::NotAsListed { name, what }));
 
     let spaced = manifest(std::slice::from_ref(&right)).replace(",\"schema\"", ", \"schema\"");
-    assert!(matches!(read(&spaced), Err(BundleError::ManifestSpelling { .. })));
+    assert!(matches!(read(&spaced), Err(BundleError::ManifestNotCanonical { .. })));
     let unknown = manifest(std::slice::from_ref(&right)).replace("\"schema\":1", "\"schema\":1,\"x\":1");
     assert!(matches!(read(&unknown), Err(BundleError::Manifest { line: 1, .. })));
     assert!(matches!(read("not JSON"), Err(BundleError::Manifest { line: 1, .. })));

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use suture_case::names::Role;
-use suture_case::timeline::{Entry, Timeline};
+use suture_case::timeline::{Timeline, TimelineEntry};
 use suture_case::values::{Digest, Moment};
 
-fn entry(at: i64, act: &str, roles: &[(Role, Option<&str>)]) -> Entry {
-    Entry {
+fn entry(at: i64, act: &str, roles: &[(Role, Option<&str>)]) -> TimelineEntry {
+    TimelineEntry {
         at: Moment::from_unix_s(at).unwrap(),
         by: "carol".parse().unwrap(),
         act: act.parse().unwrap(),

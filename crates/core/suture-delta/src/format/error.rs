@@ -101,7 +101,7 @@ impl FormatError {
 #[error("{place}: {rule}")]
 pub struct Invalid {
     /// Where.
-    pub place: Place,
+    pub place: DeltaPart,
     /// Which rule.
     pub rule: Rule,
 }
@@ -120,7 +120,7 @@ impl Invalid {
 
 /// The part of a delta that breaks a rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
+pub enum DeltaPart {
     /// The delta as a whole.
     Delta,
     /// A field of the metadata.
@@ -178,7 +178,7 @@ pub enum Place {
     },
 }
 
-impl Place {
+impl DeltaPart {
     /// Name of the function or object of the builds that is concerned.
     pub fn name(&self) -> Option<&str> {
         match self {
@@ -194,7 +194,7 @@ impl Place {
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for DeltaPart {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Delta => f.write_str("the delta"),

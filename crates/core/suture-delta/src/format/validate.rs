@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::{
     ALIGN_MAX, EXPORTS_MAX, FRAMES_SECTION, IMAGE_BYTES_MAX, META_SECTION, NAME_BYTES_MAX, REFERENCES_MAX,
     REFS_SECTION, SECTIONS_MAX, STACK_MAX, SYMBOLS_MAX, TEMPLATE_PREFIX,
-    error::{Invalid, Place, Rule},
+    error::{DeltaPart, Invalid, Rule},
 };
 use crate::model::{
     BuildRef, Delta, Expected, INSTRUCTION_LEN_MAX, JUMP_LEN, Overwrite, Range, Reference, Relocation,
@@ -32,11 +32,11 @@ impl Delta {
         self.check_meta()?;
         self.check_sections()?;
         for (index, symbol) in self.symbols.iter().enumerate() {
-            let place = || Place::Symbol { index, name: symbol.name.clone() };
+            let place = || DeltaPart::Symbol { index, name: symbol.name.clone() };
             self.check_symbol(symbol).map_err(|rule| Invalid { place: place(), rule })?;
         }
         for (index, reference) in self.references.iter().enumerate() {
-            let place = || Place::Reference { index, name: reference.name.clone() };
+            let place = || DeltaPart::Reference { index, name: reference.name.clone() };
             self.check_reference(reference).map_err(|rule| Invalid { place: place(), rule })?;
         }
         let has_table = self.offset_table().is_some();
@@ -44,11 +44,11 @@ impl Delta {
             self.check_relocations(section, has_table)?;
         }
         for (index, site) in self.meta.sites.iter().enumerate() {
-            let place = || Place::Site { index, name: site.name.clone() };
+            let place = || DeltaPart::Site { index, name: site.name.clone() };
             self.check_site(site).map_err(|rule| Invalid { place: place(), rule })?;
         }
         for (index, overwrite) in self.meta.overwrites.iter().enumerate() {
-            let place = || Place::Overwrite { index, name: overwrite.name.clone() };
+            let place = || DeltaPart::Overwrite { index, name: overwrite.name.clone() };
             self.check_overwrite(overwrite).map_err(|rule| Invalid { place: place(), rule })?;
         }
         self.check_templates_apart()?;
@@ -67,14 +67,14 @@ impl Delta {
         ];
         match counts.into_iter().find(|(_, count, limit)| count > limit) {
             Some((what, count, limit)) => {
-                Err(Invalid { place: Place::Delta, rule: Rule::TooMany { what, count, limit } })
+                Err(Invalid { place: DeltaPart::Delta, rule: Rule::TooMany { what, count, limit } })
             }
             None => Ok(()),
         }
     }
 
     fn check_meta(&self) -> Result<(), Invalid> {
-        let meta = |field, rule| Invalid { place: Place::Meta(field), rule };
+        let meta = |field, rule| Invalid { place: DeltaPart::Meta(field), rule };
         if self.meta.schema != self.lowest_schema() {
             return Err(meta("schema", Rule::Schema(self.meta.schema)));
         }
@@ -105,7 +105,7 @@ impl Delta {
         let mut has_frames = false;
         for (index, section) in self.sections.iter().enumerate() {
             let invalid =
-                |rule| Invalid { place: Place::Section { index, name: section.name.clone() }, rule };
+                |rule| Invalid { place: DeltaPart::Section { index, name: section.name.clone() }, rule };
             check_section(section).map_err(invalid)?;
             if section.kind == SectionKind::Frames && std::mem::replace(&mut has_frames, true) {
                 return Err(invalid(Rule::FramesTwice));
@@ -164,8 +164,10 @@ impl Delta {
     fn check_relocations(&self, section: &Section, has_table: bool) -> Result<(), Invalid> {
         let mut free_from = 0;
         for (index, relocation) in section.relocations.iter().enumerate() {
-            let invalid =
-                |rule| Invalid { place: Place::Relocation { section: section.name.clone(), index }, rule };
+            let invalid = |rule| Invalid {
+                place: DeltaPart::Relocation { section: section.name.clone(), index },
+                rule,
+            };
             self.check_target(relocation).map_err(invalid)?;
             if relocation.kind == RelocationKind::OffsetTable64 && !has_table {
                 return Err(invalid(Rule::NoOffsetTable));
@@ -268,7 +270,7 @@ impl Delta {
             let symbols = contents.chain([overwrite.content]).map(|symbol| self.symbol(symbol));
             let mut sections = symbols.flatten().map(|symbol| symbol.section);
             if sections.any(|section| !used.insert(section)) {
-                let place = Place::Overwrite { index, name: overwrite.name.clone() };
+                let place = DeltaPart::Overwrite { index, name: overwrite.name.clone() };
                 return Err(Invalid { place, rule: Rule::ContentTwice });
             }
         }
@@ -315,7 +317,7 @@ impl Delta {
                     is_new.then_some(()).ok_or(Rule::ExportedTwice)
                 })
                 .map_err(|rule| Invalid {
-                    place: Place::Export { index, name: export.name.clone() },
+                    place: DeltaPart::Export { index, name: export.name.clone() },
                     rule,
                 })?;
         }
@@ -332,7 +334,7 @@ impl Delta {
         ];
         for (name, hook) in named {
             if let Some(symbol) = hook {
-                self.check_code(symbol).map_err(|rule| Invalid { place: Place::Hook(name), rule })?;
+                self.check_code(symbol).map_err(|rule| Invalid { place: DeltaPart::Hook(name), rule })?;
             }
         }
         Ok(())
@@ -342,11 +344,11 @@ impl Delta {
     fn check_writes_apart(&self) -> Result<(), Invalid> {
         let sites = self.meta.sites.iter().enumerate().map(|(index, site)| {
             let end = site.jump_address.saturating_add(site.expected.len() as u64 / 2);
-            (Range { start: site.address, end }, Place::Site { index, name: site.name.clone() })
+            (Range { start: site.address, end }, DeltaPart::Site { index, name: site.name.clone() })
         });
         let overwrites = self.meta.overwrites.iter().enumerate().map(|(index, overwrite)| {
             let end = overwrite.address.saturating_add(overwrite.size);
-            let place = Place::Overwrite { index, name: overwrite.name.clone() };
+            let place = DeltaPart::Overwrite { index, name: overwrite.name.clone() };
             (Range { start: overwrite.address, end }, place)
         });
         let mut writes: Vec<_> = sites.chain(overwrites).collect();

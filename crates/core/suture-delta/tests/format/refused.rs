@@ -1,7 +1,7 @@
 //! Deltas that break a rule, and files that are none: each is refused with its own error.
 
 use suture_delta::format::{
-    ALIGN_MAX, FormatError, IMAGE_BYTES_MAX, Invalid, Place, Rule, SECTIONS_MAX, read, write,
+    ALIGN_MAX, DeltaPart, FormatError, IMAGE_BYTES_MAX, Invalid, Rule, SECTIONS_MAX, read, write,
 };
 use suture_delta::model::{
     Delta, Expected, Export, Range, Relocation, RelocationKind, Resolution, Section, SectionKind, SymbolKind,
@@ -187,7 +187,7 @@ fn an_error_names_the_place() {
     let mut delta = everything();
     delta.sections[0].relocations[1].offset = 4;
     let invalid = delta.validate().unwrap_err();
-    let place = Place::Relocation { section: ".text.parse".into(), index: 1 };
+    let place = DeltaPart::Relocation { section: ".text.parse".into(), index: 1 };
     assert_eq!(invalid, Invalid { place, rule: Rule::RelocationOrder });
     let text = "relocation 1 of .text.parse: it does not lie behind the relocation before it";
     assert_eq!(invalid.to_string(), text);

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use suture_elf::debug::{DebugError, DebugInfo, Place, Shape};
+use suture_elf::debug::{DebugError, DebugInfo, MemberPosition, Shape};
 
 use super::{Doubt, Pairs};
 use crate::compare::Debug;
@@ -166,7 +166,7 @@ fn lines(debug: &DebugInfo<'_>, address: u64) -> Result<Vec<Range<usize>>, Debug
             Some(Shape::Aggregate(number)) => number.size,
             _ => 0,
         };
-        if let Place::Bit(bit) = member.place {
+        if let MemberPosition::Bit(bit) = member.place {
             found.push((bit / 8) as usize..(bit / 8 + size) as usize);
         }
     }

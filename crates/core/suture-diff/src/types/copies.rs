@@ -9,7 +9,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
 
-use suture_elf::debug::{DebugError, DebugInfo, EntryId, Member, Place, Shape};
+use suture_elf::debug::{DebugError, DebugInfo, EntryId, Member, MemberPosition, Shape};
 
 use super::equivalence::bare;
 
@@ -268,11 +268,11 @@ impl Description<'_, '_, '_> {
         for member in members {
             self.text(&member.name);
             match &member.place {
-                Place::Bit(bit) => {
+                MemberPosition::Bit(bit) => {
                     self.said.push(0);
                     self.number(*bit);
                 }
-                Place::Computed(operations) => {
+                MemberPosition::Computed(operations) => {
                     self.said.push(1);
                     self.number(operations.len() as u64);
                     self.said.extend(operations);

@@ -1,6 +1,6 @@
 //! Words for what differs between two layouts.
 
-use suture_elf::debug::{DebugError, DebugInfo, EntryId, Member, Place, Shape};
+use suture_elf::debug::{DebugError, DebugInfo, EntryId, Member, MemberPosition, Shape};
 
 /// A change of size.
 pub(super) fn sizes(old: u64, new: u64) -> String {
@@ -41,9 +41,9 @@ pub(super) fn captures(old: &[&Member], new: &[&Member]) -> Option<String> {
 
 fn place(member: &Member) -> String {
     match (&member.place, member.bits) {
-        (Place::Bit(bit), None) => format!("offset {}", bit / 8),
-        (Place::Bit(bit), Some(_)) => format!("bit {bit}"),
-        (Place::Computed(_), _) => "a computed place".to_owned(),
+        (MemberPosition::Bit(bit), None) => format!("offset {}", bit / 8),
+        (MemberPosition::Bit(bit), Some(_)) => format!("bit {bit}"),
+        (MemberPosition::Computed(_), _) => "a computed place".to_owned(),
     }
 }
 

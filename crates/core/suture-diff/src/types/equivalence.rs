@@ -2,7 +2,9 @@
 
 use std::collections::HashSet;
 
-use suture_elf::debug::{Aggregate, DebugError, DebugInfo, EntryId, Member, Place, Shape, Variant, Variants};
+use suture_elf::debug::{
+    Aggregate, DebugError, DebugInfo, EntryId, Member, MemberPosition, Shape, Variant, Variants,
+};
 
 use super::describe;
 
@@ -288,8 +290,8 @@ fn trade_places(old: &[Variant], new: &[Variant]) -> bool {
 fn in_place(members: &[Member]) -> Vec<&Member> {
     let mut sorted: Vec<&Member> = members.iter().collect();
     sorted.sort_by_key(|member| match member.place {
-        Place::Bit(bit) => bit,
-        Place::Computed(_) => u64::MAX,
+        MemberPosition::Bit(bit) => bit,
+        MemberPosition::Computed(_) => u64::MAX,
     });
     sorted
 }

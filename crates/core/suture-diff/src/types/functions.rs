@@ -3,7 +3,7 @@
 //! rustc names the type of one function as it names pointers to such functions, and so do the types that are made with either: `Builder<fn() -> Out>`
 //! may be two types with two layouts. Which it is shows in the room that there is.
 
-use suture_elf::debug::{DebugError, DebugInfo, EntryId, Member, Place, Shape};
+use suture_elf::debug::{DebugError, DebugInfo, EntryId, Member, MemberPosition, Shape};
 
 use super::equivalence::bare;
 
@@ -55,8 +55,8 @@ fn has_room(
     size: u64,
 ) -> Result<bool, DebugError> {
     let start = |member: &Member| match member.place {
-        Place::Bit(bit) => bit / 8,
-        Place::Computed(_) => u64::MAX,
+        MemberPosition::Bit(bit) => bit / 8,
+        MemberPosition::Computed(_) => u64::MAX,
     };
     let (from, mut is_free) = (start(member), true);
     for other in members.iter().filter(|other| !std::ptr::eq(*other, member)) {

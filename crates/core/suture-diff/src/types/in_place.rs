@@ -3,7 +3,7 @@
 //! Then new code reads no byte of a live object as part of another member, and its author can judge the change by what the members
 //! mean: a new one in former padding, or a truth value that becomes a counter.
 
-use suture_elf::debug::{AggregateKind, DebugError, DebugInfo, EntryId, Member, Place, Shape};
+use suture_elf::debug::{AggregateKind, DebugError, DebugInfo, EntryId, Member, MemberPosition, Shape};
 
 use super::equivalence::bare;
 
@@ -64,7 +64,7 @@ fn rooms<'m>(
             Some(bits) => Some(bits),
             None => size(debug, member.type_id)?.map(|size| size.saturating_mul(8)),
         };
-        let (Place::Bit(first), Some(len)) = (&member.place, len) else { return Ok(None) };
+        let (MemberPosition::Bit(first), Some(len)) = (&member.place, len) else { return Ok(None) };
         found.push((member, (*first, first.saturating_add(len))));
     }
     Ok(Some(found))

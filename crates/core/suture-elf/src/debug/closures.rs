@@ -7,7 +7,7 @@ use super::DebugInfo;
 use super::entry::EntryId;
 use super::error::DebugError;
 use super::index::is_type_scope;
-use super::shape::{Place, Shape};
+use super::shape::{MemberPosition, Shape};
 
 impl DebugInfo<'_> {
     /// The name of the function to which the code at `address` belongs, with the scopes in which it is declared and, in Rust, with what it is an
@@ -30,8 +30,8 @@ impl DebugInfo<'_> {
         let Shape::Aggregate(aggregate) = &*shape else { return Ok(None) };
         let mut members: Vec<_> = aggregate.members.iter().collect();
         members.sort_by_key(|member| match member.place {
-            Place::Bit(bit) => bit,
-            Place::Computed(_) => u64::MAX,
+            MemberPosition::Bit(bit) => bit,
+            MemberPosition::Computed(_) => u64::MAX,
         });
         let named = members.into_iter().map(|member| {
             let type_name = member.type_id.map_or(Ok(String::new()), |id| self.type_name(id))?;

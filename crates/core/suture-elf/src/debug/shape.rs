@@ -112,7 +112,7 @@ pub struct Member {
     /// Name; empty if it has none.
     pub name: String,
     /// Where it is.
-    pub place: Place,
+    pub place: MemberPosition,
     /// Size in bits of a bit field.
     pub bits: Option<u64>,
     /// What it is.
@@ -121,7 +121,7 @@ pub struct Member {
 
 /// Where a member is.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
+pub enum MemberPosition {
     /// So many bits from the beginning.
     Bit(u64),
     /// Where a computation in the running program says (virtual base classes): its encoding.

@@ -8,7 +8,7 @@ use super::DebugInfo;
 use super::entry::{self, Entry, EntryId, unsigned};
 use super::error::DebugError;
 use super::shape::{
-    Aggregate, AggregateKind, Enumeration, Member, Place, PointerKind, Shape, Variant, Variants,
+    Aggregate, AggregateKind, Enumeration, Member, MemberPosition, PointerKind, Shape, Variant, Variants,
 };
 
 impl<'s> DebugInfo<'s> {
@@ -147,12 +147,14 @@ impl<'s> DebugInfo<'s> {
         let location = entry.attr_value(gimli::DW_AT_data_member_location);
         let place = match location {
             Some(AttributeValue::Exprloc(computed)) => match self.constant_distance(id, &computed)? {
-                Some(bytes) => Place::Bit(bytes.wrapping_mul(8).wrapping_add(bit_offset(entry, bits))),
-                None => Place::Computed(computed.0.slice().to_vec()),
+                Some(bytes) => {
+                    MemberPosition::Bit(bytes.wrapping_mul(8).wrapping_add(bit_offset(entry, bits)))
+                }
+                None => MemberPosition::Computed(computed.0.slice().to_vec()),
             },
             offset => {
                 let bytes = offset.and_then(|offset| offset.udata_value()).unwrap_or(0);
-                Place::Bit(bytes.wrapping_mul(8).wrapping_add(bit_offset(entry, bits)))
+                MemberPosition::Bit(bytes.wrapping_mul(8).wrapping_add(bit_offset(entry, bits)))
             }
         };
         Ok(Member {

@@ -1,7 +1,7 @@
 //! Shapes and names of types, and what a function uses.
 
 use suture_elf::Build;
-use suture_elf::debug::{Aggregate, DebugInfo, DebugSections, EntryId, Place, Shape};
+use suture_elf::debug::{Aggregate, DebugInfo, DebugSections, EntryId, MemberPosition, Shape};
 
 use crate::program::{Program, address, compile};
 
@@ -23,7 +23,7 @@ fn aggregate(debug: &DebugInfo<'_>, id: EntryId) -> Aggregate {
 /// Name, bit offset, bits and type of each member.
 fn members(debug: &DebugInfo<'_>, aggregate: &Aggregate) -> Vec<(String, u64, Option<u64>, String)> {
     let member = |member: &suture_elf::debug::Member| {
-        let Place::Bit(bit) = member.place else { panic!("{} has no fixed place", member.name) };
+        let MemberPosition::Bit(bit) = member.place else { panic!("{} has no fixed place", member.name) };
         (member.name.clone(), bit, member.bits, debug.type_name(member.type_id.unwrap()).unwrap())
     };
     aggregate.members.iter().map(member).collect()

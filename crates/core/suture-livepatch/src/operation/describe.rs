@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{Effect, Throw};
+use super::{Commit, Effect};
 use crate::outcome::{End, Outcome};
 
 impl fmt::Display for Effect {
@@ -12,7 +12,7 @@ impl fmt::Display for Effect {
             Self::Refill(_) => f.write_str("write the retained patch image again"),
             Self::Call(call) => write!(f, "call {} in the process", call.what),
             Self::Poke(_) => f.write_str("record the progress in the patch image"),
-            Self::Throw(Throw { forbidden, writes, .. }) => write!(
+            Self::Commit(Commit { forbidden, writes, .. }) => write!(
                 f,
                 "stop all threads, check that none is in {} old or new functions, and write at {} addresses",
                 forbidden.len(),

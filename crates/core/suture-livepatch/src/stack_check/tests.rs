@@ -128,7 +128,7 @@ fn code_without_tables_is_judged_by_the_words() {
 fn without_tables_and_without_an_end_there_is_no_verdict() {
     let words = [0, CODE + 0x50, 0, CODE + 0x204];
     let verdict = judged(&at(UNDESCRIBED), None, &whole_stack(&words));
-    let unknown = Doubt::Unfollowed(StopReason::NoTable { pc: UNDESCRIBED });
+    let unknown = Uncertainty::Unfollowed(StopReason::NoTable { pc: UNDESCRIBED });
     assert!(matches!(verdict, Verdict::Undecided { doubt, function: None, .. } if doubt == unknown));
 }
 
@@ -190,7 +190,7 @@ fn who_runs_elsewhere_may_return_to_its_own_stack() {
     let stale = [CODE + 0x150, 0, 0, 0, 0, 0, 0, 0];
     let verdict = own(stale, None);
     assert!(
-        matches!(verdict, Verdict::Undecided { doubt: Doubt::Left, function: Some(_), .. }),
+        matches!(verdict, Verdict::Undecided { doubt: Uncertainty::Left, function: Some(_), .. }),
         "{verdict:?}"
     );
     assert_eq!(own(stale, Some((OWN.start + 16, CODE + 0x204))), Verdict::Clear);
@@ -250,7 +250,7 @@ fn an_unreadable_stack_gives_no_verdict() {
     let verdict = judged(&at(CODE + 4), Some(STACK + 64), &stack(&[]));
     assert!(matches!(
         verdict,
-        Verdict::Undecided { doubt: Doubt::Unfollowed(StopReason::Unreadable { .. }), .. }
+        Verdict::Undecided { doubt: Uncertainty::Unfollowed(StopReason::Unreadable { .. }), .. }
     ));
 }
 

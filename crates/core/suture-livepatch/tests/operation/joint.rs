@@ -1,7 +1,7 @@
 //! Two patches at different places that are switched in one stop.
 
 use suture_delta::model::Range;
-use suture_livepatch::image::{PatchImage, Record, State};
+use suture_livepatch::image::{ImageState, PatchImage, Record};
 use suture_livepatch::joint::Joint;
 use suture_livepatch::operation::{Effect, Goal, Input, Now, Operation};
 use suture_livepatch::outcome::{End, Outcome, Refusal};
@@ -24,7 +24,7 @@ fn dark(nth: u64, hooks: suture_livepatch::image::RecordedHooks) -> PatchImage {
         (site.stub, site.code) = (site.stub + by, site.code + by);
     }
     let mut image = fresh(&record);
-    image.head.state = State::Applied;
+    image.head.state = ImageState::Applied;
     image
 }
 
@@ -44,7 +44,7 @@ fn run(model: &mut Model, images: &[PatchImage], goal: Goal) -> Result<(Vec<Outc
     let (mut input, mut stops) = (Input::Start, 0);
     for steady_ms in 0.. {
         let effect = joint.step(&input, Now { steady_ms, unix_s: 1_700_000_000 });
-        stops += usize::from(matches!(effect, Effect::Throw(_)));
+        stops += usize::from(matches!(effect, Effect::Commit(_)));
         if let Effect::Finish(_) = effect {
             break;
         }
@@ -112,7 +112,7 @@ fn one_takes_the_place_of_the_other() {
                 assert_eq!(outcome.end, End::Done);
                 break;
             }
-            Effect::Throw(throw) => writes.push(throw.writes.clone()),
+            Effect::Commit(throw) => writes.push(throw.writes.clone()),
             _ => {}
         }
         let Ok(answer) = model.carry_out(&effect) else { panic!("nobody was to be killed") };

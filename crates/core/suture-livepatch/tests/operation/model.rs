@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use suture_delta::model::Range;
 use suture_livepatch::hooks::Prepared;
 use suture_livepatch::image::{
-    self, Head, PatchImage, Record, RecordedHooks, RecordedOverwrite, RecordedSite, State,
+    self, Head, ImageState, PatchImage, Record, RecordedHooks, RecordedOverwrite, RecordedSite,
     UNWINDER_OBJECT_OFFSETS,
 };
 use suture_livepatch::install::Installation;
@@ -129,7 +129,7 @@ impl Model {
                     self.write(write)?;
                 }
             }
-            Effect::Throw(throw) => {
+            Effect::Commit(throw) => {
                 if self.busy_stops > 0 {
                     self.busy_stops -= 1;
                     return Ok(Input::Refused { why: busy(), pause_us: 1 });
@@ -263,7 +263,7 @@ pub(crate) fn record(sites: u64, hooks: RecordedHooks) -> Record {
 pub(crate) fn fresh(record: &Record) -> PatchImage {
     let head = Head {
         switch: false,
-        state: State::Installed,
+        state: ImageState::Installed,
         prepared: Prepared::Old,
         frames_registered: 0,
         ever_on: false,

@@ -12,7 +12,9 @@ use toml::{Spanned, Table, Value};
 
 use super::{Example, Expectation};
 use crate::error::{one_line, place};
-use crate::model::{Ask, CaseFacts, Emergency, Facts, Kind, Node, PatchFacts, Principal, Statement, Switch};
+use crate::model::{
+    CaseFacts, Emergency, Facts, Kind, Node, PatchFacts, Principal, RequestKind, Statement, Switch,
+};
 use crate::timestamp::Moment;
 
 /// Longest file, in bytes.
@@ -169,13 +171,13 @@ pub fn parse_route(text: &str) -> Result<Example, ExampleError> {
 /// A value has no spelling in TOML, which no fact has that was read or computed.
 pub fn route_question(facts: &Facts, people: &[Principal]) -> Result<String, toml::ser::Error> {
     #[derive(Serialize)]
-    struct Question<'a> {
+    struct PolicyRequest<'a> {
         #[serde(flatten)]
         facts: &'a Facts,
         #[serde(skip_serializing_if = "<[Principal]>::is_empty")]
         people: &'a [Principal],
     }
-    toml::to_string(&Question { facts, people })
+    toml::to_string(&PolicyRequest { facts, people })
 }
 
 fn limit(text: &str) -> Result<(), ExampleError> {
@@ -213,16 +215,20 @@ impl Written {
         Ok(Example { name: self.name, line, ask, facts, statements, people, expect })
     }
 
-    fn ask(&self) -> Result<Option<Ask>, String> {
+    fn ask(&self) -> Result<Option<RequestKind>, String> {
         let node = || self.node.clone().ok_or_else(|| "the question needs a table `node`".to_owned());
         let word =
             self.ask.ok_or_else(|| "the question needs `ask`: run, activate, publish or route".to_owned())?;
         Ok(match word {
-            AskWord::Run => Some(Ask::Run { node: node()?, switch: self.switch.unwrap_or(Switch::On) }),
-            AskWord::Activate => Some(Ask::Activate { node: node()?, agreed_point: self.agreed_point }),
+            AskWord::Run => {
+                Some(RequestKind::Run { node: node()?, switch: self.switch.unwrap_or(Switch::On) })
+            }
+            AskWord::Activate => {
+                Some(RequestKind::Activate { node: node()?, agreed_point: self.agreed_point })
+            }
             AskWord::Publish => {
                 let by = self.by.clone().ok_or_else(|| "`publish` needs `by`, who does it".to_owned())?;
-                Some(Ask::Publish { by })
+                Some(RequestKind::Publish { by })
             }
             AskWord::Route => None,
         })

@@ -1,7 +1,9 @@
 //! What holds for any facts and any statements.
 
 use proptest::prelude::*;
-use suture_policy::{Class, Decision, Emergency, Facts, Kind, PatchFacts, State, Statement, Switch, Verdict};
+use suture_policy::{
+    Class, Decision, Emergency, Facts, Kind, PatchFacts, RequirementState, Statement, Switch, Verdict,
+};
 
 use crate::sample::{ask, case, emergency, now, patch, people, run, statement};
 
@@ -190,11 +192,11 @@ proptest! {
     fn the_table_agrees_with_the_decision(facts in facts(), statements in statements(), switch in switch()) {
         let decision = ask(&run(switch), &facts, &statements);
         let open = |state| decision.requirements.iter().any(|requirement| requirement.state == state);
-        prop_assert_eq!(decision.allowed, !open(State::Missing) && !open(State::Overdue));
-        prop_assert!(facts.emergency.is_some() || !(open(State::Owed) || open(State::Overdue)));
+        prop_assert_eq!(decision.allowed, !open(RequirementState::Missing) && !open(RequirementState::Overdue));
+        prop_assert!(facts.emergency.is_some() || !(open(RequirementState::Owed) || open(RequirementState::Overdue)));
         for requirement in &decision.requirements {
-            prop_assert_eq!(requirement.state == State::Owed, requirement.until.is_some());
-            let is_stopping = matches!(requirement.state, State::Missing | State::Overdue);
+            prop_assert_eq!(requirement.state == RequirementState::Owed, requirement.until.is_some());
+            let is_stopping = matches!(requirement.state, RequirementState::Missing | RequirementState::Overdue);
             prop_assert_eq!(is_stopping, stops(&decision).contains(&requirement.rule.as_str()));
         }
     }
@@ -208,7 +210,7 @@ proptest! {
     #[test]
     fn those_who_could_help_are_those_who_can(facts in facts(), statements in statements(), switch in switch()) {
         let decision = ask(&run(switch), &facts, &statements);
-        let missing = decision.requirements.iter().filter(|requirement| requirement.state == State::Missing);
+        let missing = decision.requirements.iter().filter(|requirement| requirement.state == RequirementState::Missing);
         for requirement in missing {
             let Some(kind) = requirement.kind else { continue };
             let made_by = |names: &[&str]| {

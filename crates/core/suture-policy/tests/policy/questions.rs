@@ -2,14 +2,19 @@
 
 use suture_policy::limits::{NAME_BYTES_MAX, STATEMENTS_MAX};
 use suture_policy::{
-    Ask, Class, Emergency, Facts, Kind, Node, Pack, PatchFacts, Principal, Question, QuestionError, Source,
-    State, Statement, Switch, Why, decide, may_sign, route,
+    Class, Emergency, Facts, Kind, Node, Pack, PatchFacts, PolicyRequest, Principal, RequestError,
+    RequestKind, RequirementState, Source, Statement, Switch, Why, decide, may_sign, route,
 };
 
 use crate::sample::{ask, enough, facts, now, pack, patch, people, run, statement};
 
-fn error(ask: &Ask, facts: &Facts, statements: &[Statement], principals: &[Principal]) -> QuestionError {
-    decide(pack(), &Question { ask, facts, statements, principals }).unwrap_err()
+fn error(
+    ask: &RequestKind,
+    facts: &Facts,
+    statements: &[Statement],
+    principals: &[Principal],
+) -> RequestError {
+    decide(pack(), &PolicyRequest { ask, facts, statements, principals }).unwrap_err()
 }
 
 /// Cedar skips a rule that fails. A `forbid` that is skipped would be a hole.
@@ -22,7 +27,8 @@ fn a_rule_that_can_not_be_evaluated_denies() {
     let with_size = |bytes| {
         let facts = Facts { patch: Some(PatchFacts { bytes, ..patch() }), ..facts() };
         let ask = run(Switch::On);
-        decide(&own, &Question { ask: &ask, facts: &facts, statements: &[], principals: &people() }).unwrap()
+        decide(&own, &PolicyRequest { ask: &ask, facts: &facts, statements: &[], principals: &people() })
+            .unwrap()
     };
     assert!(with_size(50).allowed && with_size(50).failed.is_empty());
     assert!(!with_size(100).allowed && with_size(100).failed.is_empty());
@@ -45,7 +51,8 @@ fn a_rule_for_signing_that_can_not_be_evaluated_denies() {
     let facts = Facts { patch: Some(PatchFacts { bytes: u64::MAX, ..patch() }), ..facts() };
     let (ask, principals) = (run(Switch::On), people());
     let decide_on = |statements: &[Statement]| {
-        decide(&own, &Question { ask: &ask, facts: &facts, statements, principals: &principals }).unwrap()
+        decide(&own, &PolicyRequest { ask: &ask, facts: &facts, statements, principals: &principals })
+            .unwrap()
     };
     assert!(decide_on(&[]).allowed);
     let refused = decide_on(&[statement("oli", Kind::Refused)]);
@@ -65,12 +72,16 @@ fn a_refusal_stops_whatever_the_rules_say() {
         let (facts, principals) = (facts(), people());
         let asks = [
             run(Switch::On),
-            Ask::Activate { node: Node { name: "n".to_owned(), labels: Vec::new() }, agreed_point: true },
-            Ask::Publish { by: "cora".to_owned() },
+            RequestKind::Activate {
+                node: Node { name: "n".to_owned(), labels: Vec::new() },
+                agreed_point: true,
+            },
+            RequestKind::Publish { by: "cora".to_owned() },
         ];
         for ask in &asks {
             let decided = |statements: &[Statement]| {
-                decide(&own, &Question { ask, facts: &facts, statements, principals: &principals }).unwrap()
+                decide(&own, &PolicyRequest { ask, facts: &facts, statements, principals: &principals })
+                    .unwrap()
             };
             assert!(decided(&[]).allowed, "{text}");
             let refused = decided(&[statement("oli", Kind::Refused)]);
@@ -107,24 +118,39 @@ fn what_the_class_does_not_ask_for_is_not_needed() {
     let approved = ["rob", "cora"].map(|by| statement(by, Kind::Approved));
     assert_eq!(
         states(lax(), &said, Switch::On),
-        [Some(State::Missing), Some(State::Missing), Some(State::Missing), Some(State::There)]
+        [
+            Some(RequirementState::Missing),
+            Some(RequirementState::Missing),
+            Some(RequirementState::Missing),
+            Some(RequirementState::There)
+        ]
     );
     said.push(statement("rob", Kind::AcceptedLaxer));
     assert_eq!(
         states(lax(), &said, Switch::On),
-        [Some(State::There), Some(State::Missing), Some(State::NotNeeded), Some(State::There)]
+        [
+            Some(RequirementState::There),
+            Some(RequirementState::Missing),
+            Some(RequirementState::NotNeeded),
+            Some(RequirementState::There)
+        ]
     );
     said.extend(approved.clone());
     assert_eq!(
         states(lax(), &said, Switch::On),
-        [Some(State::There), Some(State::There), Some(State::NotNeeded), Some(State::There)]
+        [
+            Some(RequirementState::There),
+            Some(RequirementState::There),
+            Some(RequirementState::NotNeeded),
+            Some(RequirementState::There)
+        ]
     );
     // In an emergency a review that is there is there.
     let facts = Facts { emergency: Some(crate::sample::emergency()), ..facts() };
     let declared = [&enough()[..], &[statement("cora", Kind::DeclaredEmergency)]].concat();
     let decision = ask(&run(Switch::On), &facts, &declared);
     assert!(
-        decision.requirements.iter().all(|requirement| requirement.state == State::There),
+        decision.requirements.iter().all(|requirement| requirement.state == RequirementState::There),
         "{decision:?}"
     );
 }
@@ -136,8 +162,8 @@ fn nothing_is_permitted_by_silence() {
     let facts = facts();
     let on = |label: &str| {
         let node = Node { name: "n".to_owned(), labels: vec![label.to_owned()] };
-        let ask = Ask::Run { node, switch: Switch::On };
-        decide(&own, &Question { ask: &ask, facts: &facts, statements: &[], principals: &[] })
+        let ask = RequestKind::Run { node, switch: Switch::On };
+        decide(&own, &PolicyRequest { ask: &ask, facts: &facts, statements: &[], principals: &[] })
             .unwrap()
             .allowed
     };
@@ -150,33 +176,27 @@ fn a_bare_delta_has_no_case_and_can_be_judged() {
     let facts = Facts { case: None, ..facts() };
     assert!(ask(&run(Switch::On), &facts, &enough()).allowed);
     let error = route(pack(), &facts, &people()).unwrap_err();
-    assert_eq!(error, QuestionError::Missing("case"));
+    assert_eq!(error, RequestError::Missing("case"));
 }
 
 #[test]
 fn questions_that_can_not_be_asked() {
     let (run, good) = (run(Switch::On), facts());
-    assert_eq!(
-        error(&run, &Facts { patch: None, ..good.clone() }, &[], &[]),
-        QuestionError::Missing("patch")
-    );
-    let by = Ask::Publish { by: "eve".to_owned() };
-    assert_eq!(error(&by, &good, &[], &people()), QuestionError::Unknown("eve".to_owned()));
+    assert_eq!(error(&run, &Facts { patch: None, ..good.clone() }, &[], &[]), RequestError::Missing("patch"));
+    let by = RequestKind::Publish { by: "eve".to_owned() };
+    assert_eq!(error(&by, &good, &[], &people()), RequestError::Unknown("eve".to_owned()));
     let backwards = Emergency { started: now(), ends: now().plus(-1) };
     let odd = Facts { emergency: Some(backwards), ..good.clone() };
-    assert_eq!(error(&run, &odd, &[], &[]), QuestionError::Emergency);
+    assert_eq!(error(&run, &odd, &[], &[]), RequestError::Emergency);
     let mut twice = people();
     twice.push(twice[0].clone());
-    assert_eq!(error(&run, &good, &[], &twice), QuestionError::Twice("ann".to_owned()));
+    assert_eq!(error(&run, &good, &[], &twice), RequestError::Twice("ann".to_owned()));
     let many = vec![statement("ann", Kind::Approved); STATEMENTS_MAX + 1];
-    assert!(matches!(
-        error(&run, &good, &many, &people()),
-        QuestionError::TooMany { what: "statements", .. }
-    ));
+    assert!(matches!(error(&run, &good, &many, &people()), RequestError::TooMany { what: "statements", .. }));
     let long = statement(&"x".repeat(NAME_BYTES_MAX + 1), Kind::Approved);
-    assert!(matches!(error(&run, &good, &[long], &people()), QuestionError::Name(_)));
-    let nameless = Ask::Run { node: Node::default(), switch: Switch::On };
-    assert!(matches!(error(&nameless, &good, &[], &people()), QuestionError::Name(_)));
+    assert!(matches!(error(&run, &good, &[long], &people()), RequestError::Name(_)));
+    let nameless = RequestKind::Run { node: Node::default(), switch: Switch::On };
+    assert!(matches!(error(&nameless, &good, &[], &people()), RequestError::Name(_)));
 }
 
 /// Names are data: whatever stands in them, they are entities with these names and nothing else.
@@ -195,7 +215,7 @@ fn names_of_strangers_are_only_names() {
     statements.retain(|statement| statement.kind != Kind::Reviewed);
     statements.push(statement(odd, Kind::Reviewed));
     let ask = run(Switch::On);
-    let question = Question { ask: &ask, facts: &facts, statements: &statements, principals: &people };
+    let question = PolicyRequest { ask: &ask, facts: &facts, statements: &statements, principals: &people };
     let decision = decide(pack(), &question).unwrap();
     assert!(!decision.allowed);
     assert_eq!(decision.set_aside[0].why, Why::NotPermitted);
@@ -204,7 +224,7 @@ fn names_of_strangers_are_only_names() {
 #[test]
 fn who_may_sign_is_answered_before_anybody_does() {
     let (ask, facts, statements, people) = (run(Switch::On), facts(), enough(), people());
-    let question = Question { ask: &ask, facts: &facts, statements: &statements, principals: &people };
+    let question = PolicyRequest { ask: &ask, facts: &facts, statements: &statements, principals: &people };
     let may = |by, kind| may_sign(pack(), &question, by, kind).unwrap();
     assert!(may("ray", Kind::Reviewed).0);
     let (allowed, rules) = may("art", Kind::Reviewed);
@@ -216,7 +236,7 @@ fn who_may_sign_is_answered_before_anybody_does() {
 #[test]
 fn names_that_the_trust_root_does_not_have_are_told() {
     let names = |people: &[Principal]| {
-        let strangers = pack().strangers(people);
+        let strangers = pack().unknown_names(people);
         strangers.iter().map(|stranger| stranger.name.clone()).collect::<Vec<_>>()
     };
     let mut known = people();
@@ -246,7 +266,7 @@ fn who_could_help_in_pairs() {
         .collect();
     let ask = run(Switch::On);
     let statements = enough();
-    let question = Question { ask: &ask, facts: &facts, statements: &statements, principals: &security };
+    let question = PolicyRequest { ask: &ask, facts: &facts, statements: &statements, principals: &security };
     let decision = decide(pack(), &question).unwrap();
     let two = decision
         .requirements

@@ -1,8 +1,8 @@
 //! People, facts and statements that are as they should be, for tests to change one thing of.
 
 use suture_policy::{
-    Ask, CaseFacts, Class, Decision, Emergency, Facts, Impact, Impacts, Kind, Moment, Node, Pack, PatchFacts,
-    Principal, Question, Score, Severity, Statement, Switch, Verdict, decide, default_pack,
+    CaseFacts, Class, Decision, Emergency, Facts, Impact, Impacts, Kind, Moment, Node, Pack, PatchFacts,
+    PolicyRequest, Principal, RequestKind, Score, Severity, Statement, Switch, Verdict, decide, default_pack,
 };
 
 pub(crate) const DIGEST: &str = "6a1c";
@@ -105,10 +105,10 @@ pub(crate) fn enough() -> Vec<Statement> {
     ]
 }
 
-pub(crate) fn run(switch: Switch) -> Ask {
-    Ask::Run { node: Node { name: "cache-1".to_owned(), labels: vec!["canary".to_owned()] }, switch }
+pub(crate) fn run(switch: Switch) -> RequestKind {
+    RequestKind::Run { node: Node { name: "cache-1".to_owned(), labels: vec!["canary".to_owned()] }, switch }
 }
 
-pub(crate) fn ask(ask: &Ask, facts: &Facts, statements: &[Statement]) -> Decision {
-    decide(pack(), &Question { ask, facts, statements, principals: &people() }).unwrap()
+pub(crate) fn ask(ask: &RequestKind, facts: &Facts, statements: &[Statement]) -> Decision {
+    decide(pack(), &PolicyRequest { ask, facts, statements, principals: &people() }).unwrap()
 }

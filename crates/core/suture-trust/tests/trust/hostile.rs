@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use suture_trust::{
     ENVELOPES_MAX, Envelope, FILE_LEN_MAX, IN_TOTO, PublicKey, Reason, Role, Signer as _, Statement, TooMuch,
-    TrustRoot, is_strangers, read_lines, read_lines_for,
+    TrustRoot, is_untrusted, read_lines, read_lines_for,
 };
 
 use crate::fixture::{BOB, CAROL, MemoryKey, STRANGER, approved, refused, root, root_text, sign, verify};
@@ -171,14 +171,14 @@ fn long_lines_keep_nothing_out() {
         let verified = verify(&[&said[..], &[refusal.clone()]].concat());
         assert_eq!(verified.refusals().count(), 1);
         assert!(verified.rejected.iter().all(|rejected| rejected.reason == Reason::TooMuchToTry));
-        assert_eq!(verified.doubtful().count(), 0);
+        assert_eq!(verified.unverifiable().count(), 0);
     }
     let pretended = String::from_utf8(refused(Role::Reviewer, MAY).to_json()).unwrap();
     let said = long_lines(
         &pretended.replace("\"reason\"", &format!("\"{}\":1,\"reason\"", "x".repeat(700_000))),
         11,
     );
-    assert_eq!(verify(&said).doubtful().count(), 11 * 16);
+    assert_eq!(verify(&said).unverifiable().count(), 11 * 16);
 }
 
 /// Of strangers who say who they are nobody's key is looked for where there is too much to try, and it is no doubt.
@@ -191,7 +191,7 @@ fn a_stranger_s_name_is_taken_where_there_is_too_much_to_try() {
         .for_each(|signature| signature.key = stranger.clone());
     said.push(sign(&approved(Role::Approver, MAY), CAROL));
     let verified = verify(&said);
-    assert_eq!((verified.accepted.len(), verified.doubtful().count()), (1, 0));
+    assert_eq!((verified.accepted.len(), verified.unverifiable().count()), (1, 0));
     assert!(verified.rejected.iter().all(|rejected| rejected.reason == Reason::UnknownKey));
 }
 
@@ -214,6 +214,6 @@ fn who_is_a_stranger() {
         (STRANGER, &stranger, true),
     ];
     for (key, name, expected) in rows {
-        assert_eq!(is_strangers(&root, &renamed(key, name)), expected, "{key} as `{name}`");
+        assert_eq!(is_untrusted(&root, &renamed(key, name)), expected, "{key} as `{name}`");
     }
 }

@@ -141,8 +141,12 @@ fn what_can_not_be_read_may_be_one() {
     for (payload, is_doubtful, what) in rows {
         let sign = |key| Envelope::sign(IN_TOTO, payload.clone().into_bytes(), &MemoryKey::new(key)).unwrap();
         let verified = verify(&[sign(BOB)]);
-        assert_eq!((verified.accepted.len(), verified.doubtful().count() > 0), (0, is_doubtful), "{what}");
-        assert_eq!(verify(&[sign(STRANGER)]).doubtful().count(), 0, "{what}, by a stranger");
+        assert_eq!(
+            (verified.accepted.len(), verified.unverifiable().count() > 0),
+            (0, is_doubtful),
+            "{what}"
+        );
+        assert_eq!(verify(&[sign(STRANGER)]).unverifiable().count(), 0, "{what}, by a stranger");
     }
     // Of another type than in-toto gives it, with the name of the key.
     for (payload, is_doubtful) in [(&refusal, true), (&review, false), (&about(&refusal), false)] {
@@ -151,7 +155,11 @@ fn what_can_not_be_read_may_be_one() {
             Envelope::sign("application/json", payload, &MemoryKey::new(key)).unwrap()
         };
         let verified = verify(&[sign(BOB)]);
-        assert_eq!((verified.accepted.len(), verified.doubtful().count() > 0), (0, is_doubtful), "{payload}");
-        assert_eq!(verify(&[sign(STRANGER)]).doubtful().count(), 0);
+        assert_eq!(
+            (verified.accepted.len(), verified.unverifiable().count() > 0),
+            (0, is_doubtful),
+            "{payload}"
+        );
+        assert_eq!(verify(&[sign(STRANGER)]).unverifiable().count(), 0);
     }
 }

@@ -9,7 +9,7 @@ use url::Url;
 
 use super::explain;
 use crate::limits::{ROOT_LEN_MAX, ROOT_UPDATES_MAX};
-use crate::{ChannelError, Refusal, metadata};
+use crate::{ChannelError, Rejection, metadata};
 
 /// Where the roots of a channel are.
 pub(super) struct Roots<'a> {
@@ -25,7 +25,9 @@ impl Roots<'_> {
         let mut root = older.clone();
         let found = newer.signed.version.get() - root.signed.version.get();
         if found > ROOT_UPDATES_MAX {
-            return Err(Refusal::TooMuch { what: "versions of root", found, limit: ROOT_UPDATES_MAX }.into());
+            return Err(
+                Rejection::TooMuch { what: "versions of root", found, limit: ROOT_UPDATES_MAX }.into()
+            );
         }
         while root.signed.version < newer.signed.version {
             let Some(next) = self.get(root.signed.version.get() + 1).await? else { return Ok(false) };
@@ -45,7 +47,7 @@ impl Roots<'_> {
             Some(first) if first.signed.version.get() == 1 && self.connect(&first, root).await? => {
                 metadata::digest(&first.signed)
             }
-            _ => Err(Refusal::SignedForAnother { url: self.url.to_string() }.into()),
+            _ => Err(Rejection::SignedForAnother { url: self.url.to_string() }.into()),
         }
     }
 
@@ -56,7 +58,7 @@ impl Roots<'_> {
     }
 
     async fn get(&self, version: u64) -> Result<Option<Signed<Root>>, ChannelError> {
-        let file = self.url.join(&format!("{version}.root.json")).map_err(Refusal::other)?;
+        let file = self.url.join(&format!("{version}.root.json")).map_err(Rejection::other)?;
         let mut stream = match self.transport.fetch(file.clone()).await {
             Err(error) if error.kind() == TransportErrorKind::FileNotFound => return Ok(None),
             stream => stream.map_err(|error| explain::transport(&error, true))?,
@@ -68,12 +70,12 @@ impl Roots<'_> {
                 part => bytes.extend_from_slice(&part.map_err(|error| explain::transport(&error, true))?),
             }
             if bytes.len() as u64 > ROOT_LEN_MAX {
-                return Err(Refusal::Endless { file: file.to_string(), limit: ROOT_LEN_MAX }.into());
+                return Err(Rejection::Endless { file: file.to_string(), limit: ROOT_LEN_MAX }.into());
             }
         }
         let root = serde_json::from_slice(&bytes);
         let malformed =
-            |why: serde_json::Error| Refusal::Malformed { role: "root".into(), why: why.to_string() };
+            |why: serde_json::Error| Rejection::Malformed { role: "root".into(), why: why.to_string() };
         Ok(Some(root.map_err(malformed)?))
     }
 }

@@ -22,7 +22,7 @@ use tough::Repository;
 
 use crate::name::{self, Kind};
 use crate::padded_archive::Packed;
-use crate::{ChannelError, Refusal, Role, channel_dir, embargo, metadata, policy};
+use crate::{ChannelError, Rejection, Role, channel_dir, embargo, metadata, policy};
 
 /// What was fetched.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -175,7 +175,7 @@ impl Directory {
         let path = format!("bundles/{}", file.name);
         if self.files.iter().any(|other| other.path == path) {
             let why = format!("it holds `{}`, which is there already", file.name);
-            return Err(Refusal::Sealed { name: opaque.to_owned(), why }.into());
+            return Err(Rejection::Sealed { name: opaque.to_owned(), why }.into());
         }
         self.write(path, &file.content, Some(opaque))
     }

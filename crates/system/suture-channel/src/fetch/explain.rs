@@ -8,7 +8,7 @@ use tough::TransportError;
 use tough::error::Error;
 use tough::schema::{self, RoleType};
 
-use crate::{ChannelError, Refusal};
+use crate::{ChannelError, Rejection};
 
 /// Why the metadata was not loaded. What the client has left in its directory tells the roles apart that have one name in its
 /// errors.
@@ -19,35 +19,35 @@ pub(super) fn load(error: Error, scratch: &Path) -> ChannelError {
     };
     let refusal = match error {
         Error::OlderMetadata { role, current_version, new_version, .. } => {
-            Refusal::Rollback { role: name(role), offered: new_version, known: current_version }
+            Rejection::Rollback { role: name(role), offered: new_version, known: current_version }
         }
         Error::OlderSnapshotInTimestamp { snapshot_new, snapshot_old, .. } => {
-            Refusal::Rollback { role: "snapshot".to_owned(), offered: snapshot_new, known: snapshot_old }
+            Rejection::Rollback { role: "snapshot".to_owned(), offered: snapshot_new, known: snapshot_old }
         }
         Error::SnapshotRoleRollback { role, old_role_version, new_role_version, .. } => {
-            Refusal::Rollback { role: stem(&role), offered: new_role_version, known: old_role_version }
+            Rejection::Rollback { role: stem(&role), offered: new_role_version, known: old_role_version }
         }
-        Error::SnapshotRoleMissing { role, .. } => Refusal::RoleDropped { role: stem(&role) },
+        Error::SnapshotRoleMissing { role, .. } => Rejection::RoleDropped { role: stem(&role) },
         Error::VersionMismatch { role, fetched, expected, .. } => {
-            Refusal::Mixed { role: name(role), offered: fetched, expected }
+            Rejection::Mixed { role: name(role), offered: fetched, expected }
         }
         Error::VerifyMetadata { role, source, .. } => signature(name(role), &source),
-        Error::VerifyTrustedMetadata { source, .. } => Refusal::PinnedRoot(source.to_string()),
-        Error::ParseTrustedMetadata { source, .. } => Refusal::PinnedRoot(source.to_string()),
+        Error::VerifyTrustedMetadata { source, .. } => Rejection::PinnedRoot(source.to_string()),
+        Error::ParseTrustedMetadata { source, .. } => Rejection::PinnedRoot(source.to_string()),
         Error::ParseMetadata { role, source, .. } => {
-            Refusal::Malformed { role: name(role), why: source.to_string() }
+            Rejection::Malformed { role: name(role), why: source.to_string() }
         }
         Error::InvalidPath { source: schema::Error::TargetNotFound { name }, .. } => {
-            Refusal::OutsidePaths { name: name.raw().to_owned() }
+            Rejection::OutsidePaths { name: name.raw().to_owned() }
         }
         Error::MaxUpdatesExceeded { max_root_updates, .. } => {
-            Refusal::TooMuch { what: "versions of root", found: max_root_updates, limit: max_root_updates }
+            Rejection::TooMuch { what: "versions of root", found: max_root_updates, limit: max_root_updates }
         }
         Error::Transport { source, .. } => return transport(&source, true),
         Error::DatastoreCreate { path, source, .. }
         | Error::DatastoreOpen { path, source, .. }
         | Error::DatastoreRemove { path, source, .. } => return ChannelError::at(&path)(source),
-        other => Refusal::other(other),
+        other => Rejection::other(other),
     };
     refusal.into()
 }
@@ -56,16 +56,16 @@ pub(super) fn load(error: Error, scratch: &Path) -> ChannelError {
 pub(super) fn target(error: Error) -> ChannelError {
     match error {
         Error::Transport { source, .. } => transport(&source, false),
-        other => Refusal::other(other).into(),
+        other => Rejection::other(other).into(),
     }
 }
 
-fn signature(role: String, error: &schema::Error) -> Refusal {
+fn signature(role: String, error: &schema::Error) -> Rejection {
     match error {
         schema::Error::SignatureThreshold { threshold, valid, .. } => {
-            Refusal::Threshold { role, valid: *valid, threshold: *threshold }
+            Rejection::Threshold { role, valid: *valid, threshold: *threshold }
         }
-        other => Refusal::Malformed { role, why: other.to_string() },
+        other => Rejection::Malformed { role, why: other.to_string() },
     }
 }
 
@@ -77,12 +77,12 @@ pub(super) fn transport(error: &TransportError, is_metadata: bool) -> ChannelErr
         Some(Error::HashMismatch { calculated, expected, .. }) => {
             let (found, expected) = (calculated.clone(), expected.clone());
             if is_metadata {
-                Refusal::MixedFile { file, found, expected }.into()
+                Rejection::MixedFile { file, found, expected }.into()
             } else {
-                Refusal::Tampered { file, found, expected }.into()
+                Rejection::Tampered { file, found, expected }.into()
             }
         }
-        Some(Error::MaxSizeExceeded { max_size, .. }) => Refusal::Endless { file, limit: *max_size }.into(),
+        Some(Error::MaxSizeExceeded { max_size, .. }) => Rejection::Endless { file, limit: *max_size }.into(),
         _ => ChannelError::Unreachable { url: file, why: innermost(error) },
     }
 }

@@ -17,7 +17,7 @@ use tough::schema::{Root, Signed};
 
 use crate::limits::{ROOT_LEN_MAX, SNAPSHOT_LEN_MAX, TIMESTAMP_LEN_MAX};
 use crate::metadata::{self, Document};
-use crate::{ChannelError, Refusal, channel_dir, identity};
+use crate::{ChannelError, Rejection, channel_dir, identity};
 
 /// What is kept.
 pub(super) struct Trusted {
@@ -70,7 +70,7 @@ impl Trusted {
         if let Some(seen) = state.seen_at
             && now < seen.saturating_sub(STEP_BACK_MAX).unwrap_or(seen)
         {
-            return Err(Refusal::ClockBack { now, seen }.into());
+            return Err(Rejection::ClockBack { now, seen }.into());
         }
         let newest = state.root.as_ref().map(|text| root(text.as_bytes()));
         let newest = newest.transpose().map_err(|why| damaged(&file(directory), why))?;
@@ -143,11 +143,11 @@ impl Trusted {
     }
 
     /// Root must not be older than what was seen, whichever root is pinned.
-    pub(super) fn check_root(&self, repository: &Repository) -> Result<(), Refusal> {
+    pub(super) fn check_root(&self, repository: &Repository) -> Result<(), Rejection> {
         let offered = repository.root().signed.version.get();
         let known = self.newest_version();
         if offered < known {
-            return Err(Refusal::Rollback { role: "root".to_owned(), offered, known });
+            return Err(Rejection::Rollback { role: "root".to_owned(), offered, known });
         }
         Ok(())
     }

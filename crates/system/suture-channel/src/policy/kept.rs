@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::Files;
 use crate::limits::FILE_LEN_MAX;
 use crate::name::{self, Kind};
-use crate::{ChannelError, Place, add, channel_dir};
+use crate::{ChannelDir, ChannelError, add, channel_dir};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -25,7 +25,7 @@ struct Document {
 const SCHEMA: u32 = 1;
 
 /// Its files; none where there is no policy.
-pub(crate) fn read(place: &Place) -> Result<Files, ChannelError> {
+pub(crate) fn read(place: &ChannelDir) -> Result<Files, ChannelError> {
     let path = file(place);
     let Some(text) = channel_dir::read(&path, FILE_LEN_MAX)? else { return Ok(Files::new()) };
     let wrong = |why: String| {
@@ -40,7 +40,7 @@ pub(crate) fn read(place: &Place) -> Result<Files, ChannelError> {
 }
 
 /// Puts these files in the place of those that are there, all at once.
-pub(crate) fn replace(place: &Place, files: &Files) -> Result<(), ChannelError> {
+pub(crate) fn replace(place: &ChannelDir, files: &Files) -> Result<(), ChannelError> {
     let path = file(place);
     if files.is_empty() {
         channel_dir::remove(&path)?;
@@ -61,12 +61,12 @@ pub(crate) fn replace(place: &Place, files: &Files) -> Result<(), ChannelError> 
 }
 
 /// Files of a policy that are not where one is kept.
-pub(crate) fn strays(place: &Place) -> Result<Vec<String>, ChannelError> {
+pub(crate) fn strays(place: &ChannelDir) -> Result<Vec<String>, ChannelError> {
     let mut names = add::content_files(place)?;
     names.retain(|name| matches!(Kind::parse(name), Ok(Kind::Policy(_))));
     Ok(names)
 }
 
-pub(crate) fn file(place: &Place) -> PathBuf {
+pub(crate) fn file(place: &ChannelDir) -> PathBuf {
     place.directory().join("policy.json")
 }

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use suture_channel::{Lifetime, Lifetimes, Refusal, Role, add_bundle};
+use suture_channel::{Lifetime, Lifetimes, Rejection, Role, add_bundle};
 
 use crate::fixture::{Client, Fixture, Key, copy};
 use crate::server::Server;
@@ -25,7 +25,7 @@ fn rollback_to_an_old_channel() {
     let (fixture, client, before) = second_publication();
     let server = Server::start(before, None);
     let refusal = client.refusal(&server.url(), fixture.now);
-    assert_eq!(refusal, Refusal::Rollback { role: "timestamp".into(), offered: 1, known: 2 });
+    assert_eq!(refusal, Rejection::Rollback { role: "timestamp".into(), offered: 1, known: 2 });
     // Someone who has never seen the newer one can't know; that is what expiry is for.
     fixture.client().fetch(&server.url(), fixture.now).unwrap();
 }
@@ -36,7 +36,7 @@ fn freeze() {
     let server = fixture.serve();
     fixture.wait(25);
     let refusal = client.refusal(&server.url(), fixture.now);
-    assert!(matches!(&refusal, Refusal::Expired { role, .. } if role == "timestamp"), "{refusal}");
+    assert!(matches!(&refusal, Rejection::Expired { role, .. } if role == "timestamp"), "{refusal}");
     fixture.publish();
     client.fetch(&server.url(), fixture.now).unwrap();
 }
@@ -55,7 +55,7 @@ fn expired_metadata_of_every_role() {
         fixture.wait(2);
         let refusal = client.refusal(&server.url(), fixture.now);
         assert!(
-            matches!(&refusal, Refusal::Expired { role: expired, .. } if expired == role.name()),
+            matches!(&refusal, Rejection::Expired { role: expired, .. } if expired == role.name()),
             "{role}: {refusal}"
         );
     }
@@ -96,12 +96,12 @@ fn metadata_signed_with_any_key() {
     let stranger = Key::new(99);
     fixture.forge("timestamp.json", "timestamp.json", &[&stranger], |signed| signed["version"] = 9.into());
     let refusal = client.refusal(&server.url(), fixture.now);
-    assert_eq!(refusal, Refusal::Threshold { role: "timestamp".into(), valid: 0, threshold: 1 });
+    assert_eq!(refusal, Rejection::Threshold { role: "timestamp".into(), valid: 0, threshold: 1 });
     fixture.forge("1.root.json", "2.root.json", &[&stranger, &Key::new(98)], |signed| {
         signed["version"] = 2.into();
     });
     let refusal = client.refusal(&server.url(), fixture.now);
-    assert_eq!(refusal, Refusal::Threshold { role: "root".into(), valid: 0, threshold: 2 });
+    assert_eq!(refusal, Rejection::Threshold { role: "root".into(), valid: 0, threshold: 2 });
 }
 
 #[test]
@@ -111,13 +111,13 @@ fn a_threshold_that_is_not_met() {
     let one = &fixture.keys[&Role::Root][0];
     fixture.forge("1.root.json", "2.root.json", &[one], |signed| signed["version"] = 2.into());
     let refusal = client.refusal(&server.url(), fixture.now);
-    assert_eq!(refusal, Refusal::Threshold { role: "root".into(), valid: 1, threshold: 2 });
+    assert_eq!(refusal, Rejection::Threshold { role: "root".into(), valid: 1, threshold: 2 });
     assert!(
         refusal.to_string().contains("1 good signatures") && refusal.to_string().contains("2 are needed")
     );
     // The same key twice is one key.
     fixture.forge("1.root.json", "2.root.json", &[one, one], |signed| signed["version"] = 2.into());
-    assert!(!matches!(client.refusal(&server.url(), fixture.now), Refusal::Threshold { valid: 2.., .. }));
+    assert!(!matches!(client.refusal(&server.url(), fixture.now), Rejection::Threshold { valid: 2.., .. }));
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn endless_data() {
         let server = Server::start(fixture.place.public(), Some(ending));
         let refusal = client.refusal(&server.url(), fixture.now);
         assert!(
-            matches!(&refusal, Refusal::Endless { file, .. } if file.ends_with(ending)),
+            matches!(&refusal, Rejection::Endless { file, .. } if file.ends_with(ending)),
             "{ending}: {refusal}"
         );
     }
@@ -145,7 +145,7 @@ fn a_file_that_was_changed() {
         file.into_iter().find(|path| path.to_string_lossy().ends_with("bundle.second.bundle")).unwrap();
     std::fs::write(&file, b"evil").unwrap();
     let refusal = client.refusal(&server.url(), fixture.now);
-    assert!(matches!(&refusal, Refusal::Tampered { .. }), "{refusal}");
+    assert!(matches!(&refusal, Rejection::Tampered { .. }), "{refusal}");
     std::fs::write(&file, b"evil that is longer").unwrap();
     assert_eq!(client.refusal(&server.url(), fixture.now).code(), "endless-data");
     std::fs::write(&file, b"").unwrap();

@@ -2,7 +2,7 @@
 
 use suture_channel::limits::Limits;
 use suture_channel::{
-    ChannelError, Refusal, Role, Rotation, Scope, add_bundle, add_policy, plan, publish, rotate, show,
+    ChannelError, Rejection, Role, Rotation, Scope, add_bundle, add_policy, plan, publish, rotate, show,
 };
 
 use crate::fixture::{BUNDLE, Fixture, OTHER_RULES, RULES, STATEMENTS, file_url};
@@ -46,7 +46,7 @@ fn only_what_has_changed_is_signed_anew() {
     let error = plan(&fixture.place, Scope::Content, &signers, fixture.now).unwrap_err();
     assert!(matches!(
         error,
-        ChannelError::Refused(Refusal::KeysMissing { role: Role::Targets, missing: 1, .. })
+        ChannelError::Refused(Rejection::KeysMissing { role: Role::Targets, missing: 1, .. })
     ));
 }
 

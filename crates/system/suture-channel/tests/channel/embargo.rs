@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use age::secrecy::ExposeSecret as _;
 use jiff::{SignedDuration, Timestamp};
 use suture_channel::{
-    ChannelError, Embargo, Identities, Recipients, Refusal, add_bundle, remove, reveal, show,
+    ChannelError, Embargo, Identities, Recipients, Rejection, add_bundle, remove, reveal, show,
 };
 
 use crate::fixture::{BUNDLE, Fixture, STATEMENTS, tree};
@@ -99,7 +99,7 @@ fn recipients_read_it_and_others_see_that_there_is_something() {
 fn it_is_revealed_when_its_time_has_come() {
     let (mut fixture, _, until) = sealed();
     let error = reveal(&fixture.place, NAME, false, fixture.now).unwrap_err();
-    assert!(matches!(error, ChannelError::Refused(Refusal::Embargoed { .. })), "{error}");
+    assert!(matches!(error, ChannelError::Refused(Rejection::Embargoed { .. })), "{error}");
     fixture.wait(25);
     assert!(fixture.now > until && show(&fixture.place, fixture.now).unwrap().sealed[0].due);
     let revealed = reveal(&fixture.place, NAME, false, fixture.now).unwrap();

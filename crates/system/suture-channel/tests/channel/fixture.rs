@@ -8,8 +8,8 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 use suture_channel::limits::Limits;
 use suture_channel::{
-    ChannelError, Delivery, Fetch, Founding, Identities, Keys, Lifetimes, Place, PublicKey, Publication,
-    Refusal, Role, RoleSigner, Scope, add_bundle, add_policy, fetch, init, publish,
+    ChannelDir, ChannelError, Delivery, Fetch, Founding, Identities, Keys, Lifetimes, PublicKey, Publication,
+    Rejection, Role, RoleSigner, Scope, add_bundle, add_policy, fetch, init, publish,
 };
 use tempfile::TempDir;
 use url::Url;
@@ -23,7 +23,7 @@ pub(crate) struct Key(pub(crate) SigningKey);
 /// A channel, its keys, and the time.
 pub(crate) struct Fixture {
     pub(crate) room: TempDir,
-    pub(crate) place: Place,
+    pub(crate) place: ChannelDir,
     pub(crate) keys: BTreeMap<Role, Vec<Key>>,
     pub(crate) now: Timestamp,
 }
@@ -96,7 +96,7 @@ impl Fixture {
             (Role::Snapshot, key(30)),
             (Role::Timestamp, key(40)),
         ]);
-        let fixture = Self { place: Place::new(&room.path().join("channel")), room, keys, now };
+        let fixture = Self { place: ChannelDir::new(&room.path().join("channel")), room, keys, now };
         let public = fixture
             .keys
             .iter()
@@ -206,7 +206,7 @@ impl Client {
     }
 
     /// Fetches what must be refused, and sees that nothing has changed.
-    pub(crate) fn refusal(&self, url: &Url, now: Timestamp) -> Refusal {
+    pub(crate) fn refusal(&self, url: &Url, now: Timestamp) -> Rejection {
         let before = tree(&self.out());
         let refusal = match self.fetch(url, now) {
             Err(ChannelError::Refused(refusal)) => refusal,

@@ -4,7 +4,7 @@ use std::fs;
 
 use jiff::{SignedDuration, Timestamp};
 use suture_channel::{
-    ChannelError, Embargo, Recipients, Refusal, Scope, add_bundle, publish, remove, reveal, show,
+    ChannelError, Embargo, Recipients, Rejection, Scope, add_bundle, publish, remove, reveal, show,
 };
 
 use crate::fixture::{Fixture, STATEMENTS};
@@ -36,7 +36,7 @@ fn sealed() -> (Fixture, String) {
     (fixture, opaque)
 }
 
-fn refusal<T: std::fmt::Debug>(result: Result<T, ChannelError>) -> Refusal {
+fn refusal<T: std::fmt::Debug>(result: Result<T, ChannelError>) -> Rejection {
     match result {
         Err(ChannelError::Refused(refusal)) => refusal,
         other => panic!("{other:?}"),
@@ -60,7 +60,7 @@ fn what_was_taken_out_is_not_put_in_in_the_clear() {
     for _ in 0..2 {
         for name in [NAME, "harmless.bundle"] {
             let refused = refusal(add_bundle(&fixture.place, name, SECRET, None, None));
-            assert!(matches!(&refused, Refusal::UnderEmbargo { name, .. } if name == NAME), "{refused}");
+            assert!(matches!(&refused, Rejection::UnderEmbargo { name, .. } if name == NAME), "{refused}");
             assert!(refused.help().contains("suture channel reveal"), "{refused}");
         }
         fixture.publish();
@@ -69,7 +69,7 @@ fn what_was_taken_out_is_not_put_in_in_the_clear() {
         assert!(record(&fixture, &opaque, NAME).exists());
     }
     assert!(matches!(remove(&fixture.place, NAME, false), Err(ChannelError::Input { .. })));
-    assert!(matches!(refusal(reveal(&fixture.place, NAME, false, fixture.now)), Refusal::Embargoed { .. }));
+    assert!(matches!(refusal(reveal(&fixture.place, NAME, false, fixture.now)), Rejection::Embargoed { .. }));
     assert_eq!(remove(&fixture.place, NAME, true).unwrap().ended, [opaque]);
     add_bundle(&fixture.place, NAME, SECRET, None, None).unwrap();
     assert!(fixture.publish().added.contains(&format!("bundle.{NAME}")));
@@ -105,7 +105,10 @@ fn an_embargo_is_not_shortened_unasked() {
     let (fixture, _) = sealed();
     for name in [NAME, "other.bundle"] {
         for hours in [23, -1] {
-            assert!(matches!(refusal(seal(&fixture, name, SECRET, hours, false)), Refusal::Shortened { .. }));
+            assert!(matches!(
+                refusal(seal(&fixture, name, SECRET, hours, false)),
+                Rejection::Shortened { .. }
+            ));
         }
     }
     let longer = seal(&fixture, NAME, SECRET, 48, false).unwrap();
@@ -123,14 +126,14 @@ fn what_is_encrypted_is_not_added_beside_that_in_the_clear() {
     fixture.wait(25);
     for content in [SECRET, b"a better one"] {
         let refused = refusal(add_bundle(&fixture.place, NAME, content, None, None));
-        assert!(matches!(refused, Refusal::UnderEmbargo { .. }), "{refused}");
+        assert!(matches!(refused, Rejection::UnderEmbargo { .. }), "{refused}");
     }
     // By hand, or by whoever was stopped in between.
     let clear = fixture.room.path().join("channel/content").join(format!("bundle.{NAME}"));
     fs::write(&clear, SECRET).unwrap();
     let all = suture_channel::Role::ALL;
     let refused = refusal(publish(&fixture.place, Scope::Content, &fixture.signers(&all), fixture.now));
-    assert!(matches!(refused, Refusal::Twice { .. }), "{refused}");
+    assert!(matches!(refused, Rejection::Twice { .. }), "{refused}");
     reveal(&fixture.place, NAME, false, fixture.now).unwrap();
     fixture.publish();
     assert!(show(&fixture.place, fixture.now).unwrap().sealed.is_empty());
@@ -149,7 +152,7 @@ fn another_bundle_of_the_name_ends_no_embargo() {
     );
     assert!(matches!(
         refusal(add_bundle(&fixture.place, "x.bundle", SECRET, None, None)),
-        Refusal::UnderEmbargo { .. }
+        Rejection::UnderEmbargo { .. }
     ));
     // It is told with it.
     reveal(&fixture.place, NAME, true, fixture.now).unwrap();
@@ -178,7 +181,7 @@ fn what_nobody_knows_goes_with_a_reason_alone() {
         // What is known of its end goes by that.
         if shown.sealed.is_empty() {
             let refused = refusal(remove(&fixture.place, &opaque, false));
-            assert!(matches!(refused, Refusal::EmbargoUnknown { .. }), "{refused}");
+            assert!(matches!(refused, Rejection::EmbargoUnknown { .. }), "{refused}");
         }
         assert_eq!(remove(&fixture.place, &opaque, true).unwrap().ended, [opaque]);
         fixture.publish();

@@ -1,7 +1,7 @@
 //! Keys that change: by several people, one after the other, without a client noticing.
 
 use suture_channel::{
-    ChannelError, Place, Refusal, Role, RoleSigner, Rotation, Scope, plan, publish, rotate,
+    ChannelDir, ChannelError, Rejection, Role, RoleSigner, Rotation, Scope, plan, publish, rotate,
 };
 
 use crate::fixture::{Fixture, Key, copy, file_url, public, tree};
@@ -58,10 +58,10 @@ fn a_key_that_was_taken_away_signs_nothing() {
     client.fetch(&server.url(), fixture.now).unwrap();
     fixture.forge("timestamp.json", "timestamp.json", &[&old[0]], |signed| signed["version"] = 7.into());
     let refusal = client.refusal(&server.url(), fixture.now);
-    assert_eq!(refusal, Refusal::Threshold { role: "timestamp".into(), valid: 0, threshold: 1 });
+    assert_eq!(refusal, Rejection::Threshold { role: "timestamp".into(), valid: 0, threshold: 1 });
     // Nor does hiding the new root bring the old key back.
     let refusal = client.refusal(&file_url(&before), fixture.now);
-    assert_eq!(refusal, Refusal::Threshold { role: "timestamp".into(), valid: 0, threshold: 1 });
+    assert_eq!(refusal, Rejection::Threshold { role: "timestamp".into(), valid: 0, threshold: 1 });
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn several_people_sign_one_after_the_other() {
     let all = fixture.signers(&Role::ALL);
     let error = plan(&fixture.place, Scope::Content, &all, fixture.now).unwrap_err();
     assert!(
-        matches!(error, ChannelError::Refused(Refusal::KeysMissing { role: Role::Root, missing: 1, .. })),
+        matches!(error, ChannelError::Refused(Rejection::KeysMissing { role: Role::Root, missing: 1, .. })),
         "{error}"
     );
     assert!(rotate(&fixture.place, &Rotation::default(), &[&old[2]], fixture.now).unwrap().is_complete());
@@ -164,5 +164,5 @@ fn no_client_is_refused_while_keys_change() {
 }
 
 fn plan_in(directory: &std::path::Path) -> Result<(), ChannelError> {
-    plan(&Place::new(directory), Scope::Content, &[], "2026-01-01T00:00:00Z".parse().unwrap()).map(drop)
+    plan(&ChannelDir::new(directory), Scope::Content, &[], "2026-01-01T00:00:00Z".parse().unwrap()).map(drop)
 }

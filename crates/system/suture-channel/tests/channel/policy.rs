@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str;
 
 use serde_json::{Value, json};
-use suture_channel::{ChannelError, Refusal, Role, Scope, add_policy, plan, remove_policy};
+use suture_channel::{ChannelError, Rejection, Role, Scope, add_policy, plan, remove_policy};
 
 use crate::fixture::{Client, Fixture, OTHER_RULES, ROOT, RULES, sha256, tree};
 
@@ -199,7 +199,7 @@ fn force_with(fixture: &Fixture, files: &[(&str, &[u8])], whole: Option<&str>) {
 
 fn refused(fixture: &Fixture, client: &Client) -> String {
     let refusal = client.refusal(&fixture.serve().url(), fixture.now);
-    assert!(matches!(refusal, Refusal::TrustPolicy(_)), "{refusal}");
+    assert!(matches!(refusal, Rejection::TrustPolicy(_)), "{refusal}");
     assert_eq!(refusal.code(), "trust-policy");
     refusal.to_string()
 }

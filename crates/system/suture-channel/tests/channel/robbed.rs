@@ -2,7 +2,7 @@
 //! even from the right keys.
 
 use serde_json::json;
-use suture_channel::{Refusal, Role, add_bundle};
+use suture_channel::{Rejection, Role, add_bundle};
 
 use crate::fixture::{Client, Fixture, Key, sha256};
 
@@ -44,7 +44,7 @@ fn the_key_of_timestamp_can_not_roll_back_the_snapshot() {
         signed["meta"]["snapshot.json"] = listed;
     });
     let refusal = client.refusal(&fixture.serve().url(), fixture.now);
-    assert_eq!(refusal, Refusal::Rollback { role: "snapshot".into(), offered: 1, known: 2 });
+    assert_eq!(refusal, Rejection::Rollback { role: "snapshot".into(), offered: 1, known: 2 });
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn the_keys_of_machines_can_not_roll_back_the_bundles() {
     let (fixture, client) = twice();
     list_anew(&fixture, 1, "1.patches.json");
     let refusal = client.refusal(&fixture.serve().url(), fixture.now);
-    assert_eq!(refusal, Refusal::Rollback { role: "patches".into(), offered: 1, known: 2 });
+    assert_eq!(refusal, Rejection::Rollback { role: "patches".into(), offered: 1, known: 2 });
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn the_keys_of_machines_can_not_mix_versions() {
     std::fs::copy(fixture.metadata("1.patches.json"), fixture.metadata("5.patches.json")).unwrap();
     list_anew(&fixture, 5, "5.patches.json");
     let refusal = client.refusal(&fixture.serve().url(), fixture.now);
-    assert!(matches!(refusal, Refusal::Mixed { offered: 1, expected: 5, .. }), "{refusal}");
+    assert!(matches!(refusal, Rejection::Mixed { offered: 1, expected: 5, .. }), "{refusal}");
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn the_keys_of_machines_can_not_drop_a_role() {
     for client in [&client, &fixture.client()] {
         assert_eq!(
             client.refusal(&fixture.serve().url(), fixture.now),
-            Refusal::RoleDropped { role: "patches".into() }
+            Rejection::RoleDropped { role: "patches".into() }
         );
     }
 }
@@ -92,11 +92,11 @@ fn the_keys_of_machines_can_not_sign_bundles() {
     });
     list_anew(&fixture, 3, "3.patches.json");
     let refusal = client.refusal(&fixture.serve().url(), fixture.now);
-    assert_eq!(refusal, Refusal::Threshold { role: "delegated targets".into(), valid: 0, threshold: 1 });
+    assert_eq!(refusal, Rejection::Threshold { role: "delegated targets".into(), valid: 0, threshold: 1 });
 }
 
 /// What the patch team's key lists in the channel, and what comes of it.
-fn stolen_patches(name: &str, length: u64) -> Refusal {
+fn stolen_patches(name: &str, length: u64) -> Rejection {
     let (fixture, client) = twice();
     let content = b"forbid nothing";
     let digest = sha256(content);
@@ -116,7 +116,7 @@ fn stolen_patches(name: &str, length: u64) -> Refusal {
 #[test]
 fn the_key_of_the_patch_team_is_good_for_bundles_and_nothing_else() {
     let refusal = stolen_patches("policy.extra.cedar", 14);
-    assert_eq!(refusal, Refusal::OutsidePaths { name: "policy.extra.cedar".into() });
+    assert_eq!(refusal, Rejection::OutsidePaths { name: "policy.extra.cedar".into() });
     assert!(refusal.to_string().contains("was not given for"), "{refusal}");
 }
 
@@ -145,6 +145,6 @@ fn names_that_lead_out_of_the_directory() {
 fn lengths_that_nobody_has_room_for() {
     for length in [(1 << 30) + 1, 10 << 30, u64::MAX / 2] {
         let refusal = stolen_patches("bundle.big", length);
-        assert!(matches!(refusal, Refusal::TooMuch { .. }), "{refusal}");
+        assert!(matches!(refusal, Rejection::TooMuch { .. }), "{refusal}");
     }
 }

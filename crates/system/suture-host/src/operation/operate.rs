@@ -8,10 +8,10 @@ use suture_process::{Patch, Request, TargetProcess};
 
 use super::entries::{concerned, entries};
 use super::explanation::explain_for;
-use super::new_processes;
 use super::patch_name::{Part, PatchName};
 use super::processes::{self, Selection};
 use super::row::{Row, Unexamined};
+use super::{config, new_processes};
 use crate::Failure;
 use crate::audit::Act;
 
@@ -144,7 +144,7 @@ fn operate(wish: Wish, parts: &[Part<'_>], pid: i32, patience: Patience) -> Vec<
         let outcome = Outcome { end: End::Already, pause_us: 0, attempts: 0 };
         return vec![row("", outcome)];
     }
-    match suture_process::operate_on_several(pid, &requests) {
+    match suture_process::operate(&config::from_environment(), pid, &requests) {
         Ok(outcomes) => {
             let outcomes = requests.iter().zip(outcomes);
             let mut rows: Vec<Row> =

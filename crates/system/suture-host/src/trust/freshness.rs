@@ -16,7 +16,7 @@ use crate::Failure;
 const STEP_BACK_MAX: SignedDuration = SignedDuration::from_mins(5);
 
 /// Why what was fetched is not to be believed.
-pub struct Doubt {
+pub struct Staleness {
     code: &'static str,
     /// In words.
     pub why: String,
@@ -25,16 +25,16 @@ pub struct Doubt {
 
 /// Refuses to go by a trust directory, or to use the file of a patch, that was fetched and is no longer good.
 pub fn require(trust: &Path, patch: &Path) -> Result<(), Failure> {
-    match doubt(trust, patch)? {
+    match staleness(trust, patch)? {
         None => Ok(()),
-        Some(Doubt { code, why, help }) => {
+        Some(Staleness { code, why, help }) => {
             Err(Failure::refused("the fetched files can't be used now").with_code(code).why(&why).help(help))
         }
     }
 }
 
 /// What speaks against a trust directory or the file of a patch, if they were fetched.
-pub fn doubt(trust: &Path, patch: &Path) -> Result<Option<Doubt>, Failure> {
+pub fn staleness(trust: &Path, patch: &Path) -> Result<Option<Staleness>, Failure> {
     let now = Timestamp::now();
     let patches = patch.canonicalize().ok();
     let patches = patches.as_deref().and_then(Path::parent);
@@ -42,8 +42,8 @@ pub fn doubt(trust: &Path, patch: &Path) -> Result<Option<Doubt>, Failure> {
         let Some(out) = fetched_into(&part) else { continue };
         let fetched = suture_channel::fetched(&out);
         let fetched = fetched.map_err(|error| failure("what was fetched can't be used", &error))?;
-        if let Some(doubt) = fetched.and_then(|fetched| about(&out, fetched, now)) {
-            return Ok(Some(doubt));
+        if let Some(staleness) = fetched.and_then(|fetched| about(&out, fetched, now)) {
+            return Ok(Some(staleness));
         }
     }
     Ok(None)
@@ -55,16 +55,16 @@ fn fetched_into((directory, name): &(Option<PathBuf>, &str)) -> Option<PathBuf> 
     directory.parent().map(Path::to_owned)
 }
 
-fn about(out: &Path, Fetched { at, good_until }: Fetched, now: Timestamp) -> Option<Doubt> {
+fn about(out: &Path, Fetched { at, good_until }: Fetched, now: Timestamp) -> Option<Staleness> {
     let out = out.display();
     if now < at.saturating_sub(STEP_BACK_MAX).unwrap_or(at) {
-        return Some(Doubt {
+        return Some(Staleness {
             code: "clock-set-back",
             why: format!("`{out}` was fetched at {at}, and the clock shows {now}: it was set back"),
             help: "set the clock right",
         });
     }
-    (good_until <= now).then(|| Doubt {
+    (good_until <= now).then(|| Staleness {
         code: "stale",
         why: format!(
             "`{out}` was fetched at {at} and was good until {good_until}: a refusal or another policy may have come since"

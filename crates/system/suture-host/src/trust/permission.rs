@@ -4,9 +4,9 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use suture_authorization::{
-    Authority, Authorization, AuthorizeError, Doubts, Gaps, Patch, PatchError, Use, authorize,
+    Authority, Authorization, AuthorizeError, Gaps, Patch, PatchError, UnverifiableLines, Use, authorize,
 };
-use suture_policy::{CaseFacts, QuestionError, State};
+use suture_policy::{CaseFacts, RequestError, RequirementState};
 use suture_trust::Rejected;
 
 use suture_case::names::CaseId;
@@ -89,18 +89,18 @@ pub fn unanswered(error: &AuthorizeError, file: &Path, statements: &Path) -> Fai
     match error {
         AuthorizeError::Incomplete(gaps) => incomplete(file, gaps),
         AuthorizeError::Doubtful(doubts) => doubtful(doubts, statements),
-        AuthorizeError::Question(why) => unanswerable(why),
+        AuthorizeError::PolicyRequest(why) => unanswerable(why),
     }
 }
 
 /// Why the rules can't be asked.
-pub fn unanswerable(why: &QuestionError) -> Failure {
+pub fn unanswerable(why: &RequestError) -> Failure {
     Failure::refused("the rules can't be applied to this patch")
         .why(why)
         .help("`suture help policy-format` describes the rules")
 }
 
-fn doubtful(doubts: &Doubts, statements: &Path) -> Failure {
+fn doubtful(doubts: &UnverifiableLines, statements: &Path) -> Failure {
     let statements = statements.display();
     Failure::refused(format!("the statements file `{statements}` is damaged, and may hide a refusal"))
         .with_code("damaged-statements")
@@ -162,7 +162,7 @@ fn check_of(file: &Path, terms: Terms<'_>, wanted: &Use) -> String {
 /// What has to follow, a line for each rule.
 pub fn owed(authorization: &Authorization) -> Vec<String> {
     let requirements = authorization.decision.requirements.iter();
-    let owed = requirements.filter(|requirement| requirement.state == State::Owed);
+    let owed = requirements.filter(|requirement| requirement.state == RequirementState::Owed);
     owed.map(|owed| {
         let until = owed.until.map(|until| format!(", until {until}")).unwrap_or_default();
         format!("owed{until}: {} ({})", owed.needs, owed.rule)
@@ -173,10 +173,9 @@ pub fn owed(authorization: &Authorization) -> Vec<String> {
 /// What stands in the way, a line for each rule.
 pub fn missing(authorization: &Authorization) -> Vec<String> {
     let decision = &authorization.decision;
-    let lacking = decision
-        .requirements
-        .iter()
-        .filter(|requirement| matches!(requirement.state, State::Missing | State::Overdue));
+    let lacking = decision.requirements.iter().filter(|requirement| {
+        matches!(requirement.state, RequirementState::Missing | RequirementState::Overdue)
+    });
     let lines = lacking.map(|requirement| format!("missing: {} ({})", requirement.needs, requirement.rule));
     let failed =
         decision.failed.iter().map(|rule| format!("the rule {rule} can't be evaluated, and so denies"));

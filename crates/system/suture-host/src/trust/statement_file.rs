@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use suture_audit_store::lock_within;
 use suture_trust::{
-    Digest, Envelope, FILE_LEN_MAX, Lines, TooMuch, TrustRoot, WRITTEN_LEN_MAX, is_strangers, lines,
+    Digest, Envelope, FILE_LEN_MAX, Lines, TooMuch, TrustRoot, WRITTEN_LEN_MAX, is_untrusted, lines,
     read_lines, read_lines_for,
 };
 
@@ -175,7 +175,7 @@ pub fn prune(path: &Path, root: &TrustRoot) -> Result<Vec<Digest>, Failure> {
         let mut kept = Vec::with_capacity(content.len());
         for line in content.split_inclusive(|byte| *byte == b'\n') {
             match lines(line).next() {
-                Some((_, Ok(envelope))) if is_strangers(root, &envelope) => {
+                Some((_, Ok(envelope))) if is_untrusted(root, &envelope) => {
                     gone.push(Digest::of(&envelope.payload));
                 }
                 _ => kept.extend_from_slice(line),
@@ -229,7 +229,7 @@ fn rewrite(
         _ => files::read_lines_up_to(&path, "the statements file", limit)?,
     };
     let content = change(before)?;
-    replace(&path, directory, &content).and_then(|()| lock.sync_all()).map_err(failed)
+    suture_fs::replace(&path, |file| file.write_all(&content)).and_then(|()| lock.sync_all()).map_err(failed)
 }
 
 fn busy(path: &Path, directory: &Path) -> Failure {
@@ -238,17 +238,4 @@ fn busy(path: &Path, directory: &Path) -> Failure {
     Failure::unexpected(format!("the statements file `{}` can't be written", path.display()))
         .why(&waited)
         .help("nothing was changed; wait for that process or end it (`fuser DIRECTORY` shows which), or name another directory with --statements")
-}
-
-fn replace(path: &Path, directory: &Path, content: &[u8]) -> io::Result<()> {
-    use std::os::unix::fs::PermissionsExt as _;
-    let new_file = fs::Permissions::from_mode(0o666);
-    let before = fs::metadata(path).map(|metadata| metadata.permissions());
-    let mut file = tempfile::Builder::new().permissions(new_file).tempfile_in(directory)?;
-    if let Ok(permissions) = before {
-        file.as_file().set_permissions(permissions)?;
-    }
-    file.write_all(content)?;
-    file.as_file().sync_all()?;
-    file.persist(path).map(drop).map_err(|error| error.error)
 }

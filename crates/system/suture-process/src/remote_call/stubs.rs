@@ -18,7 +18,7 @@
 //!
 //! No breakpoint is used: a trap kills a program whose tracer is gone, and resets its `SIGTRAP` handler.
 
-use suture_livepatch::resume_frame::WAY_HOME_CODE;
+use suture_livepatch::resume_frame::RESUME_CODE;
 
 /// Offset of the call stub in [`prelude`].
 pub(super) const CALL_STUB_OFFSET: u64 = 32;
@@ -128,7 +128,7 @@ const RETURN: [u8; 29] = [
 
 /// `syscall`, and the resume frame. The code at a program's entry point is longer.
 pub(crate) fn system_call_stub() -> Vec<u8> {
-    [&[0x0f, 0x05], &WAY_HOME_CODE[..]].concat()
+    [&[0x0f, 0x05], &RESUME_CODE[..]].concat()
 }
 
 /// What every patch image's code begins with: the two stubs.
@@ -137,7 +137,7 @@ pub(crate) fn prelude() -> Vec<u8> {
     code.resize(CALL_STUB_OFFSET as usize, 0xcc);
     code.extend_from_slice(&CALL);
     code.extend_from_slice(&RETURN);
-    code.extend_from_slice(&WAY_HOME_CODE);
+    code.extend_from_slice(&RESUME_CODE);
     code
 }
 

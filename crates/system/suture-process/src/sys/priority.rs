@@ -58,13 +58,13 @@ impl Modest {
 }
 
 /// The calling thread is modest until the process ends, and so is what it starts.
-pub fn be_modest() {
+pub fn use_idle_priority() {
     std::mem::forget(Modest::begin());
 }
 
 /// The calling thread, and what it starts from here on, waits for nobody and is modest no more. It is for a target that has just been
 /// started: nobody waits for that yet, and the sooner it is patched the better.
-pub fn be_urgent() {
+pub fn use_realtime_priority() {
     WATCH.lock().was_one_starved = true;
     let urgent = libc::sched_attr {
         sched_policy: libc::SCHED_RR as u32,
@@ -76,7 +76,7 @@ pub fn be_urgent() {
 }
 
 /// The calling thread, the first of the program, has turns like any other. They are short while the program starts (`sys/entry.rs`).
-pub fn be_as_usual() {
+pub fn use_normal_priority() {
     if let Ok(now) = attributes(0) {
         // What fails leaves it less of a processor than it could have.
         let _ = set_attributes(0, &as_started(now));

@@ -17,7 +17,7 @@ use suture_host::trust::statement_file::StatementFile;
 use suture_host::trust::trust_dir;
 use suture_trust::{Received, verify};
 
-use super::place::Place;
+use super::place::ChannelDir;
 use super::too_many;
 use crate::args::advisory::{BundledArgs, RenderArgs};
 use crate::console::Console;
@@ -55,7 +55,7 @@ pub(super) fn advisory_file(patch: &Patch, args: &RenderArgs) -> Result<PathBuf,
             .ok_or_else(|| missing("its dossier names no case"));
     };
     let id: Result<CaseId, String> = named.parse();
-    let of_case = id.map(|id| Place::Case { cases: args.place.cases.clone(), id }.file());
+    let of_case = id.map(|id| ChannelDir::Case { cases: args.place.cases.clone(), id }.file());
     if let Some(file) = of_case.iter().chain([&beside]).find(|file| file.is_file()) {
         return Ok(file.clone());
     }

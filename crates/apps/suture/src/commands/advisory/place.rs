@@ -14,14 +14,14 @@ const ADVISORY: &str = "advisory.toml";
 const CASE: &str = "case.toml";
 
 /// What a command line names.
-pub(in crate::commands) enum Place {
+pub(in crate::commands) enum ChannelDir {
     /// The directory of a case: that of all cases, and its id.
     Case { cases: PathBuf, id: CaseId },
     /// A file.
     File(PathBuf),
 }
 
-impl Place {
+impl ChannelDir {
     /// A file, the directory of a case, or the id of one in `cases`.
     pub(in crate::commands) fn find(named: &Path, cases: &Path) -> Result<Self, Failure> {
         if named.is_file() {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use suture_case::Case;
 use suture_case::model::Declaration;
 use suture_case::names::{Person, Role};
-use suture_case::timeline::Entry;
+use suture_case::timeline::TimelineEntry;
 use suture_case::values::{Digest, Line, List, Moment, PROSE_BYTES_MAX};
 use suture_host::Failure;
 
@@ -100,13 +100,18 @@ impl Changes {
     }
 
     /// The act for the timeline. The digest of the case is filled in when it is written.
-    pub(in crate::commands) fn into_entry(self, act: &str, at: Moment, by: Line) -> Result<Entry, Failure> {
+    pub(in crate::commands) fn into_entry(
+        self,
+        act: &str,
+        at: Moment,
+        by: Line,
+    ) -> Result<TimelineEntry, Failure> {
         let mut what = if self.phrases.is_empty() { act.to_owned() } else { self.phrases.join("; ") };
         if what.len() > PROSE_BYTES_MAX {
             what = format!("{} changes", self.phrases.len());
         }
         let odd = |why: String| Failure::unexpected("the act can't be written down").why(&why);
-        Ok(Entry {
+        Ok(TimelineEntry {
             at,
             by,
             act: act.parse().map_err(odd)?,

@@ -6,7 +6,7 @@ use suture_case::table::Table;
 use suture_case::{Case, Classification};
 use suture_host::Failure;
 use suture_host::trust::trust_dir::{self, RuleSet};
-use suture_policy::{QuestionError, Route, example};
+use suture_policy::{RequestError, Route, example};
 
 use crate::args::case::RulesArgs;
 
@@ -52,7 +52,7 @@ impl Judge {
     }
 }
 
-fn undecidable(case: &Case, error: &QuestionError) -> Failure {
+fn undecidable(case: &Case, error: &RequestError) -> Failure {
     Failure::usage(format!("the route of `{}` can't be decided", case.id))
         .why(error)
         .help("`suture help policy-format` describes the rules")

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use suture_audit_log::Subject;
 use suture_case::names::CaseId;
 use suture_case::read::CASE_BYTES_MAX;
-use suture_case::timeline::{Entry, TIMELINE_BYTES_MAX, Timeline};
+use suture_case::timeline::{TIMELINE_BYTES_MAX, Timeline, TimelineEntry};
 use suture_case::values::{Digest, Moment};
 use suture_case::{Case, CaseError};
 use suture_host::Failure;
@@ -50,7 +50,12 @@ impl Stored {
     }
 
     /// Writes down a change to `case`.
-    pub(in crate::commands) fn change(self, case: &Case, entry: Entry, act: &Act) -> Result<Self, Failure> {
+    pub(in crate::commands) fn change(
+        self,
+        case: &Case,
+        entry: TimelineEntry,
+        act: &Act,
+    ) -> Result<Self, Failure> {
         let (case_path, timeline_path) = (self.directory.join(CASE), self.directory.join(TIMELINE));
         let text = case.edit(&self.text).map_err(|error| unusable(&case_path, &error))?;
         // Read back before it is written: a file that can't be read again must not replace one that can.
@@ -61,7 +66,7 @@ impl Stored {
         }
         let mut timeline = self.timeline;
         let digest = Digest::of(text.as_bytes());
-        let entry = Entry { case: digest.clone(), ..entry };
+        let entry = TimelineEntry { case: digest.clone(), ..entry };
         timeline.append(entry).map_err(|error| unusable(&timeline_path, &error))?;
         act.outlast_interruptions();
         files::write(&case_path, text.as_bytes())?;
@@ -145,7 +150,7 @@ impl<'a> Store<'a> {
     pub(in crate::commands) fn create(
         &self,
         case: &Case,
-        entry: Entry,
+        entry: TimelineEntry,
         act: &Act,
     ) -> Result<Stored, Failure> {
         let target = self.path(&case.id);
@@ -158,7 +163,7 @@ impl<'a> Store<'a> {
         let text = case.to_text().map_err(|error| unusable(&target.join(CASE), &error))?;
         let mut timeline = Timeline::default();
         let digest = Digest::of(text.as_bytes());
-        let entry = Entry { case: digest.clone(), ..entry };
+        let entry = TimelineEntry { case: digest.clone(), ..entry };
         timeline.append(entry).map_err(|error| unusable(&target.join(TIMELINE), &error))?;
         act.outlast_interruptions();
         fs::create_dir_all(self.directory).map_err(|error| unwritable(&error))?;

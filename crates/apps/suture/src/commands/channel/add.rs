@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 use suture_audit_log::Subject;
 use suture_authorization::Patch;
-use suture_channel::{Added, Embargo, Place, Recipients};
+use suture_channel::{Added, ChannelDir, Embargo, Recipients};
 use suture_host::Failure;
 use suture_host::audit::act::{self, Act};
 use suture_host::files;
@@ -31,7 +31,7 @@ struct Document {
 }
 
 pub(super) fn add(args: &AddArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let place = Place::new(&args.directory);
+    let place = ChannelDir::new(&args.directory);
     record::channel(act, &place);
     act.flag("embargo", args.embargo_until.is_some());
     act.flag("early", args.early);
@@ -50,7 +50,7 @@ pub(super) fn add(args: &AddArgs, act: &Act, console: &Console) -> Result<Exit, 
     )
 }
 
-fn add_bundle(args: &AddArgs, place: &Place, bundle: &Path, act: &Act) -> Result<Added, Failure> {
+fn add_bundle(args: &AddArgs, place: &ChannelDir, bundle: &Path, act: &Act) -> Result<Added, Failure> {
     let name = bundle.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let content = files::read_bundle(bundle)?;
     if !suture_bundle::begins_like_a_bundle(&content) {
@@ -70,8 +70,8 @@ fn add_bundle(args: &AddArgs, place: &Place, bundle: &Path, act: &Act) -> Result
     let embargo = embargo.map(|(until, recipients)| Embargo { until, recipients, early: args.early });
     let trust = trust_dir::find(args.trust.as_deref()).map(|found| trust_dir::read(&found)).transpose()?;
     let place = &place.clone().believing(trust.map(|authority| authority.root));
-    if args.drop_doubtful {
-        let dropped = suture_channel::drop_doubtful(place, &content).map_err(|error| {
+    if args.forget_unverifiable {
+        let dropped = suture_channel::forget_unverifiable(place, &content).map_err(|error| {
             failure(format!("nothing about `{}` was forgotten", bundle.display()), &error)
         })?;
         act.count("dropped", dropped.len());
@@ -98,7 +98,7 @@ fn recipients(args: &AddArgs) -> Result<Option<Recipients>, Failure> {
 }
 
 pub(super) fn reveal(args: &RevealArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let place = Place::new(&args.directory);
+    let place = ChannelDir::new(&args.directory);
     record::channel(act, &place);
     act.flag("early", args.early);
     let revealed = suture_channel::reveal(&place, &args.name, args.early, Timestamp::now())

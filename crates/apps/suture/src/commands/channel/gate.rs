@@ -17,7 +17,7 @@ use suture_host::Failure;
 use suture_host::trust::permission;
 use suture_host::trust::statement_file;
 use suture_host::trust::trust_dir;
-use suture_policy::{CaseFacts, Moment, State};
+use suture_policy::{CaseFacts, Moment, RequirementState};
 use suture_trust::{KeyId, Lines, Received, TrustRoot, read_lines_for, verify};
 
 use super::failure;
@@ -137,7 +137,7 @@ impl<'a> Gate<'a> {
                 .map(|(_, envelope)| Received { envelope, known_since: None })
                 .collect();
             let verified = verify(&root, patch.digest, &received, self.now);
-            let mut unread = verified.doubtful().filter(|rejected| rejected.principal.is_some());
+            let mut unread = verified.unverifiable().filter(|rejected| rejected.principal.is_some());
             if verified.refusals().next().is_some() || unread.next().is_some() {
                 return Ok(true);
             }
@@ -285,7 +285,8 @@ fn not_permitted(bundle: &Bundle, refused: Option<(&str, &Authorization)>) -> Fa
 fn lacking(authorization: &Authorization) -> Vec<String> {
     let mut lines = permission::missing(authorization);
     let missing = authorization.decision.requirements.iter();
-    let missing = missing.filter(|missing| matches!(missing.state, State::Missing | State::Overdue));
+    let missing = missing
+        .filter(|missing| matches!(missing.state, RequirementState::Missing | RequirementState::Overdue));
     lines.extend(missing.filter(|missing| !missing.could.is_empty()).map(|missing| {
         let people: Vec<&str> =
             missing.could.iter().take(PEOPLE_SHOWN_MAX).map(|person| person.name.as_str()).collect();

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use serde::Serialize;
-use suture_channel::{ChannelError, News, Place, Role, Scope};
+use suture_channel::{ChannelDir, ChannelError, News, Role, Scope};
 use suture_host::Failure;
 use suture_host::audit::Act;
 
@@ -59,7 +59,7 @@ pub(super) fn publish(args: &PublishArgs, act: &Act, console: &Console) -> Resul
     let signers = Signers::read(&args.signing)?;
     let gate = Gate::open(&args.gate, &signers.as_dyn(), console)?;
     let agreed = |news: &News<'_>| gate.check(news).map_err(Stop::Gate);
-    let place = Place::new(&args.directory).believing(gate.root());
+    let place = ChannelDir::new(&args.directory).believing(gate.root());
     run(&place, Scope::Content, &signers, keys::time(&args.signing), agreed, act, console)
 }
 
@@ -67,7 +67,7 @@ pub(super) fn publish(args: &PublishArgs, act: &Act, console: &Console) -> Resul
 pub(super) fn refresh(args: &RefreshArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let signers = Signers::read(&args.signing)?;
     run(
-        &Place::new(&args.directory),
+        &ChannelDir::new(&args.directory),
         Scope::Refresh,
         &signers,
         keys::time(&args.signing),
@@ -78,7 +78,7 @@ pub(super) fn refresh(args: &RefreshArgs, act: &Act, console: &Console) -> Resul
 }
 
 fn run(
-    place: &Place,
+    place: &ChannelDir,
     scope: Scope,
     signers: &Signers,
     now: Timestamp,

@@ -6,23 +6,23 @@ use std::path::Path;
 
 use suture_audit_log::Subject;
 use suture_channel::name::Kind;
-use suture_channel::{Place, Removed};
+use suture_channel::{ChannelDir, Removed};
 use suture_host::audit::act::{Act, content};
 
 use super::keys::Signers;
 
 /// Which channel: the one that began with this root.
-pub(super) fn channel(act: &Act, place: &Place) {
+pub(super) fn channel(act: &Act, place: &ChannelDir) {
     metadata(act, place, "channel", "1.root.json");
 }
 
 /// The newest state of it.
-pub(super) fn newest(act: &Act, place: &Place) {
+pub(super) fn newest(act: &Act, place: &ChannelDir) {
     metadata(act, place, "timestamp", "timestamp.json");
 }
 
 /// The root that waits, if one does.
-pub(super) fn pending_root(act: &Act, place: &Place) {
+pub(super) fn pending_root(act: &Act, place: &ChannelDir) {
     root(act, &place.pending_root());
 }
 
@@ -34,7 +34,7 @@ pub(super) fn root(act: &Act, path: &Path) {
 }
 
 /// Files that are public with the next publication, and those that go with it.
-pub(super) fn waiting(act: &Act, place: &Place, added: &[String], removed: &[String]) {
+pub(super) fn waiting(act: &Act, place: &ChannelDir, added: &[String], removed: &[String]) {
     let added = added.iter().map(|name| {
         let target = target(place, name);
         if is_sealed(name) { target } else { Subject { id: None, ..target } }
@@ -60,7 +60,7 @@ pub(super) fn ended(act: &Act, opaque: &[String]) {
 }
 
 /// Files that became public, and those that went.
-pub(super) fn published(act: &Act, place: &Place, added: &[String], removed: &[String]) {
+pub(super) fn published(act: &Act, place: &ChannelDir, added: &[String], removed: &[String]) {
     act.on_each(added.iter().map(|name| target(place, name)));
     act.on_each(removed.iter().map(|name| Subject::id("removed", name)));
 }
@@ -71,7 +71,7 @@ pub(super) fn keys(act: &Act, signers: &Signers) {
 }
 
 /// What can't be read any more is told by its name alone: the act is done.
-fn target(place: &Place, name: &str) -> Subject {
+fn target(place: &ChannelDir, name: &str) -> Subject {
     let digest = place.content_sha256(name).ok().flatten();
     Subject { digest: digest.map(|hex| format!("sha256:{hex}")), ..Subject::id("target", name) }
 }
@@ -80,7 +80,7 @@ fn is_sealed(name: &str) -> bool {
     matches!(Kind::parse(name), Ok(Kind::Sealed(_)))
 }
 
-fn metadata(act: &Act, place: &Place, kind: &str, file: &str) {
+fn metadata(act: &Act, place: &ChannelDir, kind: &str, file: &str) {
     if let Ok(bytes) = fs::read(place.public().join("metadata").join(file)) {
         act.on(content(kind, &bytes));
     }

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::Serialize;
 use suture_channel::name::Kind;
-use suture_channel::{Held, Place, Removed, Taken};
+use suture_channel::{ChannelDir, Held, Removed, Taken};
 use suture_host::Failure;
 use suture_host::audit::Act;
 
@@ -35,7 +35,7 @@ struct HeldDocument {
 }
 
 pub(super) fn run(args: &RemoveArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let place = Place::new(&args.directory);
+    let place = ChannelDir::new(&args.directory);
     record::channel(act, &place);
     act.flag("early", args.early);
     let taken = match &args.name {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use suture_channel::{Founding, Lifetimes, Place, RootState, Rotation};
+use suture_channel::{ChannelDir, Founding, Lifetimes, RootState, Rotation};
 use suture_host::Failure;
 use suture_host::audit::Act;
 
@@ -38,7 +38,7 @@ pub(super) fn init(args: &InitArgs, act: &Act, console: &Console) -> Result<Exit
     }
     let founding = Founding { lifetimes, keys: keys::roles(&args.roles)?.into_iter().collect() };
     let signers = Signers::with_root(&args.roles, &args.signing)?;
-    let place = Place::new(&args.directory);
+    let place = ChannelDir::new(&args.directory);
     let state = suture_channel::init(&place, &founding, &signers.as_dyn(), keys::time(&args.signing));
     record::keys(act, &signers);
     let state = state
@@ -50,7 +50,7 @@ pub(super) fn init(args: &InitArgs, act: &Act, console: &Console) -> Result<Exit
 pub(super) fn rotate(args: &RotateArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let named: BTreeMap<_, _> = keys::roles(&args.roles)?.into_iter().collect();
     let signers = Signers::with_root(&args.roles, &args.signing)?;
-    let place = Place::new(&args.directory);
+    let place = ChannelDir::new(&args.directory);
     let rotation = Rotation { keys: named, renew: args.renew };
     record::channel(act, &place);
     let state = suture_channel::rotate(&place, &rotation, &signers.as_dyn(), keys::time(&args.signing));
@@ -60,7 +60,7 @@ pub(super) fn rotate(args: &RotateArgs, act: &Act, console: &Console) -> Result<
     answer(console, state, &place)
 }
 
-fn answer(console: &Console, state: RootState, place: &Place) -> Result<Exit, Failure> {
+fn answer(console: &Console, state: RootState, place: &ChannelDir) -> Result<Exit, Failure> {
     let complete = state.is_complete();
     let missing = state.missing.into_iter().filter(|(count, _)| *count > 0);
     let document = Document {
@@ -73,7 +73,7 @@ fn answer(console: &Console, state: RootState, place: &Place) -> Result<Exit, Fa
     Ok(Exit::Done)
 }
 
-fn text(document: &Document, place: &Place) -> String {
+fn text(document: &Document, place: &ChannelDir) -> String {
     if document.root == 0 {
         return "the patch team's keys change with the next `suture channel publish`, which targets must sign\n"
             .to_owned();

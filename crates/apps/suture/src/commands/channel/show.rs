@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use serde::Serialize;
-use suture_channel::{Overview, Place, RoleView, SealedView, TargetView};
+use suture_channel::{ChannelDir, Overview, RoleView, SealedView, TargetView};
 use suture_host::Failure;
 use suture_host::files;
 use suture_text::page::{Column, Look, Page, Tone};
@@ -77,7 +77,7 @@ pub(super) fn run(args: &ShowArgs, console: &Console) -> Result<Exit, Failure> {
     let overview = if args.directory.is_file() {
         suture_channel::show_root(&files::read_bytes_up_to(&args.directory, "the root", ROOT_LEN_MAX)?, now)
     } else {
-        suture_channel::show(&Place::new(&args.directory), now)
+        suture_channel::show(&ChannelDir::new(&args.directory), now)
     };
     let overview = overview.map_err(|error| failure("the channel can't be shown", &error))?;
     let document = document(overview);

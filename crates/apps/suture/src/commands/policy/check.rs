@@ -42,6 +42,6 @@ pub(super) fn run(args: &PolicyCheckArgs, act: &Act, console: &Console) -> Resul
         .with_rejected(&authorization.verified.rejected)
         .with_left_out(authorization.left_out)
         .with_absent(statements.absent());
-    let strangers = authority.pack.strangers(&authority.principals(Timestamp::now()));
+    let strangers = authority.pack.unknown_names(&authority.principals(Timestamp::now()));
     decision::answer(&about, &authorization.decision, &strangers, console)
 }

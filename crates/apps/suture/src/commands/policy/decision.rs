@@ -9,7 +9,8 @@ use serde::Serialize;
 use suture_authorization::Standing;
 use suture_host::Failure;
 use suture_policy::{
-    Ask, Class, Decision, Kind, Principal, Requirement, SetAside, Spoken, State, Stranger, Switch,
+    Class, Decision, Kind, Principal, RequestKind, Requirement, RequirementState, SetAside, Spoken, Switch,
+    UnknownName,
 };
 use suture_text::page::{Column, Look, Page, Tone, clean, counted, listed};
 
@@ -87,7 +88,7 @@ struct Document<'a> {
 struct Line<'a> {
     rule: &'a str,
     asked: &'a str,
-    state: State,
+    state: RequirementState,
     /// The statement that it asks for, or `null`.
     statement: Option<Kind>,
     there: Vec<&'a str>,
@@ -106,12 +107,14 @@ struct Aside<'a> {
 
 impl<'a> About<'a> {
     /// What is to happen with the patch that has this digest.
-    pub(super) fn new(ask: &Ask, digest: &'a str) -> Self {
+    pub(super) fn new(ask: &RequestKind, digest: &'a str) -> Self {
         let what = match ask {
-            Ask::Run { node, switch: Switch::On } => format!("run on {}", node.name),
-            Ask::Run { node, switch: Switch::Dark } => format!("be put in place dark on {}", node.name),
-            Ask::Activate { node, .. } => format!("be switched on on {}", node.name),
-            Ask::Publish { by } => format!("be published by {by}"),
+            RequestKind::Run { node, switch: Switch::On } => format!("run on {}", node.name),
+            RequestKind::Run { node, switch: Switch::Dark } => {
+                format!("be put in place dark on {}", node.name)
+            }
+            RequestKind::Activate { node, .. } => format!("be switched on on {}", node.name),
+            RequestKind::Publish { by } => format!("be published by {by}"),
         };
         Self {
             action: ask.action(),
@@ -166,14 +169,14 @@ impl<'a> About<'a> {
 pub(super) fn answer(
     about: &About<'_>,
     decision: &Decision,
-    strangers: &[Stranger],
+    strangers: &[UnknownName],
     console: &Console,
 ) -> Result<Exit, Failure> {
     console.answer(&document(about, decision, strangers), |look| text(about, decision, strangers, look))?;
     Ok(if decision.allowed { Exit::Done } else { Exit::PolicyRefused })
 }
 
-fn document<'a>(about: &'a About<'_>, decision: &'a Decision, strangers: &[Stranger]) -> Document<'a> {
+fn document<'a>(about: &'a About<'_>, decision: &'a Decision, strangers: &[UnknownName]) -> Document<'a> {
     Document {
         schema: 1,
         allowed: decision.allowed,
@@ -215,11 +218,11 @@ fn aside(aside: &SetAside) -> Aside<'_> {
     Aside { by: &aside.by, kind: aside.kind, at: aside.at.to_string(), why: aside.why.to_string() }
 }
 
-fn stranger(stranger: &Stranger) -> String {
+fn stranger(stranger: &UnknownName) -> String {
     format!("{}::\"{}\"", stranger.what, stranger.name)
 }
 
-fn text(about: &About<'_>, decision: &Decision, strangers: &[Stranger], look: &Look) -> String {
+fn text(about: &About<'_>, decision: &Decision, strangers: &[UnknownName], look: &Look) -> String {
     let mut page = Page::new(*look);
     let verdict = if decision.allowed { "may" } else { "may not" };
     let digest: String = about.digest.chars().take(DIGEST_DIGITS).collect();
@@ -295,7 +298,7 @@ fn table(decision: &Decision) -> Vec<Vec<(String, Tone)>> {
     for requirement in &decision.requirements {
         let (word, tone) = state(requirement.state);
         let could = match requirement.state {
-            State::There | State::NotNeeded => String::new(),
+            RequirementState::There | RequirementState::NotNeeded => String::new(),
             _ if requirement.kind.is_none() => "no signature helps".to_owned(),
             _ => people(&requirement.could, "nobody in the trust root"),
         };
@@ -309,13 +312,13 @@ fn table(decision: &Decision) -> Vec<Vec<(String, Tone)>> {
     rows
 }
 
-fn state(state: State) -> (&'static str, Tone) {
+fn state(state: RequirementState) -> (&'static str, Tone) {
     match state {
-        State::There => ("there", Tone::Good),
-        State::Missing => ("missing", Tone::Bad),
-        State::Overdue => ("overdue", Tone::Bad),
-        State::Owed => ("owed", Tone::Warn),
-        State::NotNeeded => ("not needed", Tone::Faint),
+        RequirementState::There => ("there", Tone::Good),
+        RequirementState::Missing => ("missing", Tone::Bad),
+        RequirementState::Overdue => ("overdue", Tone::Bad),
+        RequirementState::Owed => ("owed", Tone::Warn),
+        RequirementState::NotNeeded => ("not needed", Tone::Faint),
     }
 }
 

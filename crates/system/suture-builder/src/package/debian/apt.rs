@@ -137,12 +137,14 @@ pub(super) fn install_recorded(
     install(watch, root, &["--arch-only", "build-dep"], &[dsc.to_owned()])
 }
 
-/// The recorded build dependencies that the root lacks, as `NAME=VERSION`.
+/// The recorded build dependencies that the root lacks, as `NAME=VERSION`. Headers and compilers come first.
 pub(super) fn substitutes(root: &Root, record: &BuildInfo) -> Vec<String> {
     let installed = root.ask(r"dpkg-query -W -f '${Package}=${Version}\n'").unwrap_or_default();
     let installed: BTreeSet<&str> = installed.lines().collect();
     let recorded = record.dependencies.iter().map(|(name, version)| format!("{name}={version}"));
-    recorded.filter(|recorded| !installed.contains(&**recorded)).collect()
+    let mut missing: Vec<String> = recorded.filter(|recorded| !installed.contains(&**recorded)).collect();
+    missing.sort_by_key(|package| !["-dev=", "gcc", "binutils"].iter().any(|sign| package.contains(sign)));
+    missing
 }
 
 /// Installs a compiler cache if the archives have one, and removes the downloaded packages.

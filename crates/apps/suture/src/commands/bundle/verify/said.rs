@@ -46,7 +46,7 @@ pub(super) fn checks(args: &BundleVerifyArgs, bytes: &[u8]) -> Result<Vec<Check>
             (!authorization.refusals.is_empty(), policy(&authorization, &authority.node.name))
         }
         Err(AuthorizeError::Incomplete(gaps)) => {
-            let stops = verified.refusals().next().is_some() || verified.doubtful().next().is_some();
+            let stops = verified.refusals().next().is_some() || verified.unverifiable().next().is_some();
             (
                 stops || !lines.unread.is_empty(),
                 Check::new("policy", State::Fail, format!("not asked: {gaps}")),
@@ -56,9 +56,9 @@ pub(super) fn checks(args: &BundleVerifyArgs, bytes: &[u8]) -> Result<Vec<Check>
             let what = "not asked: a line that is damaged may be a refusal";
             (true, Check::new("policy", State::Fail, what))
         }
-        Err(AuthorizeError::Question(why)) => return Err(permission::unanswerable(&why)),
+        Err(AuthorizeError::PolicyRequest(why)) => return Err(permission::unanswerable(&why)),
     };
-    let policy = match freshness::doubt(&directory, &args.file)? {
+    let policy = match freshness::staleness(&directory, &args.file)? {
         Some(doubt) => Check::new("policy", State::Fail, doubt.why),
         None => policy,
     };

@@ -1,0 +1,90 @@
+//! Waits for the agent's child processes, but never for ever.
+
+use std::io::{self, Read as _};
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+
+use nix::errno::Errno;
+use nix::sys::signal::{Signal, killpg};
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
+use nix::unistd::Pid;
+
+/// Bytes of a failed command's stderr that are reported.
+const OUTPUT_MAX: u64 = 4096;
+/// How long to wait for the end of stderr. A daemon that the command has started may keep it open.
+const OUTPUT_WAIT: Duration = Duration::from_millis(500);
+
+/// Runs a command, and kills whatever it leaves behind. The error has its status and its stderr.
+pub(super) fn run(command: &mut Command, timeout: Duration) -> Result<(), String> {
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).process_group(0);
+    let mut child = command.spawn().map_err(|error| format!("it can't be started: {error}"))?;
+    let group = pid(&child);
+    let (send, output) = mpsc::channel();
+    if let Some(mut stderr) = child.stderr.take() {
+        std::thread::spawn(move || {
+            // The output only explains a failure. The rest is read so that the command doesn't block.
+            let mut begin = Vec::new();
+            let _ = (&mut stderr).take(OUTPUT_MAX).read_to_end(&mut begin);
+            let _ = send.send(begin);
+            let _ = io::copy(&mut stderr, &mut io::sink());
+        });
+    }
+    // The child is reaped last, so that its id can't be another's when the group is killed.
+    let end_group = || _ = killpg(group, Signal::SIGKILL);
+    let ended = within(timeout, end_group, || {
+        while waitid(Id::Pid(group), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT) == Err(Errno::EINTR) {}
+    });
+    end_group();
+    let status = child.wait().map_err(|error| error.to_string())?;
+    ended?;
+    if status.success() {
+        return Ok(());
+    }
+    let said = output.recv_timeout(OUTPUT_WAIT).unwrap_or_default();
+    let said = String::from_utf8_lossy(&said).split_whitespace().collect::<Vec<_>>().join(" ");
+    Err(if said.is_empty() { status.to_string() } else { format!("{status}: {said}") })
+}
+
+/// Calls `wait`. After `timeout` it calls `end`, which must make `wait` return.
+pub(super) fn within<T>(
+    timeout: Duration,
+    end: impl FnOnce() + Send,
+    wait: impl FnOnce() -> T,
+) -> Result<T, String> {
+    let (waiting, done) = mpsc::channel::<()>();
+    std::thread::scope(|scope| {
+        let timer =
+            scope.spawn(move || (done.recv_timeout(timeout) == Err(RecvTimeoutError::Timeout)).then(end));
+        let result = wait();
+        drop(waiting);
+        match timer.join() {
+            Ok(None) => Ok(result),
+            _ => Err(format!("no answer within {} ms", timeout.as_millis())),
+        }
+    })
+}
+
+pub(super) fn pid(child: &Child) -> Pid {
+    Pid::from_raw(child.id().cast_signed())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shell(script: &str) -> Result<(), String> {
+        run(Command::new("sh").args(["-c", script]), Duration::from_mins(1))
+    }
+
+    #[test]
+    fn a_command_with_much_output_succeeds() {
+        assert_eq!(shell("head -c 1000000 /dev/zero >&2"), Ok(()));
+    }
+
+    #[test]
+    fn a_failure_is_reported_although_a_background_job_keeps_stderr_open() {
+        assert!(shell("sleep 1000 & exit 3").unwrap_err().starts_with("exit status: 3"));
+    }
+}

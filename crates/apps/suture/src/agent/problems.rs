@@ -1,0 +1,25 @@
+//! The problems that keep the agent from its work. The status lists them, and the log has each once.
+
+/// At most one problem for each subject.
+#[derive(Default)]
+pub(super) struct Problems(Vec<(&'static str, String)>);
+
+impl Problems {
+    pub(super) fn has(&self, subject: &str) -> bool {
+        self.0.iter().any(|(known, _)| *known == subject)
+    }
+
+    pub(super) fn texts(&self) -> impl Iterator<Item = String> {
+        self.0.iter().map(|(_, problem)| problem.clone())
+    }
+
+    pub(super) fn set(&mut self, subject: &'static str, problem: Option<String>) {
+        let old = self.0.iter().position(|(known, _)| *known == subject).map(|at| self.0.remove(at).1);
+        if let Some(problem) = problem {
+            if old.as_ref() != Some(&problem) {
+                tracing::warn!("{problem}");
+            }
+            self.0.push((subject, problem));
+        }
+    }
+}
