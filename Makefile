@@ -4,7 +4,7 @@ SHELL := /bin/bash
 CARGO ?= cargo
 CACHE ?= target/real
 
-.PHONY: help setup test every-call real demo agent-demo bench soak package try-install try-service packages kernels lint docs fuzz mutants clean-cache
+.PHONY: help setup check test-programs test every-call real demo agent-demo bench soak package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -12,7 +12,13 @@ help: ## what there is
 setup: ## installs what builds and tests need, or says what to install
 	@scripts/setup
 
-test: setup ## all tests; after a change of the code that patches, patchers are killed behind each of their system calls
+test-programs:
+	RUSTC_WRAPPER=$${RUSTC_WRAPPER:-$(CURDIR)/scripts/rustc-for-tests} $(CARGO) test --release --workspace --no-run --quiet
+
+check: style test-programs ## format, lints, tidiness and the fast tests (needs cargo-nextest)
+	$(CARGO) nextest run --release --workspace --profile fast
+
+test: setup test-programs ## all tests; after a change of the code that patches, patchers are killed behind each of their system calls
 	@if scripts/every-call due; then export SUTURE_TEST_EVERY_CALL=1; fi; \
 	if $(CARGO) nextest --version >/dev/null 2>&1; then \
 	  $(CARGO) nextest run --release --workspace --no-fail-fast && $(CARGO) test --release --workspace --doc --quiet; \
@@ -21,11 +27,11 @@ test: setup ## all tests; after a change of the code that patches, patchers are 
 	fi
 	@demo/run --short
 
-every-call: setup ## kills patchers behind each of their system calls, and notes that this code has been tried so (ten minutes)
+every-call: setup test-programs ## kills patchers behind each of their system calls, and notes that this code has been tried so (ten minutes)
 	SUTURE_TEST_EVERY_CALL=1 $(CARGO) test --release --package suture --test livepatch -- killed interruption
 	@scripts/every-call done
 
-real: setup ## patches nginx, haproxy, unbound, memcached and libexpat under load (half an hour)
+real: setup test-programs ## patches nginx, haproxy, unbound, memcached and libexpat under load (half an hour)
 	$(CARGO) test --release --package suture --test real_programs -- --ignored
 
 demo: setup ## puts security updates into a stock redis under load, and takes them out (a quarter of an hour)
@@ -40,6 +46,9 @@ try-install: package ## installs the package in a system of its own, and the pro
 
 try-service: package ## boots a Debian in a container, with the agent as a service there (a minute; needs systemd-container)
 	@scripts/try-service
+
+try-deploy: package ## runs the tarball on Debian 11 and 13, builds and runs the container image, validates the DaemonSet
+	@scripts/try-deploy
 
 agent-demo: setup ## the agent on a redis that is killed, started again and given a bad fix (five minutes, the first time)
 	@demo/run --agent
@@ -73,10 +82,13 @@ kernels: ## patches services on the oldest and the newest kernel of the Debian a
 	$(CARGO) build --quiet --release --package suture
 	@scripts/kernels
 
-lint: ## format, lints, tidiness, dependencies
+style:
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --release --workspace --all-targets --quiet -- -D warnings
 	$(CARGO) run --release --quiet --package xtask -- tidy
+
+lint: style ## format, lints, tidiness, scripts, dependencies
+	@scripts/lint-scripts
 	$(CARGO) run --release --quiet --package xtask -- withdrawn
 	@scripts/deny
 

@@ -15,7 +15,7 @@ spec:
         container.apparmor.security.beta.kubernetes.io/agent: unconfined
     spec:
       hostPID: true
-      # The kernel tells of new programs there alone.
+      # The kernel sends exec events only to the host's network namespace.
       hostNetwork: true
       automountServiceAccountToken: false
       tolerations: [{ operator: Exists }]
@@ -37,7 +37,11 @@ spec:
             - { name: settings, mountPath: /etc/suture, readOnly: true }
             - { name: state, mountPath: /var/lib/suture }
             - { name: journals, mountPath: /run/suture }
+            - { name: certificates, mountPath: /etc/ssl/certs, readOnly: true }
+            - { name: temporary, mountPath: /tmp }
       volumes:
+        - { name: certificates, hostPath: { path: /etc/ssl/certs } }
+        - { name: temporary, emptyDir: {} }
         - { name: settings, hostPath: { path: /etc/suture, type: Directory } }
         - { name: state, hostPath: { path: /var/lib/suture, type: DirectoryOrCreate } }
         - { name: journals, hostPath: { path: /run/suture, type: DirectoryOrCreate } }

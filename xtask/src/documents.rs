@@ -6,7 +6,7 @@ use std::path::{Component, Path, PathBuf};
 use crate::source::Source;
 
 /// Words that only insiders understand, each with the one of the field.
-const PRIVATE_WORDS: [(&str, &str); 17] = [
+const PRIVATE_WORDS: [(&str, &str); 27] = [
     ("surgeon", "patcher"),
     ("surgeons", "patchers"),
     ("surgery", "operation"),
@@ -24,6 +24,16 @@ const PRIVATE_WORDS: [(&str, &str); 17] = [
     ("throw the switch", "switch"),
     ("throwing the switch", "switching"),
     ("who sleeps", "blocked threads"),
+    ("switch is thrown", "patch is switched"),
+    ("detour", "range-extension thunk"),
+    ("detours", "range-extension thunks"),
+    ("modest", "at idle priority"),
+    ("modesty", "idle priority"),
+    ("underway", "pending"),
+    ("stranger", "untrusted signer"),
+    ("strangers", "untrusted signers"),
+    ("parcel", "padded archive"),
+    ("glimpse", "refusal probe"),
 ];
 
 /// Links in a page that lead to no file or to no heading, and paths of code that are not there.
@@ -49,11 +59,11 @@ pub(crate) fn words_of_page(page: &Source) -> Vec<String> {
     plain_lines(&page.text).flat_map(|(number, line)| private(&page.path, number, &line.text)).collect()
 }
 
-/// Private words in the comments that document code.
+/// Private words in comments.
 pub(crate) fn words_of_code(file: &Source) -> Vec<String> {
     let comments = (1..).zip(file.text.lines()).filter_map(|(number, line)| {
         let line = line.trim_start();
-        let text = line.strip_prefix("//!").or_else(|| line.strip_prefix("///"))?;
+        let text = line.strip_prefix("//")?;
         Some((number, Line::of(text)))
     });
     comments.flat_map(|(number, line)| private(&file.path, number, &line.text)).collect()

@@ -1,10 +1,12 @@
-//! What CI and people run on the tree: `cargo xtask tidy`, `cargo xtask withdrawn` and `cargo xtask commands`.
+//! Tasks that CI and developers run on the tree.
 //!
-//! The rules that a compiler can't check: which crate may know which, that the core touches nothing of the
-//! outside world, where `unsafe` may stand, and that files stay small enough to be read; and whether a version that we depend on was withdrawn.
-//! The page of all commands is written here, too.
+//! - `cargo xtask tidy` checks the rules that a compiler can't: layers, module cycles, the pure core,
+//!   the place of `unsafe`, file lengths, links and wording.
+//! - `cargo xtask withdrawn` finds dependencies whose version was yanked.
+//! - `cargo xtask commands` generates the reference page of all commands.
 
 mod commands;
+mod cycles;
 mod documents;
 mod source;
 mod tidy;

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::documents;
 use crate::source::{self, Source};
+use crate::{cycles, documents};
 
 /// Most lines of code in a file, tests at its end not counted.
 const FILE_LINES_MAX: usize = 500;
 /// Files that are longer, with their length: the list and its numbers only shrink.
 const LONG_FILES: [(&str, usize); 0] = [];
-/// What code in `core/` may not name: the outside world.
+/// Paths that code in `core/` may not use, because they reach the outside world.
 const OUTSIDE: [&str; 12] = [
     "std::fs",
     "std::net",
@@ -34,7 +34,9 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
     let manifests = source::files(root, "Cargo.toml")?;
     findings.extend(directions(&manifests));
     findings.extend(manifests.iter().flat_map(versions));
-    for file in source::files(root, ".rs")? {
+    let files = source::files(root, ".rs")?;
+    findings.extend(cycles::check(&files));
+    for file in files {
         for rule in [purity, unsafe_place, unfinished, documents::words_of_code] {
             findings.extend(rule(&file));
         }
@@ -88,7 +90,7 @@ impl Layer {
         }
     }
 
-    /// One outside world does not know another.
+    /// System crates don't depend on each other.
     fn may_know(self, other: Self) -> bool {
         other < self || (self == other && self != Self::System)
     }
@@ -99,7 +101,7 @@ fn name(manifest: &Source) -> Option<&str> {
     line.strip_suffix('"')
 }
 
-/// Versions stand in one place, the root's `[workspace.dependencies]`.
+/// Versions are in one place, the root's `[workspace.dependencies]`.
 fn versions(manifest: &Source) -> Vec<String> {
     let mut in_dependencies = false;
     let mut findings = Vec::new();
@@ -127,7 +129,7 @@ fn unsafe_place(file: &Source) -> Vec<String> {
     {
         return Vec::new();
     }
-    find(file, &["unsafe {", "unsafe fn", "unsafe impl"], "`unsafe` stands in suture-process alone")
+    find(file, &["unsafe {", "unsafe fn", "unsafe impl"], "`unsafe` belongs in suture-process")
 }
 
 fn find(file: &Source, words: &[&str], rule: &str) -> Vec<String> {
@@ -146,7 +148,7 @@ fn length(file: &Source) -> Option<String> {
     let known = LONG_FILES.iter().find(|(path, _)| *path == file.path);
     let limit = known.map_or(FILE_LINES_MAX, |(_, lines)| *lines);
     (lines > limit && !file.is_test())
-        .then(|| format!("{}: {lines} lines, more than {limit}: look for the seam", file.path))
+        .then(|| format!("{}: {lines} lines, more than {limit}: split it by subject", file.path))
 }
 
 fn module_docs(file: &Source) -> Option<String> {

@@ -88,8 +88,8 @@ pub fn build_package(
     watched(on_stage, |watch, on_stage| {
         let (job, change) = match fix {
             Fix::Patch(path) => {
-                let patch = std::fs::read(path).map_err(|error| BuildError::input("patch", path, error))?;
-                (Job::start(watch, order, &Debian, on_stage)?, Change::Patch(patch))
+                let diff = std::fs::read(path).map_err(|error| BuildError::input("patch", path, error))?;
+                (Job::start(watch, order, &Debian, on_stage)?, Change::Patch(diff))
             }
             Fix::Version(version) => {
                 let job = Job::start(watch, order, &Debian, on_stage)?;

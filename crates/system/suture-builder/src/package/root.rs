@@ -15,6 +15,11 @@ use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::{tree, wrappers};
 
+/// Configure scripts try sockets on the loopback interface, and build other code if that fails. A
+/// build root has no `ip`, so this is `ioctl(SIOCSIFFLAGS, IFF_UP)` of netdevice(7).
+const LOOPBACK_UP: &str =
+    r#"perl -e 'socket S, 2, 2, 0 and ioctl S, 0x8914, $r = pack "a16 s x22", "lo", 1'"#;
+
 /// A build root. Other commands that want it wait until this is dropped.
 #[derive(Debug)]
 pub(super) struct Root {
@@ -110,7 +115,7 @@ impl Root {
         let log_path = PathBuf::from(format!("{}.log", self.directory.display()));
         let log = File::create(&log_path).map_err(failed())?;
         let both = log.try_clone().map_err(failed())?;
-        let mut command = self.command(script);
+        let mut command = self.command(&format!("{LOOPBACK_UP}\n{script}"));
         command.stdin(Stdio::null()).stdout(log).stderr(both);
         let status = watch.run(&mut command, |child| wait(child, timeout)).map_err(failed())?;
         watch.check().map_err(failed())?;

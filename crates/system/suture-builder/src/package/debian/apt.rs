@@ -69,6 +69,7 @@ pub(super) fn install_base(watch: &Watch, root: &Root, cache: &Path) -> Result<(
     tree::remove(root.directory()).and_then(|()| fs::create_dir_all(root.own("sources"))).map_err(failed())?;
     tool::run(watch, Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(root.directory()))?;
     fs::write(root.own("apt.conf"), SETTINGS).map_err(failed())?;
+    fs::write(root.inside("etc/hosts"), "127.0.0.1 localhost\n::1 localhost\n").map_err(failed())?;
     // Build dependencies must not start their services.
     root.write_script("usr/sbin/policy-rc.d", "exit 101\n").map_err(failed())
 }
@@ -151,7 +152,7 @@ pub(super) fn substitutes(root: &Root, record: &BuildInfo) -> Vec<String> {
 pub(super) fn finish(watch: &Watch, root: &Root) -> Result<(), BuildError> {
     match install(watch, root, &["--no-remove", "install", "ccache"], &[]) {
         Err(BuildError::Package(PackageError::NoDependencies { said })) => {
-            tracing::info!(said, "building without a compiler cache")
+            tracing::info!(said, "building without a compiler cache");
         }
         installed => installed?,
     }
