@@ -19,6 +19,17 @@ done
 exec "/suture/linkers/${0##*/}" --emit-relocs "$@"
 "#;
 
+/// Reports the kernel version of the distribution's release. Build scripts choose code by it, and some
+/// refuse a kernel that is newer than they are.
+const UNAME: &str = r#"said=$(/bin/uname "$@") || exit
+code=$(sed -n 's/^#define LINUX_VERSION_CODE //p' /usr/include/linux/version.h)
+real=$(/bin/uname -r)
+case $said in
+  *"$real"*) echo "${said%%"$real"*}$((code >> 16)).$((code >> 8 & 255)).0${said#*"$real"}" ;;
+  *) echo "$said" ;;
+esac
+"#;
+
 /// Shell commands, run in the source tree, after which the build with the fix compiles only what
 /// the fix changes.
 ///
@@ -39,5 +50,5 @@ pub(super) fn wrap(root: &Root) -> io::Result<()> {
     for name in ["strip", "x86_64-linux-gnu-strip"] {
         root.write_script(&format!("usr/bin/{name}"), wrappers::STRIP)?;
     }
-    Ok(())
+    root.write_script("usr/sbin/uname", UNAME)
 }
