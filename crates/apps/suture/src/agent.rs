@@ -5,11 +5,11 @@
 //!                             │  ▲
 //!                 orders ─────┘  └───── outcomes
 //!                   ▼
-//!                 worker: a short-lived process for each operation, started ahead so that it waits ready
+//!                 worker: a short-lived process for each operation, started in advance
 //! ```
 //!
-//! The agent itself only looks at processes. Whatever touches one, or reads what strangers may have written, is done by a worker:
-//! one that crashes harms nothing.
+//! The agent itself only examines processes. Workers change them and parse untrusted files, so that
+//! a crash there does not take the agent down.
 
 mod catalog;
 mod checks;
@@ -33,38 +33,39 @@ pub(crate) use worker::run as work;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Where an agent keeps what it must not forget, its socket and what it has fetched.
+/// The directory with the agent's persistent state, its socket and the fetched files.
 #[derive(Debug, Clone)]
 pub(crate) struct StateDirectory(pub(crate) PathBuf);
 
 impl StateDirectory {
-    /// Held by the one agent that works here.
+    /// The lock file, which allows one agent per directory.
     fn lock(&self) -> PathBuf {
         self.0.join("lock")
     }
 
-    /// What bundles have proven themselves.
+    /// The persistent record of how each bundle has fared on this machine.
     fn memory(&self) -> PathBuf {
         self.0.join("memory.json")
     }
 
-    /// Where the agent answers.
+    /// The control socket.
     fn socket(&self) -> PathBuf {
         self.0.join("socket")
     }
 
-    /// What was fetched from the channel.
+    /// The files fetched from the channel.
     fn fetched(&self) -> PathBuf {
         self.0.join("channel")
     }
 
-    /// What the channel's client remembers.
+    /// The datastore of the TUF client.
     fn datastore(&self) -> PathBuf {
         self.0.join("channel-state")
     }
 }
 
-/// A file that only its owner may change, as root or as whoever runs the agent: others could have any code run.
+/// Returns the reason if a user other than root or the agent's own can change `path`. That user
+/// could make the agent run any code.
 fn others_may_write(path: &Path) -> Option<String> {
     use std::os::unix::fs::MetadataExt as _;
     const OTHERS_WRITE: u32 = 0o022;
@@ -78,5 +79,5 @@ fn others_may_write(path: &Path) -> Option<String> {
     is_open.then(|| format!("others may write to `{}` (mode {:04o})", path.display(), mode & 0o7777))
 }
 
-/// How long a process is tried before the agent sees to others; the machine tries again later.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// The timeout of one operation on a busy process. The step machine retries later.
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(5);

@@ -1,4 +1,4 @@
-//! Where bundles are, and which files are some.
+//! Finds the bundle files that the agent manages.
 
 use std::path::{Path, PathBuf};
 
@@ -7,9 +7,9 @@ use suture_host::Failure;
 
 use super::{StateDirectory, inputs, others_may_write};
 
-/// How the files are called that can be applied.
-const ENDINGS: [&str; 2] = ["bundle", "delta"];
-/// More than anybody has; a directory with more is another one.
+/// The extensions of files that can be applied.
+const EXTENSIONS: [&str; 2] = ["bundle", "delta"];
+/// Far above any real number of bundles: a directory with more is the wrong directory.
 const FILES_MAX: usize = 10_000;
 
 /// The directory with the bundles.
@@ -20,7 +20,7 @@ pub(super) fn directory(settings: &Settings, state: &StateDirectory) -> PathBuf 
     }
 }
 
-/// The bundles in a directory, by name. One that is not there yet has none.
+/// Lists the bundles in a directory, sorted by name. A missing directory has none.
 pub(super) fn files(directory: &Path, settings: &Settings) -> Result<Vec<PathBuf>, Failure> {
     let unusable = || Failure::usage(format!("the bundles in `{}` can't be used", directory.display()));
     if directory.symlink_metadata().is_err() {
@@ -37,7 +37,7 @@ pub(super) fn files(directory: &Path, settings: &Settings) -> Result<Vec<PathBuf
     let mut files: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
     files.retain(|path| {
         let ending = path.extension().and_then(|ending| ending.to_str());
-        ending.is_some_and(|ending| ENDINGS.iter().any(|own| ending.eq_ignore_ascii_case(own)))
+        ending.is_some_and(|ending| EXTENSIONS.iter().any(|own| ending.eq_ignore_ascii_case(own)))
     });
     if files.len() > FILES_MAX {
         return Err(unusable().why(&format!("there are more than {FILES_MAX}")));
@@ -46,7 +46,7 @@ pub(super) fn files(directory: &Path, settings: &Settings) -> Result<Vec<PathBuf
     Ok(files)
 }
 
-/// All that the catalog depends on, as it is now.
+/// Fingerprints all files that the catalog depends on.
 pub(super) fn fingerprint(directory: &Path, settings: &Settings) -> inputs::Fingerprint {
     let trust = inputs::of_trust(settings.trust.as_deref());
     inputs::Fingerprint::of(std::iter::once(directory).chain(trust.iter().map(PathBuf::as_path)))

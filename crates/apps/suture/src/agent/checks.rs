@@ -1,4 +1,4 @@
-//! Asks whether a program is well.
+//! Runs health checks on patched programs.
 
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::process::Command;
@@ -8,7 +8,7 @@ use suture_agent::{Check, Probe};
 
 use super::child;
 
-/// Asks once. The reason, if the answer is bad.
+/// Runs a check once. The error is the reason why it failed.
 pub(super) fn ask(check: &Check, pids: &[i32]) -> Result<(), String> {
     match &check.probe {
         Probe::Command(words) => command(words, check.timeout),
@@ -34,7 +34,7 @@ pub(super) fn ask(check: &Check, pids: &[i32]) -> Result<(), String> {
     }
 }
 
-/// A process that is gone is for others to judge.
+/// Collects the faults of all `pids`. A process that has exited is not a fault here.
 fn each(pids: &[i32], mut fault: impl FnMut(i32) -> Option<String>) -> Result<(), String> {
     let faults = pids.iter().filter_map(|pid| {
         fault(*pid).map(|why| format!("{} ({pid}): {why}", suture_process::process_name(*pid)))

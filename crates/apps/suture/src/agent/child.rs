@@ -1,4 +1,4 @@
-//! Waits for the agent's child processes, but never for ever.
+//! Waits for the agent's child processes, with a timeout.
 
 use std::io::{self, Read as _};
 use std::os::unix::process::CommandExt as _;
@@ -24,14 +24,15 @@ pub(super) fn run(command: &mut Command, timeout: Duration) -> Result<(), String
     let (send, output) = mpsc::channel();
     if let Some(mut stderr) = child.stderr.take() {
         std::thread::spawn(move || {
-            // The output only explains a failure. The rest is read so that the command doesn't block.
+            // The output only explains a failure. The rest is read so that the command doesn't
+            // block.
             let mut begin = Vec::new();
             let _ = (&mut stderr).take(OUTPUT_MAX).read_to_end(&mut begin);
             let _ = send.send(begin);
             let _ = io::copy(&mut stderr, &mut io::sink());
         });
     }
-    // The child is reaped last, so that its id can't be another's when the group is killed.
+    // The child is reaped last, so that its PID can't be reused before the group is killed.
     let end_group = || _ = killpg(group, Signal::SIGKILL);
     let ended = within(timeout, end_group, || {
         while waitid(Id::Pid(group), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT) == Err(Errno::EINTR) {}
@@ -42,9 +43,9 @@ pub(super) fn run(command: &mut Command, timeout: Duration) -> Result<(), String
     if status.success() {
         return Ok(());
     }
-    let said = output.recv_timeout(OUTPUT_WAIT).unwrap_or_default();
-    let said = String::from_utf8_lossy(&said).split_whitespace().collect::<Vec<_>>().join(" ");
-    Err(if said.is_empty() { status.to_string() } else { format!("{status}: {said}") })
+    let stderr = output.recv_timeout(OUTPUT_WAIT).unwrap_or_default();
+    let stderr = String::from_utf8_lossy(&stderr).split_whitespace().collect::<Vec<_>>().join(" ");
+    Err(if stderr.is_empty() { status.to_string() } else { format!("{status}: {stderr}") })
 }
 
 /// Calls `wait`. After `timeout` it calls `end`, which must make `wait` return.

@@ -1,4 +1,4 @@
-//! The socket of an agent: whoever may open it asks for its status, or has a patch tried again.
+//! The agent's control socket, through which clients query the status or retry a patch.
 
 use std::io::{BufRead as _, BufReader, ErrorKind, Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
@@ -14,26 +14,26 @@ use super::messages::{Message, Running};
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// Whoever says nothing for so long is not waited for.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Longest question, in bytes.
-const QUESTION_MAX: u64 = 4096;
+/// The timeout for socket I/O and for the driver's reply.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// Longest query, in bytes.
+const QUERY_MAX: u64 = 4096;
 const STATUS: &str = "status";
 const RETRY: &str = "retry ";
 
-/// What somebody wants of the agent.
+/// A request from a client.
 pub(super) enum Query {
     Status,
     Retry(String),
 }
 
-/// Answers whoever asks, in threads of its own.
+/// Binds the socket, and serves each client in its own thread.
 pub(super) fn listen(state: &StateDirectory, agent: Sender<Message>) -> Result<(), Failure> {
     let path = state.socket();
     let failed = |error: std::io::Error| {
         Failure::unexpected(format!("`{}` can't be opened", path.display())).why(&error)
     };
-    // The lock says that nobody listens there.
+    // This agent holds the lock, so an existing socket is stale.
     match std::fs::remove_file(&path) {
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(failed(error)),
         _ => {}
@@ -44,7 +44,7 @@ pub(super) fn listen(state: &StateDirectory, agent: Sender<Message>) -> Result<(
         for stream in listener.incoming().flatten() {
             let agent = agent.clone();
             std::thread::spawn(move || {
-                // Whoever has gone away needs no answer.
+                // The client may have disconnected.
                 let _ = answer(&stream, &agent);
             });
         }
@@ -53,27 +53,27 @@ pub(super) fn listen(state: &StateDirectory, agent: Sender<Message>) -> Result<(
 }
 
 fn answer(mut stream: &UnixStream, agent: &Sender<Message>) -> std::io::Result<()> {
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.set_write_timeout(Some(TIMEOUT))?;
     let mut line = String::new();
-    BufReader::new(stream.take(QUESTION_MAX)).read_line(&mut line)?;
+    BufReader::new(stream.take(QUERY_MAX)).read_line(&mut line)?;
     let line = line.trim_end();
-    let question = match line.strip_prefix(RETRY) {
+    let query = match line.strip_prefix(RETRY) {
         Some(name) => Query::Retry(name.to_owned()),
         None if line == STATUS => Query::Status,
         None => return Ok(()),
     };
     let (reply, replied) = channel();
-    if agent.send(Message::Asked(question, reply)).is_ok()
-        && let Ok(text) = replied.recv_timeout(PATIENCE)
+    if agent.send(Message::Query(query, reply)).is_ok()
+        && let Ok(text) = replied.recv_timeout(TIMEOUT)
     {
         stream.write_all(text.as_bytes())?;
     }
     Ok(())
 }
 
-/// Asks the agent that runs.
-fn ask(state: &StateDirectory, question: &str) -> Result<Running, Failure> {
+/// Sends a query to the running agent.
+fn ask(state: &StateDirectory, query: &str) -> Result<Running, Failure> {
     let path = state.socket();
     let not_running = |why: &dyn std::fmt::Display| {
         Failure::unexpected("the agent can't be asked")
@@ -82,8 +82,8 @@ fn ask(state: &StateDirectory, question: &str) -> Result<Running, Failure> {
             .help("start it with `suture agent`, or name its directory with --state")
     };
     let asked = UnixStream::connect(&path).and_then(|mut stream| {
-        stream.set_read_timeout(Some(PATIENCE))?;
-        stream.write_all(format!("{question}\n").as_bytes())?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
+        stream.write_all(format!("{query}\n").as_bytes())?;
         let mut text = String::new();
         stream.read_to_string(&mut text)?;
         Ok(text)

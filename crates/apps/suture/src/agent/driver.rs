@@ -1,4 +1,4 @@
-//! The agent's one thread that decides: it feeds the step machine, and carries out what that wants.
+//! The agent's event loop: feeds inputs to the step machine and executes its effects.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
@@ -20,22 +20,23 @@ use super::worker::{Operation, Prepare, Request};
 use super::workers::Workers;
 use super::{StateDirectory, catalog, checks, child};
 
-/// How often files that decide something are looked at.
+/// How often settings, bundles and trust files are checked for changes.
 const FILES_EVERY: Duration = Duration::from_secs(2);
-/// How often processes are listed, where the kernel tells of new ones and where it does not.
+/// How often all processes are listed, with and without process events from the kernel.
 const PROCESSES_EVERY: Duration = Duration::from_secs(10);
-const PROCESSES_EVERY_UNTOLD: Duration = Duration::from_secs(1);
-/// How often the rules are asked again about the same files: they may speak of the time.
+const PROCESSES_EVERY_NO_EVENTS: Duration = Duration::from_secs(1);
+/// How often the policy is evaluated again for unchanged files: rules may depend on the time.
 const RULES_EVERY: Duration = Duration::from_mins(5);
-/// How often the worker that waits is replaced, before what the rules have told it is too old.
+/// How often the standby worker is replaced, so that its authorization never expires.
 const READY_EVERY: Duration = Duration::from_secs(50);
 /// A fetch that takes longer is killed, so that the next one can start.
 const FETCH_TIMEOUT: Duration = Duration::from_hours(1);
-/// When a program that was just started is looked at again, where libraries are to be patched: it loads them in the meantime.
+/// Delays after `exec` at which a process is examined again if libraries are to be patched. It
+/// loads them in the meantime.
 const LIBRARIES_AFTER: [Duration; 3] =
     [Duration::from_millis(20), Duration::from_millis(250), Duration::from_secs(2)];
 
-/// When something is to be done again, by the agent's own clock.
+/// When each periodic task is due next, measured from the agent's start.
 #[derive(Default)]
 struct Due {
     files: Duration,
@@ -45,7 +46,7 @@ struct Due {
     fetch: Duration,
 }
 
-/// The state machine with its surroundings.
+/// The step machine, and the state needed to execute its effects.
 pub(super) struct Driver {
     agent: Agent,
     state: StateDirectory,
@@ -55,22 +56,22 @@ pub(super) struct Driver {
     observer: Observer,
     workers: Workers,
     begun: Instant,
-    /// Processes that are to be looked at, and when.
+    /// Processes to examine, and when.
     looks: Vec<(Duration, i32)>,
-    /// Processes that may have loaded a library by then.
+    /// Processes to check for newly loaded libraries, and when.
     library_looks: Vec<(Duration, i32)>,
     due: Due,
     settings_seen: Fingerprint,
     catalog_seen: Fingerprint,
     is_cataloging: bool,
     is_fetching: bool,
-    /// Whether the kernel tells of processes.
-    is_told: bool,
+    /// Whether the kernel delivers process events.
+    has_events: bool,
     problems: Problems,
 }
 
 impl Driver {
-    /// One that remembers what another has written down.
+    /// Creates a driver that resumes from the `memory` saved by an earlier run.
     pub(super) fn new(
         memory: Memory,
         state: &StateDirectory,
@@ -94,7 +95,7 @@ impl Driver {
             catalog_seen: Fingerprint::default(),
             is_cataloging: false,
             is_fetching: false,
-            is_told: true,
+            has_events: true,
             problems: Problems::default(),
         };
         driver.step(Input::Settings(driver.settings.clone()));
@@ -105,9 +106,9 @@ impl Driver {
         self.begun.elapsed()
     }
 
-    /// Works until it is told to stop.
+    /// Runs the event loop until [`Message::Stop`] arrives.
     pub(super) fn work(&mut self, receiver: &Receiver<Message>) {
-        tell_systemd(NotifyState::Ready);
+        notify_systemd(NotifyState::Ready);
         loop {
             self.do_what_is_due();
             let now = self.now();
@@ -130,13 +131,13 @@ impl Driver {
         self.finish(receiver);
     }
 
-    /// Operations that have begun are waited for, so that nothing of them is lost.
+    /// Waits for running operations, so that their outcomes are not lost.
     fn finish(&mut self, receiver: &Receiver<Message>) {
         const WAIT_MAX: Duration = Duration::from_secs(30);
-        tell_systemd(NotifyState::Stopping);
+        notify_systemd(NotifyState::Stopping);
         self.workers.dismiss();
         let deadline = Instant::now() + WAIT_MAX;
-        // What would follow from their outcomes is for the next agent.
+        // Outcomes are only saved. The next run of the agent acts on them.
         let mut left = self.agent.order_count();
         while left > 0 {
             let Ok(message) = receiver.recv_timeout(deadline.saturating_duration_since(Instant::now()))
@@ -163,8 +164,8 @@ impl Driver {
                 }
             }
             Message::Process(ProcessEvent::Lost) => self.due.processes = Duration::ZERO,
-            Message::Untold(why) => {
-                self.is_told = false;
+            Message::NoEvents(why) => {
+                self.has_events = false;
                 self.due.processes = Duration::ZERO;
                 let text = format!(
                     "the kernel does not tell of new processes ({why}): they are looked for each second"
@@ -174,7 +175,7 @@ impl Driver {
             Message::Operated { order, results, pids } => {
                 let outcomes = outcomes(results, &pids);
                 self.step(Input::Operated { order, outcomes });
-                // What a patched process has forked meanwhile is patched too, or not.
+                // A child that the target has forked meanwhile may or may not have the patch.
                 self.due.processes = Duration::ZERO;
                 self.due.ready = Duration::ZERO;
             }
@@ -186,7 +187,7 @@ impl Driver {
                         let before: Vec<String> =
                             self.agent.builds().into_iter().map(str::to_owned).collect();
                         self.step(Input::Catalog(bundles));
-                        // Programs may have opened libraries since they were looked at.
+                        // Processes may have loaded libraries since they were examined.
                         if self.agent.watches_libraries()
                             || !self.agent.builds().into_iter().eq(before.iter().map(String::as_str))
                         {
@@ -207,19 +208,19 @@ impl Driver {
                 self.problems.set("channel", problem);
                 self.due.files = Duration::ZERO;
             }
-            Message::Asked(question, reply) => {
+            Message::Query(question, reply) => {
                 if let Query::Retry(name) = question {
                     self.step(Input::Retry(name));
                 }
                 let text = serde_json::to_string(&self.running()).unwrap_or_default();
-                // Whoever has gone away needs no answer.
+                // The client may have disconnected.
                 let _ = reply.send(text);
             }
             Message::Stop => {}
         }
     }
 
-    /// A program was started: it is patched at once if that is known to be needed.
+    /// Handles an `exec`. The process is patched at once if a bundle is for its program.
     fn started(&mut self, pid: i32) {
         let builds = self.agent.builds();
         let process = self.observer.started(pid, &|build| builds.contains(build));
@@ -239,19 +240,20 @@ impl Driver {
         let now = self.now();
         if self.due.files <= now {
             self.due.files = now + FILES_EVERY;
-            tell_systemd(NotifyState::Watchdog);
+            notify_systemd(NotifyState::Watchdog);
             self.look_at_files(now);
             if self.problems.has("memory") {
                 self.remember();
             }
         }
         if self.due.processes <= now {
-            self.due.processes = now + if self.is_told { PROCESSES_EVERY } else { PROCESSES_EVERY_UNTOLD };
-            let (new, ended) = self.observer.news();
+            self.due.processes =
+                now + if self.has_events { PROCESSES_EVERY } else { PROCESSES_EVERY_NO_EVENTS };
+            let (new, ended) = self.observer.sweep();
             for pid in ended {
                 if self.agent.processes().any(|known| known == pid) {
-                    // Of one whose end was lost in a burst of others nobody can say that it has crashed.
-                    let end = if self.is_told { End::Well } else { End::Unknown };
+                    // An exit event that was lost in a burst is no evidence of a crash.
+                    let end = if self.has_events { End::Well } else { End::Unknown };
                     self.step(Input::Ended { pid, end });
                 }
             }
@@ -293,7 +295,7 @@ impl Driver {
                     self.step(Input::Settings(settings));
                     tracing::info!("the settings were read again");
                 }
-                // What held until now goes on.
+                // The previous settings stay in force.
                 Err(failure) => self.problems.set("settings", Some(failure.in_one_line())),
             }
         }
@@ -313,7 +315,7 @@ impl Driver {
         }
     }
 
-    /// Has a worker judge the bundles.
+    /// Has a worker read and authorize the bundles.
     fn catalog(&mut self, files: Vec<PathBuf>) {
         let request = Request::Catalog(self.prepare(files));
         self.is_cataloging = true;
@@ -356,8 +358,8 @@ impl Driver {
             let is_known = self.agent.processes().any(|known| known == pid);
             match look {
                 Look::Seen(process) => seen.push(process),
-                // The kernel tells how it has ended, sooner or later.
-                Look::Gone if is_known && !self.is_told => {
+                // With process events, the kernel reports the exit status later.
+                Look::Gone if is_known && !self.has_events => {
                     self.step(Input::Ended { pid, end: End::Unknown });
                 }
                 Look::Unseen if is_known => self.step(Input::Unseen(pid)),
@@ -410,7 +412,7 @@ impl Driver {
         self.work_on(&Request::Operate(operation), move |results| Message::Operated { order, results, pids });
     }
 
-    /// Has a worker do something, and takes the answer as a message.
+    /// Sends `request` to a worker. Its answer reaches the event loop as `message`.
     fn work_on<T: DeserializeOwned>(
         &mut self,
         request: &Request,
@@ -418,11 +420,11 @@ impl Driver {
     ) {
         let (job, timeout) = (self.workers.begin(request), self.settings.worker_timeout);
         let agent = self.sender.clone();
-        // An agent that has ended needs no answer.
-        let tell = move |answer| drop(agent.send(message(answer)));
+        // Sending fails only if the event loop has ended.
+        let deliver = move |answer| drop(agent.send(message(answer)));
         std::thread::spawn(move || match job {
-            Ok(job) => job.answer(timeout, tell),
-            Err(error) => tell(Err(error.to_string())),
+            Ok(job) => job.answer(timeout, deliver),
+            Err(error) => deliver(Err(error.to_string())),
         });
     }
 
@@ -434,15 +436,15 @@ impl Driver {
         Running {
             status: self.agent.status(),
             source,
-            told_by_kernel: self.is_told,
+            told_by_kernel: self.has_events,
             unexamined: self.observer.unexamined(),
-            problems: self.problems.texts().chain(self.observer.blindness()).collect(),
+            problems: self.problems.texts().chain(self.observer.unexamined_warning()).collect(),
         }
     }
 }
 
-/// Says how the agent is, if systemd has started it.
-fn tell_systemd(state: NotifyState<'_>) {
-    // Without systemd there is nobody to be told.
+/// Reports the agent's state to systemd.
+fn notify_systemd(state: NotifyState<'_>) {
+    // The agent also runs without systemd.
     let _ = sd_notify::notify(&[state]);
 }

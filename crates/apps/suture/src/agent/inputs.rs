@@ -1,4 +1,4 @@
-//! Whether files that decide something are still the same.
+//! Detects changes in the files that the agent's decisions depend on.
 
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 
 use suture_host::trust::{statement_file, trust_dir};
 
-/// Files as they were at one moment.
+/// A snapshot of the metadata of some files.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Fingerprint(Vec<(PathBuf, u64, i64, i64, u64)>);
 
 impl Fingerprint {
-    /// Of files, and of all that stands directly in directories. What is not there is part of it by being missing.
+    /// Fingerprints files, directories and their direct entries. A missing path is skipped, so the
+    /// fingerprint changes when it appears.
     pub(super) fn of<'p>(paths: impl IntoIterator<Item = &'p Path>) -> Self {
         let mut files = Vec::new();
         for path in paths {
@@ -30,22 +31,22 @@ impl Fingerprint {
     }
 }
 
-/// The time of the last change of the inode can't be set, as that of the content can.
+/// Uses ctime because, unlike mtime, it can't be set.
 fn stamp(path: &Path, metadata: &Metadata) -> (PathBuf, u64, i64, i64, u64) {
     (path.to_owned(), metadata.ino(), metadata.ctime(), metadata.ctime_nsec(), metadata.len())
 }
 
-/// All that the answer depends on whether a patch may run.
+/// Fingerprints all files that the authorization of a patch depends on.
 pub(super) fn of_patch(file: &Path, trust: Option<&Path>) -> Fingerprint {
     let beside = statement_file::beside(file);
     let paths = [file.to_owned(), beside].into_iter().chain(of_trust(trust));
     Fingerprint::of(paths.collect::<Vec<_>>().iter().map(PathBuf::as_path))
 }
 
-/// The files and directories that the rules of this machine are made of.
+/// Lists the files and directories that make up the policy of this machine.
 pub(super) fn of_trust(trust: Option<&Path>) -> Vec<PathBuf> {
     let Some(directory) = trust_dir::find(trust) else { return Vec::new() };
-    // What was fetched says beside it how long it is good.
+    // A fetched trust directory has its expiry time in `channel.json` beside it.
     let channel = directory.parent().map(|parent| parent.join("channel.json"));
     let policy = directory.join("policy");
     let node = PathBuf::from(trust_dir::SYSTEM_NODE);

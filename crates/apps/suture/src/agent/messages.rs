@@ -1,4 +1,4 @@
-//! What the agent's thread is told, in the words of the step machine.
+//! Messages to the event loop, and their conversion to inputs of the step machine.
 
 use std::sync::mpsc::Sender;
 
@@ -10,12 +10,12 @@ use suture_process::ProcessEvent;
 use super::control::Query;
 use super::worker::ProcessResult;
 
-/// What the agent's thread is told by others.
+/// A message from another thread to the event loop.
 pub(super) enum Message {
-    /// The kernel tells of a process.
+    /// A process event from the kernel.
     Process(ProcessEvent),
-    /// It no longer does, or never did: why.
-    Untold(String),
+    /// Process events are unavailable or have stopped, for this reason.
+    NoEvents(String),
     Operated {
         order: u64,
         results: Result<Vec<ProcessResult>, String>,
@@ -28,26 +28,26 @@ pub(super) enum Message {
         answer: Result<(), String>,
     },
     Fetched(Result<(), String>),
-    Asked(Query, Sender<String>),
+    Query(Query, Sender<String>),
     Stop,
 }
 
-/// What `suture agent status` shows.
+/// The status that `suture agent status` shows.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Running {
     #[serde(flatten)]
     pub(super) status: Status,
     /// Where bundles come from.
     pub(super) source: String,
-    /// Whether the kernel tells of new processes, so that a program that starts again is patched at once.
+    /// Whether the kernel reports new processes, so that a restarted program is patched at once.
     pub(super) told_by_kernel: bool,
-    /// The processes that can't be examined, so that nobody knows whether they need a patch.
+    /// The processes that can't be examined. They may need a patch.
     pub(super) unexamined: Vec<i32>,
-    /// What keeps the agent from its work.
+    /// Problems that keep the agent from working.
     pub(super) problems: Vec<String>,
 }
 
-/// A worker that has crashed has refused for all.
+/// Converts a worker's results. A failed worker counts as a refusal for all `pids`.
 pub(super) fn outcomes(results: Result<Vec<ProcessResult>, String>, pids: &[i32]) -> Vec<Outcome> {
     match results {
         Ok(results) => {
@@ -72,17 +72,18 @@ pub(super) fn outcomes(results: Result<Vec<ProcessResult>, String>, pids: &[i32]
     }
 }
 
-/// How a process has ended, from what `wait` would tell. What people and supervisors send is no fault of the program.
+/// Classifies a wait status. The signals with which users and supervisors stop a program are not
+/// crashes.
 pub(super) fn end(status: i32) -> End {
-    const TOLD: [Signal; 4] = [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP, Signal::SIGKILL];
+    const STOP_SIGNALS: [Signal; 4] = [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP, Signal::SIGKILL];
     let (signal, code) = (status & 0x7f, (status >> 8) & 0xff);
-    let is_told = |signal: i32| TOLD.iter().any(|told| *told as i32 == signal);
+    let is_stop_signal = |signal: i32| STOP_SIGNALS.iter().any(|stop| *stop as i32 == signal);
     match (signal, code) {
         (0, 0) => End::Well,
-        // Shells and some programs end so after a signal.
-        (0, code) if is_told(code - 128) => End::Well,
+        // Shells and some programs exit with 128 plus the signal number.
+        (0, code) if is_stop_signal(code - 128) => End::Well,
         (0, code) => End::Crashed(format!("exit code {code}")),
-        (signal, _) if is_told(signal) => End::Well,
+        (signal, _) if is_stop_signal(signal) => End::Well,
         (signal, _) => {
             let name = Signal::try_from(signal).map_or("unknown", Signal::as_str);
             End::Crashed(format!("signal {signal} ({name})"))

@@ -1,4 +1,4 @@
-//! `/metrics` for Prometheus: the status in numbers.
+//! Serves the agent's status as Prometheus metrics at `/metrics`.
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -15,8 +15,8 @@ use prometheus_client::registry::Registry;
 use super::control::Query;
 use super::messages::{Message, Running};
 
-/// Whoever says nothing for so long is not waited for.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// The timeout for socket I/O and for the driver's reply.
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// Longest request that is read, in bytes.
 const REQUEST_MAX: u64 = 8192;
 
@@ -28,12 +28,12 @@ struct Labels {
 
 type Count = Gauge<u64, AtomicU64>;
 
-/// Answers whoever asks at this address.
+/// Serves HTTP at `address` in a background thread.
 pub(super) fn listen(address: &str, agent: Sender<Message>) -> io::Result<()> {
     let listener = TcpListener::bind(address)?;
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
-            // Whoever has gone away needs no answer.
+            // The client may have disconnected.
             let _ = answer(&stream, &agent);
         }
     });
@@ -41,12 +41,12 @@ pub(super) fn listen(address: &str, agent: Sender<Message>) -> io::Result<()> {
 }
 
 fn answer(mut stream: &TcpStream, agent: &Sender<Message>) -> io::Result<()> {
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.set_write_timeout(Some(TIMEOUT))?;
     let mut request = String::new();
     let mut lines = BufReader::new(stream.take(REQUEST_MAX));
     lines.read_line(&mut request)?;
-    // The rest of the head says nothing that matters here.
+    // Skip the headers.
     let mut line = String::new();
     while lines.read_line(&mut line)? > 2 {
         line.clear();
@@ -65,8 +65,8 @@ fn answer(mut stream: &TcpStream, agent: &Sender<Message>) -> io::Result<()> {
 
 fn page(agent: &Sender<Message>) -> Option<String> {
     let (reply, replied) = channel();
-    agent.send(Message::Asked(Query::Status, reply)).ok()?;
-    let running: Running = serde_json::from_str(&replied.recv_timeout(PATIENCE).ok()?).ok()?;
+    agent.send(Message::Query(Query::Status, reply)).ok()?;
+    let running: Running = serde_json::from_str(&replied.recv_timeout(TIMEOUT).ok()?).ok()?;
     let (processes, problems) = (Family::<Labels, Count>::default(), Count::default());
     for bundle in &running.status.bundles {
         for process in &bundle.processes {

@@ -1,4 +1,4 @@
-//! Looking at processes: which programs they run, and which patches they have.
+//! Examines processes: which builds they run, and which patches they have.
 
 use std::collections::{HashMap, HashSet};
 use std::os::unix::fs::MetadataExt as _;
@@ -9,39 +9,41 @@ use suture_host::operation::processes;
 use suture_livepatch::outcome::Refusal;
 use suture_process::TargetProcess;
 
-/// What the kernel adds to the path of a program whose file was removed or replaced.
+/// The suffix that the kernel adds to the path of a removed or replaced program.
 const DELETED: &str = " (deleted)";
-/// Programs whose build-id is remembered; with more all are forgotten, and read again.
+/// The capacity of the build-id cache. A full cache is cleared.
 const PROGRAMS_MAX: usize = 50_000;
 
-/// Which file a program is: its device, inode, and the last change of it.
+/// Identifies a program file by device, inode and ctime.
 type FileKey = (u64, u64, i64, i64);
 
-/// What a look at a process has shown.
+/// The result of examining a process.
 pub(super) enum Look {
-    /// It is of interest.
+    /// It runs a wanted build or has a patch.
     Seen(Process),
-    /// It is not, or may not be looked at.
+    /// It has neither, or can't be examined.
     Unseen,
     /// It has ended.
     Gone,
 }
 
-/// What is known of programs and processes without looking again.
+/// Cached facts about programs and processes.
 #[derive(Debug, Default)]
 pub(super) struct Observer {
     /// The build-id of each program file that was started.
     programs: HashMap<FileKey, String>,
-    /// Processes that have been looked at, whether they are of interest or not.
+    /// All processes that have been examined, relevant or not.
     known: HashSet<i32>,
-    /// The build-id of each file that processes have mapped, by device and inode. Inodes are used again, so that it is not kept for long.
+    /// The build-id of each mapped file, by device and inode. Each sweep clears it, because inodes
+    /// are reused.
     mapped: HashMap<(String, String), Option<String>>,
-    /// Those that may not be looked at, and why.
-    closed: HashMap<i32, String>,
+    /// The processes that can't be examined, with the reason.
+    inaccessible: HashMap<i32, String>,
 }
 
 impl Observer {
-    /// A process has just begun to run a program. Nothing can be in it yet, so that one look at its file is enough if that is known.
+    /// Handles an `exec`. The process can't have a patch yet, so one `stat` is enough if its
+    /// program is cached.
     pub(super) fn started(&mut self, pid: i32, is_wanted: &dyn Fn(&str) -> bool) -> Option<Process> {
         // If the program can't be identified now, the next sweep examines the process.
         self.known.remove(&pid);
@@ -73,10 +75,10 @@ impl Observer {
         Some(build)
     }
 
-    /// Looks at a process as a whole.
+    /// Examines all modules and patches of a process.
     pub(super) fn look(&mut self, pid: i32, is_wanted: &dyn Fn(&str) -> bool) -> Look {
         self.known.insert(pid);
-        self.closed.remove(&pid);
+        self.inaccessible.remove(&pid);
         let target = match TargetProcess::examine(pid) {
             Ok(target) => target,
             Err(Refusal::Gone) => {
@@ -84,7 +86,7 @@ impl Observer {
                 return Look::Gone;
             }
             Err(why) => {
-                self.closed.insert(pid, why.to_string());
+                self.inaccessible.insert(pid, why.to_string());
                 return Look::Unseen;
             }
         };
@@ -102,22 +104,22 @@ impl Observer {
         Look::Seen(process(pid, builds, patches))
     }
 
-    /// Whether a process may have something of interest, from the list of its mapped files alone. Many processes start and end that have
-    /// the same few files.
+    /// Whether a process may use a wanted build, judged by its mapped files alone. This saves
+    /// examining the many short-lived processes that map the same few files.
     pub(super) fn may_concern(&self, pid: i32, is_wanted: &dyn Fn(&str) -> bool) -> bool {
         let mut files = mapped_files(pid).into_iter();
         files
             .any(|(key, _)| self.mapped.get(&key).is_none_or(|build| build.as_deref().is_some_and(is_wanted)))
     }
 
-    /// A process is no more.
+    /// Forgets a process that has exited.
     pub(super) fn ended(&mut self, pid: i32) {
         self.known.remove(&pid);
-        self.closed.remove(&pid);
+        self.inaccessible.remove(&pid);
     }
 
-    /// Processes that nobody has looked at, and those that have ended unseen.
-    pub(super) fn news(&mut self) -> (Vec<i32>, Vec<i32>) {
+    /// Lists all processes. Returns those not yet examined, and those that have exited unnoticed.
+    pub(super) fn sweep(&mut self) -> (Vec<i32>, Vec<i32>) {
         self.mapped.clear();
         let Ok(running) = processes::all() else { return Default::default() };
         let running: HashSet<i32> = running.into_iter().collect();
@@ -126,32 +128,32 @@ impl Observer {
         for pid in &ended {
             self.ended(*pid);
         }
-        // Threads of the kernel stay what they are.
+        // Kernel threads never need to be examined.
         let (programs, others): (Vec<i32>, Vec<i32>) =
             new.into_iter().partition(|pid| suture_process::runs_a_program(*pid));
         self.known.extend(others);
         (programs, ended)
     }
 
-    /// The processes that can't be looked at, ascending.
+    /// The processes that can't be examined, in ascending order.
     pub(super) fn unexamined(&self) -> Vec<i32> {
-        let mut pids: Vec<i32> = self.closed.keys().copied().collect();
+        let mut pids: Vec<i32> = self.inaccessible.keys().copied().collect();
         pids.sort_unstable();
         pids
     }
 
-    /// That some processes can't be looked at, if that is so.
-    pub(super) fn blindness(&self) -> Option<String> {
-        let why = self.closed.values().next()?;
-        let many = if self.closed.len() == 1 {
+    /// Returns a warning if some processes can't be examined.
+    pub(super) fn unexamined_warning(&self) -> Option<String> {
+        let why = self.inaccessible.values().next()?;
+        let many = if self.inaccessible.len() == 1 {
             "1 process".to_owned()
         } else {
-            format!("{} processes", self.closed.len())
+            format!("{} processes", self.inaccessible.len())
         };
         Some(format!("{many} can't be examined, and may need a patch: {why}"))
     }
 
-    /// Begins anew: other builds are of interest now.
+    /// Makes the next sweep return every process, for example after the wanted builds have changed.
     pub(super) fn forget_processes(&mut self) {
         self.known.clear();
     }

@@ -1,4 +1,4 @@
-//! The problems that keep the agent from its work. The status lists them, and the log has each once.
+//! Problems that keep the agent from working. The status lists them, and each is logged once.
 
 /// At most one problem for each subject.
 #[derive(Default)]

@@ -1,4 +1,4 @@
-//! The start of the agent: one at a time, with settings that only their owner can have written.
+//! Starts the agent: takes the lock, reads settings and state, and spawns the listeners.
 
 use std::fs::File;
 use std::io;
@@ -17,7 +17,7 @@ use super::settings::read_settings;
 use super::{StateDirectory, control, metrics};
 use crate::exit::Exit;
 
-/// Runs until it is told to stop. Patches stay where they are.
+/// Runs the agent until `SIGINT` or `SIGTERM`. Patches stay applied afterwards.
 pub(crate) fn run(settings_file: &Path, state: &StateDirectory) -> Result<Exit, Failure> {
     std::fs::create_dir_all(&state.0).map_err(|error| files::unwritable(&state.0, &error))?;
     let _lock = lock(state)?;
@@ -41,7 +41,7 @@ pub(crate) fn run(settings_file: &Path, state: &StateDirectory) -> Result<Exit, 
     Ok(Exit::Done)
 }
 
-/// Keeps a second agent away.
+/// Locks the state directory against a second agent.
 fn lock(state: &StateDirectory) -> Result<File, Failure> {
     let path = state.lock();
     let file = File::options().create(true).truncate(false).write(true).open(&path);
@@ -56,7 +56,8 @@ fn lock(state: &StateDirectory) -> Result<File, Failure> {
     }
 }
 
-/// What can't be read is put aside: without it patches are tried again that would be left alone.
+/// Reads the saved state. A file that can't be parsed is renamed, and patches that failed earlier
+/// are then tried again.
 fn read_memory(state: &StateDirectory) -> Memory {
     let path = state.memory();
     let Ok(text) = std::fs::read_to_string(&path) else { return Memory::default() };
@@ -68,15 +69,15 @@ fn read_memory(state: &StateDirectory) -> Memory {
     })
 }
 
-/// Where the kernel counts processes as it does for itself (`PROC_PID_INIT_INO` in `linux/proc_ns.h`). It takes no notice of listeners from
-/// elsewhere, and does not say so.
+/// The initial PID namespace (`PROC_PID_INIT_INO` in `linux/proc_ns.h`). The kernel silently
+/// ignores listeners for process events in other namespaces.
 const FIRST_PID_NAMESPACE: &str = "pid:[4026531836]";
 
 fn listen_to_kernel(agent: Sender<Message>) {
     std::thread::spawn(move || {
         let namespace = std::fs::read_link("/proc/self/ns/pid");
         if namespace.is_ok_and(|namespace| namespace != Path::new(FIRST_PID_NAMESPACE)) {
-            let _ = agent.send(Message::Untold("the agent is in a PID namespace of its own".to_owned()));
+            let _ = agent.send(Message::NoEvents("the agent is in a PID namespace of its own".to_owned()));
             return;
         }
         let ended = ProcessEvents::listen().and_then(|mut events| {
@@ -88,7 +89,7 @@ fn listen_to_kernel(agent: Sender<Message>) {
             }
         });
         if let Err(error) = ended {
-            let _ = agent.send(Message::Untold(error.to_string()));
+            let _ = agent.send(Message::NoEvents(error.to_string()));
         }
     });
 }

@@ -7,7 +7,7 @@ use suture_host::{Failure, files};
 
 use super::others_may_write;
 
-/// The settings, if nobody else can have changed them.
+/// Reads the settings. Refuses them if other users can write to the file or its directory.
 pub(super) fn read_settings(path: &Path) -> Result<Settings, Failure> {
     let unusable = || Failure::usage(format!("the settings `{}` can't be used", path.display()));
     let text = files::read_text_up_to(path, "the settings", SETTINGS_BYTES_MAX as u64)?;

@@ -1,4 +1,5 @@
-//! A worker: one process for one piece of work. It reads requests as lines of JSON, and ends after the first that has an answer.
+//! The worker process, which does one job. It reads requests as JSON lines, and exits after its
+//! first answer.
 
 use std::io::{self, BufRead as _};
 use std::path::{Path, PathBuf};
@@ -22,29 +23,30 @@ use suture_livepatch::outcome::End;
 use suture_livepatch::switch::Direction;
 use suture_process::{Readiness, TargetProcess};
 
-use super::{PATIENCE, inputs, others_may_write};
+use super::{OPERATION_TIMEOUT, inputs, others_may_write};
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// How long an answer of the rules holds if none of the files that it depends on has changed: rules may speak of the time.
+/// How long an authorization stays valid while its files are unchanged. Rules may depend on the
+/// time.
 const PERMISSION_AGE_MAX: Duration = Duration::from_mins(1);
 
-/// A program that is so young is patched before it has much to do, if that is possible.
+/// A process younger than this is patched at real-time priority, if possible before it gets busy.
 const JUST_STARTED: Duration = Duration::from_secs(2);
 
-/// What a worker is asked for.
+/// A request from the agent to a worker.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Request {
     /// Get ready to apply this bundle. There is no answer.
     Prepare(Prepare),
-    /// Say what these files are, and whether they may run.
+    /// Describe these files, and report whether they may run.
     Catalog(Prepare),
     /// Operate on processes.
     Operate(Operation),
 }
 
-/// Files, and by whose rules they are judged.
+/// Bundle files, and the trust settings for authorizing them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Prepare {
     pub(super) files: Vec<PathBuf>,
@@ -56,18 +58,19 @@ pub(super) struct Prepare {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Operation {
     pub(super) file: PathBuf,
-    /// SHA-256 of it. Where the file has changed since, its patches are still known by their ids.
+    /// The SHA-256 of the bundle. If the file has changed since, `ids` still identifies its
+    /// patches.
     pub(super) bundle: String,
     pub(super) ids: Vec<String>,
     pub(super) goal: Target,
-    /// Whether older patches give their place to it.
+    /// Whether it replaces older patches.
     pub(super) replace: bool,
     pub(super) pids: Vec<i32>,
     pub(super) trust: Option<PathBuf>,
     pub(super) unverified: bool,
 }
 
-/// What is to be so.
+/// The state that the patch should reach.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Target {
@@ -88,7 +91,7 @@ impl From<Goal> for Target {
     }
 }
 
-/// What became of one process.
+/// The result for one process.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct ProcessResult {
     pub(super) pid: i32,
@@ -112,7 +115,8 @@ impl From<&Failure> for Reason {
 /// Reads requests from stdin, and prints the answer.
 pub(crate) fn run(console: &Console) -> Result<Exit, Failure> {
     let mut ready: Option<Ready> = None;
-    // Kept until the end. Where the kernel grants no events it takes longer.
+    // Held until the worker exits. If the kernel denies the events, the operation only takes
+    // longer.
     let mut _kernel = None;
     for line in io::stdin().lock().lines() {
         let line = line.map_err(|error| Failure::unexpected("no request can be read").why(&error))?;
@@ -123,8 +127,8 @@ pub(crate) fn run(console: &Console) -> Result<Exit, Failure> {
                 _kernel = Readiness::begin().ok();
                 ready = prepare.files.first().and_then(|file| Ready::new(file, &prepare));
             }
-            Request::Catalog(asked) => {
-                let bundles: Vec<Bundle> = asked.files.iter().map(|file| bundle(file, &asked)).collect();
+            Request::Catalog(request) => {
+                let bundles: Vec<Bundle> = request.files.iter().map(|file| bundle(file, &request)).collect();
                 answer(console, &bundles)?;
                 break;
             }
@@ -143,7 +147,7 @@ fn answer(console: &Console, answer: &impl Serialize) -> Result<(), Failure> {
     console.print(&format!("{line}\n"))
 }
 
-/// A patch that may run, read and judged before it is needed.
+/// A patch that was read and authorized in advance.
 struct Ready {
     file: PathBuf,
     patch: Patch,
@@ -152,16 +156,16 @@ struct Ready {
 }
 
 impl Ready {
-    fn new(file: &Path, asked: &Prepare) -> Option<Self> {
-        let inputs = inputs::of_patch(file, asked.trust.as_deref());
+    fn new(file: &Path, request: &Prepare) -> Option<Self> {
+        let inputs = inputs::of_patch(file, request.trust.as_deref());
         let patch = permission::read_patch(file).ok()?;
-        permit(&patch, file, asked.trust.as_deref(), asked.unverified, false).ok()?;
-        // Whoever has looked at a process once is quicker the next time: its own code is in memory.
+        permit(&patch, file, request.trust.as_deref(), request.unverified, false).ok()?;
+        // Warm up: examining any process pages in the code that the operation will need.
         let _ = TargetProcess::examine(std::os::unix::process::parent_id() as i32);
         Some(Self { file: file.to_owned(), patch, inputs, since: Instant::now() })
     }
 
-    /// The patch, if all is as it was.
+    /// Returns the patch if it matches `operation` and its authorization is still valid.
     fn patch_for(self, operation: &Operation) -> Option<Patch> {
         let is_same = self.file == operation.file
             && self.patch.digest.to_string() == operation.bundle
@@ -172,13 +176,14 @@ impl Ready {
     }
 }
 
-/// What was fetched is good for a time, and not a moment longer.
+/// Whether the files fetched from a channel, if any, have not expired.
 fn is_fresh(operation: &Operation) -> bool {
     trust_dir::find(operation.trust.as_deref())
         .is_none_or(|directory| freshness::require(&directory, &operation.file).is_ok())
 }
 
-/// Refuses what the rules forbid, and where there are none what nobody has approved.
+/// Refuses a patch that the policy forbids. Without a trust root, it requires `unverified` and a
+/// file that other users can't write to.
 fn permit(
     patch: &Patch,
     file: &Path,
@@ -204,8 +209,8 @@ fn permit(
     permission::require(patch, file, terms, &Use::Run { dark }, &|text| tracing::debug!("{text}"))
 }
 
-/// What a file is, and whether it may run.
-fn bundle(file: &Path, asked: &Prepare) -> Bundle {
+/// Describes a bundle file, and decides whether it may run.
+fn bundle(file: &Path, request: &Prepare) -> Bundle {
     let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let refused = |failure: &Failure| {
         let Reason { code, why, help } = failure.into();
@@ -214,7 +219,7 @@ fn bundle(file: &Path, asked: &Prepare) -> Bundle {
     let patch = match permission::read_patch(file) {
         Ok(patch) => patch,
         Err(failure) => {
-            // It has no digest that others would know: what it is known by is that it can't be read.
+            // An unreadable bundle has no digest, so its file name identifies it.
             return Bundle {
                 digest: name.clone(),
                 file: name,
@@ -223,7 +228,7 @@ fn bundle(file: &Path, asked: &Prepare) -> Bundle {
             };
         }
     };
-    let permitted = permit(&patch, file, asked.trust.as_deref(), asked.unverified, false);
+    let permitted = permit(&patch, file, request.trust.as_deref(), request.unverified, false);
     let deltas = patch.deltas.iter().map(|(delta, facts)| Delta {
         id: facts.id.clone(),
         is_for_library: delta.meta.old.kind == BuildKind::SharedLibrary,
@@ -239,7 +244,8 @@ fn bundle(file: &Path, asked: &Prepare) -> Bundle {
     }
 }
 
-/// Operates, and says what became of each process. What fails before any is touched holds for all.
+/// Runs the operation, and returns a result for each process. A failure of the whole operation is
+/// reported for every process.
 fn operated(operation: &Operation, ready: Option<Ready>) -> Vec<ProcessResult> {
     match operate(operation, ready) {
         Ok(results) => results,
@@ -257,22 +263,23 @@ fn operate(operation: &Operation, ready: Option<Ready>) -> Result<Vec<ProcessRes
         Target::Off => ("process.toggle", livepatch::Goal::Toggle(Direction::Off)),
         Target::Removed => ("process.revert", livepatch::Goal::Revert),
     };
-    let is_the_way_back = matches!(operation.goal, Target::Off | Target::Removed);
+    let is_rollback = matches!(operation.goal, Target::Off | Target::Removed);
     let is_young = |pid: &i32| suture_process::age(*pid).is_some_and(|age| age < JUST_STARTED);
     let are_young = operation.pids.iter().all(is_young);
     if are_young {
         suture_process::use_realtime_priority();
     }
-    let act = Act::begin(name, is_the_way_back, &|text| tracing::warn!("{text}"))?;
-    let done = patches(operation, ready, is_the_way_back).and_then(|patches| {
+    let act = Act::begin(name, is_rollback, &|text| tracing::warn!("{text}"))?;
+    let done = patches(operation, ready, is_rollback).and_then(|patches| {
         let mut rows = Vec::new();
         for patch in &patches {
             if let PatchName::File(patch) = patch {
                 act.on(subject(patch));
             }
             let targets = Targets::Chosen(Selection { pids: operation.pids.clone(), ..Selection::default() });
-            // A program that was just started has few threads: to stop them all is quicker than to find out which could be left alone.
-            let patience = Patience { deadline: PATIENCE, stop_all: are_young };
+            // A new process has few threads. Stopping them all is faster than finding out which are
+            // blocked.
+            let patience = Patience { deadline: OPERATION_TIMEOUT, stop_all: are_young };
             rows.extend(
                 operate::run(Wish { goal, replace: operation.replace }, patch, &targets, patience, &act)?
                     .rows,
@@ -284,16 +291,17 @@ fn operate(operation: &Operation, ready: Option<Ready>) -> Result<Vec<ProcessRes
         Ok(rows) => Exit::of_rows(rows).outcome(None),
         Err(failure) => Exit::of(failure).outcome(Some(failure.code)),
     };
-    // What was done is done; the next operation adds it to the log.
+    // The operation has taken effect anyway. The next one adds its entry to the log.
     act.end(&outcome).unwrap_or_else(|failure| tracing::error!("{failure}"));
     Ok(done?.iter().map(result).collect())
 }
 
-/// The patch by its file. The way back does not need that.
+/// Reads and authorizes the patch. A rollback needs no authorization, and falls back to the patch
+/// ids if the file is unreadable or changed.
 fn patches(
     operation: &Operation,
     ready: Option<Ready>,
-    is_the_way_back: bool,
+    is_rollback: bool,
 ) -> Result<Vec<PatchName>, Failure> {
     if let Some(patch) = ready.and_then(|ready| ready.patch_for(operation)) {
         return Ok(vec![PatchName::File(Box::new(patch))]);
@@ -308,13 +316,13 @@ fn patches(
     });
     match patch {
         Ok(patch) => {
-            if !is_the_way_back {
+            if !is_rollback {
                 let dark = operation.goal == Target::Dark;
                 permit(&patch, &operation.file, operation.trust.as_deref(), operation.unverified, dark)?;
             }
             Ok(vec![PatchName::File(Box::new(patch))])
         }
-        Err(_) if is_the_way_back => Ok(operation.ids.iter().rev().cloned().map(PatchName::Id).collect()),
+        Err(_) if is_rollback => Ok(operation.ids.iter().rev().cloned().map(PatchName::Id).collect()),
         Err(failure) => Err(failure),
     }
 }

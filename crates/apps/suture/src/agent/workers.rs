@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use super::child;
 use super::worker::{Prepare, Request};
 
-/// A worker that was started, and maybe told what to get ready.
+/// A standby worker, and the files that it was asked to prepare.
 struct Worker {
     child: Child,
     prepared: Option<Prepare>,
@@ -22,21 +22,21 @@ pub(super) struct Workers {
     ready: Option<Worker>,
 }
 
-/// A piece of work that somebody has to wait for.
+/// A worker whose answer is pending.
 pub(super) struct Job(Child);
 
 impl Workers {
-    /// Has a worker ready that has read these files, or anything.
+    /// Ensures that a standby worker is running, and has it prepare `wanted`.
     pub(super) fn prepare(&mut self, wanted: Option<Prepare>) {
-        let is_so = self
+        let is_prepared = self
             .ready
             .as_mut()
             .is_some_and(|worker| worker.prepared == wanted && matches!(worker.child.try_wait(), Ok(None)));
-        if is_so {
+        if is_prepared {
             return;
         }
         self.dismiss();
-        // Without one the next operation starts its own, and says what is wrong.
+        // If this fails, the next operation starts its own worker and reports the error.
         self.ready = start().ok().and_then(|mut child| {
             if let Some(prepare) = &wanted {
                 send(&mut child, &Request::Prepare(prepare.clone())).ok()?;
@@ -45,7 +45,7 @@ impl Workers {
         });
     }
 
-    /// Gives a worker its work.
+    /// Sends `request` to the standby worker, or else to a new one.
     pub(super) fn begin(&mut self, request: &Request) -> io::Result<Job> {
         if let Some(mut worker) = self.ready.take() {
             if send(&mut worker.child, request).is_ok() {
@@ -58,7 +58,7 @@ impl Workers {
         Ok(Job(child))
     }
 
-    /// Ends the worker that is ready: it has been told nothing that it would have to do.
+    /// Kills the standby worker, which has no job yet.
     pub(super) fn dismiss(&mut self) {
         if let Some(worker) = self.ready.take() {
             end(worker.child);
@@ -73,12 +73,12 @@ impl Drop for Workers {
 }
 
 impl Job {
-    /// Waits for the answer and passes it on. A worker that has none after `timeout` is killed: that
-    /// releases the target, and the next operation finishes the work.
+    /// Waits for the answer and passes it on. A worker that has none after `timeout` is killed:
+    /// that releases the target, and the next operation finishes the work.
     pub(super) fn answer<T: DeserializeOwned>(
         mut self,
         timeout: Duration,
-        tell: impl FnOnce(Result<T, String>),
+        deliver: impl FnOnce(Result<T, String>),
     ) {
         let (pid, stdout) = (child::pid(&self.0), self.0.stdout.take());
         let line = child::within(
@@ -86,7 +86,7 @@ impl Job {
             || _ = kill(pid, Signal::SIGKILL),
             || BufReader::new(stdout?).lines().next()?.ok(),
         );
-        tell(line.and_then(|line| match line {
+        deliver(line.and_then(|line| match line {
             Some(line) => {
                 serde_json::from_str(&line).map_err(|error| format!("its answer can't be read: {error}"))
             }
@@ -99,7 +99,7 @@ impl Job {
     }
 }
 
-/// The same program, whatever has become of its file since.
+/// Starts a worker from `/proc/self/exe`, which works even if the file has been replaced.
 fn start() -> io::Result<Child> {
     let mut command = Command::new("/proc/self/exe");
     command.args(["agent", "worker"]).stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -114,7 +114,7 @@ fn send(child: &mut Child, request: &Request) -> io::Result<()> {
     stdin.flush()
 }
 
-/// Ends a worker that has nothing to do yet: all that it does until then is reading.
+/// Kills a worker that has no job yet. That is safe, because it has only been reading.
 fn end(mut child: Child) {
     let _ = child.kill();
     let _ = child.wait();
