@@ -18,7 +18,7 @@ use suture_livepatch::stack_check::{Forbidden, LiveStack, Own};
 use suture_livepatch::unwind::{ModuleFrames, Stack, Unwinder};
 
 use crate::target::TargetProcess;
-use crate::{proc, static_symbols, stop_the_world};
+use crate::{access, proc, static_symbols};
 
 /// Mappings, modules and unwind tables of a process at one moment.
 pub(crate) struct AddressSpace {
@@ -45,7 +45,7 @@ impl AddressSpace {
     /// Looks again.
     pub(crate) fn renew(&mut self, target: &TargetProcess) -> Result<(), Refusal> {
         let text = proc::read_text(proc::living_thread(target.pid), "maps")
-            .map_err(|error| stop_the_world::refused(target.pid, &error))?;
+            .map_err(|error| access::refused(target.pid, &error))?;
         let maps = maps::parse(&text).map_err(|error| Refusal::Unsupported(error.to_string()))?;
         if !code(&maps).eq(code(&self.maps)) {
             self.modules = modules::find(&maps, &target.memory, &target.auxv);

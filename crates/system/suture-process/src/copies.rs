@@ -6,54 +6,19 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use suture_delta::model::JUMP_LEN;
 use suture_livepatch::image::{
     CHANGED_AT_OFFSET, DATA_SAVED_OFFSET, ImageState, PatchImage, RecordedCopy, STATE_OFFSET, SWITCH_OFFSET,
 };
-use suture_livepatch::memory::Memory as _;
 use suture_livepatch::modules::{MARK_LEN, Mark, Module};
 use suture_livepatch::operation::Goal;
 use suture_livepatch::outcome::Refusal;
-use suture_livepatch::switch::{self, Direction};
+use suture_livepatch::switch::Direction;
 
-use crate::operation::{Patch, Request};
+use crate::request::{Patch, Request};
 use crate::target::TargetProcess;
-use crate::{stop_the_world, writer};
+use crate::{access, writer};
 
 impl TargetProcess {
-    /// The module that a patch was made for, if it is still loaded.
-    pub fn module_of(&self, image: &PatchImage) -> Option<&Module> {
-        self.modules.iter().find(|module| image.record.is_for(module))
-    }
-
-    /// Whether the module of a patch is gone, or was loaded anew. Never of a patch that any function of the process still leads to.
-    pub(crate) fn is_lost(&self, image: &PatchImage) -> bool {
-        let record = &image.record;
-        let is_empty = record.sites.is_empty() && record.overwrites.is_empty();
-        if image.head.state == ImageState::Reverted || is_empty {
-            return false;
-        }
-        match self.module_of(image) {
-            None => !self.is_entered(image),
-            // Records of earlier versions do not say which copy it was.
-            Some(module) => {
-                let is_known = record.copy.is_some() || module.is_executable;
-                !is_known && image.head.switch && !record.sites.is_empty() && !self.is_entered(image)
-            }
-        }
-    }
-
-    /// Whether any function that the patch replaces leads to a patch.
-    fn is_entered(&self, image: &PatchImage) -> bool {
-        let all = || self.images.iter().chain([image]).flat_map(|image| &image.record.sites);
-        image.record.sites.iter().any(|site| {
-            let mut found = [0; JUMP_LEN];
-            let is_there = self.memory.read(site.jump_address, &mut found).is_ok();
-            let leads = |to: u64| switch::jump_bytes(site.jump_address, to) == found;
-            is_there && all().any(|other| leads(other.stub) || leads(other.code))
-        })
-    }
-
     /// Marks patches as taken back whose module is gone. Only their own records are written to.
     pub(crate) fn forget_lost(&mut self, unix_s: u64) -> Result<(), Refusal> {
         for mut image in std::mem::take(&mut self.lost) {
@@ -68,7 +33,7 @@ impl TargetProcess {
             ];
             for (offset, bytes) in writes {
                 let written = self.memory.write(base + offset, bytes);
-                written.map_err(|error| stop_the_world::refused(self.pid, &error))?;
+                written.map_err(|error| access::refused(self.pid, &error))?;
             }
             tracing::debug!(image.record.name, image.record.id, "the module of a patch is gone");
             self.images.push(image);
@@ -107,7 +72,7 @@ impl TargetProcess {
             return Ok(());
         }
         writer::while_running(&self.memory, |writer| writer.write(copy.address, &copy.mark))
-            .map_err(|error| stop_the_world::refused(self.pid, &error))
+            .map_err(|error| access::refused(self.pid, &error))
     }
 
     /// The load biases of the copies that a request is about: to apply, all that are loaded; otherwise those with the patch.

@@ -7,7 +7,7 @@ use crate::sys;
 
 /// Those that threads can run on now.
 #[derive(Debug)]
-pub(crate) struct Processors {
+pub(crate) struct Cpus {
     list: File,
     /// The list as it was read.
     text: String,
@@ -18,7 +18,7 @@ pub(crate) struct Processors {
 const LIST: &str = "/sys/devices/system/cpu/online";
 const LOCK_RETRY: Duration = Duration::from_millis(1);
 
-impl Processors {
+impl Cpus {
     /// Reads which are there (`Documentation/admin-guide/cputopology.rst`); `None` if the kernel does not tell.
     pub(crate) fn online() -> Option<Self> {
         let list = File::open(LIST).ok()?;
@@ -58,7 +58,7 @@ fn parse(text: &str) -> Option<Vec<usize>> {
 
 /// Lets only the first of the processors run the calling thread, and what it starts.
 #[cfg(test)]
-pub(crate) fn stay_on_one_processor() {
+pub(crate) fn pin_to_one_cpu() {
     let first = nix::sched::sched_getaffinity(nix::unistd::Pid::from_raw(0)).unwrap();
     let mut one = nix::sched::CpuSet::new();
     let cpu = (0..nix::sched::CpuSet::count()).find(|cpu| first.is_set(*cpu).unwrap()).unwrap();
@@ -81,7 +81,7 @@ mod tests {
 
     #[test]
     fn two_can_not_have_the_lock() {
-        let (one, other) = (Processors::online().unwrap(), Processors::online().unwrap());
+        let (one, other) = (Cpus::online().unwrap(), Cpus::online().unwrap());
         assert!(one.numbers.contains(&0) && one.are_the_same());
         // Somebody else on this machine may have it for a moment.
         assert!(one.lock(Duration::from_secs(10)));

@@ -131,14 +131,14 @@ mod tests {
     }
 
     #[test]
-    fn programs_that_start_and_end_are_told() {
+    fn exec_and_exit_are_reported() {
         assert_eq!(event(&message(EXEC, &[7, 7])), Some(ProcessEvent::Exec(7)));
         let exit = ProcessEvent::Exit { pid: 7, status: 11 };
         assert_eq!(event(&message(EXIT, &[7, 7, 11, 17])), Some(exit));
     }
 
     #[test]
-    fn threads_other_events_and_short_messages_say_nothing() {
+    fn threads_other_events_and_short_messages_are_ignored() {
         assert_eq!(event(&message(EXIT, &[8, 7, 0, 17])), None);
         assert_eq!(event(&message(1, &[7, 7, 8, 8])), None);
         let whole = message(EXEC, &[7, 7]);

@@ -13,16 +13,16 @@ use suture_livepatch::stack_check::{self, Forbidden, Verdict};
 use suture_livepatch::switch::Write;
 
 use crate::address_space::{self, AddressSpace};
-use crate::install::{self, Caller, InstallError, Left};
-use crate::journal::{Entry, Journal};
-use crate::proc::Place;
-use crate::remote_call::{self, BorrowedThread, Called, From};
-use crate::stack_check::Looker;
-use crate::stop_the_world::{self, CriticalSection, Look, StepOutBudget, StopError};
+use crate::install::{self, Caller, InstallError, Leftovers};
+use crate::journal::{Journal, JournalEntry};
+use crate::proc::ThreadPosition;
+use crate::remote_call::{self, BorrowFrom, BorrowedThread, Called};
+use crate::stack_check::{StackCheck, StackChecker};
+use crate::stop_the_world::{self, CriticalSection, StepOutBudget, StopError};
 use crate::sys::{Awake, Readiness};
 use crate::target::TargetProcess;
 use crate::writer::{self, Writer};
-use crate::{pages, patience, proc, seccomp_check, sys};
+use crate::{access, deadline, pages, proc, seccomp_check, sys};
 
 /// One operation's way to the process.
 pub(crate) struct Executor<'p, 'j> {
@@ -32,11 +32,11 @@ pub(crate) struct Executor<'p, 'j> {
     /// Whether every thread is to be stopped in any case.
     stop_all: bool,
     /// What is known of the process as it is now.
-    surroundings: Option<AddressSpace>,
+    address_space: Option<AddressSpace>,
     /// Whether it is known that no other process runs in the memory of this one.
     is_alone: bool,
     /// How long the next stop may follow busy threads.
-    chase: StepOutBudget,
+    budget: StepOutBudget,
     /// What breakpoints need, where the kernel grants any.
     breakpoints: Option<Readiness>,
 }
@@ -44,16 +44,16 @@ pub(crate) struct Executor<'p, 'j> {
 /// How long a stop may follow busy threads, for each thread of the process and at most: it is a part of the
 /// pause, and what is a long pause depends on how many threads share the processors anyway. A stop after one for which that
 /// was too short may twice as long: where processors are slow to come back, many short stops would cost more than one.
-const CHASE_PER_THREAD: Duration = Duration::from_millis(1);
-const CHASE_PER_THREAD_MAX: Duration = Duration::from_millis(4);
-const CHASE_ALL: Duration = Duration::from_millis(250);
-const CHASE_ALL_MAX: Duration = Duration::from_secs(1);
+const STEP_OUT_PER_THREAD: Duration = Duration::from_millis(1);
+const STEP_OUT_PER_THREAD_MAX: Duration = Duration::from_millis(4);
+const STEP_OUT_ALL: Duration = Duration::from_millis(250);
+const STEP_OUT_ALL_MAX: Duration = Duration::from_secs(1);
 /// How long the first stop may follow one of them, and any further stop at most; each may twice as long as the
 /// one before. Of a thread that is outside a tenth of its time, one in a thousand looks in vain 70 times, and a look takes
 /// up to half a millisecond where processors are slow to come back. After the longest it begins anew, so that a thread
 /// that never leaves does not cost every stop the most.
-const CHASE_EACH_FIRST: Duration = Duration::from_millis(3);
-const CHASE_EACH_MAX: Duration = Duration::from_millis(48);
+const STEP_OUT_EACH_FIRST: Duration = Duration::from_millis(3);
+const STEP_OUT_EACH_MAX: Duration = Duration::from_millis(48);
 
 /// What a thread is in whose return addresses are hidden.
 const PROBED: &str = "a function that returns to a probe (uretprobe)";
@@ -77,7 +77,7 @@ enum Need {
 }
 
 /// The code at the entry point while the stub stands there.
-struct Lent {
+struct EntryStub {
     range: Range,
     /// Whether a killed patcher has left the stub.
     was_left: bool,
@@ -95,13 +95,13 @@ impl<'p, 'j> Executor<'p, 'j> {
             journal,
             deadline: Instant::now() + time,
             stop_all,
-            surroundings: None,
+            address_space: None,
             is_alone: false,
-            chase: StepOutBudget {
-                per_thread: CHASE_PER_THREAD,
-                all: CHASE_ALL,
-                each: CHASE_EACH_FIRST,
-                stubborn: None,
+            budget: StepOutBudget {
+                per_thread: STEP_OUT_PER_THREAD,
+                all: STEP_OUT_ALL,
+                each: STEP_OUT_EACH_FIRST,
+                last_busy: None,
             },
             breakpoints: None,
         }
@@ -109,9 +109,9 @@ impl<'p, 'j> Executor<'p, 'j> {
 
     /// Puts a patch image into the process.
     pub(crate) fn install(&mut self, installation: &Installation) -> Result<(), InstallError> {
-        let left = Left::find(self.target);
+        let leftovers = Leftovers::find(self.target);
         self.with_caller(|caller| {
-            caller.clean_up(&left)?;
+            caller.clean_up(&leftovers)?;
             caller.install(installation)
         })?;
         Ok(self.choose(installation)?)
@@ -154,11 +154,11 @@ impl<'p, 'j> Executor<'p, 'j> {
     fn try_call(&mut self, image: &PatchImage, call: Call) -> Result<Input, Refusal> {
         let record = &image.record;
         let _awake = Awake::begin();
-        let mut loan = self.borrow(Need::Function, call.what)?;
-        check_calls(&mut loan, record.text.start)?;
-        let called = loan.function(record, call.function, call.arguments, FUNCTION_MAX);
-        let tid = loan.tid();
-        let returned = loan.give_back();
+        let mut thread = self.borrow(Need::Function, call.what)?;
+        check_calls(&mut thread, record.text.start)?;
+        let called = thread.function(record, call.function, call.arguments, FUNCTION_MAX);
+        let tid = thread.tid();
+        let returned = thread.give_back();
         Ok(match (called, returned) {
             (Ok(Called::Returned(result)), Ok(())) => Input::Returned(result),
             (Ok(Called::Crashed(signal)), Ok(())) => Input::Crashed(signal),
@@ -174,7 +174,7 @@ impl<'p, 'j> Executor<'p, 'j> {
     }
 
     /// Stops the process, and writes if every thread is clear.
-    pub(crate) fn throw(&mut self, throw: &Commit) -> Input {
+    pub(crate) fn commit(&mut self, commit: &Commit) -> Input {
         let target = self.target;
         if !self.is_alone {
             if let Some(pid) = proc::memory_sharer(target.pid) {
@@ -185,60 +185,64 @@ impl<'p, 'j> Executor<'p, 'j> {
             self.breakpoints =
                 Readiness::begin().inspect_err(|error| tracing::debug!(%error, "no breakpoints")).ok();
         }
-        let chase = self.chase;
-        let next = chase.each * 2;
-        self.chase.each = if next > CHASE_EACH_MAX { CHASE_EACH_FIRST } else { next };
+        let budget = self.budget;
+        let next = budget.each * 2;
+        self.budget.each = if next > STEP_OUT_EACH_MAX { STEP_OUT_EACH_FIRST } else { next };
         let stop_all = self.stop_all;
         let passage = self.stub().ok().map(|stub| (stub, RETURNING.to_owned()));
-        let surroundings = match self.look_around() {
-            Ok(surroundings) => surroundings,
+        let address_space = match self.refresh_address_space() {
+            Ok(address_space) => address_space,
             Err(why) => return Input::Refused { why, pause_us: 0 },
         };
-        let mut forbidden = throw.forbidden.clone();
-        forbidden.extend(surroundings.probed().into_iter().map(|range| (range, PROBED.to_owned())));
-        let forbidden = Forbidden::new(&forbidden, &throw.entries).with_passage(passage);
-        let look = || -> Box<dyn Look> { Box::new(Looker::new(target, surroundings, &forbidden)) };
-        let act = |writer: &Writer<'_>, stand: &dyn Fn() -> bool| write(target, writer, throw, stand);
-        let rehearse = |writer: &Writer<'_>| rehearse(target, writer, throw);
-        let can_rehearse = !stop_all && throw.writes.iter().all(|write| matches!(write, Write::Bytes { .. }));
-        let rehearse = can_rehearse.then_some(&rehearse as _);
-        let duty = CriticalSection { memory: &target.memory, chase, look: &look, act: &act, rehearse };
+        let mut forbidden = commit.forbidden.clone();
+        forbidden.extend(address_space.probed().into_iter().map(|range| (range, PROBED.to_owned())));
+        let forbidden = Forbidden::new(&forbidden, &commit.entries).with_passage(passage);
+        let checker =
+            || -> Box<dyn StackCheck> { Box::new(StackChecker::new(target, address_space, &forbidden)) };
+        let action =
+            |writer: &Writer<'_>, all_stopped: &dyn Fn() -> bool| write(target, writer, commit, all_stopped);
+        let prefault = |writer: &Writer<'_>| prefault(target, writer, commit);
+        let can_prefault =
+            !stop_all && commit.writes.iter().all(|write| matches!(write, Write::Bytes { .. }));
+        let prefault = can_prefault.then_some(&prefault as _);
+        let section =
+            CriticalSection { memory: &target.memory, budget, checker: &checker, action: &action, prefault };
         let _awake = Awake::begin();
-        let (result, took) = stop_the_world::stop(target.pid, &duty);
+        let (result, took) = stop_the_world::stop(target.pid, &section);
         let pause_us = took.as_micros() as u64;
         if let Err(StopError::Refused(Refusal::Busy { thread, .. } | Refusal::UnknownStack { thread, .. })) =
             &result
         {
-            self.chase.stubborn = Some(*thread);
-            self.chase.per_thread = (chase.per_thread * 2).min(CHASE_PER_THREAD_MAX);
-            self.chase.all = (chase.all * 2).min(CHASE_ALL_MAX);
+            self.budget.last_busy = Some(*thread);
+            self.budget.per_thread = (budget.per_thread * 2).min(STEP_OUT_PER_THREAD_MAX);
+            self.budget.all = (budget.all * 2).min(STEP_OUT_ALL_MAX);
         }
         match result {
             Ok(()) => Input::Switched { pause_us },
             Err(StopError::Refused(why)) => Input::Refused { why, pause_us },
-            Err(StopError::Act(error)) => Input::Failed(Fault::Switch { error: error.to_string() }),
+            Err(StopError::Action(error)) => Input::Failed(Fault::Switch { error: error.to_string() }),
         }
     }
 
     fn with_caller<T>(
         &mut self,
-        act: impl FnOnce(&mut Caller<'_, '_>) -> Result<T, InstallError>,
+        action: impl FnOnce(&mut Caller<'_, '_>) -> Result<T, InstallError>,
     ) -> Result<T, InstallError> {
-        let lent = self.lend_entry()?;
-        let stub = lent.range.start;
+        let entry_stub = self.install_stub()?;
+        let stub = entry_stub.range.start;
         let _awake = Awake::begin();
-        let loan = self.borrow(Need::SystemCalls, "system calls");
-        let mut loan = match loan.and_then(|mut loan| check_calls(&mut loan, stub).map(|()| loan)) {
-            Ok(loan) => loan,
+        let thread = self.borrow(Need::SystemCalls, "system calls");
+        let mut thread = match thread.and_then(|mut thread| check_calls(&mut thread, stub).map(|()| thread)) {
+            Ok(thread) => thread,
             Err(why) => {
-                self.return_entry(&lent)?;
+                self.remove_stub(&entry_stub)?;
                 return Err(why.into());
             }
         };
-        let mut caller = Caller { memory: &self.target.memory, loan: &mut loan, stub };
-        let result = act(&mut caller);
-        let returned = loan.give_back();
-        self.return_entry(&lent)?;
+        let mut caller = Caller { memory: &self.target.memory, thread: &mut thread, stub };
+        let result = action(&mut caller);
+        let returned = thread.give_back();
+        self.remove_stub(&entry_stub)?;
         if let Err(error) = returned {
             return Err(install::unexpected("go on", &error).into());
         }
@@ -254,18 +258,18 @@ impl<'p, 'j> Executor<'p, 'j> {
     }
 
     /// Lends the code at the entry point to the stub. One that a killed patcher has left there will do.
-    fn lend_entry(&mut self) -> Result<Lent, Refusal> {
+    fn install_stub(&mut self) -> Result<EntryStub, Refusal> {
         let range = self.stub()?;
         let stub = remote_call::system_call_stub();
         let mut bytes = vec![0; stub.len()];
-        let failed = |error: io::Error| stop_the_world::refused(self.target.pid, &error);
+        let failed = |error: io::Error| access::refused(self.target.pid, &error);
         self.target.memory.read_exact(range.start, &mut bytes).map_err(failed)?;
         let was_left = bytes == stub;
         if !was_left {
-            self.journal.write(&Entry::Lent { address: range.start, bytes })?;
+            self.journal.write(&JournalEntry::EntryPointSaved { address: range.start, bytes })?;
             self.write(range.start, &stub)?;
         }
-        Ok(Lent { range, was_left })
+        Ok(EntryStub { range, was_left })
     }
 
     /// Writes any page of the process while it runs.
@@ -275,21 +279,23 @@ impl<'p, 'j> Executor<'p, 'j> {
     }
 
     /// Gives the entry point back, if it is known what stood there. A stub that was left stays as long as a thread may stand in it.
-    fn return_entry(&mut self, lent: &Lent) -> Result<(), Refusal> {
-        let found = self.journal.lent_entry().filter(|(address, _)| *address == lent.range.start);
+    fn remove_stub(&mut self, entry_stub: &EntryStub) -> Result<(), Refusal> {
+        let found =
+            self.journal.saved_entry_point().filter(|(address, _)| *address == entry_stub.range.start);
         let Some((address, bytes)) = found else { return Ok(()) };
-        if lent.was_left && !self.is_left_by_all(lent.range) {
+        if entry_stub.was_left && !self.is_left_by_all(entry_stub.range) {
             tracing::debug!("a thread may still return through the entry point: the stub stays there");
             return Ok(());
         }
         self.write(address, &bytes)?;
-        self.journal.write(&Entry::Returned)
+        self.journal.write(&JournalEntry::EntryPointRestored)
     }
 
     /// Whether it is beyond doubt that no thread stands in a range.
     fn is_left_by_all(&self, range: Range) -> bool {
-        let is_elsewhere =
-            |tid: &i32| Place::of(self.target.pid, *tid).is_some_and(|place| !range.contains(place.pc));
+        let is_elsewhere = |tid: &i32| {
+            ThreadPosition::of(self.target.pid, *tid).is_some_and(|place| !range.contains(place.pc))
+        };
         proc::threads(self.target.pid).is_ok_and(|threads| threads.iter().all(is_elsewhere))
     }
 
@@ -298,12 +304,12 @@ impl<'p, 'j> Executor<'p, 'j> {
         let mut why = "none of its threads waits in a system call".to_owned();
         for round in 0.. {
             let from = if need == Need::SystemCalls && round >= ROUNDS_WAITING {
-                From::Anywhere
+                BorrowFrom::Anywhere
             } else {
-                From::Waiting
+                BorrowFrom::Waiting
             };
             if need == Need::Function {
-                self.look_around()?;
+                self.refresh_address_space()?;
             }
             let threads = proc::threads(self.target.pid).map_err(|_| Refusal::Gone)?;
             let mut queue: VecDeque<(i32, bool)> = threads.into_iter().map(|tid| (tid, false)).collect();
@@ -312,17 +318,17 @@ impl<'p, 'j> Executor<'p, 'j> {
                     queue.push_back((tid, true));
                     continue;
                 }
-                let unfit = from == From::Waiting && proc::blocked_in(self.target.pid, tid).is_none();
+                let unfit = from == BorrowFrom::Waiting && proc::blocked_in(self.target.pid, tid).is_none();
                 if unfit || proc::is_kernel_worker(self.target.pid, tid) {
                     continue;
                 }
-                let Some(loan) = BorrowedThread::take(&self.target.memory, tid, from)? else { continue };
-                match self.unfit(need, &loan) {
-                    None => return Ok(loan),
+                let Some(thread) = BorrowedThread::take(&self.target.memory, tid, from)? else { continue };
+                match self.unfit(need, &thread) {
+                    None => return Ok(thread),
                     Some(reason) => why = reason,
                 }
             }
-            if patience::is_over(self.deadline) && (need == Need::Function || from == From::Anywhere) {
+            if deadline::is_over(self.deadline) && (need == Need::Function || from == BorrowFrom::Anywhere) {
                 break;
             }
             std::thread::sleep(THREAD_RETRY);
@@ -331,60 +337,60 @@ impl<'p, 'j> Executor<'p, 'j> {
     }
 
     /// Why a borrowed thread can't be used: its stack is full, or what it is in may hold a lock that a function would wait for.
-    fn unfit(&self, need: Need, loan: &BorrowedThread<'_>) -> Option<String> {
-        let rsp = loan.registers().rsp;
+    fn unfit(&self, need: Need, thread: &BorrowedThread<'_>) -> Option<String> {
+        let rsp = thread.registers().rsp;
         if !address_space::has_room(&self.target.maps, rsp, LEFT_ON_STACK_MAX)
             && !address_space::has_room(&self.target.maps_now(), rsp, LEFT_ON_STACK_MAX)
         {
-            return Some(format!("the stack of thread {} is full", loan.tid()));
+            return Some(format!("the stack of thread {} is full", thread.tid()));
         }
         if need == Need::SystemCalls {
             return None;
         }
-        if self.stub().is_ok_and(|stub| stub.contains(loan.registers().rip)) {
-            return Some(format!("thread {} is in {RETURNING}", loan.tid()));
+        if self.stub().is_ok_and(|stub| stub.contains(thread.registers().rip)) {
+            return Some(format!("thread {} is in {RETURNING}", thread.tid()));
         }
-        let surroundings = self.surroundings.as_ref()?;
-        let registers = loan.registers();
+        let address_space = self.address_space.as_ref()?;
+        let registers = thread.registers();
         // No coroutine is entered from within the allocator or the loader.
-        let live = surroundings.live_stack(self.target, loan.tid(), registers).alone();
-        let guarded = match surroundings.guarded(self.target) {
+        let live = address_space.live_stack(self.target, thread.tid(), registers).alone();
+        let guarded = match address_space.guarded(self.target) {
             Ok(guarded) => guarded,
-            Err(error) => return Some(format!("what thread {} is in can't be told: {error}", loan.tid())),
+            Err(error) => return Some(format!("what thread {} is in can't be told: {error}", thread.tid())),
         };
-        match stack_check::judge(guarded, registers, &live, &surroundings.unwinder()) {
+        match stack_check::judge(guarded, registers, &live, &address_space.unwinder()) {
             Verdict::Clear => None,
-            Verdict::Busy { function, .. } => Some(format!("thread {} is inside {function}", loan.tid())),
+            Verdict::Busy { function, .. } => Some(format!("thread {} is inside {function}", thread.tid())),
             Verdict::Undecided { doubt, .. } => {
-                Some(format!("the stack of thread {} can't be followed: {doubt}", loan.tid()))
+                Some(format!("the stack of thread {} can't be followed: {doubt}", thread.tid()))
             }
         }
     }
 
     /// Sees what has changed in the process since the last look.
-    fn look_around(&mut self) -> Result<&AddressSpace, Refusal> {
+    fn refresh_address_space(&mut self) -> Result<&AddressSpace, Refusal> {
         let target = self.target;
-        let surroundings = self.surroundings.get_or_insert_with(|| AddressSpace::examined(target));
-        surroundings.renew(target)?;
-        Ok(surroundings)
+        let address_space = self.address_space.get_or_insert_with(|| AddressSpace::examined(target));
+        address_space.renew(target)?;
+        Ok(address_space)
     }
 }
 
 /// Refuses a thread on which system calls made from `stub` would not do what they are to do.
-fn check_calls(loan: &mut BorrowedThread<'_>, stub: u64) -> Result<(), Refusal> {
-    seccomp_check::check(loan.tid(), stub, loan.is_dispatched())?;
-    loan.check_dispatch(stub)
+fn check_calls(thread: &mut BorrowedThread<'_>, stub: u64) -> Result<(), Refusal> {
+    seccomp_check::check(thread.tid(), stub, thread.is_dispatched())?;
+    thread.check_dispatch(stub)
 }
 
 /// Writes what stands there already wherever a throw is going to write: afterwards the pages are in memory and the process's own.
 /// What is written belongs to patching alone, or is code that is as expected.
-fn rehearse(target: &TargetProcess, writer: &Writer<'_>, throw: &Commit) -> io::Result<()> {
-    for write in &throw.writes {
+fn prefault(target: &TargetProcess, writer: &Writer<'_>, commit: &Commit) -> io::Result<()> {
+    for write in &commit.writes {
         let Write::Bytes { address, bytes } = write else { continue };
         let mut found = vec![0; bytes.len()];
         target.memory.read_exact(*address, &mut found)?;
         // A breakpoint that somebody has set and removes just now must not come back.
-        let mut here = throw.expected.iter().filter(|expected| expected.address == *address);
+        let mut here = commit.expected.iter().filter(|expected| expected.address == *address);
         if here.any(|expected| expected.any_of.iter().all(|bytes| found != bytes)) {
             return Err(io::Error::other("something else stands at a site"));
         }
@@ -393,37 +399,39 @@ fn rehearse(target: &TargetProcess, writer: &Writer<'_>, throw: &Commit) -> io::
     Ok(())
 }
 
-/// The writes of a throw, if nothing but what is expected stands at the sites, and as long as all threads `stand`.
+/// The writes of a throw, if nothing but what is expected stands at the sites, and as long as all threads `all_stopped`.
 fn write(
     target: &TargetProcess,
     writer: &Writer<'_>,
-    throw: &Commit,
-    stand: &dyn Fn() -> bool,
+    commit: &Commit,
+    all_stopped: &dyn Fn() -> bool,
 ) -> Result<(), StopError> {
-    as_expected(target, throw)?;
-    for write in &throw.writes {
-        if !stand() {
-            return Err(StopError::Act(io::Error::other("threads ran before all was written")));
+    as_expected(target, commit)?;
+    for write in &commit.writes {
+        if !all_stopped() {
+            return Err(StopError::Action(io::Error::other("threads ran before all was written")));
         }
         match write {
             Write::Bytes { address, bytes } => {
-                writer.write(*address, bytes).map_err(StopError::Act)?;
+                writer.write(*address, bytes).map_err(StopError::Action)?;
             }
             Write::Copy { from, to, len } => {
                 let mut bytes = vec![0; *len as usize];
-                target.memory.read_exact(*from, &mut bytes).map_err(StopError::Act)?;
-                writer.write(*to, &bytes).map_err(StopError::Act)?;
+                target.memory.read_exact(*from, &mut bytes).map_err(StopError::Action)?;
+                writer.write(*to, &bytes).map_err(StopError::Action)?;
             }
         }
     }
     Ok(())
 }
 
-fn as_expected(target: &TargetProcess, throw: &Commit) -> Result<(), StopError> {
-    let addresses: Vec<u64> = throw.expected.iter().map(|expected| expected.address).collect();
-    let found =
-        target.memory.through(|thread| sys::read_pieces::<5>(thread, &addresses)).map_err(StopError::Act)?;
-    for (expected, found) in throw.expected.iter().zip(found) {
+fn as_expected(target: &TargetProcess, commit: &Commit) -> Result<(), StopError> {
+    let addresses: Vec<u64> = commit.expected.iter().map(|expected| expected.address).collect();
+    let found = target
+        .memory
+        .through(|thread| sys::read_pieces::<5>(thread, &addresses))
+        .map_err(StopError::Action)?;
+    for (expected, found) in commit.expected.iter().zip(found) {
         if !expected.any_of.contains(&found) {
             return Err(StopError::Refused(foreign(expected, found)));
         }

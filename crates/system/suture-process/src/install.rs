@@ -21,23 +21,13 @@ use suture_livepatch::outcome::Refusal;
 use crate::limits::{self, Needs};
 use crate::memory::RemoteMemory;
 use crate::remote_call::BorrowedThread;
-use crate::target::{self, TargetProcess};
+use crate::syscalls::{SYS_CLOSE, SYS_MEMFD_CREATE, SYS_MMAP, SYS_MUNMAP, SYS_OPENAT};
+use crate::target::{self, IMAGE_NAME_PREFIX, TargetProcess};
 use crate::writer::Writer;
 use crate::{proc, seccomp_check, sys};
 
-/// How the memory files of patch images are named; `/proc/PID/maps` shows `/memfd:` before and ` (deleted)` behind it.
-pub(crate) const HOME_NAME: &str = "suture:";
 /// Hex digits of a delta's id in the name of its patch image.
 const ID_DIGITS: usize = 12;
-
-/// System calls that are made inside the target: number and name.
-pub(crate) const SYS_MMAP: (u64, &str) = (9, "mmap");
-pub(crate) const SYS_MUNMAP: (u64, &str) = (11, "munmap");
-pub(crate) const SYS_CLOSE: (u64, &str) = (3, "close");
-pub(crate) const SYS_MEMFD_CREATE: (u64, &str) = (319, "memfd_create");
-pub(crate) const SYS_RT_SIGPROCMASK: (u64, &str) = (14, "rt_sigprocmask");
-pub(crate) const SYS_GETPID: (u64, &str) = (39, "getpid");
-const SYS_OPENAT: (u64, &str) = (257, "openat");
 
 const MFD_CLOEXEC: u64 = 1;
 /// The file can't be run as a program, which `vm.memfd_noexec` may ask for. Its pages can be mapped as code all the same.
@@ -51,7 +41,7 @@ const RESERVED_OFFSET: u64 = 1 << 40;
 /// A loan and the stub through which it makes system calls.
 pub(crate) struct Caller<'a, 'm> {
     pub(crate) memory: &'m RemoteMemory,
-    pub(crate) loan: &'a mut BorrowedThread<'m>,
+    pub(crate) thread: &'a mut BorrowedThread<'m>,
     pub(crate) stub: u64,
 }
 
@@ -96,7 +86,7 @@ impl Caller<'_, '_> {
         let digits = &record.id[..ID_DIGITS.min(record.id.len())];
         // Debuggers and profilers tell the patches of two copies of a library apart by their names.
         let copy = record.copy.map(|copy| hex::encode(copy.mark)).unwrap_or_default();
-        let descriptor = self.create_memory_file(&format!("{HOME_NAME}{digits}{copy}"));
+        let descriptor = self.create_memory_file(&format!("{IMAGE_NAME_PREFIX}{digits}{copy}"));
         let descriptor = descriptor.map_err(|error| error.refusal(pid, needs))?;
         let result = self.fill(descriptor, installation).and_then(|()| self.map(descriptor, installation));
         self.close(descriptor)?;
@@ -193,7 +183,7 @@ impl Caller<'_, '_> {
         let path = self.leave(PROGRAM, SYS_OPENAT.1)?;
         let flags = (libc::O_RDONLY | libc::O_CLOEXEC) as u64;
         let arguments = [i64::from(libc::AT_FDCWD) as u64, path, flags, 0, 0, 0];
-        seccomp_check::check_call(self.loan.tid(), self.stub, SYS_OPENAT, arguments)
+        seccomp_check::check_call(self.thread.tid(), self.stub, SYS_OPENAT, arguments)
             .map_err(CallError::Unmade)?;
         let descriptor = self.call(SYS_OPENAT, arguments)?;
         // Not from the first page: that would look like one more copy of the program.
@@ -208,17 +198,17 @@ impl Caller<'_, '_> {
         mapped?;
         let mut content = part.bytes.clone();
         content.resize(part.range.len() as usize, 0);
-        let written =
-            Writer::of_traced(self.memory, self.loan.tid()).and_then(|writer| writer.write(start, &content));
+        let written = Writer::of_traced(self.memory, self.thread.tid())
+            .and_then(|writer| writer.write(start, &content));
         written.map_err(|error| CallError::Unmade(unexpected("get its new code", &error)))
     }
 
     /// Closes descriptors and unmaps memory that a killed patcher left before its patch image was one.
-    pub(crate) fn clean_up(&mut self, left: &Left) -> Result<(), Refusal> {
-        for descriptor in &left.descriptors {
+    pub(crate) fn clean_up(&mut self, leftovers: &Leftovers) -> Result<(), Refusal> {
+        for descriptor in &leftovers.descriptors {
             self.close(*descriptor)?;
         }
-        left.memory.iter().try_for_each(|range| self.unmap(*range))
+        leftovers.memory.iter().try_for_each(|range| self.unmap(*range))
     }
 
     fn close(&mut self, descriptor: u64) -> Result<(), Refusal> {
@@ -234,11 +224,11 @@ impl Caller<'_, '_> {
     /// Leaves a text where a system call can read it.
     fn leave(&self, text: &str, call: &'static str) -> Result<u64, CallError> {
         let bytes = [text.as_bytes(), &[0]].concat();
-        self.loan.leave(&bytes).map_err(|error| CallError::Unmade(unexpected(call, &error)))
+        self.thread.leave(&bytes).map_err(|error| CallError::Unmade(unexpected(call, &error)))
     }
 
     fn call(&mut self, (number, name): (u64, &'static str), arguments: [u64; 6]) -> Result<u64, CallError> {
-        let result = self.loan.system_call(self.stub, number, arguments);
+        let result = self.thread.system_call(self.stub, number, arguments);
         match result.map_err(|error| CallError::Unmade(unexpected(name, &error)))? {
             errno @ -4095..0 => Err(CallError::Refused(name, -errno as i32)),
             result => Ok(result as u64),
@@ -257,14 +247,14 @@ fn bits(protection: Protection) -> u64 {
 
 /// What a killed patcher has left in a process, none of which has ever been part of the program.
 #[derive(Debug, Default)]
-pub(crate) struct Left {
+pub(crate) struct Leftovers {
     /// Memory files that are still open.
     descriptors: Vec<u64>,
     /// Memory that was to become a patch image.
     memory: Vec<Range>,
 }
 
-impl Left {
+impl Leftovers {
     /// Looks for it.
     pub(crate) fn find(target: &TargetProcess) -> Self {
         let images = target.images.iter().filter(|image| !is_whole(&target.maps, image));
@@ -286,7 +276,7 @@ pub(crate) fn is_whole(maps: &[Mapping], image: &PatchImage) -> bool {
 /// The place of a patch image that never came to stand there, if the first of these mappings is its beginning.
 fn reserved(maps: &[Mapping]) -> Option<Range> {
     let first = maps.first().filter(|first| {
-        first.offset == RESERVED_OFFSET && first.path.as_deref().is_some_and(target::is_home_name)
+        first.offset == RESERVED_OFFSET && first.path.as_deref().is_some_and(target::is_image_name)
     })?;
     let mut range = first.range;
     let mut end = first.range.start;
@@ -305,7 +295,7 @@ fn reserved(maps: &[Mapping]) -> Option<Range> {
 
 /// Descriptors of memory files of ours that a process still has.
 fn left_descriptors(pid: i32) -> Vec<u64> {
-    let wanted = format!("/memfd:{HOME_NAME}");
+    let wanted = format!("/memfd:{IMAGE_NAME_PREFIX}");
     let Ok(entries) = sys::call(|| std::fs::read_dir(proc::path(proc::living_thread(pid), "fd"))) else {
         return Vec::new();
     };

@@ -29,7 +29,7 @@ const JOURNAL_LEN_MAX: u64 = 16 << 20;
 /// One line of a journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
-pub(crate) enum Entry {
+pub(crate) enum JournalEntry {
     /// The first line: where the number of the process means it.
     Process {
         /// The PID namespace, by the number of its file.
@@ -47,14 +47,16 @@ pub(crate) enum Entry {
         patch: String,
     },
     /// The code at the entry point is about to be lent to the stub of injected calls.
-    Lent {
+    #[serde(rename = "lent")]
+    EntryPointSaved {
         /// Where.
         address: u64,
         /// What stands there.
         bytes: Vec<u8>,
     },
     /// The code at the entry point is its own again.
-    Returned,
+    #[serde(rename = "returned")]
+    EntryPointRestored,
     /// The operation has ended.
     End {
         /// Seconds since 1970.
@@ -100,29 +102,29 @@ impl Journal {
         }
     }
 
-    fn append(&mut self, entry: &Entry) -> io::Result<()> {
+    fn append(&mut self, entry: &JournalEntry) -> io::Result<()> {
         let mut line = serde_json::to_vec(entry).expect("an entry is plain data with text keys");
         line.push(b'\n');
         sys::call(|| self.file.write_all(&line))
     }
 
     /// Writes an entry through to the disk.
-    pub(crate) fn write(&mut self, entry: &Entry) -> Result<(), Refusal> {
+    pub(crate) fn write(&mut self, entry: &JournalEntry) -> Result<(), Refusal> {
         self.append(entry).and_then(|()| sys::call(|| self.file.sync_data())).map_err(|error| {
             Refusal::Journal { path: self.path.display().to_string(), error: error.to_string() }
         })
     }
 
     /// Bytes of the entry point that a killed patcher has not returned.
-    pub(crate) fn lent_entry(&mut self) -> Option<(u64, Vec<u8>)> {
+    pub(crate) fn saved_entry_point(&mut self) -> Option<(u64, Vec<u8>)> {
         let mut text = String::new();
         File::open(&self.path).ok()?.take(JOURNAL_LEN_MAX).read_to_string(&mut text).ok()?;
         // A line cut short by a kill is no entry.
         let entries = text.lines().filter_map(|line| serde_json::from_str(line).ok());
-        entries.fold(None, |lent, entry| match entry {
-            Entry::Lent { address, bytes } => Some((address, bytes)),
-            Entry::Returned => None,
-            Entry::Process { .. } | Entry::Begin { .. } | Entry::End { .. } => lent,
+        entries.fold(None, |saved, entry| match entry {
+            JournalEntry::EntryPointSaved { address, bytes } => Some((address, bytes)),
+            JournalEntry::EntryPointRestored => None,
+            JournalEntry::Process { .. } | JournalEntry::Begin { .. } | JournalEntry::End { .. } => saved,
         })
     }
 }

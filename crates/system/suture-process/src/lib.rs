@@ -13,12 +13,14 @@
 //! All `unsafe` of the project stands in [`sys`](crate) with its reasons, behind one funnel for system
 //! calls, so that a test can kill the patcher behind each of them.
 
+mod access;
 mod address_space;
 mod cgroup;
 mod cgroup_memory;
 mod config;
 mod copies;
 mod cpus;
+mod deadline;
 mod events;
 mod executor;
 mod freezer;
@@ -30,12 +32,13 @@ mod memory;
 mod operation;
 mod overwrites;
 mod pages;
-mod patience;
+mod patchability;
 mod pending_call;
 mod plan;
 mod proc;
 mod remote_call;
 mod replacement;
+mod request;
 mod seccomp_check;
 mod stack_check;
 mod startup;
@@ -44,20 +47,23 @@ mod stop_the_world;
 mod symbol_scope;
 mod symbolize;
 mod sys;
+mod syscalls;
 mod target;
-mod together;
 mod tracee;
+mod transaction;
 mod writer;
 
 pub use config::Config;
+pub use deadline::{interrupt, is_interrupted};
 pub use events::{ProcessEvent, ProcessEvents};
-pub use operation::{Patch, Request, operate};
-pub use patience::{interrupt, is_interrupted};
+pub use operation::operate;
+pub use patchability::Patchability;
+pub use request::{Patch, Request};
 pub use sys::{
     Readiness, calls_made, effective_uid, leave_out_name_services, use_idle_priority, use_normal_priority,
     use_realtime_priority, user_name,
 };
-pub use target::{Patchability, TargetProcess};
+pub use target::TargetProcess;
 
 /// Ids of all processes of this PID namespace, ascending.
 pub fn processes() -> std::io::Result<Vec<i32>> {

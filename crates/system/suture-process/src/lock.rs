@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use suture_livepatch::outcome::Refusal;
 
 use crate::memory::RemoteMemory;
-use crate::{patience, proc, sys, target};
+use crate::{deadline, proc, sys, target};
 
 /// Keeps other patchers from a process while it lives.
 pub(crate) struct ProcessLock {
@@ -54,18 +54,18 @@ pub(crate) fn lock_in_time(file: &File, until: Instant) -> Result<bool, Refusal>
     lock_against(file, until, |_| true)
 }
 
-/// The same where only those count who `are_serious`: from others it is as free as it has to be.
-fn lock_against(file: &File, until: Instant, are_serious: impl Fn(i32) -> bool) -> Result<bool, Refusal> {
+/// The same where only those count who `is_patcher`: from others it is as free as it has to be.
+fn lock_against(file: &File, until: Instant, is_patcher: impl Fn(i32) -> bool) -> Result<bool, Refusal> {
     let mut was_free = true;
     loop {
         match sys::try_lock(file) {
             Ok(true) => return Ok(was_free),
             Ok(false) => {
                 let holder = holder(file);
-                if !are_serious(holder) {
+                if !is_patcher(holder) {
                     return Ok(was_free);
                 }
-                if patience::is_over(until) {
+                if deadline::is_over(until) {
                     return Err(Refusal::AnotherPatcher(holder));
                 }
                 if was_free {
@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_holds_a_lock_is_named_and_not_who_waits() {
+    fn the_lock_holder_is_found_and_waiters_are_ignored() {
         let locks = "1: POSIX  ADVISORY  WRITE 11 00:15:77 0 EOF\n2: FLOCK  ADVISORY  WRITE 12 fe:00:77 0 EOF\n\
                      2: -> FLOCK  ADVISORY  WRITE 13 00:15:77 0 EOF\n3: FLOCK  ADVISORY  WRITE 14 00:15:77 0 EOF\n";
         assert_eq!(holder_in(locks, "00:15:77"), Some(14));
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_keep_nobody_away_and_who_is_not_seen_does() {
+    fn only_possible_patchers_block_the_lock() {
         let (pid, own) = (std::process::id() as i32, sys::effective_uid());
         assert!(may_operate(pid, own), "one of ours");
         assert!(may_operate(0, own), "somebody in another namespace");

@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use suture_delta::model::Delta;
 use suture_livepatch::image::{ImageState, PatchImage};
 use suture_livepatch::joint::Joint;
 use suture_livepatch::operation::{Effect, Goal, Input, Now, Operation};
@@ -15,67 +14,20 @@ use suture_livepatch::switch::{Direction, Write};
 use crate::config::Config;
 use crate::executor::Executor;
 use crate::install::InstallError;
-use crate::journal::{Entry, Journal};
+use crate::journal::{Journal, JournalEntry};
 use crate::lock::ProcessLock;
 use crate::plan;
 use crate::replacement;
-use crate::sys::Modest;
+use crate::request::{Patch, Request, Task};
+use crate::sys::IdlePriority;
 use crate::target::TargetProcess;
-use crate::together::{self, Hands, Subject};
-use crate::{cgroup_memory, pages, patience, proc, startup, symbolize, sys};
-
-/// One patch in one copy of its module, as a plan is made for it.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Task<'a> {
-    pub(crate) request: Request<'a>,
-    /// Load bias of the copy, if there are several.
-    pub(crate) copy: Option<u64>,
-    /// The ids of patches that are taken out in the same stop.
-    pub(crate) leaving: &'a [String],
-}
-
-/// What is asked for.
-#[derive(Debug, Clone, Copy)]
-pub struct Request<'a> {
-    /// What the process shall be like.
-    pub goal: Goal,
-    /// Which patch.
-    pub patch: Patch<'a>,
-    /// How long to try again while the process is busy; zero for a single try.
-    pub deadline: Duration,
-    /// Whether every thread is to be stopped, also where those that sleep could be left asleep.
-    pub stop_all: bool,
-    /// Whether patches of the same build that this one was not made on top of are taken out in the stop in which it is switched on.
-    pub replace: bool,
-}
-
-/// Which patch.
-#[derive(Debug, Clone, Copy)]
-pub enum Patch<'a> {
-    /// A delta at hand.
-    Delta {
-        /// SHA-256 of its file, hex.
-        id: &'a str,
-        /// Its content.
-        delta: &'a Delta,
-    },
-    /// One that is in the process: its id or a unique beginning of it.
-    Id(&'a str),
-}
-
-impl Patch<'_> {
-    /// The id or the beginning of it.
-    pub fn id(&self) -> &str {
-        match self {
-            Self::Delta { id, .. } | Self::Id(id) => id,
-        }
-    }
-}
+use crate::transaction::{self, Operator, Subject};
+use crate::{cgroup_memory, deadline, pages, proc, startup, symbolize, sys};
 
 /// How long the kernel may take to let a process that has been killed be seen to end.
 const KILLED_MAX: Duration = Duration::from_millis(40);
 /// The least time for changing back a copy of a module when another has refused.
-const BACK_MIN: Duration = Duration::from_secs(5);
+const ROLLBACK_MIN: Duration = Duration::from_secs(5);
 /// How often another place is looked for when the one that was free is taken meanwhile.
 const PLACES_MAX: usize = 8;
 
@@ -89,8 +41,8 @@ pub fn operate(
     pid: i32,
     requests: &[Request<'_>],
 ) -> Result<Vec<Outcome>, (usize, Outcome)> {
-    let _modest = Modest::begin();
-    sys::outlive_file_limits();
+    let _idle = IdlePriority::begin();
+    sys::ignore_sigxfsz();
     carry_out(config, pid, requests).map_err(|(which, outcome)| (which, with_cause(pid, outcome)))
 }
 
@@ -113,7 +65,7 @@ fn with_cause(pid: i32, outcome: Outcome) -> Outcome {
     // Whatever went wrong went wrong because it was ending.
     let end = match outcome.end {
         _ if is_gone => End::Refused(Refusal::Gone),
-        End::Refused(why) if patience::is_interrupted() && why.is_waited_for() => {
+        End::Refused(why) if deadline::is_interrupted() && why.is_waited_for() => {
             End::Refused(Refusal::Interrupted(Box::new(why)))
         }
         end => end,
@@ -164,12 +116,12 @@ fn carry_out(config: &Config, pid: i32, requests: &[Request<'_>]) -> Result<Vec<
         replaced.clone()
     };
     let mut patcher = Patcher { pid, requests: &all, leaving: &leaving, begun, journal: &mut journal };
-    let ended = together::operate(goal, &out, &levels, &mut patcher)
+    let ended = transaction::operate(goal, &out, &levels, &mut patcher)
         .map_err(|(patch, outcome)| (patch.min(requests.len() - 1), outcome))?;
     let total = |patch: usize| {
         let mut total = Outcome { end: End::Already, pause_us: 0, attempts: 0 };
         for (_, outcome) in ended.iter().filter(|(subject, _)| subject.patch == patch) {
-            together::add(&mut total, outcome.clone());
+            transaction::add(&mut total, outcome.clone());
         }
         total
     };
@@ -206,12 +158,12 @@ fn levels(requests: &[Request<'_>], copies: &[Vec<u64>]) -> Vec<Vec<Subject>> {
         level.extend(copies.iter().map(|copy| Subject { patch, copy: Some(*copy) }).chain(alone));
     }
     // What others may use of a patch is there before they are put in.
-    let brings_symbols = |subject: &Subject| match requests[subject.patch].patch {
+    let adds_symbols = |subject: &Subject| match requests[subject.patch].patch {
         Patch::Delta { delta, .. } => !delta.meta.exports.is_empty(),
         Patch::Id(_) => false,
     };
     for level in levels.values_mut() {
-        level.sort_by_key(|subject| !brings_symbols(subject));
+        level.sort_by_key(|subject| !adds_symbols(subject));
     }
     let is_out = matches!(requests[0].goal, Goal::Revert | Goal::Toggle(Direction::Off));
     if is_out { levels.into_values().rev().collect() } else { levels.into_values().collect() }
@@ -227,13 +179,13 @@ struct Patcher<'r, 'j> {
     journal: &'j mut Journal,
 }
 
-impl Hands for Patcher<'_, '_> {
-    fn operate(&mut self, goals: &[(Goal, Subject)], is_back: bool) -> Vec<Outcome> {
+impl Operator for Patcher<'_, '_> {
+    fn operate(&mut self, goals: &[(Goal, Subject)], is_rollback: bool) -> Vec<Outcome> {
         // What is changed back has its own time.
-        let begun = if is_back { Instant::now() } else { self.begun };
+        let begun = if is_rollback { Instant::now() } else { self.begun };
         let task = |(goal, subject): &(Goal, Subject)| {
             let asked = self.requests[subject.patch];
-            let deadline = if is_back { asked.deadline.max(BACK_MIN) } else { asked.deadline };
+            let deadline = if is_rollback { asked.deadline.max(ROLLBACK_MIN) } else { asked.deadline };
             let request = Request { goal: *goal, deadline, ..asked };
             Task { request, copy: subject.copy, leaving: self.leaving }
         };
@@ -264,7 +216,7 @@ fn once(
             Ok(Attempt::Several(copies)) => return Err(copies),
             Ok(Attempt::Over(outcomes)) => {
                 for outcome in &outcomes {
-                    let entry = Entry::End { at: unix_s(), outcome: format!("{:?}", outcome.end) };
+                    let entry = JournalEntry::End { at: unix_s(), outcome: format!("{:?}", outcome.end) };
                     if let Err(error) = journal.write(&entry) {
                         tracing::warn!(%error, "the operation is over, but the journal could not be told");
                     }
@@ -299,7 +251,7 @@ fn begin(config: &Config, pid: i32, time: Duration) -> Result<(ProcessLock, Jour
     let lock = ProcessLock::take(pid, until)?;
     let journal = Journal::open(&config.state_directory, pid, start, until)?;
     // No patcher's any more: whoever traces it now is a debugger.
-    match crate::stop_the_world::traced(pid) {
+    match crate::access::traced(pid) {
         Some(refusal) => Err(refusal),
         None => Ok((lock, journal)),
     }
@@ -359,7 +311,7 @@ fn begin_operation(
         pages::check(target, &plan.image)?;
     }
     let (goal, patch) = (format!("{:?}", request.goal), plan.image.record.id.clone());
-    journal.write(&Entry::Begin { at: unix_s(), goal, patch })?;
+    journal.write(&JournalEntry::Begin { at: unix_s(), goal, patch })?;
     if let (Some(copy), Some(_)) = (plan.image.record.copy, &plan.installation) {
         target.mark(copy)?;
     }
@@ -379,7 +331,7 @@ fn perform(
     loop {
         // Who is interrupted has come to the deadline.
         let steady_ms =
-            if patience::is_interrupted() { u64::MAX } else { begun.elapsed().as_millis() as u64 };
+            if deadline::is_interrupted() { u64::MAX } else { begun.elapsed().as_millis() as u64 };
         let now = Now { steady_ms, unix_s: unix_s() };
         let effect = joint.step(&input, now);
         tracing::debug!("{effect}");
@@ -389,7 +341,8 @@ fn perform(
                     return Ok(None);
                 }
                 let outcomes = joint.outcomes().into_iter().zip(joint.images());
-                let ended = outcomes.map(|(outcome, image)| told(target, verified(target, image, outcome)));
+                let ended =
+                    outcomes.map(|(outcome, image)| symbolized(target, verified(target, image, outcome)));
                 return Ok(Some(ended.collect()));
             }
             Effect::Install(installation) => {
@@ -399,7 +352,7 @@ fn perform(
             Effect::Refill(installation) => executor.refill(&installation)?,
             Effect::Call(call) => executor.call(joint.image(), call),
             Effect::Poke(writes) => poke(target, &writes),
-            Effect::Commit(throw) => executor.throw(&throw),
+            Effect::Commit(commit) => executor.commit(&commit),
             Effect::Wait { ms } => {
                 std::thread::sleep(Duration::from_millis(ms));
                 Input::Done
@@ -437,7 +390,7 @@ fn verified(target: &TargetProcess, image: &PatchImage, outcome: Outcome) -> Out
 }
 
 /// The outcome with the names of functions in it.
-fn told(target: &TargetProcess, mut outcome: Outcome) -> Outcome {
+fn symbolized(target: &TargetProcess, mut outcome: Outcome) -> Outcome {
     match &mut outcome.end {
         End::Refused(Refusal::Busy { function, is_first, stack, .. }) => {
             symbolize::name(target, stack);

@@ -13,7 +13,7 @@ use suture_livepatch::switch::{SiteState, site_state};
 
 use crate::target::TargetProcess;
 use crate::writer::Writer;
-use crate::{proc, stop_the_world, sys, writer};
+use crate::{access, proc, sys, writer};
 
 /// What can't be written, where, and the answer of the kernel.
 type Unwritten = (String, u64, io::Error);
@@ -21,7 +21,7 @@ type Unwritten = (String, u64, io::Error);
 /// Refuses if a patch changes memory that can't be written.
 pub(crate) fn check(target: &TargetProcess, image: &PatchImage) -> Result<(), Refusal> {
     let tried = writer::while_running(&target.memory, |writer| Ok(try_all(target, image, writer)));
-    match tried.map_err(|error| stop_the_world::refused(target.pid, &error))? {
+    match tried.map_err(|error| access::refused(target.pid, &error))? {
         Ok(()) => Ok(()),
         Err((object, address, error)) => Err(refusal(target.pid, object, address, &error)),
     }
@@ -30,7 +30,7 @@ pub(crate) fn check(target: &TargetProcess, image: &PatchImage) -> Result<(), Re
 /// Why something can't be written at an address.
 pub(crate) fn refusal(pid: i32, object: String, address: u64, error: &io::Error) -> Refusal {
     if !matches!(error.raw_os_error(), Some(libc::EIO | libc::EFAULT)) {
-        return stop_the_world::refused(pid, error);
+        return access::refused(pid, error);
     }
     let why = kind(pid, address).map_or_else(|| format!("the kernel refuses it ({error})"), str::to_owned);
     Refusal::Unwritable { object, address, why }

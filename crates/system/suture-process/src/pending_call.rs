@@ -14,7 +14,7 @@ use crate::address_space::AddressSpace;
 use crate::sys::Alarm;
 use crate::target::TargetProcess;
 use crate::tracee::{Stop, Tracee};
-use crate::{patience, proc, stop_the_world};
+use crate::{access, deadline, proc};
 
 const RETRY: Duration = Duration::from_millis(2);
 
@@ -22,9 +22,13 @@ const RETRY: Duration = Duration::from_millis(2);
 ///
 /// # Errors
 /// [`Refusal::Busy`] if one is at the deadline.
-pub(crate) fn come_home(target: &TargetProcess, image: &Record, deadline: Instant) -> Result<(), Refusal> {
+pub(crate) fn wait_for_return(
+    target: &TargetProcess,
+    image: &Record,
+    deadline: Instant,
+) -> Result<(), Refusal> {
     let word = image.image.start + CALL_PENDING_OFFSET;
-    let failed = |error: std::io::Error| stop_the_world::refused(target.pid, &error);
+    let failed = |error: std::io::Error| access::refused(target.pid, &error);
     let mut bytes = [0; 4];
     loop {
         target.memory.read(word, &mut bytes).map_err(|_| Refusal::Gone)?;
@@ -35,7 +39,7 @@ pub(crate) fn come_home(target: &TargetProcess, image: &Record, deadline: Instan
             // The patcher was killed behind the call, when the thread was patch image already.
             return target.memory.write(word, &[0; 4]).map_err(failed);
         };
-        if patience::is_over(deadline) {
+        if deadline::is_over(deadline) {
             return Err(busy(target, &thread));
         }
         std::thread::sleep(RETRY);
@@ -45,12 +49,12 @@ pub(crate) fn come_home(target: &TargetProcess, image: &Record, deadline: Instan
 /// The thread that runs on the call stack of a patch image, stopped and let go to find out if it does not sleep.
 fn thread_on_call_stack(target: &TargetProcess, image: &Record) -> Result<Option<Tracee>, Refusal> {
     for tid in proc::threads(target.pid).map_err(|_| Refusal::Gone)? {
-        let sleeps_elsewhere = proc::Place::of(target.pid, tid)
+        let sleeps_elsewhere = proc::ThreadPosition::of(target.pid, tid)
             .is_some_and(|place| !image.call_stack.contains(place.stack_pointer));
         if sleeps_elsewhere || proc::is_kernel_worker(target.pid, tid) {
             continue;
         }
-        let failed = |error: std::io::Error| stop_the_world::refused(tid, &error);
+        let failed = |error: std::io::Error| access::refused(tid, &error);
         let _alarm = Alarm::begin().map_err(failed)?;
         if !Tracee::seize(tid).map_err(failed)? {
             continue;
@@ -67,13 +71,13 @@ fn thread_on_call_stack(target: &TargetProcess, image: &Record) -> Result<Option
 }
 
 fn busy(target: &TargetProcess, thread: &Tracee) -> Refusal {
-    let surroundings = AddressSpace::examined(target);
-    let stack = surroundings.unwinder().unwind(&thread.registers, &target.memory);
+    let address_space = AddressSpace::examined(target);
+    let stack = address_space.unwinder().unwind(&thread.registers, &target.memory);
     Refusal::Busy {
         thread: thread.tid,
         thread_name: proc::name(thread.tid),
         function: "a hook that an earlier operation has called".to_owned(),
         is_first: false,
-        stack: surroundings.stack_text(target, &stack),
+        stack: address_space.stack_text(target, &stack),
     }
 }

@@ -11,7 +11,7 @@ use suture_livepatch::outcome::{End, Outcome, Refusal};
 use suture_livepatch::placement::{self, LOW_SPACE_END, Limits, USER_SPACE_END};
 use suture_livepatch::switch;
 
-use crate::operation::{Patch, Request, Task};
+use crate::request::{Patch, Request, Task};
 use crate::symbol_scope::Scope;
 use crate::target::TargetProcess;
 use crate::{freezer, overwrites, pending_call, remote_call, replacement, static_symbols, sys};
@@ -59,7 +59,7 @@ pub(crate) fn plan(
     };
     if let Some(image) = image {
         in_order(target, image, request.goal, leaving)?;
-        pending_call::come_home(target, &image.record, deadline)?;
+        pending_call::wait_for_return(target, &image.record, deadline)?;
         overwrites::unchanged(target, image)?;
     }
     let scope = Scope::new(target, module, leaving);
@@ -69,7 +69,7 @@ pub(crate) fn plan(
             let applied = image.filter(|image| image.head.state == ImageState::Applied);
             if let Some(image) = applied {
                 // The sites lead to those above it, and it can't be off below them.
-                if !above(target, image).is_empty() {
+                if !dependents(target, image).is_empty() {
                     return Ok(ALREADY);
                 }
                 return Ok(operate(image.clone(), None, register_frames));
@@ -98,8 +98,8 @@ fn subject<'p>(
         Patch::Id(_) => None,
     };
     let named = || target.images.iter().filter(|image| image.record.id.starts_with(patch.id()));
-    let of_home = || named().filter_map(|image| target.module_of(image)).next_back();
-    let bias = bias.or_else(|| of_delta().or_else(of_home).map(|module| module.bias))?;
+    let of_image = || named().filter_map(|image| target.module_of(image)).next_back();
+    let bias = bias.or_else(|| of_delta().or_else(of_image).map(|module| module.bias))?;
     let is_applied = |image: &&PatchImage| image.head.state == ImageState::Applied;
     let mut here = named().filter(|image| image.record.bias == bias);
     // Of a patch that was applied, reverted and applied elsewhere, the living patch image counts.
@@ -165,12 +165,12 @@ fn one_patch(target: &TargetProcess, id: &str) -> Result<(), Refusal> {
 }
 
 /// The patches that stand on this one, newest first.
-fn above<'p>(target: &'p TargetProcess, image: &PatchImage) -> Vec<&'p PatchImage> {
+fn dependents<'p>(target: &'p TargetProcess, image: &PatchImage) -> Vec<&'p PatchImage> {
     let here = target.applied().filter(|other| other.record.bias == image.record.bias);
-    let mut above: Vec<&PatchImage> =
+    let mut dependents: Vec<&PatchImage> =
         here.filter(|other| other.record.on.contains(&image.record.id)).collect();
-    above.sort_by_key(|other| std::cmp::Reverse(other.record.on.len()));
-    above
+    dependents.sort_by_key(|other| std::cmp::Reverse(other.record.on.len()));
+    dependents
 }
 
 /// A patch on which others stand is neither reverted nor switched; they are named, newest first.
@@ -180,18 +180,18 @@ fn in_order(
     goal: Goal,
     leaving: &[String],
 ) -> Result<(), Refusal> {
-    let mut above = above(target, image);
+    let mut dependents = dependents(target, image);
     if goal == Goal::Revert {
         // Patches of other modules call functions that came with it.
-        above.extend(target.applied().filter(|other| other.record.uses.contains(&image.record.id)));
+        dependents.extend(target.applied().filter(|other| other.record.uses.contains(&image.record.id)));
     }
-    above.retain(|other| !leaving.contains(&other.record.id));
-    if above.is_empty() || matches!(goal, Goal::Apply { .. }) {
+    dependents.retain(|other| !leaving.contains(&other.record.id));
+    if dependents.is_empty() || matches!(goal, Goal::Apply { .. }) {
         return Ok(());
     }
     Err(Refusal::Order {
         why: "other patches stand on it; revert these before".to_owned(),
-        order: above.into_iter().map(|other| other.record.id.clone()).collect(),
+        order: dependents.into_iter().map(|other| other.record.id.clone()).collect(),
     })
 }
 
@@ -211,9 +211,9 @@ fn prepare(
     scope: &Scope<'_>,
     unix_s: u64,
 ) -> Result<Installation, Refusal> {
-    is_of(delta, module)?;
-    stands_on(target, delta, module, leaving)?;
-    leaves_no_user_behind(target, delta, module, leaving)?;
+    check_address_range(delta, module)?;
+    check_base_patches(target, delta, module, leaving)?;
+    check_export_users(target, delta, module, leaving)?;
     let before = before(target, delta, module.bias, leaving)?;
     let prelude = remote_call::prelude();
     let uid = sys::effective_uid();
@@ -263,7 +263,7 @@ fn prepare(
 }
 
 /// The id of a build is what the delta says, and so is where the build lies, within which all that it changes must be.
-fn is_of(delta: &Delta, module: &Module) -> Result<(), Refusal> {
+fn check_address_range(delta: &Delta, module: &Module) -> Result<(), Refusal> {
     let Range { start, end } = delta.meta.old.image;
     let place = Range { start: start.wrapping_add(module.bias), end: end.wrapping_add(module.bias) };
     if module.range.start <= place.start && place.start < place.end && place.end <= module.range.end {
@@ -278,7 +278,7 @@ fn is_of(delta: &Delta, module: &Module) -> Result<(), Refusal> {
 }
 
 /// A patch for a module that has patches already must have been made on top of them.
-fn stands_on(
+fn check_base_patches(
     target: &TargetProcess,
     delta: &Delta,
     module: &Module,
@@ -296,12 +296,12 @@ fn stands_on(
     let ids = |images: &mut dyn Iterator<Item = &&PatchImage>| {
         images.map(|image| image.record.id.clone()).collect()
     };
-    let strangers: Vec<String> =
+    let unrelated: Vec<String> =
         ids(&mut applied.iter().rev().filter(|image| !on.contains(&image.record.id)));
-    if !strangers.is_empty() {
+    if !unrelated.is_empty() {
         return refused(
             "the module has patches that it was not made on top of; revert these before, or apply it with --replace",
-            strangers,
+            unrelated,
         );
     }
     let off: Vec<String> = ids(&mut applied.iter().filter(|image| !image.head.switch));
@@ -312,19 +312,19 @@ fn stands_on(
 }
 
 /// A patch that brings another version of a symbol than one below it would not reach the patches of other modules that use that one.
-fn leaves_no_user_behind(
+fn check_export_users(
     target: &TargetProcess,
     delta: &Delta,
     module: &Module,
     leaving: &[String],
 ) -> Result<(), Refusal> {
     let stays = |image: &&PatchImage| !leaving.contains(&image.record.id);
-    let is_brought_again = |image: &&PatchImage| {
+    let is_redefined = |image: &&PatchImage| {
         let mut exports = delta.meta.exports.iter();
         let known = |name: &str| image.record.exports.iter().any(|known| known.name == name);
         image.record.is_for(module) && exports.any(|export| known(&export.name))
     };
-    for below in target.applied().filter(stays).filter(is_brought_again) {
+    for below in target.applied().filter(stays).filter(is_redefined) {
         let users = target.applied().filter(stays).filter(|user| user.record.uses.contains(&below.record.id));
         let order: Vec<String> = users.map(|user| user.record.id.clone()).collect();
         if !order.is_empty() {
@@ -348,7 +348,7 @@ fn before(
     let mut found = target
         .memory
         .through(|thread| sys::read_pieces::<JUMP_LEN>(thread, &addresses))
-        .map_err(|error| crate::stop_the_world::refused(target.pid, &error))?;
+        .map_err(|error| crate::access::refused(target.pid, &error))?;
     for (address, found) in addresses.iter().zip(&mut found) {
         *found = replacement::beneath(target, leaving, *address, *found);
     }

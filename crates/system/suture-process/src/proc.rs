@@ -172,7 +172,7 @@ pub(crate) fn age(pid: i32) -> io::Result<Duration> {
 pub(crate) fn runs_a_program(pid: i32) -> bool {
     match status(living_thread(pid)) {
         Ok(status) => !status.no_memory,
-        Err(error) => !says_gone(&error),
+        Err(error) => !means_gone(&error),
     }
 }
 
@@ -180,7 +180,7 @@ pub(crate) fn runs_a_program(pid: i32) -> bool {
 pub(crate) fn has_gone(pid: i32) -> bool {
     match threads(pid) {
         Ok(threads) => threads.into_iter().all(|tid| is_ending(pid, tid)),
-        Err(error) => says_gone(&error),
+        Err(error) => means_gone(&error),
     }
 }
 
@@ -189,17 +189,17 @@ pub(crate) fn has_gone(pid: i32) -> bool {
 fn is_ending(pid: i32, tid: i32) -> bool {
     let is_killed = match status(tid) {
         Ok(status) => status.pending_signals & SIGKILL_PENDING != 0,
-        Err(error) => return says_gone(&error),
+        Err(error) => return means_gone(&error),
     };
     is_killed
         || match Stat::read_thread(pid, tid) {
             Ok(stat) => matches!(stat.state, 'Z' | 'X') || stat.flags & PF_EXITING != 0,
-            Err(error) => says_gone(&error),
+            Err(error) => means_gone(&error),
         }
 }
 
 /// Whether an error of `/proc` means that there is no such thread; any other tells nothing of it.
-fn says_gone(error: &io::Error) -> bool {
+fn means_gone(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::ENOENT | libc::ESRCH))
 }
 
@@ -300,13 +300,13 @@ pub(crate) fn would_lose_time(pid: i32, tid: i32) -> bool {
 
 /// Where a thread has left its program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct ThreadPosition {
     /// Behind the instruction of its system call, if it is in one.
     pub(crate) pc: u64,
     pub(crate) stack_pointer: u64,
 }
 
-impl Place {
+impl ThreadPosition {
     /// Where a thread stands; `None` if it does not sleep.
     pub(crate) fn of(pid: i32, tid: i32) -> Option<Self> {
         Self::parse(&sys::peek_file(path(pid, &format!("task/{tid}/syscall"))).ok()?)
@@ -343,7 +343,7 @@ pub(crate) fn thread_count(pid: i32) -> Option<u64> {
 }
 
 /// When the thread last had a processor, in nanoseconds of the scheduler's clock, if the kernel says it (`CONFIG_SCHED_DEBUG`).
-pub(crate) fn last_turn(pid: i32, tid: i32) -> Option<u64> {
+pub(crate) fn last_run_ns(pid: i32, tid: i32) -> Option<u64> {
     let text = sys::peek_file(path(pid, &format!("task/{tid}/sched"))).ok()?;
     let line = text.lines().find(|line| line.starts_with("se.exec_start"))?;
     let (millis, nanos) = line.rsplit_once(':')?.1.trim().split_once('.')?;

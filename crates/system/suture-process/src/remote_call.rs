@@ -52,7 +52,7 @@ pub(crate) struct BorrowedThread<'m> {
     context: ThreadContext,
     moved: bool,
     /// The word in the patch image that says that a function is under way on this thread.
-    underway: Option<u64>,
+    pending_flag: Option<u64>,
     /// Whether the program may answer system calls itself and the kernel does not tell (before Linux 6.4).
     may_dispatch: bool,
     /// Whether it waits in a call of the table of 32-bit programs.
@@ -64,7 +64,7 @@ pub(crate) struct BorrowedThread<'m> {
 
 /// Where a thread may be borrowed from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum From {
+pub(crate) enum BorrowFrom {
     /// Only from the kernel: from a wait there, or at the end of a call.
     Waiting,
     /// From anywhere in its own code too: for system calls, of which the program notices nothing.
@@ -85,7 +85,11 @@ pub(crate) enum Called {
 impl<'m> BorrowedThread<'m> {
     /// Borrows a thread, if it waits in a system call or has just ended one or, should that be enough, runs its own
     /// code. `Ok(None)` if it does anything else just now.
-    pub(crate) fn take(memory: &'m RemoteMemory, tid: i32, from: From) -> Result<Option<Self>, Refusal> {
+    pub(crate) fn take(
+        memory: &'m RemoteMemory,
+        tid: i32,
+        from: BorrowFrom,
+    ) -> Result<Option<Self>, Refusal> {
         let alarm = Alarm::begin().map_err(|error| failed(tid, "set a timer", &error))?;
         let seized = Tracee::seize(tid).map_err(|error| failed(tid, "attach", &error))?;
         if !seized {
@@ -103,14 +107,14 @@ impl<'m> BorrowedThread<'m> {
             .and_then(|context| Ok((context, dispatch_of(tid)?)));
         let is_32_bit = tracee.registers.is_to_be_continued() && sys::is_32_bit_call(tid, &tracee.registers);
         match found {
-            Ok((context, (is_told, dispatch))) => Ok(Some(Self {
+            Ok((context, (is_reported, dispatch))) => Ok(Some(Self {
                 memory,
                 tracee,
                 is_32_bit,
                 context: ThreadContext { dispatch, ..context },
                 moved: false,
-                underway: None,
-                may_dispatch: !is_told,
+                pending_flag: None,
+                may_dispatch: !is_reported,
                 is_wait_forgotten: false,
                 _alarm: alarm,
             })),
@@ -151,9 +155,9 @@ impl<'m> BorrowedThread<'m> {
 
     /// Makes the thread run one system call from the stub at `stub`; gives what the kernel returned.
     pub(crate) fn system_call(&mut self, stub: u64, number: u64, arguments: [u64; 6]) -> io::Result<i64> {
-        let frame = self.lay_way_home(stub, false)?;
+        let frame = self.write_resume_frame(stub, false)?;
         let [rdi, rsi, rdx, r10, r8, r9] = arguments;
-        self.depart(
+        self.redirect(
             &Registers {
                 rip: stub,
                 rsp: frame,
@@ -177,7 +181,7 @@ impl<'m> BorrowedThread<'m> {
     /// Leaves bytes on the thread's stack, below its resume frame, where they stay until it is given back.
     pub(crate) fn leave(&self, bytes: &[u8]) -> io::Result<u64> {
         // Where it leads is not changed: the thread may have been sent away already.
-        let top = self.way_home(0, false)?.address;
+        let top = self.resume_frame(0, false)?.address;
         let address = top.saturating_sub(bytes.len() as u64) & !15;
         self.memory.write(address, bytes)?;
         Ok(address)
@@ -192,12 +196,12 @@ impl<'m> BorrowedThread<'m> {
         time: Duration,
     ) -> io::Result<Called> {
         let stub = image.text.start + CALL_STUB_OFFSET;
-        let underway = image.image.start + CALL_PENDING_OFFSET;
-        let way_home = self.lay_way_home(image.text.start, true)?;
-        let block = Block { function, arguments, errno: image.errno, way_home, underway };
-        let block = self.lay_block(image.call_stack.end, &block)?;
-        self.memory.write(underway, &1_u32.to_le_bytes())?;
-        self.underway = Some(underway);
+        let pending_flag = image.image.start + CALL_PENDING_OFFSET;
+        let resume_frame = self.write_resume_frame(image.text.start, true)?;
+        let block = Block { function, arguments, errno: image.errno, resume_frame, pending_flag };
+        let block = self.write_block(image.call_stack.end, &block)?;
+        self.memory.write(pending_flag, &1_u32.to_le_bytes())?;
+        self.pending_flag = Some(pending_flag);
         let registers = Registers {
             rip: stub,
             rsp: block,
@@ -207,7 +211,7 @@ impl<'m> BorrowedThread<'m> {
             eflags: self.context.registers.eflags & !FLAGS_NOT_FOR_FUNCTIONS,
             ..self.context.registers
         };
-        self.depart(&registers, BLOCKED)?;
+        self.redirect(&registers, BLOCKED)?;
         let masks = [BLOCKED, self.context.signal_mask];
         let mut calls = FunctionCalls::new(self.memory, self.tracee.tid, masks);
         let called = self.follow_function(stub + CALL_RETURNED_OFFSET, block, time, &mut calls);
@@ -268,7 +272,7 @@ impl<'m> BorrowedThread<'m> {
         while self.tracee.wait_stopped().map_err(io::Error::other)? == Stop::SystemCall {
             sys::resume(self.tracee.tid, 0)?;
         }
-        (self.moved, self.underway) = (false, None);
+        (self.moved, self.pending_flag) = (false, None);
         self.tracee.release()?;
         Ok(Called::StillRunning)
     }
@@ -296,8 +300,8 @@ impl<'m> BorrowedThread<'m> {
             sys::set_registers(self.tracee.tid, &self.context.registers)?;
             self.moved = false;
         }
-        if let Some(underway) = self.underway.take() {
-            self.memory.write(underway, &0_u32.to_le_bytes())?;
+        if let Some(pending_flag) = self.pending_flag.take() {
+            self.memory.write(pending_flag, &0_u32.to_le_bytes())?;
         }
         self.tracee.release()
     }
@@ -324,7 +328,7 @@ impl<'m> BorrowedThread<'m> {
     ///
     /// A thread that goes it continues its wait by the number that 64-bit programs have for that, if any. And nobody sees then whether
     /// the kernel still knows that wait after a function that may have slept: it begins anew, if its own number is known.
-    fn way_home(&self, stub: u64, may_sleep: bool) -> io::Result<ResumeFrame> {
+    fn resume_frame(&self, stub: u64, may_sleep: bool) -> io::Result<ResumeFrame> {
         let mut context = self.context.clone();
         if self.is_32_bit || may_sleep && !context.registers.was_continued() {
             context.registers.begin_anew();
@@ -334,15 +338,15 @@ impl<'m> BorrowedThread<'m> {
     }
 
     /// Puts it on the thread's stack; gives where.
-    fn lay_way_home(&self, stub: u64, may_sleep: bool) -> io::Result<u64> {
-        let frame = self.way_home(stub, may_sleep)?;
+    fn write_resume_frame(&self, stub: u64, may_sleep: bool) -> io::Result<u64> {
+        let frame = self.resume_frame(stub, may_sleep)?;
         self.memory.write(frame.address, &frame.bytes)?;
         Ok(frame.address)
     }
 
     /// Puts the extended state at the top of a stack, and the block below it; what is below its address is free and aligned
     /// for a function.
-    fn lay_block(&self, top: u64, block: &Block) -> io::Result<u64> {
+    fn write_block(&self, top: u64, block: &Block) -> io::Result<u64> {
         let extended = top.saturating_sub(self.context.extended.len() as u64) & !(BLOCK_LEN - 1);
         let address = extended.saturating_sub(BLOCK_LEN);
         self.memory.write(extended, &self.context.extended)?;
@@ -352,7 +356,7 @@ impl<'m> BorrowedThread<'m> {
 
     /// From here on the registers are not the thread's own. Signals are blocked after the registers are
     /// set, not before: only then is the thread on its way to the instruction that unblocks them.
-    fn depart(&mut self, registers: &Registers, blocked: u64) -> io::Result<()> {
+    fn redirect(&mut self, registers: &Registers, blocked: u64) -> io::Result<()> {
         self.moved = true;
         sys::set_registers(self.tracee.tid, registers)?;
         if self.context.dispatch.is_some() {
@@ -412,12 +416,12 @@ impl Drop for BorrowedThread<'_> {
 
 /// At the end of a call a thread is found when its process was stopped just then. No restartable sequence may
 /// contain a call, so that only elsewhere one has to be looked for.
-fn is_fit(tracee: &Tracee, memory: &RemoteMemory, from: From) -> bool {
+fn is_fit(tracee: &Tracee, memory: &RemoteMemory, from: BorrowFrom) -> bool {
     let registers = &tracee.registers;
     if registers.in_system_call() || registers.at_end_of_system_call() {
         return true;
     }
-    from == From::Anywhere && !in_restartable_sequence(tracee, memory)
+    from == BorrowFrom::Anywhere && !in_restartable_sequence(tracee, memory)
 }
 
 /// A restartable sequence ends early when its thread leaves it for anything; the kernel would not see that we

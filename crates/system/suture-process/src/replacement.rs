@@ -6,7 +6,7 @@ use suture_livepatch::operation::Goal;
 use suture_livepatch::outcome::Refusal;
 use suture_livepatch::switch;
 
-use crate::operation::{Patch, Request};
+use crate::request::{Patch, Request};
 use crate::target::TargetProcess;
 
 /// The ids of the patches that leave when these come, newest first.

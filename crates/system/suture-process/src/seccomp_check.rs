@@ -9,8 +9,7 @@ use suture_livepatch::outcome::Refusal;
 use suture_livepatch::registers::Registers;
 use suture_livepatch::seccomp::{ARCH_X86_64, Action, SeccompData, evaluate};
 
-use crate::install::{SYS_CLOSE, SYS_GETPID, SYS_MEMFD_CREATE, SYS_MMAP, SYS_MUNMAP, SYS_RT_SIGPROCMASK};
-use crate::target::Patchability;
+use crate::syscalls::{SYS_CLOSE, SYS_GETPID, SYS_MEMFD_CREATE, SYS_MMAP, SYS_MUNMAP, SYS_RT_SIGPROCMASK};
 use crate::{proc, sys};
 
 /// More filters than any thread has.
@@ -19,32 +18,7 @@ const FILTERS_MAX: usize = 1024;
 const SOME: u64 = 0x1000;
 
 /// Mode of a thread that may only read, write and exit; any other that is not 0 means filters.
-const STRICT: u32 = 1;
-
-/// What the modes of its threads tell of a process without a look into the filters, for which a thread would have to
-/// be stopped.
-pub(crate) fn patchability(pid: i32) -> Result<Patchability, Refusal> {
-    let threads = proc::threads(pid).map_err(|_| Refusal::Gone)?;
-    // A thread that has ended meanwhile is none of those that could be borrowed.
-    let modes: Vec<u32> =
-        threads.into_iter().filter_map(|tid| proc::status(tid).ok()).map(|status| status.seccomp).collect();
-    if modes.iter().all(|mode| *mode == 0) {
-        return Ok(Patchability::Clear);
-    }
-    if modes.iter().all(|mode| *mode == STRICT) {
-        return Ok(Patchability::Blocked(strict()));
-    }
-    let missing = missing();
-    if modes.iter().all(|mode| *mode != 0)
-        && let Some(missing) = missing
-    {
-        return Ok(Patchability::Blocked(unread(pid, missing)));
-    }
-    Ok(Patchability::Open(
-        "it has a seccomp filter, and whether that allows patching shows when a thread is stopped to read it"
-            .to_owned(),
-    ))
-}
+pub(crate) const STRICT: u32 = 1;
 
 const SYS_PRCTL: (u64, &str) = (157, "prctl");
 const PR_SET_SYSCALL_USER_DISPATCH: u64 = 59;
@@ -70,7 +44,7 @@ pub(crate) fn check_call(
 fn check_calls(tid: i32, stub: u64, calls: &[((u64, &'static str), [u64; 6])]) -> Result<(), Refusal> {
     match proc::status(tid).map_err(|_| Refusal::Gone)?.seccomp {
         0 => return Ok(()),
-        STRICT => return Err(strict()),
+        STRICT => return Err(strict_mode_refusal()),
         _ => {}
     }
     let programs = programs(tid).map_err(|error| match error.raw_os_error() {
@@ -78,7 +52,7 @@ fn check_calls(tid: i32, stub: u64, calls: &[((u64, &'static str), [u64; 6])]) -
             "thread {tid} has a seccomp filter, and this kernel tells nobody what that allows (CONFIG_CHECKPOINT_RESTORE)"
         )),
         Some(libc::ESRCH) => Refusal::Gone,
-        _ => unread(tid, missing().unwrap_or(ADMIN)),
+        _ => unreadable_filter(tid, missing_permission().unwrap_or(ADMIN)),
     })?;
     for &((number, name), args) in calls {
         let data = SeccompData { nr: number as i32, arch: ARCH_X86_64, instruction_pointer: stub + 2, args };
@@ -103,12 +77,12 @@ pub(crate) fn allow_continuing(tid: i32, registers: &Registers) -> bool {
     matches!(evaluate(&programs, &data), Action::Allow | Action::Log)
 }
 
-fn strict() -> Refusal {
+pub(crate) fn strict_mode_refusal() -> Refusal {
     let answer = "death: it may only read, write and exit".to_owned();
     Refusal::Seccomp { call: SYS_MMAP.1, answer }
 }
 
-fn unread(tid: i32, missing: &str) -> Refusal {
+pub(crate) fn unreadable_filter(tid: i32, missing: &str) -> Refusal {
     let what = format!("read the seccomp filter of thread {tid}");
     Refusal::NoPermission { what, missing: missing.to_owned() }
 }
@@ -117,7 +91,7 @@ const ADMIN: &str = "CAP_SYS_ADMIN";
 
 /// What the kernel asks of one who reads filters, and this process does not have, as far as that is known: in a
 /// namespace of users a capability may not be the one that is meant.
-fn missing() -> Option<&'static str> {
+pub(crate) fn missing_permission() -> Option<&'static str> {
     const CAP_SYS_ADMIN: u64 = 1 << 21;
     let own = proc::status(std::process::id() as i32).ok()?;
     if own.seccomp != 0 {

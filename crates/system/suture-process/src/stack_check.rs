@@ -9,7 +9,7 @@ use suture_livepatch::stack_check::{self, Forbidden, LiveStack, Uncertainty, Ver
 use suture_livepatch::unwind::{Stack, Unwinder};
 
 use crate::address_space::AddressSpace;
-use crate::stop_the_world::{Look, OffCpu};
+use crate::proc::ThreadPosition;
 use crate::sys;
 use crate::target::TargetProcess;
 use crate::tracee::Tracee;
@@ -31,26 +31,46 @@ pub(crate) struct Obstacle {
     pub(crate) way_out: Option<u64>,
 }
 
+/// Looks at threads that stand.
+pub(crate) trait StackCheck: Send {
+    /// For each of the threads what is in the way, if anything, of writing while it stands where it does.
+    fn check(&mut self, tracees: &[&Tracee]) -> Vec<Option<Obstacle>>;
+
+    /// For each of some threads that have no processor whether it is beyond doubt that nothing is in the way.
+    fn are_clear(&mut self, off_cpu: &[OffCpu]) -> Vec<bool>;
+
+    /// What is in the way, for people. It costs reading and naming, and is no part of a stop that goes well.
+    fn refusal(&self, tracee: &Tracee, obstacle: Obstacle) -> Refusal;
+}
+
+/// A thread that has no processor, as far as its stack has to be judged.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct OffCpu {
+    pub(crate) place: ThreadPosition,
+    /// An address in the descriptor of the thread, above its stack.
+    pub(crate) descriptor: u64,
+}
+
 /// Looks at stopped threads, for one hand.
-pub(crate) struct Looker<'l> {
+pub(crate) struct StackChecker<'l> {
     target: &'l TargetProcess,
-    surroundings: &'l AddressSpace,
+    address_space: &'l AddressSpace,
     forbidden: &'l Forbidden,
     unwinder: Unwinder,
     /// Where stacks are read to.
     room: Vec<u8>,
 }
 
-impl<'l> Looker<'l> {
+impl<'l> StackChecker<'l> {
     /// To be made before the stop.
     pub(crate) fn new(
         target: &'l TargetProcess,
-        surroundings: &'l AddressSpace,
+        address_space: &'l AddressSpace,
         forbidden: &'l Forbidden,
     ) -> Self {
         // Not zero, so that the pages are there.
         let room = vec![1; ROOM_LEN];
-        Self { target, surroundings, forbidden, unwinder: surroundings.unwinder(), room }
+        Self { target, address_space, forbidden, unwinder: address_space.unwinder(), room }
     }
 
     /// Reads the stacks that begin at `starts`, (stack pointer, address of the thread's own descriptor), and gives for each what
@@ -62,7 +82,7 @@ impl<'l> Looker<'l> {
         judge: impl Fn(&Self, usize, Range, Option<&[u8]>) -> T,
     ) -> Vec<T> {
         let range = |(stack_pointer, descriptor): &(u64, u64)| {
-            let top = self.surroundings.stack_top(*stack_pointer, *descriptor);
+            let top = self.address_space.stack_top(*stack_pointer, *descriptor);
             LiveStack::range(*stack_pointer, top)
         };
         let ranges: Vec<Range> = starts.iter().map(range).collect();
@@ -87,11 +107,11 @@ impl<'l> Looker<'l> {
         results
     }
 
-    fn look_at(&self, tracee: &Tracee, range: Range, known: Option<&[u8]>) -> Option<Obstacle> {
+    fn check_one(&self, tracee: &Tracee, range: Range, known: Option<&[u8]>) -> Option<Obstacle> {
         let (registers, memory) = (&tracee.registers, &self.target.memory);
         let live = match known {
             Some(bytes) => LiveStack::known(range, bytes, memory),
-            None => self.surroundings.live_stack(self.target, tracee.tid, registers),
+            None => self.address_space.live_stack(self.target, tracee.tid, registers),
         };
         match stack_check::judge(self.forbidden, registers, &live, &self.unwinder) {
             Verdict::Clear => None,
@@ -105,23 +125,23 @@ impl<'l> Looker<'l> {
     }
 }
 
-impl Look for Looker<'_> {
-    fn look(&mut self, tracees: &[&Tracee]) -> Vec<Option<Obstacle>> {
+impl StackCheck for StackChecker<'_> {
+    fn check(&mut self, tracees: &[&Tracee]) -> Vec<Option<Obstacle>> {
         let start = |tracee: &&Tracee| (tracee.registers.rsp, tracee.registers.fs_base);
         let starts: Vec<_> = tracees.iter().map(start).collect();
-        self.each(&starts, sys::read_spans, |looker, index, range, known| {
-            looker.look_at(tracees.get(index)?, range, known)
+        self.each(&starts, sys::read_spans, |checker, index, range, known| {
+            checker.check_one(tracees.get(index)?, range, known)
         })
     }
 
-    fn are_clear(&mut self, away: &[OffCpu]) -> Vec<bool> {
-        let start = |away: &OffCpu| (away.place.stack_pointer, away.descriptor);
-        let starts: Vec<_> = away.iter().map(start).collect();
-        self.each(&starts, sys::peek_spans, |looker, index, range, known| {
-            let memory = &looker.target.memory;
+    fn are_clear(&mut self, off_cpu: &[OffCpu]) -> Vec<bool> {
+        let start = |off_cpu: &OffCpu| (off_cpu.place.stack_pointer, off_cpu.descriptor);
+        let starts: Vec<_> = off_cpu.iter().map(start).collect();
+        self.each(&starts, sys::peek_spans, |checker, index, range, known| {
+            let memory = &checker.target.memory;
             let is_clear = |bytes| {
                 let live = LiveStack::known(range, bytes, memory);
-                stack_check::is_clear(looker.forbidden, away.get(index)?.place.pc, &live).then_some(())
+                stack_check::is_clear(checker.forbidden, off_cpu.get(index)?.place.pc, &live).then_some(())
             };
             known.and_then(is_clear).is_some()
         })
@@ -129,7 +149,7 @@ impl Look for Looker<'_> {
 
     fn refusal(&self, tracee: &Tracee, obstacle: Obstacle) -> Refusal {
         let (thread, thread_name) = (tracee.tid, crate::proc::name(tracee.tid));
-        let stack = self.surroundings.stack_text(self.target, &obstacle.stack);
+        let stack = self.address_space.stack_text(self.target, &obstacle.stack);
         let Some(doubt) = obstacle.doubt else {
             let function = obstacle.function.unwrap_or_default();
             return Refusal::Busy { thread, thread_name, function, is_first: false, stack };

@@ -20,7 +20,7 @@ use suture_livepatch::outcome::Refusal;
 use suture_livepatch::{maps, modules};
 
 use crate::memory::RemoteMemory;
-use crate::{patience, proc, stop_the_world};
+use crate::{access, deadline, proc};
 
 /// How far below the initial stack pointer the return address may stand, in bytes.
 const WORDS_LEN: usize = 64;
@@ -41,10 +41,10 @@ pub(crate) fn wait(pid: i32, deadline: Instant) -> Result<(), Refusal> {
     let Ok(memory) = RemoteMemory::open(pid) else { return Ok(()) };
     let begun = Instant::now();
     loop {
-        if has_started(pid, &memory, begun.elapsed()).map_err(|error| stop_the_world::refused(pid, &error))? {
+        if has_started(pid, &memory, begun.elapsed()).map_err(|error| access::refused(pid, &error))? {
             return Ok(());
         }
-        if patience::is_over(deadline) {
+        if deadline::is_over(deadline) {
             return Err(Refusal::Starting);
         }
         std::thread::sleep(RETRY);

@@ -9,10 +9,7 @@
 
 mod attach;
 mod barrier;
-mod cpu_hold;
-mod off_cpu;
-mod resume_order;
-mod step_out;
+mod short_pause;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -23,50 +20,38 @@ use std::time::{Duration, Instant};
 
 use suture_livepatch::outcome::Refusal;
 
+use crate::access::refused;
 use crate::memory::RemoteMemory;
-use crate::stack_check::Obstacle;
-use crate::sys::{Alarm, Breakpoint, Modest, Urgent};
+use crate::stack_check::{Obstacle, StackCheck};
+use crate::sys::{Alarm, Breakpoint, IdlePriority, RealtimePriority};
 use crate::tracee::{Stop, Tracee};
 use crate::writer::{self, Writer};
 use crate::{proc, sys};
 
 use barrier::{Barrier, Member};
-pub(crate) use off_cpu::OffCpu;
-use resume_order::Queue;
-use step_out::Busy;
+use short_pause::cpu_hold;
+use short_pause::resume_order::ResumeOrder;
 
 /// What is to be done in a stop.
 pub(crate) struct CriticalSection<'d> {
     /// The memory of the process.
     pub(crate) memory: &'d RemoteMemory,
     /// How busy threads that run may be followed.
-    pub(crate) chase: StepOutBudget,
+    pub(crate) budget: StepOutBudget,
     /// Makes what looks at each thread as soon as it stands; each hand has its own.
-    pub(crate) look: &'d (dyn Fn() -> Box<dyn Look + 'd> + Sync),
+    pub(crate) checker: &'d (dyn Fn() -> Box<dyn StackCheck + 'd> + Sync),
     /// What is done while all stand, if none gave a reason against it. It asks before each step whether they still do, and does
     /// nothing more if not; done again from the beginning it comes to the same. What it reads it reads before it asks for the first time: until
     /// then it may be given up without harm.
-    pub(crate) act: &'d Act<'d>,
-    /// Meets, while all run, whatever could make `act` wait, and changes nothing. `None` if that can't be done.
-    pub(crate) rehearse: Option<&'d Rehearse<'d>>,
+    pub(crate) action: &'d Action<'d>,
+    /// Meets, while all run, whatever could make `action` wait, and changes nothing. `None` if that can't be done.
+    pub(crate) prefault: Option<&'d Prefault<'d>>,
 }
 
 /// What is done while all threads stand; it is given what writes, and what tells whether they still do.
-pub(crate) type Act<'d> = dyn Fn(&Writer<'_>, &dyn Fn() -> bool) -> Result<(), StopError> + Sync + 'd;
+pub(crate) type Action<'d> = dyn Fn(&Writer<'_>, &dyn Fn() -> bool) -> Result<(), StopError> + Sync + 'd;
 /// What is done before; it is given what writes.
-pub(crate) type Rehearse<'d> = dyn Fn(&Writer<'_>) -> io::Result<()> + Sync + 'd;
-
-/// Looks at threads that stand.
-pub(crate) trait Look: Send {
-    /// For each of the threads what is in the way, if anything, of writing while it stands where it does.
-    fn look(&mut self, tracees: &[&Tracee]) -> Vec<Option<Obstacle>>;
-
-    /// For each of some threads that have no processor whether it is beyond doubt that nothing is in the way.
-    fn are_clear(&mut self, away: &[OffCpu]) -> Vec<bool>;
-
-    /// What is in the way, for people. It costs reading and naming, and is no part of a stop that goes well.
-    fn refusal(&self, tracee: &Tracee, obstacle: Obstacle) -> Refusal;
-}
+pub(crate) type Prefault<'d> = dyn Fn(&Writer<'_>) -> io::Result<()> + Sync + 'd;
 
 /// How long a stop may follow busy threads that run.
 #[derive(Debug, Clone, Copy)]
@@ -78,7 +63,7 @@ pub(crate) struct StepOutBudget {
     /// Each. One that has not left by then will not leave soon.
     pub(crate) each: Duration,
     /// The thread that had not left the last time.
-    pub(crate) stubborn: Option<i32>,
+    pub(crate) last_busy: Option<i32>,
 }
 
 /// Why a stop did not end as wished.
@@ -87,31 +72,31 @@ pub(crate) enum StopError {
     /// A thread gave a reason against it; nothing was written.
     Refused(Refusal),
     /// Writing failed.
-    Act(io::Error),
+    Action(io::Error),
 }
 
 /// Threads of a target for which another hand is worth its while.
-const THREADS_PER_HAND: usize = 32;
-const HANDS_MAX: usize = 8;
+const THREADS_PER_TRACER: usize = 32;
+const TRACERS_MAX: usize = 8;
 /// So many threads are let go faster by the end of the hand, all at once, than one by one.
-const LET_GO_SINGLY_MAX: usize = 48;
+const DETACH_SINGLY_MAX: usize = 48;
 const GONE_RETRY: Duration = Duration::from_micros(10);
 /// Stops all threads of a process, looks at each, and, if none gave a reason against it, acts while they stand.
 /// Lets all go in any case. Gives how long that took from the first interrupt to the last release.
 ///
 /// Threads that are busy but running may be followed: they go on alone until they have left what they are in. Where most sleep
 /// they are left asleep, and nobody is stopped at all.
-pub(crate) fn stop(pid: i32, duty: &CriticalSection<'_>) -> (Result<(), StopError>, Duration) {
-    let held = hold(pid, duty);
+pub(crate) fn stop(pid: i32, section: &CriticalSection<'_>) -> (Result<(), StopError>, Duration) {
+    let held = hold(pid, section);
     let (result, took) = match held.result {
         Some(result) => (result, Duration::ZERO),
-        None => stop_all(pid, duty),
+        None => stop_all(pid, section),
     };
     let result = match result {
         Err(StopError::Refused(why)) if held.is_doubtful => {
             let what =
                 format!("a thread ran while the patch was thrown with all processors held, and then: {why}");
-            Err(StopError::Act(io::Error::other(what)))
+            Err(StopError::Action(io::Error::other(what)))
         }
         result => result,
     };
@@ -119,15 +104,15 @@ pub(crate) fn stop(pid: i32, duty: &CriticalSection<'_>) -> (Result<(), StopErro
 }
 
 /// Acts while the processors are held. What has to be traced for that is traced until its thread ends, so it gets one of its own.
-fn hold(pid: i32, duty: &CriticalSection<'_>) -> cpu_hold::Held {
+fn hold(pid: i32, section: &CriticalSection<'_>) -> cpu_hold::Held {
     if writer::is_open_to_all() {
-        return cpu_hold::stop(pid, duty);
+        return cpu_hold::stop(pid, section);
     }
     let tracer = Mutex::default();
     let held = std::thread::scope(|scope| {
         let work = || {
             *lock(&tracer) = Some(sys::thread_id());
-            cpu_hold::stop(pid, duty)
+            cpu_hold::stop(pid, section)
         };
         std::thread::Builder::new().spawn_scoped(scope, work).ok()?.join().ok()
     });
@@ -137,61 +122,62 @@ fn hold(pid: i32, duty: &CriticalSection<'_>) -> cpu_hold::Held {
 }
 
 /// Stops all threads one by one, whatever they do.
-fn stop_all(pid: i32, duty: &CriticalSection<'_>) -> (Result<(), StopError>, Duration) {
-    let hands = hands(pid);
-    let table = Table::new(pid, hands);
+fn stop_all(pid: i32, section: &CriticalSection<'_>) -> (Result<(), StopError>, Duration) {
+    let tracers = tracers(pid);
+    let shared = SharedStop::new(pid, tracers);
     let mut ended = Instant::now();
     let worked: Vec<_> = std::thread::scope(|scope| {
         let spawn = |index| {
-            let table = &table;
-            let work = move || TracerThread::new(table, index == 0).work(duty);
+            let shared = &shared;
+            let work = move || TracerThread::new(shared, index == 0).work(section);
             let spawned = std::thread::Builder::new().spawn_scoped(scope, work);
-            spawned.inspect_err(|_| table.rendezvous.miss_one()).ok()
+            spawned.inspect_err(|_| shared.barrier.miss_one()).ok()
         };
-        let working: Vec<_> = (0..hands).map(spawn).collect();
+        let working: Vec<_> = (0..tracers).map(spawn).collect();
         // So that the end of the stop is seen when it comes.
-        let _urgent = Urgent::begin();
-        let worked = working.into_iter().map(|hand| hand?.join().ok()).collect();
-        wait_until_gone(&lock(&table.hands));
+        let _realtime = RealtimePriority::begin();
+        let worked = working.into_iter().map(|tracer| tracer?.join().ok()).collect();
+        wait_until_gone(&lock(&shared.tracers));
         ended = Instant::now();
         worked
     });
     let complete = worked.iter().all(Option::is_some);
-    let hands = || worked.iter().flatten();
-    let begun = hands().map(|hand| hand.begun).min();
-    let took = begun.and_then(|begun| Some(hands().map(|hand| hand.ended.unwrap_or(ended)).max()? - begun));
-    let result = match (table.acted.into_inner().unwrap_or_else(PoisonError::into_inner), complete) {
+    let tracers = || worked.iter().flatten();
+    let begun = tracers().map(|tracer| tracer.begun).min();
+    let took =
+        begun.and_then(|begun| Some(tracers().map(|tracer| tracer.ended.unwrap_or(ended)).max()? - begun));
+    let result = match (shared.result.into_inner().unwrap_or_else(PoisonError::into_inner), complete) {
         (Some(result), _) => result,
-        (None, true) => Err(StopError::Refused(table.reason.take().unwrap_or(Refusal::Gone))),
-        (None, false) => Err(StopError::Act(io::Error::other("a tracer thread is lost"))),
+        (None, true) => Err(StopError::Refused(shared.reason.take().unwrap_or(Refusal::Gone))),
+        (None, false) => Err(StopError::Action(io::Error::other("a tracer thread is lost"))),
     };
     (result, took.unwrap_or_default())
 }
 
 /// Waits until the kernel has let go what threads of ours had seized that have ended: it is done when they have no number
 /// any more, a moment after they could be joined.
-fn wait_until_gone(hands: &[i32]) {
-    while hands.iter().any(|hand| sys::is_there(*hand)) {
+fn wait_until_gone(tracers: &[i32]) {
+    while tracers.iter().any(|tracer| sys::is_there(*tracer)) {
         std::thread::sleep(GONE_RETRY);
     }
 }
 
 /// How many hands a process needs: on many processors many threads are stopped and let go side by side.
-fn hands(pid: i32) -> usize {
+fn tracers(pid: i32) -> usize {
     let threads = proc::threads(pid).map_or(0, |threads| threads.len());
-    let processors = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    (threads / THREADS_PER_HAND).clamp(1, processors.min(HANDS_MAX))
+    let cpus = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
+    (threads / THREADS_PER_TRACER).clamp(1, cpus.min(TRACERS_MAX))
 }
 
 /// What the hands of one patcher share.
-struct Table {
+struct SharedStop {
     pid: i32,
     /// Signals that the program has handlers for, bit n-1 for signal n.
     caught_signals: u64,
-    hand_count: usize,
-    rendezvous: Barrier,
+    tracer_count: usize,
+    barrier: Barrier,
     /// Thread ids of the hands.
-    hands: Mutex<Vec<i32>>,
+    tracers: Mutex<Vec<i32>>,
     /// Threads of the target that a hand has taken on.
     claimed: Mutex<BTreeSet<i32>>,
     /// Threads that a hand came across and the kernel had given to another: that one, and the thread.
@@ -201,7 +187,7 @@ struct Table {
     /// Why nothing is to be done.
     reason: Reason,
     /// What became of the act, if it came to that.
-    acted: Mutex<Option<Result<(), StopError>>>,
+    result: Mutex<Option<Result<(), StopError>>>,
 }
 
 /// The first reason that anybody had.
@@ -212,7 +198,7 @@ struct Reason {
 }
 
 impl Reason {
-    fn give(&self, why: Refusal) {
+    fn refuse(&self, why: Refusal) {
         lock(&self.first).get_or_insert(why);
         self.is_there.store(true, Ordering::SeqCst);
     }
@@ -226,20 +212,20 @@ impl Reason {
     }
 }
 
-impl Table {
-    fn new(pid: i32, hands: usize) -> Self {
+impl SharedStop {
+    fn new(pid: i32, tracers: usize) -> Self {
         Self {
             pid,
             // All, if it can't be told: then none is harmless.
             caught_signals: proc::status(pid).map_or(u64::MAX, |status| status.caught_signals),
-            hand_count: hands,
-            rendezvous: Barrier::new(hands),
-            hands: Mutex::default(),
+            tracer_count: tracers,
+            barrier: Barrier::new(tracers),
+            tracers: Mutex::default(),
             claimed: Mutex::default(),
             strays: Mutex::default(),
             again: AtomicBool::default(),
             reason: Reason::default(),
-            acted: Mutex::default(),
+            result: Mutex::default(),
         }
     }
 }
@@ -251,10 +237,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// One thread of the patcher, and the threads of the target that it has seized: the kernel lets only the one that
 /// seized a thread do anything with it, and detaches what it still has when it ends.
 struct TracerThread<'t> {
-    table: &'t Table,
+    shared: &'t SharedStop,
     member: Member<'t>,
     /// The one that reads lists and acts.
-    leads: bool,
+    is_leader: bool,
     threads: Vec<Tracee>,
     /// So that no wait is for ever.
     alarm: Option<Alarm>,
@@ -262,76 +248,83 @@ struct TracerThread<'t> {
     spent: Vec<Breakpoint>,
 }
 
+/// A thread that is in the way, and of what it is in.
+struct Busy {
+    /// Its place in the list of the hand.
+    thread: usize,
+    obstacle: Obstacle,
+}
+
 /// What a hand leaves when it ends.
-struct Worked<'d> {
+struct TracerResult<'d> {
     /// When its first interrupt was.
     begun: Instant,
     /// When its last release was; `None` if it left that to its own end.
     ended: Option<Instant>,
     /// To be given back after the stop.
-    _look: Box<dyn Look + 'd>,
+    _checker: Box<dyn StackCheck + 'd>,
     _spent: Vec<Breakpoint>,
 }
 
 impl<'t> TracerThread<'t> {
-    fn new(table: &'t Table, leads: bool) -> Self {
-        lock(&table.hands).push(sys::thread_id());
-        let member = table.rendezvous.join();
-        Self { table, member, leads, threads: Vec::new(), alarm: None, spent: Vec::new() }
+    fn new(shared: &'t SharedStop, is_leader: bool) -> Self {
+        lock(&shared.tracers).push(sys::thread_id());
+        let member = shared.barrier.join();
+        Self { shared, member, is_leader, threads: Vec::new(), alarm: None, spent: Vec::new() }
     }
 
     /// All that this hand does for a stop.
-    fn work<'d>(mut self, duty: &CriticalSection<'d>) -> Worked<'d> {
-        let modest = Modest::begin();
-        let mut look = (duty.look)();
+    fn work<'d>(mut self, section: &CriticalSection<'d>) -> TracerResult<'d> {
+        let idle = IdlePriority::begin();
+        let mut checker = (section.checker)();
         self.seize_all();
-        self.alarm = Alarm::begin().map_err(|error| self.give(&error)).ok();
-        let writer = self.threads.first().filter(|_| self.leads);
-        let writer = writer.and_then(|thread| Writer::of_traced(duty.memory, thread.tid).ok());
-        drop(modest);
-        Urgent::begin().keep();
+        self.alarm = Alarm::begin().map_err(|error| self.refuse(&error)).ok();
+        let writer = self.threads.first().filter(|_| self.is_leader);
+        let writer = writer.and_then(|thread| Writer::of_traced(section.memory, thread.tid).ok());
+        drop(idle);
+        RealtimePriority::begin().keep();
         self.meet();
         let begun = Instant::now();
         self.stop_all();
         // A hand that went on would keep its processor from threads that another waits for.
         self.meet();
-        let busy = self.look_at((0..self.threads.len()).collect(), &mut *look);
+        let busy = self.check_stacks((0..self.threads.len()).collect(), &mut *checker);
         self.meet();
-        self.follow_all(busy, duty.chase, &mut *look);
+        self.step_out_all(busy, section.budget, &mut *checker);
         self.meet();
-        if self.leads && !self.table.reason.is_there() {
-            *lock(&self.table.acted) = Some(self.act(duty, writer));
+        if self.is_leader && !self.shared.reason.is_there() {
+            *lock(&self.shared.result) = Some(self.action(section, writer));
         }
         self.line_up();
         self.meet();
         self.alarm = None;
         let ended = self.release();
-        Worked { begun, ended, _look: look, _spent: self.spent }
+        TracerResult { begun, ended, _checker: checker, _spent: self.spent }
     }
 
     /// Does what all stand for. The thread that was to be written through may have ended.
-    fn act(&self, duty: &CriticalSection<'_>, writer: Option<Writer<'_>>) -> Result<(), StopError> {
-        let standing = |tid: i32| self.threads.iter().any(|thread| thread.tid == tid && thread.stands());
-        if let Some(writer) = writer.filter(|writer| writer.works_with(standing)) {
-            return (duty.act)(&writer, &|| true);
+    fn action(&self, section: &CriticalSection<'_>, writer: Option<Writer<'_>>) -> Result<(), StopError> {
+        let stopped = |tid: i32| self.threads.iter().any(|thread| thread.tid == tid && thread.is_stopped());
+        if let Some(writer) = writer.filter(|writer| writer.works_with(stopped)) {
+            return (section.action)(&writer, &|| true);
         }
-        let thread = self.threads.iter().find(|thread| thread.stands());
+        let thread = self.threads.iter().find(|thread| thread.is_stopped());
         let tid = thread.ok_or(StopError::Refused(Refusal::Gone))?.tid;
-        let writer = Writer::of_traced(duty.memory, tid).map_err(StopError::Act)?;
-        (duty.act)(&writer, &|| true)
+        let writer = Writer::of_traced(section.memory, tid).map_err(StopError::Action)?;
+        (section.action)(&writer, &|| true)
     }
 
     /// Puts the threads into the order in which they have to be let go.
     fn line_up(&mut self) {
-        let ran = self.threads.iter().filter(|thread| thread.stands() && thread.is_running()).count();
-        let queue = Queue::new(self.table.pid, ran, self.threads.len());
+        let ran = self.threads.iter().filter(|thread| thread.is_stopped() && thread.is_running()).count();
+        let queue = ResumeOrder::new(self.shared.pid, ran, self.threads.len());
         self.threads.sort_by_cached_key(|thread| queue.place(thread));
     }
 
     /// Lets all go; when that was done. Of many, those that slept are let go by the kernel when this thread ends, but for those
     /// that get a signal with it.
     fn release(&mut self) -> Option<Instant> {
-        let at_once = self.threads.len() > LET_GO_SINGLY_MAX;
+        let at_once = self.threads.len() > DETACH_SINGLY_MAX;
         let singly = |thread: &&mut Tracee| {
             !at_once || thread.is_running() || matches!(thread.stop, Some(Stop::Signal(_)))
         };
@@ -347,19 +340,19 @@ impl<'t> TracerThread<'t> {
     fn meet(&self) {
         if !self.member.meet() {
             let why = io::Error::other("a tracer thread is lost");
-            self.give(&why);
+            self.refuse(&why);
         }
     }
 
-    fn give(&self, why: &io::Error) {
-        self.table.reason.give(refused(self.table.pid, why));
+    fn refuse(&self, why: &io::Error) {
+        self.shared.reason.refuse(refused(self.shared.pid, why));
     }
 
     /// Stops the threads of this hand.
     fn stop_all(&mut self) {
         for thread in &self.threads {
             if let Err(error) = thread.interrupt() {
-                self.give(&error);
+                self.refuse(&error);
             }
         }
         // Also after a reason has been found every thread is waited for: one that was interrupted and
@@ -369,29 +362,29 @@ impl<'t> TracerThread<'t> {
         for index in (0..known).rev() {
             self.wait(index);
         }
-        let mut born = known;
-        while born < self.threads.len() {
-            self.wait(born);
-            born += 1;
+        let mut created = known;
+        while created < self.threads.len() {
+            self.wait(created);
+            created += 1;
         }
     }
 
     fn wait(&mut self, index: usize) {
         if let Err(why) = self.wait_stopped(index) {
-            self.table.reason.give(why);
+            self.shared.reason.refuse(why);
         }
     }
 
     /// Waits until a thread stands.
     fn wait_stopped(&mut self, index: usize) -> Result<(), Refusal> {
         let stop = self.threads[index].wait_stopped()?;
-        self.take_born(stop);
+        self.adopt_child(stop);
         Ok(())
     }
 
     /// What a thread that stands has just started joins the others; it stands in the call that started it, and its stack
     /// counts like any other.
-    fn take_born(&mut self, stop: Stop) {
+    fn adopt_child(&mut self, stop: Stop) {
         if let Stop::Clone(child) = stop
             && !self.threads.iter().any(|known| known.tid == child)
         {
@@ -400,67 +393,21 @@ impl<'t> TracerThread<'t> {
     }
 
     /// Looks at threads of this hand that stand. Gives those that are busy but running.
-    fn look_at(&self, threads: Vec<usize>, look: &mut dyn Look) -> Vec<Busy> {
-        if self.table.reason.is_there() {
+    fn check_stacks(&self, threads: Vec<usize>, checker: &mut dyn StackCheck) -> Vec<Busy> {
+        if self.shared.reason.is_there() {
             return Vec::new();
         }
-        let stands = |index: &usize| self.threads[*index].stands();
-        let indices: Vec<usize> = threads.into_iter().filter(stands).collect();
-        let standing: Vec<&Tracee> = indices.iter().map(|index| &self.threads[*index]).collect();
+        let is_stopped = |index: &usize| self.threads[*index].is_stopped();
+        let indices: Vec<usize> = threads.into_iter().filter(is_stopped).collect();
+        let stopped: Vec<&Tracee> = indices.iter().map(|index| &self.threads[*index]).collect();
         let mut busy = Vec::new();
-        for (thread, found) in indices.into_iter().zip(look.look(&standing)) {
+        for (thread, found) in indices.into_iter().zip(checker.check(&stopped)) {
             match found {
                 None => {}
                 Some(obstacle) if self.threads[thread].is_running() => busy.push(Busy { thread, obstacle }),
-                Some(obstacle) => self.table.reason.give(look.refusal(&self.threads[thread], obstacle)),
+                Some(obstacle) => self.shared.reason.refuse(checker.refusal(&self.threads[thread], obstacle)),
             }
         }
         busy
-    }
-}
-
-/// The refusal of a process of which somebody else traces a thread, whichever that is: it could not be stopped.
-pub(crate) fn traced(pid: i32) -> Option<Refusal> {
-    match proc::debugger(pid) {
-        Ok(tracer) => tracer.map(|tracer| Refusal::Traced { tracer, tracer_name: proc::name(tracer) }),
-        Err(_) => Some(Refusal::Gone),
-    }
-}
-
-/// Why a process can't be reached, as a refusal that names who or what is in the way.
-pub(crate) fn refused(pid: i32, error: &io::Error) -> Refusal {
-    match error.raw_os_error() {
-        Some(libc::ESRCH) => Refusal::Gone,
-        Some(libc::EPERM | libc::EACCES) => traced(pid).unwrap_or_else(|| match proc::status(pid) {
-            Ok(status) => {
-                Refusal::NoPermission { what: format!("trace process {pid}"), missing: missing(status.uid) }
-            }
-            Err(_) => Refusal::Gone,
-        }),
-        // Behind the end of a memory that was another program's there is nothing to read.
-        None if error.kind() == io::ErrorKind::UnexpectedEof => Refusal::System {
-            what: format!("read the memory of process {pid}"),
-            error: "it has ended, or runs another program now".to_owned(),
-        },
-        Some(libc::EIO | libc::EFAULT) => Refusal::System {
-            what: format!("reach an address in the memory of process {pid}"),
-            error: error.to_string(),
-        },
-        _ => Refusal::System { what: format!("examine process {pid}"), error: error.to_string() },
-    }
-}
-
-fn missing(uid: u32) -> String {
-    let ours = sys::effective_uid();
-    if ours != uid && ours != 0 {
-        return format!(
-            "it belongs to user {uid} and this is user {ours}, so it takes root or CAP_SYS_PTRACE"
-        );
-    }
-    let scope = sys::read_file("/proc/sys/kernel/yama/ptrace_scope").unwrap_or_default();
-    match scope.first() {
-        Some(b'1' | b'2') if ours != 0 => "CAP_SYS_PTRACE, or sysctl kernel.yama.ptrace_scope=0".to_owned(),
-        Some(b'3') => "sysctl kernel.yama.ptrace_scope is 3 and forbids it until the next boot".to_owned(),
-        _ => "CAP_SYS_PTRACE (the process may be undumpable or in another user namespace)".to_owned(),
     }
 }

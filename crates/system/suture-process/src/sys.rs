@@ -30,10 +30,10 @@ pub(crate) use breakpoints::{Breakpoint, harmless_signal};
 pub(crate) use call_state::{
     dispatch, has_filters, is_32_bit_call, seccomp_filter, set_dispatch, time_until,
 };
-pub(crate) use context_switches::{Event, Left, Switches};
+pub(crate) use context_switches::{ContextSwitches, Event, SwitchedOut};
 pub(crate) use cpu_stoppers::CpuStoppers;
 pub use name_services::{leave_out_name_services, user_name};
-pub(crate) use priority::{Modest, Urgent};
+pub(crate) use priority::{IdlePriority, RealtimePriority};
 pub use priority::{use_idle_priority, use_normal_priority, use_realtime_priority};
 pub(crate) use queries::{
     descriptor, has_thread, is_free, is_ordinary, peek_at, peek_file, peek_spans, run_time,
@@ -312,7 +312,7 @@ pub(crate) fn try_lock(file: &std::fs::File) -> io::Result<bool> {
 }
 
 /// Lets a write that would make a file longer than this process may (`RLIMIT_FSIZE`) fail with `EFBIG` and not end it.
-pub(crate) fn outlive_file_limits() {
+pub(crate) fn ignore_sigxfsz() {
     // SAFETY: to ignore a signal runs no code.
     unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };
 }

@@ -10,13 +10,14 @@ use suture_livepatch::maps::{self, Mapping};
 use suture_livepatch::memory::{Memory as _, Paged};
 use suture_livepatch::modules::{self, Module};
 use suture_livepatch::outcome::Refusal;
-use suture_livepatch::switch::{SiteState, site_state};
+use suture_livepatch::switch::{self, SiteState, site_state};
 use suture_livepatch::symbol_file::{Content, symbol_file};
 
-use crate::install::HOME_NAME;
-use crate::limits::{self, Needs};
 use crate::memory::RemoteMemory;
-use crate::{cgroup_memory, freezer, pages, proc, seccomp_check, static_symbols, stop_the_world, sys};
+use crate::{access, proc, sys};
+
+/// How the memory files of patch images are named; `/proc/PID/maps` shows `/memfd:` before and ` (deleted)` behind it.
+pub(crate) const IMAGE_NAME_PREFIX: &str = "suture:";
 
 /// A process, looked at without being stopped.
 #[derive(Debug)]
@@ -39,21 +40,10 @@ pub struct TargetProcess {
     pub unreadable: Vec<ImageError>,
 }
 
-/// Whether a patch could be put into a process, as far as that can be seen from outside.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Patchability {
-    /// Nothing is in the way.
-    Clear,
-    /// It can't be seen from outside, and this is why.
-    Open(String),
-    /// Nothing could be put into it.
-    Blocked(Refusal),
-}
-
 impl TargetProcess {
     /// Looks at a process. Refused without the right to read its memory, and for what is no program.
     pub fn examine(pid: i32) -> Result<Self, Refusal> {
-        let refused = |error: io::Error| stop_the_world::refused(pid, &error);
+        let refused = |error: io::Error| access::refused(pid, &error);
         let (status, memory) = open(pid)?;
         let (_, start) = proc::state_and_start(pid).map_err(|_| Refusal::Gone)?;
         let thread = proc::living_thread(pid);
@@ -73,7 +63,7 @@ impl TargetProcess {
             lost: Vec::new(),
             unreadable: Vec::new(),
         };
-        target.find_homes();
+        target.find_images();
         Ok(target)
     }
 
@@ -124,49 +114,6 @@ impl TargetProcess {
         drift::find(&self.memory, module, build, self.applied())
     }
 
-    /// Whether any patch could be put into this process.
-    pub fn patchability(&self) -> Patchability {
-        if let Some(refusal) = self.obstacle() {
-            return Patchability::Blocked(refusal);
-        }
-        seccomp_check::patchability(self.pid).unwrap_or_else(Patchability::Blocked)
-    }
-
-    /// What the file of the program lacks that a delta is made from. A delta that was made from a complete copy of the same build
-    /// can be applied all the same.
-    pub fn lacks(&self) -> Vec<&'static str> {
-        static_symbols::lacks(self.pid).unwrap_or_default()
-    }
-
-    fn obstacle(&self) -> Option<Refusal> {
-        if let Some(error) = self.unreadable.first() {
-            return Some(error.clone().into());
-        }
-        if let Some(refusal) = stop_the_world::traced(self.pid) {
-            return Some(refusal);
-        }
-        if self.status.shadow_stack {
-            return Some(Refusal::Unsupported("the kernel keeps a shadow stack for it".to_owned()));
-        }
-        if freezer::is_frozen(self.pid) {
-            return Some(Refusal::Frozen);
-        }
-        if let Err(refusal) = cgroup_memory::any(self.pid, 0) {
-            return Some(refusal);
-        }
-        let limit = limits::of_memory(self.pid, Needs::LEAST).or_else(|| limits::of_files(self.pid));
-        if let Some(limit) = limit {
-            return Some(Refusal::LimitReached { call: "get memory for a patch", limit });
-        }
-        // System calls are made from its entry point, for patches of libraries too.
-        let program = self.modules.iter().find(|module| module.is_executable);
-        if let Some(program) = program.filter(|program| pages::is_in_huge_pages(self, program)) {
-            return Some(pages::in_huge_pages(program));
-        }
-        let has_build = self.modules.iter().any(|module| module.build_id.is_some());
-        (!has_build).then(|| Refusal::WrongBuild { wanted: "with a build-id".to_owned(), found: Vec::new() })
-    }
-
     /// What `/proc/PID/maps` calls the memory of a patch, and a file with its symbols for debuggers and
     /// profilers.
     ///
@@ -185,11 +132,44 @@ impl TargetProcess {
         Ok((format!("{name} (deleted)"), symbol_file(image, Content { text: &text, frames })))
     }
 
-    fn find_homes(&mut self) {
-        let is_home =
-            |mapping: &&Mapping| mapping.offset == 0 && mapping.path.as_deref().is_some_and(is_home_name);
+    /// The module that a patch was made for, if it is still loaded.
+    pub fn module_of(&self, image: &PatchImage) -> Option<&Module> {
+        self.modules.iter().find(|module| image.record.is_for(module))
+    }
+
+    /// Whether the module of a patch is gone, or was loaded anew. Never of a patch that any function of the process still leads to.
+    fn is_lost(&self, image: &PatchImage) -> bool {
+        let record = &image.record;
+        let is_empty = record.sites.is_empty() && record.overwrites.is_empty();
+        if image.head.state == ImageState::Reverted || is_empty {
+            return false;
+        }
+        match self.module_of(image) {
+            None => !self.is_entered(image),
+            // Records of earlier versions do not say which copy it was.
+            Some(module) => {
+                let is_known = record.copy.is_some() || module.is_executable;
+                !is_known && image.head.switch && !record.sites.is_empty() && !self.is_entered(image)
+            }
+        }
+    }
+
+    /// Whether any function that the patch replaces leads to a patch.
+    fn is_entered(&self, image: &PatchImage) -> bool {
+        let all = || self.images.iter().chain([image]).flat_map(|image| &image.record.sites);
+        image.record.sites.iter().any(|site| {
+            let mut found = [0; JUMP_LEN];
+            let is_there = self.memory.read(site.jump_address, &mut found).is_ok();
+            let leads = |to: u64| switch::jump_bytes(site.jump_address, to) == found;
+            is_there && all().any(|other| leads(other.stub) || leads(other.code))
+        })
+    }
+
+    fn find_images(&mut self) {
+        let is_image =
+            |mapping: &&Mapping| mapping.offset == 0 && mapping.path.as_deref().is_some_and(is_image_name);
         let mut room = image::BODIES_LEN_MAX;
-        for mapping in self.maps.iter().filter(is_home) {
+        for mapping in self.maps.iter().filter(is_image) {
             match image::decode(&self.memory, mapping.range.start, &mut room) {
                 Ok(image) => self.images.push(image),
                 Err(error) => self.unreadable.push(error),
@@ -222,8 +202,8 @@ pub(crate) fn open(pid: i32) -> Result<(proc::Status, RemoteMemory), Refusal> {
 
 /// Whether memory of this name is that of a patch. A process may give memory any name, and names of patches become part of what
 /// other programs read.
-pub(crate) fn is_home_name(path: &str) -> bool {
-    let id = path.strip_prefix("/memfd:").and_then(|name| name.strip_prefix(HOME_NAME));
+pub(crate) fn is_image_name(path: &str) -> bool {
+    let id = path.strip_prefix("/memfd:").and_then(|name| name.strip_prefix(IMAGE_NAME_PREFIX));
     id.is_some_and(|id| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
@@ -243,10 +223,8 @@ fn table_len(bytes: &[u8]) -> usize {
 /// Files of `/proc` that need the right to trace say `EACCES` where tracing says `EPERM`.
 fn denied(pid: i32) -> impl Fn(io::Error) -> Refusal {
     move |error| match error.raw_os_error() {
-        Some(libc::EACCES | libc::EPERM) => {
-            stop_the_world::refused(pid, &io::Error::from_raw_os_error(libc::EPERM))
-        }
+        Some(libc::EACCES | libc::EPERM) => access::refused(pid, &io::Error::from_raw_os_error(libc::EPERM)),
         Some(libc::ENOENT) => Refusal::Gone,
-        _ => stop_the_world::refused(pid, &error),
+        _ => access::refused(pid, &error),
     }
 }

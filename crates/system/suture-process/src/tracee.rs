@@ -171,7 +171,7 @@ impl Tracee {
     }
 
     /// Whether it stands.
-    pub(crate) fn stands(&self) -> bool {
+    pub(crate) fn is_stopped(&self) -> bool {
         !matches!(self.stop, None | Some(Stop::Gone))
     }
 
@@ -184,7 +184,7 @@ impl Tracee {
     pub(crate) fn is_about_to_get(&self, signal: i32) -> bool {
         let bit = 1 << (signal - 1);
         let waits = |status: proc::Status| status.pending_signals & !status.blocked_signals & bit != 0;
-        self.stands() && proc::status(self.tid).is_ok_and(waits)
+        self.is_stopped() && proc::status(self.tid).is_ok_and(waits)
     }
 
     /// Lets it run on. A signal that it was about to get it gets.
@@ -205,7 +205,7 @@ impl Tracee {
     }
 
     /// Takes the signal away that it was about to get.
-    pub(crate) fn keep_signal(&mut self) {
+    pub(crate) fn suppress_signal(&mut self) {
         if let Some(Stop::Signal(_)) = self.stop {
             self.stop = Some(Stop::Event);
         }

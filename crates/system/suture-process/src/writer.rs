@@ -74,8 +74,8 @@ impl<'m> Writer<'m> {
     }
 
     /// Whether it still works when only these threads stand.
-    pub(crate) fn works_with(&self, stands: impl Fn(i32) -> bool) -> bool {
-        self.traced.as_ref().is_none_or(|(tid, _)| stands(*tid))
+    pub(crate) fn works_with(&self, is_stopped: impl Fn(i32) -> bool) -> bool {
+        self.traced.as_ref().is_none_or(|(tid, _)| is_stopped(*tid))
     }
 
     /// Writes all of `bytes`, also into pages that the process itself may not write: they are copied first, so that no file and no
@@ -110,17 +110,17 @@ impl<'m> Writer<'m> {
     }
 }
 
-/// Lets `act` write any page of a process that runs. If the kernel asks for it, one of its threads is stopped meanwhile.
+/// Lets `action` write any page of a process that runs. If the kernel asks for it, one of its threads is stopped meanwhile.
 pub(crate) fn while_running<T>(
     memory: &RemoteMemory,
-    act: impl FnOnce(&Writer<'_>) -> io::Result<T>,
+    action: impl FnOnce(&Writer<'_>) -> io::Result<T>,
 ) -> io::Result<T> {
     if is_open_to_all() {
-        return act(&Writer { memory, traced: None });
+        return action(&Writer { memory, traced: None });
     }
     let _alarm = Alarm::begin()?;
     let mut tracee = stop_one(memory.pid())?;
-    let result = Writer::of_traced(memory, tracee.tid).and_then(|writer| act(&writer));
+    let result = Writer::of_traced(memory, tracee.tid).and_then(|writer| action(&writer));
     tracee.release()?;
     result
 }
@@ -134,7 +134,7 @@ fn stop_one(pid: i32) -> io::Result<Tracee> {
         let mut tracee = Tracee::new(tid);
         tracee.interrupt()?;
         tracee.wait_stopped().map_err(|why| io::Error::other(why.to_string()))?;
-        if tracee.stands() {
+        if tracee.is_stopped() {
             return Ok(tracee);
         }
     }

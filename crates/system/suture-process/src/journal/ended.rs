@@ -8,7 +8,7 @@ use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use super::Entry;
+use super::JournalEntry;
 use crate::{proc, sys};
 
 /// Most journals that one operation looks at.
@@ -17,10 +17,10 @@ const JOURNAL: &str = "journal";
 const LOCK: &str = "lock";
 
 /// Where a number of a process means what it means here: the PID namespace and the boot. `None` if the kernel does not say it.
-pub(super) fn here() -> Option<Entry> {
+pub(super) fn here() -> Option<JournalEntry> {
     let namespace = std::fs::metadata("/proc/self/ns/pid").ok()?.ino();
     let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?.trim().to_owned();
-    Some(Entry::Process { namespace, boot })
+    Some(JournalEntry::Process { namespace, boot })
 }
 
 /// Removes journals of processes that have ended. What can't be removed stays for the next time.
@@ -71,13 +71,13 @@ fn has_ended(pid: i32, start: u64) -> bool {
     }
 }
 
-fn begins_with(journal: &Path, entry: &Entry) -> bool {
+fn begins_with(journal: &Path, entry: &JournalEntry) -> bool {
     /// Longer than the entry.
     const FIRST_LEN_MAX: u64 = 1024;
     let mut line = String::new();
     let read = File::open(journal)
         .and_then(|file| BufReader::new(std::io::Read::take(file, FIRST_LEN_MAX)).read_line(&mut line));
-    read.is_ok() && serde_json::from_str(&line).is_ok_and(|first: Entry| first == *entry)
+    read.is_ok() && serde_json::from_str(&line).is_ok_and(|first: JournalEntry| first == *entry)
 }
 
 #[cfg(test)]
@@ -85,15 +85,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_journals_of_this_place_whose_processes_have_ended_are_removed() {
+    fn only_journals_of_ended_processes_of_this_namespace_are_removed() {
         let directory = std::env::temp_dir().join(format!("suture-ended-{}", std::process::id()));
         std::fs::create_dir_all(&directory).unwrap();
         let own = std::process::id() as i32;
         let (_, start) = proc::state_and_start(own).unwrap();
         let here = here().unwrap();
-        let Entry::Process { namespace, boot } = &here else { panic!() };
-        let elsewhere = Entry::Process { namespace: namespace + 1, boot: boot.clone() };
-        let write = |pid: i32, start: u64, entry: Option<&Entry>| {
+        let JournalEntry::Process { namespace, boot } = &here else { panic!() };
+        let elsewhere = JournalEntry::Process { namespace: namespace + 1, boot: boot.clone() };
+        let write = |pid: i32, start: u64, entry: Option<&JournalEntry>| {
             let text = entry.map(|entry| serde_json::to_string(entry).unwrap() + "\n").unwrap_or_default();
             for kind in [JOURNAL, LOCK] {
                 std::fs::write(directory.join(format!("{pid}-{start}.{kind}")), &text).unwrap();

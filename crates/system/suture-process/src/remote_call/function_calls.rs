@@ -84,7 +84,7 @@ impl<'m> FunctionCalls<'m> {
             SYS_NANOSLEEP | SYS_CLOCK_NANOSLEEP => {
                 let wakes = self.sleep(registers).and_then(|time| Instant::now().checked_add(time));
                 if let Some(wakes) = wakes.filter(|wakes| *wakes < until) {
-                    self.stand_until(wakes)?;
+                    self.stay_stopped_until(wakes)?;
                     sys::set_registers(self.tid, &Registers { orig_rax: SYS_GETPID, ..*registers })?;
                     return Ok(Call::Slept);
                 }
@@ -119,7 +119,7 @@ impl<'m> FunctionCalls<'m> {
         clocks("self") == clocks(&self.tid.to_string())
     }
 
-    fn stand_until(&self, wakes: Instant) -> io::Result<()> {
+    fn stay_stopped_until(&self, wakes: Instant) -> io::Result<()> {
         while let Some(rest) = wakes.checked_duration_since(Instant::now()).filter(|rest| !rest.is_zero()) {
             std::thread::sleep(rest.min(SLEEP_TICK));
             if sys::wait(self.tid, false)?.is_some() {

@@ -33,8 +33,8 @@ const RESULT: u8 = 24;
 const ERRNO_FUNCTION: u8 = 32;
 const ERRNO_AT: u8 = 40;
 const ERRNO_WAS: u8 = 48;
-const WAY_HOME: u8 = 56;
-const UNDERWAY: u8 = 64;
+const RESUME_FRAME: u8 = 56;
+const PENDING_FLAG: u8 = 64;
 
 /// `%rbx` is the address of the block, and of the end of the stack.
 const CALL: [u8; 55] = [
@@ -113,11 +113,11 @@ const RETURN: [u8; 29] = [
     0x48,
     0x8b,
     0x63,
-    WAY_HOME, // mov WAY_HOME(%rbx), %rsp
+    RESUME_FRAME, // mov WAY_HOME(%rbx), %rsp
     0x48,
     0x8b,
     0x5b,
-    UNDERWAY, // mov UNDERWAY(%rbx), %rbx
+    PENDING_FLAG, // mov UNDERWAY(%rbx), %rbx
     0xc7,
     0x03,
     0,
@@ -150,9 +150,9 @@ pub(super) struct Block {
     /// A function that gives the address of the thread's `errno`, if one is known.
     pub(super) errno: Option<u64>,
     /// The stack pointer with which the resume frame is begun.
-    pub(super) way_home: u64,
+    pub(super) resume_frame: u64,
     /// Address of the word that says that a call is under way.
-    pub(super) underway: u64,
+    pub(super) pending_flag: u64,
 }
 
 impl Block {
@@ -163,8 +163,8 @@ impl Block {
         put(ARGUMENTS[0], self.arguments[0]);
         put(ARGUMENTS[1], self.arguments[1]);
         put(ERRNO_FUNCTION, self.errno.unwrap_or(0));
-        put(WAY_HOME, self.way_home);
-        put(UNDERWAY, self.underway);
+        put(RESUME_FRAME, self.resume_frame);
+        put(PENDING_FLAG, self.pending_flag);
         bytes
     }
 }

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use suture_livepatch::outcome::Refusal;
 
-use super::{TracerThread, lock, refused};
+use super::{TracerThread, lock};
+use crate::access::refused;
 use crate::tracee::Tracee;
 use crate::{proc, sys};
 
@@ -21,7 +22,7 @@ enum Seized {
     /// It is this hand's.
     Ours,
     /// The kernel has given it to another hand, which holds the thread that started it.
-    OfHand(i32),
+    OtherTracer(i32),
     /// It has ended.
     Gone,
 }
@@ -34,33 +35,33 @@ impl TracerThread<'_> {
         for listing in 0..LISTINGS_MAX {
             self.seize_listed(listing == 0);
             self.meet();
-            if self.leads {
-                let again = !self.table.reason.is_there() && self.is_one_free();
-                self.table.again.store(again, Ordering::SeqCst);
+            if self.is_leader {
+                let again = !self.shared.reason.is_there() && self.is_one_free();
+                self.shared.again.store(again, Ordering::SeqCst);
             }
             self.meet();
-            if !self.table.again.load(Ordering::SeqCst) {
+            if !self.shared.again.load(Ordering::SeqCst) {
                 return self.take_strays();
             }
         }
         let why = "it starts threads faster than they can be seized".to_owned();
-        let (thread, thread_name) = (self.table.pid, proc::name(self.table.pid));
-        self.table.reason.give(Refusal::Unstoppable { thread, thread_name, why });
+        let (thread, thread_name) = (self.shared.pid, proc::name(self.shared.pid));
+        self.shared.reason.refuse(Refusal::Unstoppable { thread, thread_name, why });
         self.take_strays();
     }
 
     /// Seizes what no hand has. In a fair division no more than this hand's share: the hand with the most threads
     /// is the one for which the whole process stands.
     fn seize_listed(&mut self, is_fair: bool) {
-        let Ok(listed) = proc::threads(self.table.pid) else {
-            return self.table.reason.give(Refusal::Gone);
+        let Ok(listed) = proc::threads(self.shared.pid) else {
+            return self.shared.reason.refuse(Refusal::Gone);
         };
-        let share = if is_fair { listed.len().div_ceil(self.table.hand_count) } else { usize::MAX };
+        let share = if is_fair { listed.len().div_ceil(self.shared.tracer_count) } else { usize::MAX };
         for tid in listed {
             if self.threads.len() >= share {
                 return;
             }
-            if !lock(&self.table.claimed).insert(tid) || proc::is_kernel_worker(self.table.pid, tid) {
+            if !lock(&self.shared.claimed).insert(tid) || proc::is_kernel_worker(self.shared.pid, tid) {
                 continue;
             }
             match self.seize_in_time(tid) {
@@ -68,22 +69,22 @@ impl TracerThread<'_> {
                     let is_filtered = Some(proc::is_filtered(tid));
                     self.threads.push(Tracee { is_filtered, ..Tracee::new(tid) });
                 }
-                Ok(Seized::OfHand(hand)) => lock(&self.table.strays).push((hand, tid)),
+                Ok(Seized::OtherTracer(tracer)) => lock(&self.shared.strays).push((tracer, tid)),
                 Ok(Seized::Gone) => {}
-                Err(error) => return self.table.reason.give(refused(tid, &error)),
+                Err(error) => return self.shared.reason.refuse(refused(tid, &error)),
             }
         }
     }
 
     fn is_one_free(&self) -> bool {
-        let claimed = lock(&self.table.claimed);
-        proc::threads(self.table.pid).is_ok_and(|listed| listed.iter().any(|tid| !claimed.contains(tid)))
+        let claimed = lock(&self.shared.claimed);
+        proc::threads(self.shared.pid).is_ok_and(|listed| listed.iter().any(|tid| !claimed.contains(tid)))
     }
 
     fn take_strays(&mut self) {
         let own = sys::thread_id();
-        for (hand, tid) in lock(&self.table.strays).iter() {
-            if *hand == own && !self.threads.iter().any(|known| known.tid == *tid) {
+        for (tracer, tid) in lock(&self.shared.strays).iter() {
+            if *tracer == own && !self.threads.iter().any(|known| known.tid == *tid) {
                 self.threads.push(Tracee::new(*tid));
             }
         }
@@ -105,7 +106,9 @@ impl TracerThread<'_> {
             };
             match proc::status(tid).map_or(0, |status| status.tracer) {
                 tracer if tracer == sys::thread_id() => return Ok(Seized::Ours),
-                tracer if lock(&self.table.hands).contains(&tracer) => return Ok(Seized::OfHand(tracer)),
+                tracer if lock(&self.shared.tracers).contains(&tracer) => {
+                    return Ok(Seized::OtherTracer(tracer));
+                }
                 tracer if proc::is_own_thread(tracer) && begun.elapsed() < FORMER_TRACER_MAX => {
                     std::thread::yield_now();
                 }

@@ -91,11 +91,11 @@ mod tests {
     #[test]
     fn nobody_goes_on_before_the_last_has_come() {
         const MEMBERS: usize = 4;
-        let (rendezvous, come) = (Barrier::new(MEMBERS), AtomicUsize::new(0));
+        let (barrier, come) = (Barrier::new(MEMBERS), AtomicUsize::new(0));
         std::thread::scope(|scope| {
             for _ in 0..MEMBERS {
                 scope.spawn(|| {
-                    let member = rendezvous.join();
+                    let member = barrier.join();
                     for round in 1..=200 {
                         come.fetch_add(1, Ordering::SeqCst);
                         assert!(member.meet());
@@ -108,14 +108,14 @@ mod tests {
     }
 
     #[test]
-    fn one_that_panics_is_not_waited_for_and_missed() {
-        let rendezvous = Barrier::new(3);
+    fn a_member_that_panics_is_reported_as_lost() {
+        let barrier = Barrier::new(3);
         std::thread::scope(|scope| {
             let lost = scope.spawn(|| {
-                let _member = rendezvous.join();
+                let _member = barrier.join();
                 std::panic::resume_unwind(Box::new(()));
             });
-            let others: Vec<_> = (0..2).map(|_| scope.spawn(|| rendezvous.join().meet())).collect();
+            let others: Vec<_> = (0..2).map(|_| scope.spawn(|| barrier.join().meet())).collect();
             assert!(lost.join().is_err());
             let met: Vec<bool> = others.into_iter().map(|other| other.join().unwrap()).collect();
             assert_eq!(met, [false, false]);

@@ -16,16 +16,16 @@ use super::events::{Attributes, Subject};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Event {
     /// One has left a processor.
-    Left(Left),
+    SwitchedOut(SwitchedOut),
     /// One has been born, in the process `pid`, by one of the process `parent`.
-    Born { pid: i32, tid: i32, parent: i32 },
+    Created { pid: i32, tid: i32, parent: i32 },
     /// One is about to end. It may leave processors until then, but comes back to no program, and the last time has no number any more.
     Ending { tid: i32 },
 }
 
 /// A thread has left a processor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Left {
+pub(crate) struct SwitchedOut {
     pub(crate) tid: i32,
     /// When, on a clock that all processors share, nanoseconds.
     pub(crate) at_ns: u64,
@@ -34,7 +34,7 @@ pub(crate) struct Left {
 }
 
 /// Watches some processors while it lives.
-pub(crate) struct Switches {
+pub(crate) struct ContextSwitches {
     rings: Vec<Ring>,
 }
 
@@ -64,10 +64,10 @@ const PAGE_LEN: usize = 4096;
 /// For each processor; thousands of records.
 const DATA_LEN: usize = 64 * PAGE_LEN;
 
-impl Switches {
+impl ContextSwitches {
     /// Begins to watch. An error without the permission (`CAP_PERFMON`, or a low `kernel.perf_event_paranoid`).
-    pub(crate) fn watch(processors: &[usize]) -> io::Result<Self> {
-        let rings = processors.iter().map(|processor| Ring::new(*processor)).collect::<io::Result<_>>()?;
+    pub(crate) fn watch(cpus: &[usize]) -> io::Result<Self> {
+        let rings = cpus.iter().map(|processor| Ring::new(*processor)).collect::<io::Result<_>>()?;
         Ok(Self { rings })
     }
 
@@ -177,7 +177,7 @@ fn parse(record: &[u8]) -> Option<Event> {
     let id = |at: usize| Some(i32::from_le_bytes(record.get(at..at + 4)?.try_into().ok()?));
     match kind {
         // Process, its parent, thread, its parent, time.
-        RECORD_FORK => return Some(Event::Born { pid: id(8)?, parent: id(12)?, tid: id(16)? }),
+        RECORD_FORK => return Some(Event::Created { pid: id(8)?, parent: id(12)?, tid: id(16)? }),
         RECORD_EXIT => return Some(Event::Ending { tid: id(16)? }),
         RECORD_SAMPLE => {}
         _ => return None,
@@ -188,19 +188,19 @@ fn parse(record: &[u8]) -> Option<Event> {
         REGISTERS_64_BIT => Some((number(40)?, number(32)?)),
         _ => None,
     };
-    Some(Event::Left(Left { tid: (ids >> 32) as i32, at_ns, place }))
+    Some(Event::SwitchedOut(SwitchedOut { tid: (ids >> 32) as i32, at_ns, place }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cpus::Processors;
+    use crate::cpus::Cpus;
     use crate::sys;
 
     #[test]
-    fn a_thread_that_sleeps_has_left_where_it_sleeps() {
-        let processors = Processors::online().unwrap();
-        let Ok(mut switches) = Switches::watch(&processors.numbers) else {
+    fn the_last_record_has_the_position_of_a_blocked_thread() {
+        let cpus = Cpus::online().unwrap();
+        let Ok(mut switches) = ContextSwitches::watch(&cpus.numbers) else {
             return; // No permission.
         };
         let (gone, come) = std::sync::mpsc::channel();
@@ -216,7 +216,7 @@ mod tests {
         }
         let mut last = None;
         let mut see = |event| match event {
-            Event::Left(left) if left.tid == tid => last = Some(left),
+            Event::SwitchedOut(left) if left.tid == tid => last = Some(left),
             _ => {}
         };
         switches.drain(&mut see).unwrap();
@@ -225,14 +225,14 @@ mod tests {
             stack_pointer < stack && stack - stack_pointer < 4096,
             "{stack_pointer:#x} is not below {stack:#x}"
         );
-        let place = crate::proc::Place::of(std::process::id() as i32, tid).unwrap();
+        let place = crate::proc::ThreadPosition::of(std::process::id() as i32, tid).unwrap();
         assert_eq!((pc, stack_pointer), (place.pc, place.stack_pointer));
         drop(end);
         sleeper.join().unwrap();
     }
 
     #[test]
-    fn what_does_not_fit_is_missed() {
+    fn lost_and_truncated_records_are_detected() {
         let lost = [2_u32.to_le_bytes().as_slice(), &[0, 0, 40, 0], &[0; 32]].concat();
         assert_eq!(parse(&lost), None);
         let sample = |abi: u64| {
@@ -242,19 +242,22 @@ mod tests {
         };
         assert_eq!(
             parse(&sample(2)),
-            Some(Event::Left(Left { tid: 7, at_ns: 11, place: Some((0x1000, 0x7000)) }))
+            Some(Event::SwitchedOut(SwitchedOut { tid: 7, at_ns: 11, place: Some((0x1000, 0x7000)) }))
         );
-        assert_eq!(parse(&sample(0)), Some(Event::Left(Left { tid: 7, at_ns: 11, place: None })));
+        assert_eq!(
+            parse(&sample(0)),
+            Some(Event::SwitchedOut(SwitchedOut { tid: 7, at_ns: 11, place: None }))
+        );
         assert_eq!(parse(&sample(2)[..20]), None);
     }
 
     #[test]
-    fn births_and_ends_are_told_of() {
+    fn fork_and_exit_records_are_parsed() {
         let task = |kind: u32| {
             let numbers = [5_u32, 4, 7, 4].map(u32::to_le_bytes).concat();
             [kind.to_le_bytes().as_slice(), &[0, 0, 32, 0], &numbers, &[0; 8]].concat()
         };
-        assert_eq!(parse(&task(7)), Some(Event::Born { pid: 5, tid: 7, parent: 4 }));
+        assert_eq!(parse(&task(7)), Some(Event::Created { pid: 5, tid: 7, parent: 4 }));
         assert_eq!(parse(&task(4)), Some(Event::Ending { tid: 7 }));
     }
 }

@@ -38,24 +38,24 @@ mod stage {
 /// A holder that has shown itself so many ticks of the processor's clock ago still runs: a few microseconds.
 const RECENT_TICKS: u64 = 8192;
 /// How often a holder goes round before it looks whether the patcher is still there: every few microseconds.
-const TURNS_PER_LOOK: u32 = 64;
+const SPINS_PER_CHECK: u32 = 64;
 /// After so many looks it lets go by itself if the others have not come: some hundred microseconds.
-const LOOKS_TAKING_MAX: u32 = 50;
+const CHECKS_TAKING_MAX: u32 = 50;
 /// The same when all have: some milliseconds. The patcher needs less than one.
-const LOOKS_MAX: u32 = 600;
+const CHECKS_MAX: u32 = 600;
 /// The same for one whose patcher writes, which takes microseconds; some hundred milliseconds.
-const LOOKS_WRITING_MAX: u32 = 100 * LOOKS_MAX;
+const CHECKS_WRITING_MAX: u32 = 100 * CHECKS_MAX;
 /// How long those that have been told to take their processors may need for it.
 const TAKING_MAX: Duration = Duration::from_millis(2);
 /// How long a holder that has its processor may need to show it, on a virtual machine whose processors are not always there.
-const ROLL_CALL_MAX: Duration = Duration::from_millis(2);
+const HEARTBEAT_WAIT_MAX: Duration = Duration::from_millis(2);
 const STACK_LEN: usize = 32 << 10;
 /// Of the holders; the patcher's hands must have more.
 const PRIORITY: i32 = 1;
 const FUTEX_WAIT: i32 = libc::FUTEX_WAIT | libc::FUTEX_PRIVATE_FLAG;
 const FUTEX_WAKE: i32 = libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG;
 /// Bits of a processor set that the kernel is given.
-const PROCESSORS_MAX: usize = 1024;
+const CPUS_MAX: usize = 1024;
 
 /// One holder for each of some processors.
 pub(crate) struct CpuStoppers {
@@ -75,13 +75,13 @@ struct Shared {
     /// Process of the patcher.
     patcher: i32,
     /// When each was last seen to run, in ticks; 0 before.
-    beats: Box<[Beat]>,
+    beats: Box<[Heartbeat]>,
 }
 
 /// In a cache line of its own, since each is written all the time.
 #[repr(align(64))]
 #[derive(Default)]
-struct Beat(AtomicU64);
+struct Heartbeat(AtomicU64);
 
 struct CpuStopper {
     pid: i32,
@@ -94,60 +94,60 @@ struct CpuStopper {
 struct Task {
     shared: *const Shared,
     index: usize,
-    processor: [u64; PROCESSORS_MAX / 64],
+    processor: [u64; CPUS_MAX / 64],
 }
 
 impl CpuStoppers {
     /// Starts a holder for each of the processors, all scheduled as idle. An error if the kernel starts none.
-    pub(crate) fn start(processors: &[usize]) -> io::Result<Self> {
+    pub(crate) fn start(cpus: &[usize]) -> io::Result<Self> {
         let shared = Box::new(Shared {
             stage: AtomicU32::new(stage::MADE),
             raised: AtomicU32::new(0),
             first: AtomicU64::new(0),
             patcher: std::process::id() as i32,
-            beats: processors.iter().map(|_| Beat::default()).collect(),
+            beats: cpus.iter().map(|_| Heartbeat::default()).collect(),
         });
-        let mut holders =
-            Self { shared, each: Vec::with_capacity(processors.len()), started: (Instant::now(), ticks()) };
-        for (index, processor) in processors.iter().enumerate() {
-            let mut set = [0_u64; PROCESSORS_MAX / 64];
+        let mut stoppers =
+            Self { shared, each: Vec::with_capacity(cpus.len()), started: (Instant::now(), ticks()) };
+        for (index, processor) in cpus.iter().enumerate() {
+            let mut set = [0_u64; CPUS_MAX / 64];
             let word =
                 set.get_mut(processor / 64).ok_or_else(|| io::Error::from_raw_os_error(libc::EINVAL))?;
             *word |= 1 << (processor % 64);
-            let task = Box::new(Task { shared: &raw const *holders.shared, index, processor: set });
-            holders.each.push(CpuStopper::start(task)?);
+            let task = Box::new(Task { shared: &raw const *stoppers.shared, index, processor: set });
+            stoppers.each.push(CpuStopper::start(task)?);
         }
-        Ok(holders)
+        Ok(stoppers)
     }
 
-    /// Waits for a moment at which nobody wants any of the processors, but no longer than `patience`: then they are taken from
-    /// whoever has them. Whether all are held. They are given back by [`let_go`](Self::let_go), once and for all.
+    /// Waits for a moment at which nobody wants any of the processors, but no longer than `timeout`: then they are taken from
+    /// whoever has them. Whether all are held. They are given back by [`release`](Self::let_go), once and for all.
     ///
-    /// Threads that have something to do while they are held must be [`Urgent`](super::Urgent) by now.
-    pub(crate) fn take(&self, patience: Duration) -> bool {
-        if self.shared.moves(stage::MADE, stage::READY) {
+    /// Threads that have something to do while they are held must be [`RealtimePriority`](super::Urgent) by now.
+    pub(crate) fn take(&self, timeout: Duration) -> bool {
+        if self.shared.advance(stage::MADE, stage::READY) {
             self.shared.wake();
         }
-        self.wait_while(stage::READY, patience);
-        if self.shared.moves(stage::READY, stage::TAKING) {
+        self.wait_while(stage::READY, timeout);
+        if self.shared.advance(stage::READY, stage::TAKING) {
             // Whoever has not had a turn as idle yet can't raise itself.
-            for holder in &self.each {
-                if set_attributes(holder.pid, &urgent()).is_err() {
-                    self.let_go();
+            for stopper in &self.each {
+                if set_attributes(stopper.pid, &realtime()).is_err() {
+                    self.release();
                 }
             }
         }
         self.wait_while(stage::TAKING, TAKING_MAX);
         let is_held = self.shared.stage() == stage::HELD;
         if !is_held {
-            self.let_go();
+            self.release();
         }
         is_held
     }
 
     /// Keeps the processors until they are given back, however long that takes (within reason). Whether they were still held.
     pub(crate) fn keep(&self) -> bool {
-        self.shared.moves(stage::HELD, stage::WRITING)
+        self.shared.advance(stage::HELD, stage::WRITING)
     }
 
     /// Whether all processors are held.
@@ -159,8 +159,8 @@ impl CpuStoppers {
     /// not see a holder whose processor has been taken from it. Whoever was there in between has left it by then.
     pub(crate) fn are_all_there(&self) -> bool {
         let (since, begun) = (ticks(), Instant::now());
-        let is_absent = |beat: &&Beat| beat.0.load(Ordering::Relaxed) < since;
-        while self.are_held() && begun.elapsed() < ROLL_CALL_MAX {
+        let is_absent = |beat: &&Heartbeat| beat.0.load(Ordering::Relaxed) < since;
+        while self.are_held() && begun.elapsed() < HEARTBEAT_WAIT_MAX {
             if self.shared.beats.iter().filter(is_absent).count() <= 1 {
                 return true;
             }
@@ -183,7 +183,7 @@ impl CpuStoppers {
     }
 
     /// Gives the processors back.
-    pub(crate) fn let_go(&self) {
+    pub(crate) fn release(&self) {
         self.shared.end();
     }
 
@@ -213,14 +213,14 @@ impl CpuStoppers {
 
 impl Drop for CpuStoppers {
     fn drop(&mut self) {
-        self.let_go();
-        for holder in &self.each {
+        self.release();
+        for stopper in &self.each {
             // As idle it may not get to its end for long.
-            let _ = set_attributes(holder.pid, &none());
+            let _ = set_attributes(stopper.pid, &none());
             let mut status = 0;
             // A signal may end the wait early; the memory that the holder uses must stay until it is gone.
             // SAFETY: `status` is a live integer.
-            while unsafe { libc::waitpid(holder.pid, &raw mut status, libc::__WALL) } < 0
+            while unsafe { libc::waitpid(stopper.pid, &raw mut status, libc::__WALL) } < 0
                 && io::Error::last_os_error().raw_os_error() == Some(libc::EINTR)
             {}
         }
@@ -255,7 +255,7 @@ impl Shared {
         self.stage.load(Ordering::SeqCst)
     }
 
-    fn moves(&self, from: u32, to: u32) -> bool {
+    fn advance(&self, from: u32, to: u32) -> bool {
         self.stage.compare_exchange(from, to, Ordering::SeqCst, Ordering::SeqCst).is_ok()
     }
 
@@ -288,7 +288,7 @@ extern "C" fn hold(argument: *mut libc::c_void) -> libc::c_int {
     let is_ready =
         is_bound && (!matches!(shared.stage(), stage::MADE | stage::READY) || schedule(libc::SCHED_IDLE, 0));
     if is_ready {
-        task.go_round(shared);
+        task.spin(shared);
     } else {
         shared.end();
     }
@@ -300,8 +300,8 @@ extern "C" fn hold(argument: *mut libc::c_void) -> libc::c_int {
 }
 
 impl Task {
-    fn go_round(&self, shared: &Shared) {
-        let (mut turns, mut looks, mut is_raised) = (0_u32, 0_u32, false);
+    fn spin(&self, shared: &Shared) {
+        let (mut spins, mut checks, mut is_raised) = (0_u32, 0_u32, false);
         loop {
             if let Some(beat) = shared.beats.get(self.index) {
                 beat.0.store(ticks(), Ordering::Relaxed);
@@ -309,7 +309,7 @@ impl Task {
             match shared.stage() {
                 stage::READY => {
                     if shared.all_run() {
-                        shared.moves(stage::READY, stage::TAKING);
+                        shared.advance(stage::READY, stage::TAKING);
                     }
                 }
                 stage::MADE => {
@@ -326,24 +326,24 @@ impl Task {
                     is_raised = true;
                     let _ = shared.first.compare_exchange(0, ticks(), Ordering::SeqCst, Ordering::SeqCst);
                     let raised = shared.raised.fetch_add(1, Ordering::SeqCst).wrapping_add(1);
-                    if raised as usize == shared.beats.len() && shared.moves(stage::TAKING, stage::HELD) {
+                    if raised as usize == shared.beats.len() && shared.advance(stage::TAKING, stage::HELD) {
                         shared.wake();
                     }
                 }
                 now => {
-                    let looks_max = match now {
-                        stage::TAKING => LOOKS_TAKING_MAX,
-                        stage::WRITING => LOOKS_WRITING_MAX,
-                        _ => LOOKS_MAX,
+                    let checks_max = match now {
+                        stage::TAKING => CHECKS_TAKING_MAX,
+                        stage::WRITING => CHECKS_WRITING_MAX,
+                        _ => CHECKS_MAX,
                     };
-                    if looks > looks_max && shared.moves(now, stage::OVER) {
+                    if checks > checks_max && shared.advance(now, stage::OVER) {
                         return shared.wake();
                     }
                 }
             }
-            turns = turns.wrapping_add(1);
-            if turns.is_multiple_of(TURNS_PER_LOOK) {
-                looks = if is_raised { looks.wrapping_add(1) } else { 0 };
+            spins = spins.wrapping_add(1);
+            if spins.is_multiple_of(SPINS_PER_CHECK) {
+                checks = if is_raised { checks.wrapping_add(1) } else { 0 };
                 if !shared.is_patcher_there() {
                     return;
                 }
@@ -386,7 +386,7 @@ fn schedule(policy: i32, priority: i32) -> bool {
     bare_call(libc::SYS_sched_setscheduler, [0, policy as usize, (&raw const parameters).addr(), 0]) == 0
 }
 
-fn urgent() -> libc::sched_attr {
+fn realtime() -> libc::sched_attr {
     libc::sched_attr { sched_policy: libc::SCHED_FIFO as u32, sched_priority: PRIORITY as u32, ..none() }
 }
 
@@ -414,19 +414,19 @@ fn bare_call(number: i64, arguments: [usize; 4]) -> isize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cpus::Processors;
-    use crate::sys::Urgent;
+    use crate::cpus::Cpus;
+    use crate::sys::RealtimePriority;
 
     /// With all processors held; `None` without the permission, or where somebody else has them all the time.
-    fn with_all_held<T>(act: impl Fn(&CpuStoppers) -> T) -> Option<T> {
-        let processors = Processors::online().filter(|online| online.lock(Duration::from_mins(1)))?;
-        if !Urgent::is_granted() {
+    fn with_all_held<T>(action: impl Fn(&CpuStoppers) -> T) -> Option<T> {
+        let cpus = Cpus::online().filter(|online| online.lock(Duration::from_mins(1)))?;
+        if !RealtimePriority::is_granted() {
             return None;
         }
         (0..100).find_map(|_| {
-            let holders = CpuStoppers::start(&processors.numbers).unwrap();
-            let _urgent = Urgent::begin();
-            holders.take(Duration::from_millis(5)).then(|| act(&holders))
+            let stoppers = CpuStoppers::start(&cpus.numbers).unwrap();
+            let _realtime = RealtimePriority::begin();
+            stoppers.take(Duration::from_millis(5)).then(|| action(&stoppers))
         })
     }
 
@@ -448,13 +448,13 @@ mod tests {
                     }
                 });
             }
-            let counts = with_all_held(|holders| {
+            let counts = with_all_held(|stoppers| {
                 let before = count.load(Ordering::SeqCst);
                 spin(Duration::from_micros(200));
                 let after = count.load(Ordering::SeqCst);
                 // On a machine with a slow moment they may have been given up meanwhile.
-                let were_held = holders.are_held();
-                assert!(holders.held_for() >= Duration::from_micros(200));
+                let were_held = stoppers.are_held();
+                assert!(stoppers.held_for() >= Duration::from_micros(200));
                 were_held.then_some((before, after))
             });
             if let Some(Some((before, after))) = counts {
@@ -468,14 +468,14 @@ mod tests {
     }
 
     #[test]
-    fn they_do_not_wait_for_ever_for_a_patcher_that_waits() {
-        with_all_held(|holders| {
+    fn stoppers_time_out_if_the_patcher_blocks() {
+        with_all_held(|stoppers| {
             let begun = Instant::now();
-            while holders.are_held() {
+            while stoppers.are_held() {
                 assert!(begun.elapsed() < Duration::from_mins(1));
                 std::thread::sleep(Duration::from_micros(100));
             }
-            assert!(!holders.keep(), "what has been given up can't be kept");
+            assert!(!stoppers.keep(), "what has been given up can't be kept");
         });
     }
 }

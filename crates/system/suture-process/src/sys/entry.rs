@@ -6,19 +6,19 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::priority::TURN_NS;
+use super::priority::SLICE_NS;
 
 /// The turn that the first thread had before, in nanoseconds; 0 where the kernel grants no other.
-static USUAL_TURN: AtomicU64 = AtomicU64::new(0);
+static USUAL_SLICE: AtomicU64 = AtomicU64::new(0);
 /// Whether it has been shortened.
 static IS_SHORT: AtomicU64 = AtomicU64::new(0);
 
 /// The first thread's attributes as they would be if it had not begun in short turns.
 pub(super) fn as_started(now: libc::sched_attr) -> libc::sched_attr {
-    if IS_SHORT.load(Ordering::Relaxed) == 0 || now.sched_runtime != TURN_NS {
+    if IS_SHORT.load(Ordering::Relaxed) == 0 || now.sched_runtime != SLICE_NS {
         return now;
     }
-    libc::sched_attr { sched_runtime: USUAL_TURN.load(Ordering::Relaxed), ..now }
+    libc::sched_attr { sched_runtime: USUAL_SLICE.load(Ordering::Relaxed), ..now }
 }
 
 /// Asks for the shortest turns, if the thread is scheduled like most (`SCHED_OTHER`, `SCHED_BATCH`), and goes on where a program
@@ -71,8 +71,8 @@ unsafe extern "C" fn suture_start() -> ! {
         runtime = const std::mem::offset_of!(libc::sched_attr, sched_runtime),
         other = const libc::SCHED_OTHER,
         batch = const libc::SCHED_BATCH,
-        turn = const TURN_NS,
-        usual = sym USUAL_TURN,
+        turn = const SLICE_NS,
+        usual = sym USUAL_SLICE,
         is_short = sym IS_SHORT,
     )
 }

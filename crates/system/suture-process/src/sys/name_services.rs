@@ -27,10 +27,10 @@ pub fn leave_out_name_services() {
 /// Name of a user, if the system knows one.
 pub fn user_name(uid: u32) -> Option<String> {
     let known = User::from_uid(Uid::from_raw(uid)).ok().flatten();
-    known.map(|user| user.name).or_else(|| asked_elsewhere(uid)).filter(|name| !name.is_empty())
+    known.map(|user| user.name).or_else(|| from_getent(uid)).filter(|name| !name.is_empty())
 }
 
-fn asked_elsewhere(uid: u32) -> Option<String> {
+fn from_getent(uid: u32) -> Option<String> {
     let mut getent = Command::new("getent");
     let answer = getent.args(["passwd", &uid.to_string()]).stdin(Stdio::null()).output().ok()?;
     let line = String::from_utf8(answer.stdout).ok()?;

@@ -17,7 +17,7 @@ use super::entry::as_started;
 use super::sched::{attributes, none, set_attributes};
 
 /// The shortest turn that the kernel grants, in nanoseconds (`__setparam_fair` in kernel/sched/syscalls.c, from 6.12).
-pub(super) const TURN_NS: u64 = 100_000;
+pub(super) const SLICE_NS: u64 = 100_000;
 /// How often the watch looks.
 const PERIOD: Duration = Duration::from_millis(4);
 /// A thread that had less of a processor in a period, and wanted more, is starved.
@@ -25,54 +25,54 @@ const SHARE_MIN: Duration = Duration::from_micros(400);
 
 /// Modesty of the calling thread, and of those that it starts, while it lives. Without the permission to become as before again
 /// there is less of it: short turns, where the kernel knows them.
-pub(crate) struct Modest {
+pub(crate) struct IdlePriority {
     /// It is that thread's.
     _here: PhantomData<*const ()>,
     /// As the thread was before; `None` if nothing is to be put back.
     before: Option<libc::sched_attr>,
 }
 
-impl Modest {
+impl IdlePriority {
     pub(crate) fn begin() -> Self {
-        let mut modest = Self { _here: PhantomData, before: None };
-        let Ok(before) = attributes(0).map(as_started) else { return modest };
+        let mut idle = Self { _here: PhantomData, before: None };
+        let Ok(before) = attributes(0).map(as_started) else { return idle };
         let is_fair = [libc::SCHED_OTHER, libc::SCHED_BATCH].contains(&(before.sched_policy as i32));
         if !is_fair {
             // Modest by whoever has started it, or as somebody wanted it.
-            return modest;
+            return idle;
         }
         // What fails leaves the thread as it is, which is what it would be without. The turns come first: to start the watchman
         // takes longer than one.
-        let short = in_short_turns(&before);
+        let short = with_short_slices(&before);
         let _ = set_attributes(0, &short);
-        let mut watch = WATCH.lock();
-        if !watch.was_one_starved && may_return(&short) && watch.has_watchman() {
-            watch.usual.get_or_insert(before);
+        let mut watchdog = WATCHDOG.lock();
+        if !watchdog.was_one_starved && may_return(&short) && watchdog.has_thread() {
+            watchdog.usual.get_or_insert(before);
             let _ = set_attributes(0, &libc::sched_attr { sched_policy: IDLE, ..before });
         }
-        watch.modest += 1;
-        WATCH.begun.notify_one();
-        modest.before = Some(before);
-        modest
+        watchdog.guards += 1;
+        WATCHDOG.begun.notify_one();
+        idle.before = Some(before);
+        idle
     }
 }
 
 /// The calling thread is modest until the process ends, and so is what it starts.
 pub fn use_idle_priority() {
-    std::mem::forget(Modest::begin());
+    std::mem::forget(IdlePriority::begin());
 }
 
 /// The calling thread, and what it starts from here on, waits for nobody and is modest no more. It is for a target that has just been
 /// started: nobody waits for that yet, and the sooner it is patched the better.
 pub fn use_realtime_priority() {
-    WATCH.lock().was_one_starved = true;
-    let urgent = libc::sched_attr {
+    WATCHDOG.lock().was_one_starved = true;
+    let realtime = libc::sched_attr {
         sched_policy: libc::SCHED_RR as u32,
-        sched_priority: Urgent::PRIORITY - 1,
+        sched_priority: RealtimePriority::PRIORITY - 1,
         ..none()
     };
     // Without the permission it takes its turns.
-    let _ = set_attributes(0, &urgent);
+    let _ = set_attributes(0, &realtime);
 }
 
 /// The calling thread, the first of the program, has turns like any other. They are short while the program starts (`sys/entry.rs`).
@@ -83,11 +83,11 @@ pub fn use_normal_priority() {
     }
 }
 
-impl Drop for Modest {
+impl Drop for IdlePriority {
     fn drop(&mut self) {
         if let Some(before) = &self.before {
-            let mut watch = WATCH.lock();
-            watch.modest -= 1;
+            let mut watchdog = WATCHDOG.lock();
+            watchdog.guards -= 1;
             // It was so before; if the permission for it has been lost since, the thread keeps what it has.
             let _ = set_attributes(0, before);
         }
@@ -96,8 +96,8 @@ impl Drop for Modest {
 
 const IDLE: u32 = libc::SCHED_IDLE as u32;
 
-fn in_short_turns(before: &libc::sched_attr) -> libc::sched_attr {
-    libc::sched_attr { sched_runtime: TURN_NS, ..*before }
+fn with_short_slices(before: &libc::sched_attr) -> libc::sched_attr {
+    libc::sched_attr { sched_runtime: SLICE_NS, ..*before }
 }
 
 /// Whether a thread that is scheduled as idle could become as before again. That takes the same permission as to be nicer to
@@ -112,35 +112,35 @@ fn may_return(now: &libc::sched_attr) -> bool {
 ///
 /// With as many runnable threads as the target may have, a patcher without it would wait for its turn
 /// between any two of them, with the whole process stopped.
-pub(crate) struct Urgent {
+pub(crate) struct RealtimePriority {
     before: Option<libc::sched_attr>,
 }
 
-impl Urgent {
+impl RealtimePriority {
     /// The least that is more than the holders of processors have.
     pub(super) const PRIORITY: u32 = 2;
 
     /// Whether this thread may have it.
     pub(crate) fn is_granted() -> bool {
-        let urgent = Self::begin();
+        let realtime = Self::begin();
         let is_granted = attributes(0).is_ok_and(|now| now.sched_policy == libc::SCHED_FIFO as u32);
-        drop(urgent);
+        drop(realtime);
         is_granted
     }
 
     /// Without the permission the thread is at least not modest.
     pub(crate) fn begin() -> Self {
-        let urgent = libc::sched_attr {
+        let realtime = libc::sched_attr {
             sched_policy: libc::SCHED_FIFO as u32,
             sched_flags: libc::SCHED_FLAG_RESET_ON_FORK as u64,
             sched_priority: Self::PRIORITY,
             ..none()
         };
-        let watch = WATCH.lock();
+        let watchdog = WATCHDOG.lock();
         let before = attributes(0).ok();
-        if set_attributes(0, &urgent).is_err()
+        if set_attributes(0, &realtime).is_err()
             && let Some(usual) =
-                watch.usual.filter(|_| before.is_some_and(|before| before.sched_policy == IDLE))
+                watchdog.usual.filter(|_| before.is_some_and(|before| before.sched_policy == IDLE))
         {
             let _ = set_attributes(0, &usual);
         }
@@ -153,49 +153,49 @@ impl Urgent {
     }
 }
 
-impl Drop for Urgent {
+impl Drop for RealtimePriority {
     fn drop(&mut self) {
         if let Some(before) = self.before {
-            let watch = WATCH.lock();
-            let lifted = watch.usual.filter(|_| watch.was_one_starved && before.sched_policy == IDLE);
+            let watchdog = WATCHDOG.lock();
+            let lifted = watchdog.usual.filter(|_| watchdog.was_one_starved && before.sched_policy == IDLE);
             // It was so before; if the permission for it has been lost since, the thread keeps what it has.
-            let _ = set_attributes(0, &lifted.map_or(before, |usual| in_short_turns(&usual)));
+            let _ = set_attributes(0, &lifted.map_or(before, |usual| with_short_slices(&usual)));
         }
     }
 }
 
 /// Looks after the threads of this process that are scheduled as idle.
-struct Watch {
-    state: Mutex<Watched>,
+struct Watchdog {
+    state: Mutex<WatchdogState>,
     /// When there is one to look after.
     begun: Condvar,
 }
 
-static WATCH: Watch = Watch {
-    state: Mutex::new(Watched {
-        has_watchman: false,
+static WATCHDOG: Watchdog = Watchdog {
+    state: Mutex::new(WatchdogState {
+        has_thread: false,
         was_one_starved: false,
         usual: None,
-        modest: 0,
+        guards: 0,
         used: BTreeMap::new(),
     }),
     begun: Condvar::new(),
 };
 
-struct Watched {
-    has_watchman: bool,
+struct WatchdogState {
+    has_thread: bool,
     /// Whether these processors have been seen to be never idle.
     was_one_starved: bool,
     /// How the first was before.
     usual: Option<libc::sched_attr>,
     /// How many have asked to be modest.
-    modest: usize,
+    guards: usize,
     /// How much of a processor each had had at the last look.
     used: BTreeMap<i32, Duration>,
 }
 
-impl Watch {
-    fn lock(&self) -> MutexGuard<'_, Watched> {
+impl Watchdog {
+    fn lock(&self) -> MutexGuard<'_, WatchdogState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -203,32 +203,32 @@ impl Watch {
     /// gets them soon where nobody else does.
     fn keep(&self) {
         if let Ok(own) = attributes(0) {
-            let _ = set_attributes(0, &in_short_turns(&own));
+            let _ = set_attributes(0, &with_short_slices(&own));
         }
         let mut watched = self.lock();
         loop {
-            let waited = self.begun.wait_while(watched, |watched| watched.modest == 0);
+            let waited = self.begun.wait_while(watched, |watched| watched.guards == 0);
             drop(waited.unwrap_or_else(PoisonError::into_inner));
             std::thread::sleep(PERIOD);
             watched = self.lock();
-            watched.look();
+            watched.check_starvation();
         }
     }
 }
 
-impl Watched {
+impl WatchdogState {
     /// Whether there is somebody to look after threads.
-    fn has_watchman(&mut self) -> bool {
-        if !self.has_watchman {
-            let watchman = std::thread::Builder::new().name("watch".to_owned()).spawn(|| WATCH.keep());
-            self.has_watchman = watchman.is_ok();
+    fn has_thread(&mut self) -> bool {
+        if !self.has_thread {
+            let thread = std::thread::Builder::new().name("watch".to_owned()).spawn(|| WATCHDOG.keep());
+            self.has_thread = thread.is_ok();
         }
-        self.has_watchman
+        self.has_thread
     }
 
     /// Looks at every idle thread, also at those that one has started and that have not had a turn yet. One that is
     /// starved ends the modesty of all.
-    fn look(&mut self) {
+    fn check_starvation(&mut self) {
         let is_idle = |tid: &i32| attributes(*tid).is_ok_and(|found| found.sched_policy == IDLE);
         let idle: Vec<i32> = own_threads().into_iter().filter(is_idle).collect();
         let mut is_one_starved = false;
@@ -236,7 +236,7 @@ impl Watched {
         for (tid, used) in idle.iter().filter_map(|tid| Some((*tid, used(*tid).ok()?))) {
             let before = self.used.get(&tid).copied();
             let is_short = before.is_some_and(|before| used.saturating_sub(before) < SHARE_MIN);
-            is_one_starved |= is_short && wants_a_processor(tid);
+            is_one_starved |= is_short && is_runnable(tid);
             seen.insert(tid, used);
         }
         self.used = seen;
@@ -244,7 +244,7 @@ impl Watched {
             self.was_one_starved = true;
             for tid in idle {
                 // It has ended, or the permission is lost; in neither case is there anything better to do.
-                let _ = set_attributes(tid, &in_short_turns(&usual));
+                let _ = set_attributes(tid, &with_short_slices(&usual));
             }
         }
     }
@@ -260,7 +260,7 @@ fn own_threads() -> Vec<i32> {
 }
 
 /// Whether a thread of this process would run if it could.
-fn wants_a_processor(tid: i32) -> bool {
+fn is_runnable(tid: i32) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/self/task/{tid}/stat")).unwrap_or_default();
     stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('R'))
 }
@@ -282,15 +282,15 @@ mod tests {
     use std::time::Instant;
 
     use super::*;
-    use crate::cpus::stay_on_one_processor;
+    use crate::cpus::pin_to_one_cpu;
 
     fn policy() -> i32 {
         attributes(0).unwrap().sched_policy as i32
     }
 
     /// Modest, unless this machine has so much else to do that modesty is over.
-    fn assert_modest() {
-        assert!(policy() == libc::SCHED_IDLE || WATCH.lock().was_one_starved);
+    fn assert_idle() {
+        assert!(policy() == libc::SCHED_IDLE || WATCHDOG.lock().was_one_starved);
     }
 
     /// Whether this user may change back; otherwise there is nothing to see here.
@@ -300,34 +300,34 @@ mod tests {
 
     /// In one test, because a thread that is starved anywhere in the process ends the modesty of all.
     #[test]
-    fn modesty_ends_where_it_would_get_nothing_done() {
+    fn idle_priority_ends_when_a_thread_starves() {
         if !is_permitted() {
             return;
         }
         let before = policy();
-        let modest = Modest::begin();
-        assert_modest();
+        let idle = IdlePriority::begin();
+        assert_idle();
         // The inner one is none of its own.
-        drop(Modest::begin());
-        assert_modest();
-        let urgent = Urgent::begin();
+        drop(IdlePriority::begin());
+        assert_idle();
+        let realtime = RealtimePriority::begin();
         assert_eq!(policy(), libc::SCHED_FIFO);
-        drop(urgent);
-        assert_modest();
-        drop(modest);
+        drop(realtime);
+        assert_idle();
+        drop(idle);
         assert_eq!(policy(), before);
 
         let (is_over, begun) = (AtomicBool::new(false), Instant::now());
         std::thread::scope(|scope| {
             scope.spawn(|| {
-                stay_on_one_processor();
+                pin_to_one_cpu();
                 while !is_over.load(Ordering::Relaxed) && begun.elapsed() < Duration::from_mins(1) {
                     std::hint::spin_loop();
                 }
             });
             let starved = scope.spawn(|| {
-                stay_on_one_processor();
-                let _modest = Modest::begin();
+                pin_to_one_cpu();
+                let _idle = IdlePriority::begin();
                 // What a modest thread starts is as idle, and may starve before it has done anything.
                 let child = std::thread::spawn(policy);
                 while policy() == libc::SCHED_IDLE && begun.elapsed() < Duration::from_secs(50) {

@@ -18,9 +18,9 @@ pub(crate) struct Subject {
 }
 
 /// Carries out the operations that a request consists of.
-pub(crate) trait Hands {
-    /// Operations that belong together: their switches are thrown in one stop. An outcome for each. `is_back` says that they undo others.
-    fn operate(&mut self, goals: &[(Goal, Subject)], is_back: bool) -> Vec<Outcome>;
+pub(crate) trait Operator {
+    /// Operations that belong together: their switches are thrown in one stop. An outcome for each. `is_rollback` says that they undo others.
+    fn operate(&mut self, goals: &[(Goal, Subject)], is_rollback: bool) -> Vec<Outcome>;
 }
 
 /// Brings all `levels` to `goal`, one after the other; what is in one level stands on nothing of the same. In the stop in which the first is
@@ -32,7 +32,7 @@ pub(crate) fn operate(
     goal: Goal,
     out: &[Subject],
     levels: &[Vec<Subject>],
-    hands: &mut dyn Hands,
+    operator: &mut dyn Operator,
 ) -> Result<Vec<(Subject, Outcome)>, (usize, Outcome)> {
     let mut changed = Vec::new();
     let mut outcomes: Vec<(Subject, Outcome)> = Vec::new();
@@ -41,11 +41,11 @@ pub(crate) fn operate(
         for step in steps(goal) {
             let goals = level.iter().map(|subject| (step.goal, *subject));
             let (goals, ended): (Vec<_>, Vec<_>) = match step.how {
-                How::Alone => goals.map(|one| (one, hands.operate(&[one], false))).unzip(),
+                How::Alone => goals.map(|one| (one, operator.operate(&[one], false))).unzip(),
                 How::Together => {
                     let leaving = std::mem::take(&mut out).iter().map(|subject| (Goal::Revert, *subject));
                     let goals: Vec<_> = leaving.chain(goals).collect();
-                    let ended = hands.operate(&goals, false);
+                    let ended = operator.operate(&goals, false);
                     (goals, vec![ended])
                 }
             };
@@ -53,14 +53,14 @@ pub(crate) fn operate(
             let ended: Vec<((Goal, Subject), Outcome)> = ended.collect();
             for ((goal, subject), outcome) in &ended {
                 if outcome.end == End::Done {
-                    changed.push((*subject, step.back.filter(|_| *goal == step.goal)));
+                    changed.push((*subject, step.rollback_goal.filter(|_| *goal == step.goal)));
                 }
             }
             let ended = ended.into_iter().map(|((_, subject), outcome)| (subject, outcome));
             let ended: Vec<(Subject, Outcome)> = ended.collect();
             if let Some((subject, outcome)) = ended.iter().find(|(_, outcome)| !outcome.is_success()) {
                 let mut outcome = outcome.clone();
-                take_back(&changed, &mut outcome, hands);
+                roll_back(&changed, &mut outcome, operator);
                 return Err((subject.patch, outcome));
             }
             for (subject, outcome) in ended {
@@ -79,7 +79,7 @@ struct Step {
     goal: Goal,
     how: How,
     /// What undoes it.
-    back: Option<Goal>,
+    rollback_goal: Option<Goal>,
 }
 
 #[derive(Clone, Copy)]
@@ -90,8 +90,9 @@ enum How {
 
 fn steps(goal: Goal) -> Vec<Step> {
     let (on, off) = (Goal::Toggle(Direction::On), Goal::Toggle(Direction::Off));
-    let alone = |goal, back| Step { goal, how: How::Alone, back };
-    let together = |goal, back| Step { goal, how: How::Together, back: Some(back) };
+    let alone = |goal, rollback_goal| Step { goal, how: How::Alone, rollback_goal };
+    let together =
+        |goal, rollback_goal| Step { goal, how: How::Together, rollback_goal: Some(rollback_goal) };
     let put_in = alone(Goal::Apply { dark: true }, Some(Goal::Revert));
     match goal {
         Goal::Apply { dark: true } => vec![put_in],
@@ -103,9 +104,9 @@ fn steps(goal: Goal) -> Vec<Step> {
     }
 }
 
-fn take_back(changed: &[(Subject, Option<Goal>)], refused: &mut Outcome, hands: &mut dyn Hands) {
-    for (subject, back) in changed.iter().rev() {
-        let ended = back.map(|back| hands.operate(&[(back, *subject)], true));
+fn roll_back(changed: &[(Subject, Option<Goal>)], refused: &mut Outcome, operator: &mut dyn Operator) {
+    for (subject, rollback_goal) in changed.iter().rev() {
+        let ended = rollback_goal.map(|rollback_goal| operator.operate(&[(rollback_goal, *subject)], true));
         let rollback = ended.into_iter().flatten().next();
         if rollback.as_ref().is_some_and(Outcome::is_success) {
             continue;
@@ -131,14 +132,14 @@ mod tests {
     use suture_livepatch::outcome::Refusal;
 
     /// What each place is like: without the patch, with it, or with it switched on.
-    struct Places<'s> {
+    struct FakeProcess<'s> {
         states: &'s mut [&'static str],
         refuses: Option<(usize, &'static str)>,
         together_max: usize,
     }
 
-    impl Hands for Places<'_> {
-        fn operate(&mut self, goals: &[(Goal, Subject)], is_back: bool) -> Vec<Outcome> {
+    impl Operator for FakeProcess<'_> {
+        fn operate(&mut self, goals: &[(Goal, Subject)], is_rollback: bool) -> Vec<Outcome> {
             self.together_max = self.together_max.max(goals.len());
             let (goal, subjects) = (goals[0].0, goals.iter().map(|(_, subject)| subject));
             let next = |state: &'static str| match goal {
@@ -149,7 +150,7 @@ mod tests {
                 Goal::Revert => "none",
             };
             let is_refused = |subject: &Subject| {
-                !is_back && self.refuses == Some((subject.patch, next(self.states[subject.patch])))
+                !is_rollback && self.refuses == Some((subject.patch, next(self.states[subject.patch])))
             };
             let refuses = subjects.clone().any(is_refused);
             let ends: Vec<End> = subjects
@@ -169,19 +170,19 @@ mod tests {
 
     fn run(goal: Goal, states: &mut [&'static str], refuses: Option<(usize, &'static str)>) -> End {
         let level = (0..states.len()).map(|patch| Subject { patch, copy: None }).collect();
-        let mut places = Places { states, refuses, together_max: 0 };
-        let outcome = match operate(goal, &[], &[level], &mut places) {
+        let mut process = FakeProcess { states, refuses, together_max: 0 };
+        let outcome = match operate(goal, &[], &[level], &mut process) {
             Ok(mut outcomes) => outcomes.swap_remove(0).1,
             Err((_, outcome)) => outcome,
         };
         if refuses.is_none_or(|(_, state)| state != "dark") {
-            assert_eq!(places.together_max, places.states.len(), "all are switched in one stop");
+            assert_eq!(process.together_max, process.states.len(), "all are switched in one stop");
         }
         outcome.end
     }
 
     #[test]
-    fn all_places_change_or_none() {
+    fn all_subjects_change_or_none() {
         let on = Goal::Apply { dark: false };
         let mut states = ["none", "on", "off"];
         assert_eq!(run(on, &mut states, None), End::Done);

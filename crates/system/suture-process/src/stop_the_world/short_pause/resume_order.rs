@@ -18,24 +18,24 @@ use crate::tracee::Tracee;
 const QUEUE_LEN_MIN: usize = 8;
 
 /// What the order depends on.
-pub(super) struct Queue {
+pub(crate) struct ResumeOrder {
     pid: i32,
     /// Whether the threads have been standing in a queue, most of them.
-    is_one: bool,
+    is_ordered: bool,
 }
 
-impl Queue {
+impl ResumeOrder {
     /// Of `all` threads of the process `pid`, of which `ran` ran when they were stopped. To find out when each was stopped
     /// costs as much as to stop it: among many that slept nothing is gained by it.
-    pub(super) fn new(pid: i32, ran: usize, all: usize) -> Self {
-        Self { pid, is_one: ran >= QUEUE_LEN_MIN && ran > all / 2 }
+    pub(crate) fn new(pid: i32, ran: usize, all: usize) -> Self {
+        Self { pid, is_ordered: ran >= QUEUE_LEN_MIN && ran > all / 2 }
     }
 
     /// A key by which threads sort into the order in which they have to go back: those that ran come first, the one that was
     /// stopped last at their head.
-    pub(super) fn place(&self, thread: &Tracee) -> impl Ord + use<> {
-        let ran = thread.stands() && thread.is_running();
-        let stopped = if self.is_one && ran { proc::last_turn(self.pid, thread.tid) } else { None };
+    pub(crate) fn place(&self, thread: &Tracee) -> impl Ord + use<> {
+        let ran = thread.is_stopped() && thread.is_running();
+        let stopped = if self.is_ordered && ran { proc::last_run_ns(self.pid, thread.tid) } else { None };
         (!ran, Reverse(stopped))
     }
 }
@@ -45,12 +45,12 @@ mod tests {
     use std::sync::mpsc;
 
     use super::*;
-    use crate::cpus::stay_on_one_processor;
+    use crate::cpus::pin_to_one_cpu;
     use crate::sys;
     use crate::tracee::Stop;
 
     /// A thread that stands, `has_run` or in a system call.
-    fn standing(tid: i32, has_run: bool) -> Tracee {
+    fn stopped(tid: i32, has_run: bool) -> Tracee {
         let mut thread = Tracee::new(tid);
         thread.stop = Some(Stop::Event);
         thread.registers.orig_rax = if has_run { u64::MAX } else { 0 };
@@ -59,9 +59,9 @@ mod tests {
     }
 
     #[test]
-    fn who_was_stopped_last_goes_back_first_and_who_slept_comes_behind() {
+    fn running_threads_resume_in_reverse_order_before_blocked_ones() {
         // The clocks of two processors' queues may differ by more than a turn takes.
-        stay_on_one_processor();
+        pin_to_one_cpu();
         let pid = std::process::id() as i32;
         let (done, ended) = mpsc::channel();
         let mut turns = Vec::new();
@@ -87,13 +87,13 @@ mod tests {
         };
         let order = [3, 1, 7, 0, 5, 2, 6, 4];
         order.into_iter().for_each(has_turn);
-        if proc::last_turn(pid, tids[0]).is_none() {
+        if proc::last_run_ns(pid, tids[0]).is_none() {
             return; // A kernel that does not say it.
         }
 
-        let queue = Queue::new(pid, QUEUE_LEN_MIN, QUEUE_LEN_MIN + 1);
-        let mut threads: Vec<_> = tids.iter().map(|tid| standing(*tid, true)).collect();
-        threads.insert(0, standing(sys::thread_id(), false));
+        let queue = ResumeOrder::new(pid, QUEUE_LEN_MIN, QUEUE_LEN_MIN + 1);
+        let mut threads: Vec<_> = tids.iter().map(|tid| stopped(*tid, true)).collect();
+        threads.insert(0, stopped(sys::thread_id(), false));
         threads.sort_by_cached_key(|thread| queue.place(thread));
         let sorted: Vec<_> = threads.iter().map(|thread| thread.tid).collect();
 
@@ -102,9 +102,9 @@ mod tests {
     }
 
     #[test]
-    fn a_few_that_ran_among_many_that_slept_are_no_queue() {
-        let is_one = |ran, all| Queue::new(0, ran, all).is_one;
-        assert!(is_one(64, 64) && is_one(33, 64));
-        assert!(!is_one(32, 64) && !is_one(7, 7));
+    fn few_running_threads_are_not_ordered() {
+        let is_ordered = |ran, all| ResumeOrder::new(0, ran, all).is_ordered;
+        assert!(is_ordered(64, 64) && is_ordered(33, 64));
+        assert!(!is_ordered(32, 64) && !is_ordered(7, 7));
     }
 }
