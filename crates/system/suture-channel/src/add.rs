@@ -1,42 +1,35 @@
-//! Putting something into a channel. It becomes public with the next publication, and not before.
+//! Stages bundles and the trust policy. They become public with the next publication.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::content::{Added, policy_target, put};
 use crate::limits::{POLICY_FILES_MAX, POLICY_LEN_MAX};
 use crate::name::{self, Kind, STATEMENTS};
 use crate::padded_archive::Packed;
-use crate::policy::{self, kept};
-use crate::refusals::Court;
+use crate::policy::{self, staged};
+use crate::refusals::RefusalStore;
 use crate::seal::{self, Embargo};
-use crate::{ChannelDir, ChannelError, Rejection, channel_dir, directories, embargo_record};
+use crate::{ChannelDir, ChannelError, Rejection, channel_dir, embargo_record, lock};
 
-/// What was put into the channel.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Added {
-    /// Names in the channel, as everyone will see them.
-    pub names: Vec<String>,
-    /// Names that are taken out with the next publication.
-    pub replaced: Vec<String>,
-}
-
-/// The directory in it that has the rules.
+/// The subdirectory of a trust directory that holds the rules.
 const POLICY_RULES: &str = "policy";
-/// What is in the directory and about one machine alone.
+/// The machine-specific file of a trust directory. It is not published.
 const POLICY_NODE: &str = "node.toml";
-/// What is beside the rules and for those alone who write them.
+/// The directory with tests of the rules. It is not published.
 const POLICY_TESTS: &str = "tests";
 
-/// Puts a bundle and the statements about it into the channel, encrypted if it is under embargo. A bundle of the same name
-/// is replaced.
+/// Puts a bundle and the statements about it into the channel, encrypted if it is under embargo. A
+/// bundle of the same name is replaced.
 ///
 /// # Errors
-/// The name is none, a refusal that is known is not among the statements ([`Rejection::RefusalDropped`]), a line of them can't be
-/// judged ([`Rejection::Doubtful`]), it was put in under embargo before ([`Rejection::UnderEmbargo`], [`Rejection::Shortened`]), it is
-/// under embargo and public already, it is too long to be encrypted, or the directory can't be written.
+/// The name is invalid, or the directory can't be written. The statements omit a known refusal
+/// ([`Rejection::RefusalDropped`]) or have an unverifiable line ([`Rejection::Doubtful`]). An
+/// earlier embargo forbids it ([`Rejection::UnderEmbargo`], [`Rejection::Shortened`]). A bundle to
+/// be embargoed is already public, or too long to encrypt.
 pub fn add_bundle(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     name: &str,
     bundle: &[u8],
     statements: Option<&[u8]>,
@@ -50,25 +43,25 @@ pub fn add_bundle(
     {
         return Err(input("it is the name of a file of statements, or too long for one".to_owned()));
     }
-    let _lock = place.lock()?;
+    let _lock = lock::acquire(dir)?;
     if embargo.is_none() {
-        refuse_sealed(place, name, bundle)?;
+        refuse_sealed(dir, name, bundle)?;
     }
-    Court::open(place)?.keep(name, bundle, statements.unwrap_or_default())?;
+    RefusalStore::open(dir)?.keep(name, bundle, statements.unwrap_or_default())?;
     let mut files = vec![Packed { name: name.to_owned(), content: bundle.to_vec() }];
     let statements =
         statements.map(|content| Packed { name: format!("{name}{STATEMENTS}"), content: content.to_vec() });
     files.extend(statements);
     match embargo {
-        Some(embargo) => seal::add(place, name, &files, embargo),
-        None => add_clear(place, name, &files),
+        Some(embargo) => seal::add(dir, name, &files, embargo),
+        None => add_clear(dir, name, &files),
     }
 }
 
-/// What was put in under embargo is not put in beside that in the clear: `reveal` does that, at its time or with a reason.
-fn refuse_sealed(place: &ChannelDir, name: &str, bundle: &[u8]) -> Result<(), ChannelError> {
+/// Refuses to add an embargoed bundle in the clear. Only `reveal` may do that.
+fn refuse_sealed(dir: &ChannelDir, name: &str, bundle: &[u8]) -> Result<(), ChannelError> {
     let digest = embargo_record::sha256(bundle);
-    let found = embargo_record::records(place)?.into_iter().find(|(entry, record)| {
+    let found = embargo_record::records(dir)?.into_iter().find(|(entry, record)| {
         (entry.in_content && record.name == name) || (record.holds() && record.bundle_sha256() == digest)
     });
     match found {
@@ -77,33 +70,27 @@ fn refuse_sealed(place: &ChannelDir, name: &str, bundle: &[u8]) -> Result<(), Ch
     }
 }
 
-/// Puts the files of a trust policy into the channel, instead of those that were there: `root.toml` and `policy/*.cedar` of a
-/// trust directory. What is about one machine alone (`node.toml`) and example cases (`policy/tests`) stay behind.
+/// Replaces the staged trust policy with `root.toml` and `policy/*.cedar` of a trust directory. The
+/// machine-specific `node.toml` and `policy/tests` are left out.
 ///
 /// # Errors
-/// The directory holds something else than a trust policy, one that nodes can't use, or can't be read; or the channel's
-/// can't be written.
-pub fn add_policy(place: &ChannelDir, directory: &Path) -> Result<Added, ChannelError> {
+/// `directory` is unreadable or holds no usable trust policy, or the channel can't be written.
+pub fn add_policy(dir: &ChannelDir, directory: &Path) -> Result<Added, ChannelError> {
     let files = policy_files(directory)?;
     policy::check(&files).map_err(|why| {
         ChannelError::input(format!("the trust policy `{}`", directory.display()), why, policy::HELP)
     })?;
-    let _lock = place.lock()?;
+    let _lock = lock::acquire(dir)?;
     let mut replaced: BTreeSet<String> =
-        kept::read(place).unwrap_or_default().into_keys().map(target).collect();
-    replaced.extend(kept::strays(place)?);
-    kept::replace(place, &files)?;
-    let names: Vec<String> = files.into_keys().map(target).collect();
+        staged::read(dir).unwrap_or_default().into_keys().map(policy_target).collect();
+    replaced.extend(staged::strays(dir)?);
+    staged::replace(dir, &files)?;
+    let names: Vec<String> = files.into_keys().map(policy_target).collect();
     replaced.retain(|name| !names.contains(name));
     Ok(Added { names, replaced: replaced.into_iter().collect() })
 }
 
-/// The name of a file of the trust policy in the channel.
-fn target(name: String) -> String {
-    Kind::Policy(name).target()
-}
-
-/// Its files by name.
+/// Reads the policy files of a trust directory, by name.
 fn policy_files(directory: &Path) -> Result<policy::Files, ChannelError> {
     let mut files = policy::Files::new();
     let rules = directory.join(POLICY_RULES);
@@ -138,7 +125,7 @@ fn policy_files(directory: &Path) -> Result<policy::Files, ChannelError> {
         }
     }
     if has_rules && files.len() == 1 {
-        // Silently, nodes would go by the default rules.
+        // Nodes would silently fall back to the default rules.
         return Err(no_policy(directory, format!("`{POLICY_RULES}` has no rules in it")));
     }
     Ok(files)
@@ -169,56 +156,19 @@ fn no_policy(directory: &Path, why: String) -> ChannelError {
     ChannelError::input(format!("the trust policy `{}`", directory.display()), why, help)
 }
 
-pub(crate) fn add_clear(place: &ChannelDir, name: &str, files: &[Packed]) -> Result<Added, ChannelError> {
+pub(crate) fn add_clear(dir: &ChannelDir, name: &str, files: &[Packed]) -> Result<Added, ChannelError> {
     let mut names = Vec::new();
     for file in files {
         let kind = Kind::Bundle(file.name.clone());
-        put(place, &kind, &file.content)?;
+        put(dir, &kind, &file.content)?;
         names.push(kind.target());
     }
-    // Statements about what was there before say nothing about what is there now.
+    // Statements about the replaced bundle don't apply to the new one.
     let statements = Kind::Bundle(format!("{name}{STATEMENTS}")).target();
     let mut replaced = Vec::new();
-    if !names.contains(&statements) && place.content().join(&statements).exists() {
-        channel_dir::remove(&place.content().join(&statements))?;
+    if !names.contains(&statements) && dir.content().join(&statements).exists() {
+        channel_dir::remove(&dir.content().join(&statements))?;
         replaced.push(statements);
     }
     Ok(Added { names, replaced })
-}
-
-/// Names of all files that the next publication will contain.
-pub(crate) fn content_names(place: &ChannelDir) -> Result<Vec<String>, ChannelError> {
-    let mut names = content_files(place)?;
-    names.extend(kept::read(place)?.into_keys().map(target));
-    names.sort();
-    names.dedup();
-    Ok(names)
-}
-
-/// Names of all files in `content`.
-pub(crate) fn content_files(place: &ChannelDir) -> Result<Vec<String>, ChannelError> {
-    let entries = directories::entries(&place.content())?;
-    let names = entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned());
-    let mut names: Vec<String> = names.filter(|name| !name.starts_with('.')).collect();
-    names.sort();
-    Ok(names)
-}
-
-/// Links lead to files that nobody has put into the channel; what is no file has no content to sign.
-pub(crate) fn check_content(place: &ChannelDir) -> Result<(), ChannelError> {
-    let directory = place.content();
-    for name in content_files(place)? {
-        let path = directory.join(&name);
-        let kind = path.symlink_metadata().map_err(ChannelError::at(&path))?.file_type();
-        if !kind.is_file() {
-            let what = if kind.is_symlink() { "it is a link" } else { "it is no file" };
-            let help = "remove it; only `suture channel add` puts files there";
-            return Err(ChannelError::input(format!("`{}`", path.display()), what, help));
-        }
-    }
-    Ok(())
-}
-
-pub(crate) fn put(place: &ChannelDir, kind: &Kind, content: &[u8]) -> Result<(), ChannelError> {
-    channel_dir::replace(&place.content().join(kind.target()), content)
 }

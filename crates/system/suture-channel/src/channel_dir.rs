@@ -1,43 +1,42 @@
-//! The directory in which a channel is kept by those who publish it. Only `public` is for others.
+//! The publisher's channel directory. Only `public` is served.
 //!
 //! ```text
 //! channel.toml          settings: lifetimes, and the keys of the patch team
 //! pending/root.json     a root that is not yet published
 //! pending/publication.json  files of a publication that is going on, or was cut short
-//! content/              the bundles that the next publication will contain, under their names in the channel
+//! content/              bundles staged for the next publication, by their channel names
 //! policy.json           the trust policy that it will contain
-//! embargo/              what is under embargo, in the clear: mode 0700
-//! refusals/             refusals that the channel was told of, by the digest of the bundle: mode 0700
+//! embargo/              embargoed bundles, in the clear: mode 0700
+//! refusals/             known refusals, by the digest of the bundle: mode 0700
 //! public/metadata/      1.root.json … timestamp.json
 //! public/targets/       SHA256.NAME
 //! ```
 
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read as _, Write as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use suture_trust::TrustRoot;
 
-use crate::limits::{FILE_LEN_MAX, KEY_FILE_LEN_MAX};
-use crate::name::Kind;
-use crate::policy::kept;
-use crate::{ChannelError, Keys, Lifetimes, Role, cleanup, directories, metadata};
+use crate::limits::KEY_FILE_LEN_MAX;
+use crate::{ChannelError, Keys, Lifetimes, Role, directories};
 
 /// A channel's directory.
 #[derive(Debug, Clone)]
 pub struct ChannelDir {
     directory: PathBuf,
-    /// Whom those believe who keep it: whose refusals count.
+    /// The publisher's trust root, which decides whose refusals count.
     trust: Option<TrustRoot>,
 }
 
-/// What `channel.toml` says.
+/// The content of `channel.toml`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Settings {
     pub(crate) schema: u32,
-    /// How long metadata is good for.
+    /// The validity period of each role's metadata.
     pub(crate) expires: Lifetimes,
     /// The patch team.
     pub(crate) patches: Keys,
@@ -56,7 +55,7 @@ impl ChannelDir {
         Self { directory: directory.to_owned(), trust: None }
     }
 
-    /// The same, kept by those who believe whom `trust` names. Whom the channel's own trust policy names is believed as well.
+    /// Sets the publisher's trust root. Signers in the channel's own trust policy are trusted too.
     #[must_use]
     pub fn believing(self, trust: Option<TrustRoot>) -> Self {
         Self { trust, ..self }
@@ -66,7 +65,7 @@ impl ChannelDir {
         self.trust.as_ref()
     }
 
-    /// What a web server serves.
+    /// The directory that a web server serves.
     pub fn public(&self) -> PathBuf {
         self.directory.join("public")
     }
@@ -74,23 +73,6 @@ impl ChannelDir {
     /// The root that waits for signatures or for being published.
     pub fn pending_root(&self) -> PathBuf {
         self.directory.join("pending/root.json")
-    }
-
-    /// The SHA-256 of a file that the next publication will contain, in hexadecimal digits; `None` if it is not there.
-    ///
-    /// # Errors
-    /// It can't be read.
-    pub fn content_sha256(&self, name: &str) -> Result<Option<String>, ChannelError> {
-        let content = self.read_content(name)?;
-        Ok(content.map(|content| metadata::sha256(&metadata::target(&content))))
-    }
-
-    /// A file that the next publication will contain.
-    pub(crate) fn read_content(&self, name: &str) -> Result<Option<Vec<u8>>, ChannelError> {
-        match Kind::parse(name) {
-            Ok(Kind::Policy(file)) => Ok(kept::read(self)?.remove(&file)),
-            _ => read(&self.content().join(name), FILE_LEN_MAX),
-        }
     }
 
     pub(crate) fn directory(&self) -> &Path {
@@ -131,20 +113,11 @@ impl ChannelDir {
                 "name another directory",
             ));
         }
-        directories::create(self)?;
+        create_directories(self)?;
         self.lock_file()
     }
 
-    /// Waits until nobody else changes the channel, and takes away what those have left who did not get to their end.
-    pub(crate) fn lock(&self) -> Result<Lock, ChannelError> {
-        self.settings()?;
-        let lock = self.lock_file()?;
-        directories::complete(self)?;
-        cleanup::clear(self)?;
-        Ok(lock)
-    }
-
-    fn lock_file(&self) -> Result<Lock, ChannelError> {
+    pub(crate) fn lock_file(&self) -> Result<Lock, ChannelError> {
         let path = self.directory.join(".lock");
         let file = File::options().create(true).truncate(false).write(true).open(&path);
         let file = file.map_err(ChannelError::at(&path))?;
@@ -200,7 +173,7 @@ pub(crate) fn read(path: &Path, limit: u64) -> Result<Option<Vec<u8>>, ChannelEr
     Ok(Some(content))
 }
 
-/// Writes a file as a whole or not at all, and lets everyone read it whom the umask lets.
+/// Writes a file atomically, readable by everyone as far as the umask allows.
 pub(crate) fn replace(path: &Path, content: &[u8]) -> Result<(), ChannelError> {
     suture_fs::replace(path, |file| file.write_all(content)).map_err(ChannelError::at(path))
 }
@@ -211,4 +184,35 @@ pub(crate) fn remove(path: &Path) -> Result<(), ChannelError> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(ChannelError::at(path)(error)),
         _ => Ok(()),
     }
+}
+
+fn create_directories(dir: &ChannelDir) -> Result<(), ChannelError> {
+    for directory in [dir.metadata(), dir.targets(), dir.content(), dir.directory().join("pending")] {
+        fs::create_dir_all(&directory).map_err(ChannelError::at(&directory))?;
+    }
+    let embargo = dir.embargo();
+    DirBuilder::new().recursive(true).mode(0o700).create(&embargo).map_err(ChannelError::at(&embargo))
+}
+
+/// Recreates the empty directories that a copy lacks. A missing `content` is an error once files
+/// are public: the next publication would withdraw every patch.
+pub(crate) fn restore_directories(dir: &ChannelDir) -> Result<(), ChannelError> {
+    let content = dir.content();
+    if !content.exists() && !directories::entries(&dir.targets())?.is_empty() {
+        return Err(ChannelError::input(
+            format!("`{}`", content.display()),
+            "it is missing, though files of it have been published",
+            "bring it back from a copy of the channel",
+        ));
+    }
+    create_directories(dir)
+}
+
+/// Names of all files in `content`.
+pub(crate) fn content_files(dir: &ChannelDir) -> Result<Vec<String>, ChannelError> {
+    let entries = directories::entries(&dir.content())?;
+    let names = entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned());
+    let mut names: Vec<String> = names.filter(|name| !name.starts_with('.')).collect();
+    names.sort();
+    Ok(names)
 }

@@ -1,8 +1,8 @@
-//! What is left by those who did not get to their end: files under temporary names, and those of a publication that failed. Nobody
-//! is told of them, and a web server would serve them all the same, for ever.
+//! Removes temporary files and the files of failed publications. No metadata lists them, but a web
+//! server would serve them forever.
 //!
-//! What a publication is about to write is noted before, so that what is taken away is exactly that. What was public once is left
-//! alone: clients may be fetching it.
+//! A publication first writes a journal of its files, so that exactly those are removed. Files that
+//! were ever public stay, because clients may be fetching them.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -10,14 +10,14 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::carry_out::Write;
 use crate::limits::TARGETS_LEN_MAX;
+use crate::planned_write::Write;
 use crate::published::Published;
 use crate::{ChannelDir, ChannelError, Role, channel_dir};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Note {
+struct Journal {
     schema: u32,
     /// Names in `public/metadata`.
     metadata: BTreeSet<String>,
@@ -26,17 +26,18 @@ struct Note {
 }
 
 const SCHEMA: u32 = 1;
-/// Longest note, in bytes: more than the names of the most files.
-const NOTE_LEN_MAX: u64 = 2 * TARGETS_LEN_MAX;
+/// Longest journal, in bytes: enough for the maximum number of files.
+const JOURNAL_LEN_MAX: u64 = 2 * TARGETS_LEN_MAX;
 
-/// Notes what is about to be written. Timestamp and root are not among it: where they are the publication is public, or about to be.
-pub(crate) fn note(place: &ChannelDir, writes: &[Write]) -> Result<(), ChannelError> {
+/// Journals the files about to be written. Timestamp and root are left out: once they exist, the
+/// publication is public or about to be.
+pub(crate) fn write_journal(dir: &ChannelDir, writes: &[Write]) -> Result<(), ChannelError> {
     let writes = writes.iter().filter(|write| !write.is_timestamp() && !write.is_root());
     let (targets, metadata): (Vec<&Write>, Vec<_>) =
-        writes.partition(|write| write.path.starts_with(place.targets()));
-    let note = Note { schema: SCHEMA, metadata: names(&metadata), targets: names(&targets) };
-    let path = file(place);
-    let text = serde_json::to_vec(&note)
+        writes.partition(|write| write.path.starts_with(dir.targets()));
+    let journal = Journal { schema: SCHEMA, metadata: names(&metadata), targets: names(&targets) };
+    let path = file(dir);
+    let text = serde_json::to_vec(&journal)
         .map_err(|error| ChannelError::input(format!("`{}`", path.display()), error, ""))?;
     channel_dir::replace(&path, &text)
 }
@@ -46,16 +47,16 @@ fn names(writes: &[&Write]) -> BTreeSet<String> {
     names.map(|name| name.to_string_lossy().into_owned()).collect()
 }
 
-/// The publication that was noted is complete.
-pub(crate) fn forget(place: &ChannelDir) -> Result<(), ChannelError> {
-    channel_dir::remove(&file(place))
+/// Removes the journal.
+pub(crate) fn forget(dir: &ChannelDir) -> Result<(), ChannelError> {
+    channel_dir::remove(&file(dir))
 }
 
-/// Takes away what is left. The lock says that nobody is writing.
-pub(crate) fn clear(place: &ChannelDir) -> Result<(), ChannelError> {
-    let own = place.directory();
+/// Removes leftover files. The caller holds the lock, so nobody is writing them.
+pub(crate) fn clear(dir: &ChannelDir) -> Result<(), ChannelError> {
+    let own = dir.directory();
     let pending = own.join("pending");
-    for directory in [own.to_owned(), pending, place.content(), place.metadata(), place.targets()] {
+    for directory in [own.to_owned(), pending, dir.content(), dir.metadata(), dir.targets()] {
         let entries = fs::read_dir(&directory).into_iter().flatten().flatten();
         for entry in
             entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(channel_dir::UNFINISHED))
@@ -63,35 +64,36 @@ pub(crate) fn clear(place: &ChannelDir) -> Result<(), ChannelError> {
             channel_dir::remove(&entry.path())?;
         }
     }
-    let path = file(place);
-    let Some(text) = channel_dir::read(&path, NOTE_LEN_MAX)? else { return Ok(()) };
-    let note: Note = serde_json::from_slice(&text).map_err(|error| {
+    let path = file(dir);
+    let Some(text) = channel_dir::read(&path, JOURNAL_LEN_MAX)? else { return Ok(()) };
+    let journal: Journal = serde_json::from_slice(&text).map_err(|error| {
         let help = "remove it, and look into `public` for what `suture channel show` does not list";
         ChannelError::input(format!("`{}`", path.display()), error, help)
     })?;
-    take_back(place, &note)?;
-    forget(place)
+    roll_back(dir, &journal)?;
+    forget(dir)
 }
 
-/// Takes away what the channel does not show.
-fn take_back(place: &ChannelDir, note: &Note) -> Result<(), ChannelError> {
-    let published = Published::read(place)?;
+/// Discards the journaled files that the published metadata doesn't list.
+fn roll_back(dir: &ChannelDir, journal: &Journal) -> Result<(), ChannelError> {
+    let published = Published::read(dir)?;
     let shown: BTreeSet<String> =
         published.files().into_iter().map(|(name, sha256)| format!("{sha256}.{name}")).collect();
-    for name in note.targets.iter().filter(|name| !shown.contains(*name)) {
-        channel_dir::remove(&inside(&place.targets(), name))?;
+    for name in journal.targets.iter().filter(|name| !shown.contains(*name)) {
+        channel_dir::remove(&inside(&dir.targets(), name))?;
     }
     let shown: BTreeSet<String> = [Role::Targets, Role::Snapshot, Role::Patches]
         .into_iter()
         .filter_map(|role| Some(format!("{}.{role}.json", published.version(role)?)))
         .collect();
-    for name in note.metadata.iter().filter(|name| !shown.contains(*name)) {
-        empty(&inside(&place.metadata(), name))?;
+    for name in journal.metadata.iter().filter(|name| !shown.contains(*name)) {
+        empty(&inside(&dir.metadata(), name))?;
     }
     Ok(())
 }
 
-/// The file stays: its version is not given to another one, which caches would take for it.
+/// Truncates a metadata file. It stays so that its version isn't reused, which would confuse
+/// caches.
 fn empty(path: &Path) -> Result<(), ChannelError> {
     if !path.is_file() {
         return Ok(());
@@ -100,11 +102,11 @@ fn empty(path: &Path) -> Result<(), ChannelError> {
     emptied.map_err(ChannelError::at(path))
 }
 
-/// A name never leads out of the directory, whoever has written the note.
+/// Joins `name` to `directory` so that even a forged journal can't escape it.
 fn inside(directory: &Path, name: &str) -> PathBuf {
     directory.join(Path::new(name).file_name().unwrap_or_default())
 }
 
-pub(crate) fn file(place: &ChannelDir) -> PathBuf {
-    place.directory().join("pending/publication.json")
+pub(crate) fn file(dir: &ChannelDir) -> PathBuf {
+    dir.directory().join("pending/publication.json")
 }

@@ -1,9 +1,9 @@
-//! Encryption of what must not be known yet: `age` (age-encryption.org/v1) to the recipients named.
+//! Encrypts embargoed bundles to named recipients with `age` (age-encryption.org/v1).
 //!
-//! The name that the world sees is 128 random bits, and the length is that of the size class, so neither can be
-//! derived from the content. What the world does see: that there is something, when it came, its size class, and, by
-//! the length of the age header, about how many recipients there are (age adds a stanza of random length). An `ssh-ed25519` recipient also shows 32 bits of
-//! the digest of its key, as age specifies; an `age1…` recipient shows nothing.
+//! The public name is 128 random bits, and the length is padded to a size class. An observer learns
+//! that a bundle exists, when it appeared, and its size class. The length of the age header gives
+//! the rough number of recipients (age adds a stanza of random length). An `ssh-ed25519` recipient
+//! also leaks 32 bits of its key's digest, as age specifies. An `age1…` recipient leaks nothing.
 
 use std::io::{self, Read as _, Write as _};
 use std::str::FromStr as _;
@@ -14,16 +14,16 @@ use ssh_key::{Kdf, LineEnding, PrivateKey};
 use crate::limits::{BCRYPT_ROUNDS_MAX, FILE_LEN_MAX, RECIPIENTS_MAX};
 use crate::{ChannelError, padded_archive};
 
-/// Whom a bundle is encrypted to.
+/// The recipients of an encrypted bundle.
 pub struct Recipients(Vec<(String, Box<dyn Recipient + Send>)>);
 
-/// Keys that open what is encrypted to them.
+/// Private keys that decrypt embargoed bundles.
 #[derive(Default)]
 pub struct Identities(Vec<Box<dyn Identity>>);
 
 impl Recipients {
-    /// Reads recipients, one a line: `age1…` or an OpenSSH `ssh-ed25519` public key; empty lines and `#` comments are
-    /// skipped.
+    /// Reads recipients, one a line: `age1…` or an OpenSSH `ssh-ed25519` public key; empty lines
+    /// and `#` comments are skipped.
     ///
     /// # Errors
     /// A line is neither, or there is none, or there are too many.
@@ -57,7 +57,7 @@ impl Recipients {
         Ok(Self(recipients))
     }
 
-    /// As they were written.
+    /// The recipients as they were written.
     pub fn lines(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(|(line, _)| line.as_str())
     }
@@ -112,7 +112,7 @@ fn open_key(text: &[u8], passphrase: Option<&[u8]>) -> Result<PrivateKey, String
     key.decrypt(passphrase).map_err(|_| "the passphrase is not the right one".to_owned())
 }
 
-/// A name that says nothing: 128 random bits.
+/// Generates an opaque name: 128 random bits.
 pub(crate) fn opaque_name() -> Result<String, ChannelError> {
     let mut random = [0; 16];
     getrandom::getrandom(&mut random).map_err(|error| ChannelError::Failed {
@@ -135,13 +135,14 @@ pub(crate) fn seal(plain: &[u8], recipients: &Recipients) -> Result<Vec<u8>, Cha
     Ok(sealed)
 }
 
-/// How people say the size class of what is encrypted: its overhead is far less than half of it.
+/// Formats the size class of a ciphertext. Rounding down works, as the overhead is far below half
+/// the class.
 pub(crate) fn class_of_sealed(length: u64) -> String {
     let below = length.checked_ilog2().map_or(0, |exponent| 1 << exponent);
     padded_archive::class_name(below)
 }
 
-/// Decrypts; `None` if it is for others.
+/// Decrypts a file. Returns `None` if no identity matches.
 ///
 /// # Errors
 /// It is damaged, or no age file.
@@ -193,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_damaged_is_refused() {
+    fn damaged_ciphertext_is_refused() {
         let (recipient, identities) = identity();
         let sealed = seal(b"secret", &Recipients::parse(&recipient).unwrap()).unwrap();
         for at in 0..sealed.len() {
@@ -205,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn recipients_that_are_none() {
+    fn invalid_recipients_are_refused() {
         for text in ["", "# nobody", "age1xyz", "ssh-rsa AAAA", "ssh-ed25519 AAAA", "AGE-SECRET-KEY-1", "bob"]
         {
             assert!(Recipients::parse(text).is_err(), "{text}");

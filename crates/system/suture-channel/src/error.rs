@@ -1,5 +1,5 @@
-//! Why something about a channel can't be done. Bad input, a world that fails, and a refusal for want of trust are
-//! three things: they end with different exit codes, and only the last one is about an attack.
+//! Channel errors: bad input, system or network failures, and trust rejections. Each kind has its
+//! own exit code, and only a rejection suggests an attack.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,26 +9,26 @@ use thiserror::Error;
 
 use crate::Role;
 
-/// Why it was not done.
+/// Why a channel operation failed.
 #[derive(Debug, Error)]
 pub enum ChannelError {
-    /// What was offered can't be trusted.
+    /// A trust check failed.
     #[error(transparent)]
     Refused(#[from] Rejection),
-    /// Something that was given can't be used.
+    /// An input can't be used.
     #[error("{what}: {why}")]
     Input {
-        /// What was given.
+        /// The input.
         what: String,
-        /// What is wrong with it.
+        /// The defect.
         why: String,
-        /// What to do, one sentence; may be empty.
+        /// The remedy, in one sentence. May be empty.
         help: String,
     },
     /// A file or the system fails.
     #[error("{what}: {source}")]
     Failed {
-        /// What was being done.
+        /// The operation or file that failed.
         what: String,
         /// Why it failed.
         source: io::Error,
@@ -38,20 +38,20 @@ pub enum ChannelError {
     HalfPublished {
         /// The root.
         root: PathBuf,
-        /// What went wrong.
+        /// The cause.
         why: String,
     },
-    /// A server does not give what is asked of it.
+    /// A download failed.
     #[error("`{url}` can't be fetched: {why}")]
     Unreachable {
-        /// What was asked for.
+        /// The requested URL.
         url: String,
-        /// What came instead.
+        /// The cause.
         why: String,
     },
 }
 
-/// Why what was offered can't be trusted.
+/// Why a trust check failed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Rejection {
     /// Rollback attack: something older than what is known (TUF 5.3.5, 5.4.3, 5.5.5).
@@ -59,17 +59,17 @@ pub enum Rejection {
         "rollback: version {offered} of the {role} metadata is offered, and version {known} has been seen before"
     )]
     Rollback {
-        /// Whose metadata.
+        /// The role.
         role: String,
-        /// What is offered.
+        /// The offered version.
         offered: u64,
-        /// What has been seen.
+        /// The version seen before.
         known: u64,
     },
     /// A role that was there is gone (TUF 5.5.5).
     #[error("rollback: the snapshot does not list the {role} metadata, which belongs to the channel")]
     RoleDropped {
-        /// Which.
+        /// The role.
         role: String,
     },
     /// Freeze attack, or nobody has refreshed the channel (TUF 5.3.10, 5.4.4, 5.5.6, 5.6.6).
@@ -77,26 +77,28 @@ pub enum Rejection {
         "freeze: the {role} metadata expired at {expired}, and it is {now} now: either someone holds newer metadata back, or nobody has refreshed the channel"
     )]
     Expired {
-        /// Whose metadata.
+        /// The role.
         role: String,
-        /// Until when it was good.
+        /// The expiry time.
         expired: Timestamp,
         /// The time by the caller's clock.
         now: Timestamp,
     },
-    /// Mix-and-match: metadata of another version than what the snapshot or timestamp names (TUF 5.5.4, 5.6.4).
+    /// Mix-and-match: metadata of another version than what the snapshot or timestamp names (TUF
+    /// 5.5.4, 5.6.4).
     #[error(
         "mix-and-match: the {role} metadata has version {offered}, and version {expected} belongs to this snapshot"
     )]
     Mixed {
-        /// Whose metadata.
+        /// The role.
         role: String,
-        /// What is offered.
+        /// The offered version.
         offered: u64,
-        /// What belongs here.
+        /// The expected version.
         expected: u64,
     },
-    /// Mix-and-match: a metadata file that is not the one that the snapshot or timestamp names (TUF 5.5.2, 5.6.2).
+    /// Mix-and-match: a metadata file that is not the one that the snapshot or timestamp names (TUF
+    /// 5.5.2, 5.6.2).
     #[error(
         "mix-and-match: `{file}` is not the file that belongs here: its SHA-256 is {found}, and {expected} is listed"
     )]
@@ -113,7 +115,7 @@ pub enum Rejection {
         "the {role} metadata has {valid} good signatures by keys of that role, and {threshold} are needed"
     )]
     Threshold {
-        /// Whose metadata.
+        /// The role.
         role: String,
         /// Good signatures.
         valid: u64,
@@ -138,14 +140,14 @@ pub enum Rejection {
         /// The most that it may have, in bytes.
         limit: u64,
     },
-    /// More than a channel may ask for.
+    /// The channel exceeds a limit.
     #[error("the channel has {what} {found}, at most {limit} are accepted")]
     TooMuch {
-        /// What.
+        /// The limited quantity.
         what: &'static str,
-        /// How much.
+        /// Its value.
         found: u64,
-        /// How much is accepted.
+        /// The limit.
         limit: u64,
     },
     /// A delegated key was used outside what was delegated to it (TUF 5.6.7).
@@ -159,20 +161,20 @@ pub enum Rejection {
     /// Metadata that can't be read.
     #[error("the {role} metadata can't be read: {why}")]
     Malformed {
-        /// Whose metadata.
+        /// The role.
         role: String,
-        /// What is wrong.
+        /// The defect.
         why: String,
     },
-    /// The pinned root does not hold by itself.
+    /// The pinned root is malformed or not properly self-signed.
     #[error("the pinned root can't be trusted: {0}")]
     PinnedRoot(String),
-    /// A name that leads elsewhere.
+    /// A name that is not a safe file name.
     #[error("`{name}` is no name for a file of a channel: {why}")]
     UnsafeName {
         /// The name.
         name: String,
-        /// What is wrong with it.
+        /// The defect.
         why: &'static str,
     },
     /// The clock was set back, which would make expired metadata good again.
@@ -180,35 +182,35 @@ pub enum Rejection {
         "the clock shows {now}, and it has shown {seen} before: it was set back, so that nothing can be said about expiry"
     )]
     ClockBack {
-        /// What it shows.
+        /// The current time.
         now: Timestamp,
-        /// What it has shown.
+        /// The latest time seen before.
         seen: Timestamp,
     },
-    /// An encrypted bundle is for this identity and does not hold what it must.
+    /// An encrypted bundle is damaged.
     #[error("the encrypted bundle `{name}` is damaged: {why}")]
     Sealed {
         /// Its public name.
         name: String,
-        /// What is wrong.
+        /// The defect.
         why: String,
     },
     /// Two channels are about to be mixed.
     #[error("{what} is of another channel: its root and that of this one do not lead to each other")]
     OtherChannel {
-        /// What remembers the other one.
+        /// The datastore or output directory that belongs to the other channel.
         what: String,
     },
-    /// What is offered was signed for another channel, which has keys in common with this one.
+    /// The metadata was signed for another channel that shares keys with this one.
     #[error("what `{url}` offers is of another channel: it was signed for one that began with another root")]
     SignedForAnother {
-        /// Where.
+        /// The requested URL.
         url: String,
     },
-    /// The trust policy that has come can't be used by a node.
+    /// A node can't use the fetched trust policy.
     #[error("the trust policy of the channel can't be used: {0}")]
     TrustPolicy(String),
-    /// A bundle is to go without a refusal that its signer has not taken back.
+    /// The statements about a bundle omit a known refusal.
     #[error(
         "`{name}` was refused (`{reason}`), and the statements that would go with it don't have that refusal"
     )]
@@ -218,22 +220,22 @@ pub enum Rejection {
         /// Why it was refused.
         reason: String,
     },
-    /// Among what is said of a bundle may be a refusal that nobody here can judge.
+    /// The statements about a bundle may contain a refusal that can't be verified.
     #[error("among the statements about `{name}` may be a refusal that can't be judged\n{lines}")]
     Doubtful {
         /// The bundle.
         name: String,
-        /// The lines, each with what is wrong with it and whose it may be.
+        /// The lines, each with its defect and its possible signer.
         lines: String,
     },
-    /// What was remembered of refusals has been damaged, or was never genuine.
+    /// The stored refusals are damaged or forged.
     #[error("what was remembered of refusals of `{name}` can't be judged, in `refusals/{file}`\n{lines}")]
     DoubtfulMemory {
         /// The bundle.
         name: String,
         /// The file.
         file: String,
-        /// The lines, each with what is wrong with it and whose it may be.
+        /// The lines, each with its defect and its possible signer.
         lines: String,
     },
     /// Publishing: the keys that were given are not enough.
@@ -256,7 +258,7 @@ pub enum Rejection {
         /// The time by the caller's clock.
         now: Timestamp,
     },
-    /// It is to be in the clear, and was put in under embargo.
+    /// An embargoed bundle is being added in the clear.
     #[error("`{name}` was put into the channel under embargo until {until}")]
     UnderEmbargo {
         /// The bundle.
@@ -271,7 +273,7 @@ pub enum Rejection {
         name: String,
         /// The disclosure time that was declared.
         until: Timestamp,
-        /// The one that is wanted.
+        /// The requested time.
         wanted: Timestamp,
     },
     /// Nodes would get one bundle twice, and refuse both.
@@ -280,10 +282,10 @@ pub enum Rejection {
         /// The bundle.
         name: String,
     },
-    /// Of something under embargo nobody here can say what it is.
+    /// An embargo record is missing or damaged.
     #[error("nobody here can say what is under embargo, or until when\n{lines}")]
     EmbargoUnknown {
-        /// What, each with the reason.
+        /// The affected bundles, each with the reason.
         lines: String,
     },
     /// Anything else that the reader of TUF metadata refuses.
@@ -292,7 +294,7 @@ pub enum Rejection {
 }
 
 impl Rejection {
-    /// A word for scripts.
+    /// A stable code for scripts.
     pub fn code(&self) -> &'static str {
         match self {
             Self::Rollback { .. } | Self::RoleDropped { .. } => "rollback",
@@ -320,7 +322,7 @@ impl Rejection {
         }
     }
 
-    /// How to go on, one sentence.
+    /// The remedy, in one sentence.
     pub fn help(&self) -> &'static str {
         match self {
             Self::KeysMissing { .. } => "give more keys with --key",
@@ -370,7 +372,7 @@ impl Rejection {
 }
 
 impl ChannelError {
-    /// Something that was given can't be used.
+    /// An input can't be used.
     pub(crate) fn input(
         what: impl Into<String>,
         why: impl std::fmt::Display,
@@ -379,14 +381,14 @@ impl ChannelError {
         Self::Input { what: what.into(), why: shown(&why.to_string()), help: help.into() }
     }
 
-    /// A file fails. For `map_err`.
+    /// Attaches `path` to an I/O error. For `map_err`.
     pub(crate) fn at(path: &Path) -> impl FnOnce(io::Error) -> Self {
         let what = format!("`{}`", path.display());
         move |source| Self::Failed { what, source }
     }
 }
 
-/// What somebody else has written, without characters that act on a terminal.
+/// Escapes the control characters of untrusted text, except newlines.
 pub(crate) fn shown(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
@@ -396,7 +398,7 @@ pub(crate) fn shown(text: &str) -> String {
 }
 
 impl Rejection {
-    /// A refusal in somebody else's words.
+    /// Wraps a library's error message as a rejection.
     pub(crate) fn other(why: impl std::fmt::Display) -> Self {
         Self::Other(shown(&why.to_string()))
     }

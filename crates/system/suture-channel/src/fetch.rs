@@ -1,8 +1,8 @@
-//! The consuming side: everything in a channel, verified from a pinned root on, into a directory.
+//! The client: downloads a whole channel into a directory, verified from a pinned root.
 //!
-//! The TUF client workflow (specification, section 5) is `tough`'s, with two things done here: expiry is compared with the time that
-//! comes in, and what is trusted afterwards is kept in one file that is replaced as a whole ([`trusted`]), so that a
-//! client that dies never forgets what it has seen.
+//! `tough` runs the TUF client workflow (specification, section 5), with two exceptions. Expiry is
+//! checked here, against the caller's time. The trusted state is one atomically replaced file
+//! ([`trusted`]), so that a crash never loses it.
 
 mod chain;
 mod delivery;
@@ -23,37 +23,37 @@ use crate::limits::{
     SNAPSHOT_LEN_MAX, TARGETS_LEN_MAX, TIMESTAMP_LEN_MAX, TRIES_MAX,
 };
 use crate::name::Kind;
-use crate::{ChannelError, Identities, Rejection, Role, embargo, identity, metadata, padded_archive, policy};
+use crate::{ChannelError, Identities, Rejection, Role, embargo, metadata, padded_archive, policy};
 
 use chain::Roots;
 use delivery::Directory;
 pub use delivery::{Delivered, Delivery, Fetched, NotForUs, fetched};
 use trusted::Trusted;
 
-/// What to fetch, from where, and what is known beforehand.
+/// The parameters of a fetch.
 pub struct Fetch<'a> {
     /// Where the channel's `public` directory is: `https`, `http` or `file`.
     pub url: &'a Url,
-    /// A root file of the channel that was got by a way that can be trusted.
+    /// A root file of the channel, obtained out of band.
     pub root: &'a [u8],
-    /// Where to remember what was seen; made if it is not there. One channel each.
+    /// The directory for the trusted state of one channel. It is created if missing.
     pub datastore: &'a Path,
-    /// The directory to write; what an earlier fetch has written there is replaced as a whole.
+    /// The output directory. The result of an earlier fetch is replaced atomically.
     pub out: &'a Path,
-    /// What opens bundles under embargo.
+    /// Private keys that decrypt embargoed bundles.
     pub identities: &'a Identities,
     /// The time.
     pub now: Timestamp,
-    /// What is accepted at most.
+    /// The download limits.
     pub limits: Limits,
 }
 
 /// Fetches a channel.
 ///
 /// # Errors
-/// What is offered can't be trusted ([`ChannelError::Refused`]), can't be had, or can't be written. Nothing is
-/// changed in the directory then; what was newly learnt about keys is remembered, and so is metadata that holds, although a file that
-/// it lists does not: nothing older is accepted afterwards (TUF 5.3 to 5.6 come before 5.7).
+/// The channel can't be trusted ([`ChannelError::Refused`]), downloaded or written. The output
+/// directory is then unchanged. New keys and verified metadata are still stored, even if a listed
+/// file is bad. Nothing older is accepted afterwards (TUF 5.3 to 5.6 come before 5.7).
 pub fn fetch(request: &Fetch) -> Result<Delivery, ChannelError> {
     if !matches!(request.url.scheme(), "http" | "https" | "file") {
         let what = format!("the channel `{}`", request.url);
@@ -75,7 +75,7 @@ async fn run(request: &Fetch<'_>) -> Result<Delivery, ChannelError> {
     let transport = transport(request);
     let url = base(request, "metadata");
     let roots = Roots { transport: &transport, url: &url };
-    if let Some(seen) = trusted.stranger()?
+    if let Some(seen) = trusted.unlinked_root()?
         && !roots.connect(seen, trusted.pinned()).await?
     {
         let what = format!("the datastore `{}`", request.datastore.display());
@@ -109,7 +109,7 @@ async fn run(request: &Fetch<'_>) -> Result<Delivery, ChannelError> {
     download(request, &repository, files).await
 }
 
-/// Off-spec: what is signed must be for this channel, whoever else has the same keys.
+/// Off-spec: checks that the metadata names this channel, since another may share its keys.
 async fn check_channel(
     request: &Fetch<'_>,
     trusted: &mut Trusted,
@@ -117,7 +117,8 @@ async fn check_channel(
     roots: &Roots<'_>,
 ) -> Result<(), ChannelError> {
     let (root, targets) = (&repository.root().signed, &repository.targets().signed);
-    let named: Vec<&str> = [&root._extra, &targets._extra].into_iter().filter_map(identity::named).collect();
+    let named: Vec<&str> =
+        [&root._extra, &targets._extra].into_iter().filter_map(metadata::channel_id).collect();
     if named.is_empty() {
         return Ok(());
     }
@@ -125,7 +126,7 @@ async fn check_channel(
         first
     } else {
         let first = roots.first(trusted.pinned()).await?;
-        trusted.begins_with(first.clone());
+        trusted.set_first(first.clone());
         first
     };
     if named.iter().any(|named| *named != first) {
@@ -174,7 +175,8 @@ async fn load(
         .await
 }
 
-/// TUF 5.3.10, 5.4.4, 5.5.6, 5.6.6 and, for delegated roles, 5.6.7: nothing that has expired counts.
+/// TUF 5.3.10, 5.4.4, 5.5.6, 5.6.6 and, for delegated roles, 5.6.7: nothing that has expired
+/// counts.
 fn check_expiry(repository: &Repository, now: Timestamp) -> Result<(), Rejection> {
     let check = |role: &str, expired: Timestamp| {
         if expired > now { Ok(()) } else { Err(Rejection::Expired { role: role.to_owned(), expired, now }) }
@@ -202,7 +204,7 @@ fn each_delegated(
     Ok(())
 }
 
-/// The files of a channel in the order of their names, checked against the limits before a byte of them is asked for.
+/// Lists the channel's files by name and checks the limits before any download.
 fn wanted(
     repository: &Repository,
     limits: &Limits,
@@ -216,7 +218,7 @@ fn wanted(
         if count == limits.files_max {
             return Err(too_much("more files than", count as u64, limits.files_max as u64));
         }
-        // The role that answers for a name, if several list it: the first in the order of delegation (TUF 5.6.7).
+        // If several roles list a name, the first in delegation order wins (TUF 5.6.7).
         let target = top.find_target(name, false);
         let target = target.map_err(|_| Rejection::OutsidePaths { name: name.raw().to_owned() })?;
         let kind = Kind::parse(name.raw())?;
@@ -270,7 +272,7 @@ async fn download(
             policy.insert(name.clone(), content);
         }
     }
-    // A channel may have none, but one that is here is not lost.
+    // A channel may have no policy, but must not withdraw one that was fetched before.
     if !policy.is_empty() || Directory::has_policy(request.out) {
         let root = files.get(&Kind::Policy(policy::ROOT.to_owned())).map(|(_, target)| target);
         let old = request.out.join("trust");

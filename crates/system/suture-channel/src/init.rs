@@ -1,4 +1,4 @@
-//! Founding a channel: the ceremony in which the first root is signed. Nothing is public yet.
+//! Creates a channel and signs its first root. Nothing is public yet.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -8,24 +8,24 @@ use jiff::Timestamp;
 use crate::rotate::{self, RootState};
 use crate::{ChannelDir, ChannelError, Keys, Lifetimes, Role, RoleSigner, metadata};
 
-/// What a channel begins with.
+/// The initial settings of a channel.
 #[derive(Debug, Clone)]
 pub struct Founding {
-    /// How long metadata is good for.
+    /// The validity period of each role's metadata.
     pub lifetimes: Lifetimes,
     /// The keys of all roles.
     pub keys: BTreeMap<Role, Keys>,
 }
 
-/// Makes a channel in a directory, with a root that waits for being published.
+/// Creates a channel with a pending root.
 ///
-/// Root is signed by those of `signers` whose keys are its own; if they are fewer than its threshold, the others sign with
+/// All `signers` with a root key sign it. If they don't reach the threshold, others sign later with
 /// [`crate::rotate()`].
 ///
 /// # Errors
 /// There is a channel already, a role has no keys, or the directory can't be written.
 pub fn init(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     founding: &Founding,
     signers: &[&dyn RoleSigner],
     now: Timestamp,
@@ -40,9 +40,9 @@ pub fn init(
     let patches = keys(Role::Patches)?;
     let named: Vec<(Role, &Keys)> = top.iter().map(|(role, keys)| (*role, keys)).collect();
     let root = metadata::root(NonZeroU64::MIN, founding.lifetimes.root.after(now)?, &named, None)?;
-    let _lock = place.create()?;
-    let state = rotate::put_pending(place, root, Vec::new(), None, signers)?;
-    // Last: with the settings it is a channel.
-    place.write_settings(founding.lifetimes, patches)?;
+    let _lock = dir.create()?;
+    let state = rotate::put_pending(dir, root, Vec::new(), None, signers)?;
+    // Written last, because the settings file marks the directory as a channel.
+    dir.write_settings(founding.lifetimes, patches)?;
     Ok(state)
 }

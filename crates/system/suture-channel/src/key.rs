@@ -1,7 +1,7 @@
 //! Keys of roles: Ed25519, named as OpenSSH names them.
 //!
-//! Whoever publishes needs something that signs ([`RoleSigner`]), not a key: a key file, an agent and a device are each a way,
-//! and none of them is known here.
+//! Publishing needs only a [`RoleSigner`]. This crate doesn't know whether a file, an agent or a
+//! device holds the key.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -56,13 +56,13 @@ impl PublicKey {
         KeyData::Ed25519(Ed25519PublicKey(self.0)).fingerprint(HashAlg::Sha256).to_string()
     }
 
-    /// The key as TUF spells it.
+    /// The key in TUF's format.
     pub(crate) fn tuf(&self) -> Key {
         let keyval = Ed25519Key { public: self.0.to_vec().into(), _extra: HashMap::new() };
         Key::Ed25519 { keyval, scheme: Ed25519Scheme::Ed25519, _extra: HashMap::new() }
     }
 
-    /// The id of [`Self::tuf`]: SHA-256 over its canonical JSON (TUF 4.2), which has this one spelling.
+    /// The id of [`Self::tuf`]: SHA-256 over its canonical JSON (TUF 4.2).
     pub(crate) fn id(&self) -> Decoded<Hex> {
         let canonical = format!(
             r#"{{"keytype":"ed25519","keyval":{{"public":"{}"}},"scheme":"ed25519"}}"#,
@@ -71,7 +71,7 @@ impl PublicKey {
         Sha256::digest(canonical).to_vec().into()
     }
 
-    /// The key behind what TUF metadata says; `None` for other algorithms.
+    /// Converts a TUF key. Returns `None` for other algorithms.
     pub(crate) fn of_tuf(key: &Key) -> Option<Self> {
         match key {
             Key::Ed25519 { keyval, .. } => <[u8; 32]>::try_from(&keyval.public[..]).ok().map(Self),

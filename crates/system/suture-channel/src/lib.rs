@@ -1,5 +1,4 @@
-//! Distribution: how a bundle and the trust policy get from those who make them to the machines that use them, with
-//! nothing but a static web server between them that nobody has to trust.
+//! Distributes bundles and the trust policy to nodes through an untrusted static web server.
 //!
 //! ```text
 //!  keys of root ── init, rotate ─► pending root ─┐
@@ -9,19 +8,20 @@
 //!                                 reveal ┘                              pinned root, datastore, clock ┘
 //! ```
 //!
-//! A channel is a TUF repository (The Update Framework, specification 1.0) with consistent snapshots. Root, targets,
-//! snapshot and timestamp are the roles of TUF; `targets` signs the trust policy and delegates the bundles to the role
-//! `patches`. What is verified on arrival is only that the channel's owner published it; whether a bundle may run is
-//! decided afterwards, by the statements about it and the local policy. That policy may come through the channel as well,
-//! and is then read before it is published and before it replaces one.
+//! A channel is a TUF repository (The Update Framework, specification 1.0) with consistent
+//! snapshots and the four standard roles. `targets` signs the trust policy and delegates the
+//! bundles to the role `patches`. A fetch verifies only that the channel's owner published a file.
+//! Statements and the local policy decide later whether a bundle may run. A policy in the channel
+//! is validated before it is published and before it replaces a node's policy.
 //!
-//! Everything here blocks: the TUF client is asynchronous inside and stays there. The time is an argument.
+//! All functions block: the asynchronous TUF client is internal. The caller passes the time.
 #![forbid(unsafe_code)]
 
 mod add;
 mod carry_out;
 mod channel_dir;
 mod cleanup;
+mod content;
 mod directories;
 mod embargo;
 mod embargo_record;
@@ -32,36 +32,41 @@ mod init;
 mod key;
 mod lifetime;
 pub mod limits;
+mod lock;
 mod metadata;
-mod model;
 pub mod name;
 pub mod padded_archive;
 mod pending_publication;
+mod planned_write;
 mod policy;
 mod publish;
 mod published;
 mod refusals;
 mod remove;
 mod reveal;
+mod role;
+mod role_keys;
 mod rotate;
 mod seal;
 mod show;
 
-pub use add::{Added, add_bundle, add_policy};
-pub use carry_out::Write;
+pub use add::{add_bundle, add_policy};
 pub use channel_dir::ChannelDir;
+pub use content::Added;
 pub use embargo::{Identities, Recipients};
 pub use error::{ChannelError, Rejection};
 pub use fetch::{Delivered, Delivery, Fetch, Fetched, NotForUs, fetch, fetched};
 pub use init::{Founding, init};
 pub use key::{PublicKey, RoleSigner};
 pub use lifetime::{Lifetime, Lifetimes};
-pub use model::{Keys, Role};
 pub use pending_publication::{Bundle, News, Unknown};
+pub use planned_write::Write;
 pub use publish::{Plan, Publication, Scope, plan, publish, publish_if};
 pub use refusals::{Dropped, forget_unverifiable};
 pub use remove::{Held, Removed, Taken, remove, remove_policy};
 pub use reveal::{Revealed, reveal};
+pub use role::Role;
+pub use role_keys::Keys;
 pub use rotate::{RootState, Rotation, rotate};
 pub use seal::Embargo;
 pub use show::{Overview, RoleView, SealedView, TargetView, show, show_root};

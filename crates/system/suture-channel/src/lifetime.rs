@@ -1,5 +1,5 @@
-//! How long metadata is good for. Short for what is signed by machines, since that is how long a freeze attack can last;
-//! long for what is signed by people.
+//! Validity periods of metadata. They are short for automatically signed roles, to bound a freeze
+//! attack, and long for roles that people sign.
 
 use std::fmt;
 
@@ -18,28 +18,28 @@ pub struct Lifetime(i64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Lifetimes {
-    /// Of root.
+    /// Lifetime of the root metadata.
     pub root: Lifetime,
-    /// Of targets.
+    /// Lifetime of the targets metadata.
     pub targets: Lifetime,
-    /// Of snapshot.
+    /// Lifetime of the snapshot.
     pub snapshot: Lifetime,
-    /// Of timestamp: the longest that a freeze goes unnoticed.
+    /// Lifetime of the timestamp: the longest that a freeze goes unnoticed.
     pub timestamp: Lifetime,
-    /// Of the patch team.
+    /// Lifetime of the patch team's metadata.
     pub patches: Lifetime,
 }
 
 const UNITS: [(char, i64); 4] = [('d', 86_400), ('h', 3600), ('m', 60), ('s', 1)];
 
-/// So much of a text that is no time span is told.
+/// Most characters of an invalid time span that an error quotes.
 const SHOWN_CHARS_MAX: usize = 40;
 
 impl Lifetime {
     /// Reads `90d`, `36h`, `15m` or `30s`.
     ///
     /// # Errors
-    /// It is no such text, nothing, or longer than ten years.
+    /// The span is malformed, zero, or longer than ten years.
     pub fn parse(text: &str) -> Result<Self, String> {
         let shown: String = text.chars().take(SHOWN_CHARS_MAX).collect::<String>().escape_debug().collect();
         let wrong = || format!("`{shown}` is no time span; write for example 90d, 36h, 15m or 30s");
@@ -99,7 +99,7 @@ impl Default for Lifetimes {
 }
 
 impl Lifetimes {
-    /// Of one role.
+    /// Returns the lifetime for `role`.
     pub fn of(&self, role: Role) -> Lifetime {
         match role {
             Role::Root => self.root,
@@ -110,7 +110,7 @@ impl Lifetimes {
         }
     }
 
-    /// Sets that of one role.
+    /// Sets the lifetime for `role`.
     pub fn set(&mut self, role: Role, lifetime: Lifetime) {
         *match role {
             Role::Root => &mut self.root,

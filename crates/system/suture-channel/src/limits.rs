@@ -1,7 +1,8 @@
-//! What a channel may ask of whoever reads it: every length has a name here and is checked before it is believed.
+//! Resource limits for reading a channel. Every length is checked before it is used.
 //!
-//! TUF calls what these defend against *endless data* (specification, section 2.1.2): a server that never stops sending. What
-//! signed metadata says about lengths counts too, but a signer may be malicious or mistaken, so that has limits as well.
+//! They defend against TUF's *endless data* attack (specification, section 2.1.2): a server that
+//! never stops sending. Signed lengths are limited too, because a signer may be malicious or
+//! mistaken.
 
 use std::time::Duration;
 
@@ -17,19 +18,20 @@ pub const TARGETS_LEN_MAX: u64 = 8 << 20;
 pub const ROOT_UPDATES_MAX: u64 = 256;
 /// Most files in a channel.
 pub const FILES_MAX: usize = 10_000;
-/// Longest file in a channel, in bytes; the largest size class.
+/// Longest file in a channel, in bytes.
 pub const FILE_LEN_MAX: u64 = 1 << 30;
 /// Most bytes that one fetch downloads.
 pub const FETCH_LEN_MAX: u64 = 16 << 30;
 /// Longest name of a file in a channel, in bytes.
 pub const NAME_LEN_MAX: usize = 160;
-/// Most files in a trust policy, and the longest of them, in bytes.
+/// Most files in a trust policy.
 pub const POLICY_FILES_MAX: usize = 256;
 /// Longest file of a trust policy, in bytes.
 pub const POLICY_LEN_MAX: u64 = 1 << 20;
 /// Longest key file, identity file or list of recipients, in bytes.
 pub const KEY_FILE_LEN_MAX: u64 = 64 << 10;
-/// Most rounds of bcrypt that an encrypted key file may ask for: some ten seconds. OpenSSH asks for 16 or 24.
+/// Most rounds of bcrypt that an encrypted key file may ask for: some ten seconds. OpenSSH asks for
+/// 16 or 24.
 pub const BCRYPT_ROUNDS_MAX: u32 = 1024;
 /// Most keys of one role.
 pub const KEYS_MAX: usize = 64;
@@ -41,10 +43,10 @@ pub const LIFETIME_S_MAX: i64 = 10 * 365 * 86_400;
 pub const DOWNLOAD_TIME_MAX: Duration = Duration::from_mins(10);
 /// Longest that a connection may take.
 pub const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
-/// How often a file is asked for when the server is in trouble.
+/// Most attempts to download a file.
 pub const TRIES_MAX: u32 = 3;
 
-/// Limits that whoever fetches may lower.
+/// Limits that the caller of a fetch may lower.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     /// Most files in the channel.

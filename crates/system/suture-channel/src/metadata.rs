@@ -7,6 +7,7 @@ use std::path::Path;
 use jiff::Timestamp as Time;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use tough::TargetName;
 use tough::schema::{
@@ -15,10 +16,12 @@ use tough::schema::{
 };
 
 use crate::name::PATCHES_PATHS;
-use crate::{ChannelError, Keys, PublicKey, Rejection, Role, RoleSigner, channel_dir, identity};
+use crate::{ChannelError, Keys, PublicKey, Rejection, Role, RoleSigner, channel_dir};
 
 /// The version of the specification that documents name.
 const SPECIFICATION: &str = "1.0.0";
+/// The field with the channel id: the SHA-256 of the first root's signed part.
+const CHANNEL: &str = "channel_sha256";
 
 /// A signed document and the bytes that it has, or will have, as a file.
 #[derive(Debug, Clone)]
@@ -28,10 +31,10 @@ pub(crate) struct Document<T> {
 }
 
 impl<T: Serialize> Document<T> {
-    /// Spells a document; keys in order, so that it has one spelling.
+    /// Serializes a document with sorted keys, so that the encoding is canonical.
     pub(crate) fn new(signed: Signed<T>) -> Result<Self, ChannelError> {
-        let spell = || serde_json::to_vec_pretty(&serde_json::to_value(&signed)?);
-        let bytes = spell().map_err(|error| ChannelError::input("the metadata", error, ""))?;
+        let encode = || serde_json::to_vec_pretty(&serde_json::to_value(&signed)?);
+        let bytes = encode().map_err(|error| ChannelError::input("the metadata", error, ""))?;
         Ok(Self { signed, bytes })
     }
 }
@@ -64,10 +67,10 @@ impl<T> Document<T> {
     }
 }
 
-/// Signs for `role`, with every key of `keys` and of `also` that there is.
+/// Signs for `role` with every signer whose key is in `keys` or `also`.
 ///
 /// # Errors
-/// The signers are fewer than `keys` asks for.
+/// The signers don't reach the threshold of `keys`.
 pub(crate) fn sign<T: schema::Role>(
     role: Role,
     signed: T,
@@ -84,13 +87,13 @@ pub(crate) fn sign<T: schema::Role>(
     Document::new(Signed { signed, signatures })
 }
 
-/// SHA-256 of what is signed, whoever has signed it, in hexadecimal digits.
+/// SHA-256 of a document's signed part, in hex.
 pub(crate) fn digest<T: schema::Role>(signed: &T) -> Result<String, ChannelError> {
     let message = signed.canonical_form().map_err(|error| ChannelError::input("the metadata", error, ""))?;
     Ok(hex::encode(Sha256::digest(message)))
 }
 
-/// Signatures over `signed` of all signers that may.
+/// Signs with every signer whose key is in `may`.
 pub(crate) fn signatures<T: schema::Role>(
     signed: &T,
     may: &[&PublicKey],
@@ -139,7 +142,7 @@ pub(crate) fn root(
         root.roles.insert(role.tuf(), role_keys);
     }
     if let Some(channel) = channel {
-        identity::name(&mut root._extra, channel);
+        set_channel_id(&mut root._extra, channel);
     }
     Ok(root)
 }
@@ -151,7 +154,7 @@ pub(crate) fn keys_of(root: &Root, role: Role) -> Result<Keys, ChannelError> {
     Keys::new(role, keys, threshold)
 }
 
-/// What targets delegates to the patch team.
+/// Builds the delegation from targets to the patch team.
 pub(crate) fn delegations(patches: &Keys) -> Result<Delegations, ChannelError> {
     let pattern = |text: &&str| PathPattern::new(*text);
     let patterns = PATCHES_PATHS.iter().map(pattern).collect::<Result<_, _>>();
@@ -183,14 +186,14 @@ pub(crate) fn targets(
     targets
 }
 
-/// Which versions belong together.
+/// Builds the snapshot metadata.
 pub(crate) fn snapshot(version: NonZeroU64, expires: Time, listed: [(Role, Metafile); 2]) -> Snapshot {
     let mut snapshot = Snapshot::new(SPECIFICATION.to_owned(), version, expires);
     snapshot.meta = listed.into_iter().map(|(role, meta)| (format!("{role}.json"), meta)).collect();
     snapshot
 }
 
-/// What is newest.
+/// Builds the timestamp metadata.
 pub(crate) fn timestamp(version: NonZeroU64, expires: Time, listed: Metafile) -> Timestamp {
     let mut timestamp = Timestamp::new(SPECIFICATION.to_owned(), version, expires);
     timestamp.meta.insert("snapshot.json".to_owned(), listed);
@@ -215,4 +218,14 @@ fn hashes(sha256: Vec<u8>) -> Hashes {
 fn threshold(keys: &Keys) -> Result<NonZeroU64, ChannelError> {
     NonZeroU64::new(keys.threshold)
         .ok_or_else(|| ChannelError::input("the threshold", "it is 0", "ask for at least 1"))
+}
+
+/// Reads the channel id from the extension fields of metadata.
+pub(crate) fn channel_id(fields: &HashMap<String, Value>) -> Option<&str> {
+    fields.get(CHANNEL).and_then(Value::as_str)
+}
+
+/// Writes the channel id to the extension fields of metadata.
+pub(crate) fn set_channel_id(fields: &mut HashMap<String, Value>, channel: &str) {
+    fields.insert(CHANNEL.to_owned(), channel.into());
 }

@@ -1,5 +1,5 @@
-//! Names of files in a channel. They are flat, so that every TUF client and every web server means the same file by them,
-//! and their first part says what a file is and which role answers for it.
+//! Names of files in a channel. They are flat, so that all TUF clients and web servers resolve them
+//! alike. The prefix gives the kind of file and the role that signs it.
 //!
 //! ```text
 //! policy.NAME                   trust policy             targets
@@ -15,10 +15,10 @@ use crate::{Rejection, Role};
 pub const STATEMENTS: &str = ".intoto.jsonl";
 /// Ending of a file of rules.
 const RULES: &str = ".cedar";
-/// What the patch team may list, as TUF path patterns.
+/// The TUF path patterns delegated to the patch team.
 pub(crate) const PATCHES_PATHS: [&str; 2] = ["bundle.*", "sealed.*"];
 
-/// What a file in a channel is.
+/// The kind of a file in a channel.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     /// A file of the trust policy, by its name there.
@@ -33,7 +33,7 @@ impl Kind {
     /// Reads the name of a file in a channel.
     ///
     /// # Errors
-    /// It is none, or would not be a plain file name.
+    /// The prefix is unknown, or the rest is not a valid file name.
     pub fn parse(name: &str) -> Result<Self, Rejection> {
         let unsafe_name = |why| Rejection::UnsafeName { name: name.escape_debug().to_string(), why };
         let (kind, rest) = name.split_once('.').ok_or_else(|| unsafe_name("it does not say what it is"))?;
@@ -56,7 +56,7 @@ impl Kind {
         }
     }
 
-    /// Who answers for it.
+    /// The role that signs the file.
     pub fn role(&self) -> Role {
         match self {
             Self::Policy(_) => Role::Targets,
@@ -70,10 +70,10 @@ pub fn is_rule(name: &str) -> bool {
     name.strip_suffix(RULES).is_some_and(|stem| !stem.is_empty())
 }
 
-/// Whether `name` is a plain file name that means the same everywhere.
+/// Checks that `name` is a plain, portable file name.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The rule that the name breaks.
 pub fn check(name: &str) -> Result<(), &'static str> {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | '+');
     match name {
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_lead_elsewhere() {
+    fn unsafe_names_are_refused() {
         let long = format!("bundle.{}", "x".repeat(161));
         for name in [
             "",

@@ -1,5 +1,5 @@
-//! What is inside an encrypted bundle: the bundle and its statements in one piece, padded so that its length says no more than
-//! its size class.
+//! The plaintext of an encrypted bundle: an archive of the bundle and its statements, padded to
+//! reveal only a size class.
 //!
 //! ```text
 //! suture parcel 1\n
@@ -19,12 +19,12 @@ use crate::name;
 const MAGIC: &[u8] = b"suture parcel 1\n";
 /// Longest list of files, in bytes.
 const LIST_LEN_MAX: usize = 16 << 10;
-/// Most files in a parcel: a bundle and its statements, and room for what may come.
-const PARCEL_FILES_MAX: usize = 16;
+/// Most files in an archive: a bundle, its statements, and room for extensions.
+const ARCHIVE_FILES_MAX: usize = 16;
 /// Smallest size class, in bytes.
 const CLASS_MIN: u64 = 64 << 10;
 
-/// A file in a parcel.
+/// A file in an archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Packed {
     /// Its name, without directories.
@@ -36,18 +36,18 @@ pub struct Packed {
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct List {
-    files: Vec<Entry>,
+    files: Vec<ListedFile>,
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Entry {
+struct ListedFile {
     name: String,
     length: u64,
     sha256: String,
 }
 
-/// The size class of so many bytes: the next power of two from 64 KiB to 1 GiB.
+/// The size class of `length` bytes: the next power of two from 64 KiB to 512 MiB.
 ///
 /// # Errors
 /// It is more than the largest class holds.
@@ -58,48 +58,48 @@ pub fn class(length: u64) -> Result<u64, String> {
     }
 }
 
-/// How people say a size class.
+/// Formats a size class, such as `64 KiB`.
 pub fn class_name(class: u64) -> String {
     if class < 1 << 20 { format!("{} KiB", class >> 10) } else { format!("{} MiB", class >> 20) }
 }
 
-/// Puts files into one parcel.
+/// Packs files into a padded archive.
 ///
 /// # Errors
-/// They are too many, too long, or have names that are none.
+/// There are no files or too many, they are too long, or a name is invalid.
 pub fn pack(files: &[Packed]) -> Result<Vec<u8>, String> {
-    if files.is_empty() || files.len() > PARCEL_FILES_MAX {
-        return Err(format!("{} files, 1 to {PARCEL_FILES_MAX} can be packed", files.len()));
+    if files.is_empty() || files.len() > ARCHIVE_FILES_MAX {
+        return Err(format!("{} files, 1 to {ARCHIVE_FILES_MAX} can be packed", files.len()));
     }
     let entry = |file: &Packed| {
         name::check(&file.name).map_err(|why| format!("`{}`: {why}", file.name))?;
         let sha256 = hex::encode(Sha256::digest(&file.content));
-        Ok(Entry { name: file.name.clone(), length: file.content.len() as u64, sha256 })
+        Ok(ListedFile { name: file.name.clone(), length: file.content.len() as u64, sha256 })
     };
     let list = List { files: files.iter().map(entry).collect::<Result<_, String>>()? };
-    let mut parcel = MAGIC.to_vec();
-    parcel.extend(serde_json::to_vec(&list).map_err(|error| error.to_string())?);
-    parcel.push(b'\n');
+    let mut archive = MAGIC.to_vec();
+    archive.extend(serde_json::to_vec(&list).map_err(|error| error.to_string())?);
+    archive.push(b'\n');
     for file in files {
-        parcel.extend(&file.content);
+        archive.extend(&file.content);
     }
-    parcel.resize(class(parcel.len() as u64)? as usize, 0);
-    Ok(parcel)
+    archive.resize(class(archive.len() as u64)? as usize, 0);
+    Ok(archive)
 }
 
-/// Takes the files out of a parcel.
+/// Extracts the files of an archive.
 ///
 /// # Errors
-/// It is none, or damaged; the text says where.
-pub fn unpack(parcel: &[u8]) -> Result<Vec<Packed>, String> {
-    let rest = parcel.strip_prefix(MAGIC).ok_or("it does not begin as a parcel of version 1")?;
+/// The archive is malformed. The text says where.
+pub fn unpack(archive: &[u8]) -> Result<Vec<Packed>, String> {
+    let rest = archive.strip_prefix(MAGIC).ok_or("it does not begin as a parcel of version 1")?;
     let head = &rest[..rest.len().min(LIST_LEN_MAX + 1)];
     let end = head.iter().position(|byte| *byte == b'\n');
     let end = end.ok_or_else(|| format!("its list of files does not end within {LIST_LEN_MAX} bytes"))?;
     let list: List = serde_json::from_slice(&rest[..end])
         .map_err(|error| shown(&format!("its list of files: {error}")))?;
-    if list.files.is_empty() || list.files.len() > PARCEL_FILES_MAX {
-        return Err(format!("it lists {} files, 1 to {PARCEL_FILES_MAX} may be in it", list.files.len()));
+    if list.files.is_empty() || list.files.len() > ARCHIVE_FILES_MAX {
+        return Err(format!("it lists {} files, 1 to {ARCHIVE_FILES_MAX} may be in it", list.files.len()));
     }
     let mut content = &rest[end + 1..];
     let mut files: Vec<Packed> = Vec::with_capacity(list.files.len());
@@ -136,34 +136,34 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_packed_comes_out_and_has_the_length_of_its_class(
+        fn archives_round_trip_and_are_padded_to_their_class(
             contents in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..70_000), 1..4)
         ) {
             let files: Vec<_> =
                 contents.iter().enumerate().map(|(i, content)| packed(&format!("f{i}"), content)).collect();
-            let parcel = pack(&files).unwrap();
-            prop_assert!(parcel.len().is_power_of_two() && parcel.len() >= CLASS_MIN as usize);
-            prop_assert_eq!(unpack(&parcel).unwrap(), files);
+            let archive = pack(&files).unwrap();
+            prop_assert!(archive.len().is_power_of_two() && archive.len() >= CLASS_MIN as usize);
+            prop_assert_eq!(unpack(&archive).unwrap(), files);
         }
 
         #[test]
-        fn a_damaged_parcel_never_panics(
+        fn a_damaged_archive_never_panics(
             damage in prop::collection::vec((0_usize..400, any::<u8>()), 1..6), cut in 0_usize..70_000
         ) {
-            let mut parcel = pack(&[packed("a.bundle", b"content"), packed("a.bundle.intoto.jsonl", b"{}")]).unwrap();
+            let mut archive = pack(&[packed("a.bundle", b"content"), packed("a.bundle.intoto.jsonl", b"{}")]).unwrap();
             for (at, byte) in damage {
-                parcel[at] = byte;
+                archive[at] = byte;
             }
-            parcel.truncate(cut);
-            // Either it is refused, or what was damaged was not needed to be the same.
-            if let Ok(files) = unpack(&parcel) {
+            archive.truncate(cut);
+            // Damage is either refused or harmless.
+            if let Ok(files) = unpack(&archive) {
                 prop_assert!(files.iter().all(|file| name::check(&file.name).is_ok()));
             }
         }
     }
 
     #[test]
-    fn claims_are_checked_before_they_are_believed() {
+    fn the_file_list_is_validated() {
         let digest = hex::encode(Sha256::digest(b""));
         let with = |list: &str| [MAGIC, list.as_bytes(), b"\n"].concat();
         let entry =
@@ -178,8 +178,8 @@ mod tests {
             (b"suture parcel 2\n".to_vec(), "version 1"),
             (Vec::new(), "version 1"),
         ];
-        for (parcel, why) in rows {
-            let error = unpack(&parcel).unwrap_err();
+        for (archive, why) in rows {
+            let error = unpack(&archive).unwrap_err();
             assert!(error.contains(why), "{error} / {why}");
         }
     }

@@ -1,4 +1,4 @@
-//! What a publication is about to tell the world, for those who have to agree before it does.
+//! A view of a signed publication, for the checks that must approve it before it is public.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,29 +6,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use suture_trust::TrustRoot;
 
-use crate::embargo_record::{self, Entry, Sealed, State};
+use crate::embargo_record::{self, EmbargoEntry, EmbargoRecord, EmbargoState};
 use crate::name::{Kind, STATEMENTS};
 use crate::published::Published;
 use crate::{ChannelDir, ChannelError, metadata, refusals};
 
-/// What becomes public with a publication, and what must not.
+/// The files that a publication makes public, and the embargoes that it must respect.
 #[derive(Debug)]
 pub struct News<'a> {
-    place: &'a ChannelDir,
+    dir: &'a ChannelDir,
     /// Names in the channel that are new or have new content.
     pub names: &'a [String],
-    /// What is signed already, by SHA-256: nothing else is shown to those who have to agree.
+    /// SHA-256 of the signed files, by name. The checks see no other content.
     signed: &'a BTreeMap<String, String>,
-    /// Opaque names of embargoes of which it was said that they are over.
+    /// Opaque names of the embargoes that were marked as over.
     over: RefCell<BTreeSet<String>>,
 }
 
-/// A bundle under embargo of which nobody here can say what it is, or until when.
+/// Embargoed bundles whose records are missing or damaged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unknown(Vec<(String, String)>);
 
 impl Unknown {
-    /// What is wrong.
+    /// The error that lists them.
     pub fn error(&self) -> ChannelError {
         embargo_record::unknown(&self.0)
     }
@@ -45,42 +45,40 @@ pub struct Bundle {
     pub content: Vec<u8>,
     /// The statements about it, if there are any.
     pub statements: Option<Vec<u8>>,
-    /// The disclosure time, if it is under embargo; none of an embargo that was ended.
+    /// The disclosure time. `None` without an embargo, or after it was ended.
     pub embargo_until: Option<Timestamp>,
-    /// The latest disclosure time that was declared for these bytes and has not been ended, though they are here in the clear.
+    /// For a bundle in the clear: the latest disclosure time of an embargo that still covers the
+    /// same bytes.
     pub declared_until: Option<Timestamp>,
-    /// Whether these bytes are public already, or, under embargo, with all who will have them: only statements are new.
+    /// Whether only statements are new: the bundle is already public, or all its recipients have
+    /// it.
     pub is_public: bool,
 }
 
 impl<'a> News<'a> {
-    pub(crate) fn of(
-        place: &'a ChannelDir,
-        names: &'a [String],
-        signed: &'a BTreeMap<String, String>,
-    ) -> Self {
-        Self { place, names, signed, over: RefCell::default() }
+    pub(crate) fn of(dir: &'a ChannelDir, names: &'a [String], signed: &'a BTreeMap<String, String>) -> Self {
+        Self { dir, names, signed, over: RefCell::default() }
     }
 
-    /// What is under embargo, in the channel or not any more, and of which nobody here can say what it is: nobody can agree to it,
-    /// and nobody can say whether anything else gives it away.
+    /// Returns the embargoes with damaged records, staged or not. Their bundles can't be approved,
+    /// and other files can't be checked for leaking them.
     ///
     /// # Errors
     /// The directory can't be read.
     pub fn unknown(&self) -> Result<Option<Unknown>, ChannelError> {
-        let unknown = embargo_record::all_unknown(self.place)?;
+        let unknown = embargo_record::all_unknown(self.dir)?;
         Ok((!unknown.is_empty()).then_some(Unknown(unknown)))
     }
 
-    /// The trust root that nodes have, by the policy that is public; none if there is none that can be read.
+    /// The trust root of the published policy. `None` if it is absent or can't be parsed.
     ///
     /// # Errors
     /// It can't be read from disk.
     pub fn public_root(&self) -> Result<Option<TrustRoot>, ChannelError> {
-        refusals::public_root(self.place, &Published::read(self.place)?.files())
+        refusals::public_root(self.dir, &Published::read(self.dir)?.files())
     }
 
-    /// Says that a bundle is secret no more: what is known of it is kept no longer than it is in the channel.
+    /// Marks a bundle as no longer secret. Its record is deleted once it has left the channel.
     pub fn is_over(&self, sealed: &Bundle) {
         if let Ok(Kind::Sealed(opaque)) = Kind::parse(&sealed.target) {
             self.over.borrow_mut().insert(opaque);
@@ -101,7 +99,7 @@ impl<'a> News<'a> {
 
     /// A file that is listed; `None` if there is none of that name.
     fn read(&self, name: &str) -> Result<Option<Vec<u8>>, ChannelError> {
-        let content = self.place.read_content(name)?;
+        let content = self.dir.read_content(name)?;
         let found = content.as_ref().map(|content| metadata::sha256(&metadata::target(content)));
         if found.as_ref() != self.signed.get(name) {
             let why = "it has changed since it was signed";
@@ -110,15 +108,15 @@ impl<'a> News<'a> {
         Ok(content)
     }
 
-    /// The bundles of which something is new, one at a time.
+    /// Iterates over the bundles with new content or new statements.
     ///
     /// # Errors
-    /// Of an item: its files can't be read.
+    /// An item is an error if its files can't be read.
     pub fn bundles(&self) -> Result<impl Iterator<Item = Result<Bundle, ChannelError>>, ChannelError> {
         let mut kinds: Vec<Kind> = self.names.iter().filter_map(|name| bundle_of(name)).collect();
         kinds.sort();
         kinds.dedup();
-        let known = embargo_record::records(self.place)?;
+        let known = embargo_record::records(self.dir)?;
         Ok(kinds.into_iter().filter_map(move |kind| match kind {
             Kind::Bundle(name) => Some(self.clear(name, &known)),
             Kind::Sealed(opaque) => Some(match known.iter().find(|(entry, _)| entry.opaque == opaque) {
@@ -131,21 +129,20 @@ impl<'a> News<'a> {
         }))
     }
 
-    /// All bundles that were put in under embargo and of which nobody has said yet that they are secret no more
-    /// ([`News::is_over`]), one at a time, whether they are in the channel or not. Those that nobody can read are not among
-    /// them: see [`News::unknown`].
+    /// Iterates over the embargoed bundles, staged or not, until [`News::is_over`] retires them.
+    /// Damaged ones are left out: see [`News::unknown`].
     ///
     /// # Errors
-    /// Of an item: its files can't be read.
+    /// An item is an error if its files can't be read.
     pub fn embargoes(&self) -> Result<impl Iterator<Item = Result<Bundle, ChannelError>>, ChannelError> {
-        let mut known = embargo_record::records(self.place)?;
+        let mut known = embargo_record::records(self.dir)?;
         known.retain(|(entry, record)| {
-            record.state != State::Replaced && record.files(self.place, &entry.opaque).is_ok()
+            record.state != EmbargoState::Replaced && record.files(self.dir, &entry.opaque).is_ok()
         });
         Ok(known.into_iter().map(|(entry, record)| self.sealed(&entry.opaque, &record)))
     }
 
-    fn clear(&self, name: String, known: &[(Entry, Sealed)]) -> Result<Bundle, ChannelError> {
+    fn clear(&self, name: String, known: &[(EmbargoEntry, EmbargoRecord)]) -> Result<Bundle, ChannelError> {
         let target = Kind::Bundle(name.clone()).target();
         let content = self.content(&target)?;
         let statements = self.read(&format!("{target}{STATEMENTS}"))?;
@@ -157,8 +154,8 @@ impl<'a> News<'a> {
         Ok(Bundle { target, name, content, statements, embargo_until: None, declared_until, is_public })
     }
 
-    fn sealed(&self, opaque: &str, record: &Sealed) -> Result<Bundle, ChannelError> {
-        let (content, statements) = record.read(self.place, opaque)?;
+    fn sealed(&self, opaque: &str, record: &EmbargoRecord) -> Result<Bundle, ChannelError> {
+        let (content, statements) = record.read(self.dir, opaque)?;
         let is_public = self.has_been_given(record)?;
         Ok(Bundle {
             target: Kind::Sealed(opaque.to_owned()).target(),
@@ -171,10 +168,10 @@ impl<'a> News<'a> {
         })
     }
 
-    /// Whether everybody who will be able to open a bundle under embargo can do so already.
-    fn has_been_given(&self, record: &Sealed) -> Result<bool, ChannelError> {
-        let public = Published::read(self.place)?.files();
-        let known = embargo_record::entries(self.place)?.into_iter();
+    /// Whether all recipients of an embargoed bundle can already decrypt a published copy.
+    fn has_been_given(&self, record: &EmbargoRecord) -> Result<bool, ChannelError> {
+        let public = Published::read(self.dir)?.files();
+        let known = embargo_record::entries(self.dir)?.into_iter();
         let known = known.filter_map(|entry| Some((entry.opaque, entry.record.ok()?)));
         let mut given =
             known.filter(|(opaque, _)| public.contains_key(&Kind::Sealed(opaque.clone()).target()));

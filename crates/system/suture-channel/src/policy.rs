@@ -1,10 +1,10 @@
-//! The trust policy in a channel. One that can't be used stops every node that fetches it: none runs a patch any more, and
-//! none can be told why. It is therefore read by whoever adds it, publishes it and fetches it, each time as a node reads it.
+//! The trust policy in a channel. An unusable policy would stop every node from applying patches.
+//! Adding, publishing and fetching therefore each parse it as a node does.
 //!
-//! And it is one thing, of as many files as it has: with a file less it may be good still, and allow more. It is put in and taken
-//! out as a whole ([`kept`]), and the digest of all its files goes with it to the nodes.
+//! A policy that lacks a file may still be valid and allow more. It is therefore replaced as a
+//! whole ([`staged`]) and published with a digest of all its files.
 
-pub(crate) mod kept;
+pub(crate) mod staged;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -22,15 +22,15 @@ pub(crate) type Files = BTreeMap<String, Vec<u8>>;
 
 /// The file that makes a directory a trust policy.
 pub(crate) const ROOT: &str = "root.toml";
-/// What to do about one that can't be used.
+/// The help text for an unusable policy.
 pub(crate) const HELP: &str = "`suture help trust-root-format` and `suture help policy-format` describe its files; `suture policy test` tests rules";
-/// What metadata says of [`ROOT`]: the digest of the whole.
+/// The custom field of the [`ROOT`] target that holds the digest of all policy files.
 const DIGEST: &str = "policy_sha256";
 
-/// Whether files are a trust policy that nodes can use: somebody is in it, and its rules can be asked.
+/// Checks that nodes can use a policy: it names a principal, and its rules can be evaluated.
 ///
 /// # Errors
-/// What is wrong with which of them.
+/// The file at fault and its defect.
 pub(crate) fn check(files: &Files) -> Result<(), String> {
     let mut root = None;
     let mut rules = Vec::new();
@@ -63,11 +63,12 @@ pub(crate) fn listed(files: &Files) -> impl Iterator<Item = (&str, Target)> {
     })
 }
 
-/// Whether these are all files of a policy, and of one: `root` is how the first of them is listed. Programs before this one did not
-/// say so; of theirs it is known that rules don't go by themselves. `old` is what an earlier fetch has brought.
+/// Checks `files` against the policy digest in `root`, the target entry of `root.toml`. Older
+/// versions published no digest. In that case a policy without rules must not replace one with
+/// rules in `old`, the previous fetch.
 ///
 /// # Errors
-/// What is wrong.
+/// The policy is incomplete or mixed.
 pub(crate) fn check_whole(files: &Files, root: Option<&Target>, old: &Path) -> Result<(), String> {
     match root.and_then(|root| root.custom.get(DIGEST)) {
         Some(whole) if *whole == digest(files) => Ok(()),
@@ -79,14 +80,14 @@ pub(crate) fn check_whole(files: &Files, root: Option<&Target>, old: &Path) -> R
     }
 }
 
-/// What `sha256sum root.toml *.cedar | sha256sum` prints, with the files in the order of their names.
+/// The output of `sha256sum root.toml *.cedar | sha256sum`, with the files sorted by name.
 fn digest(files: &Files) -> String {
     let line =
         |(name, content): (&String, &Vec<u8>)| format!("{}  {name}\n", hex::encode(Sha256::digest(content)));
     hex::encode(Sha256::digest(files.iter().map(line).collect::<String>()))
 }
 
-/// A policy that can't be used, where it is in the channel's directory.
+/// The error for an unusable policy at `path`.
 pub(crate) fn unusable(path: &Path, why: impl std::fmt::Display) -> ChannelError {
     let what = format!("the trust policy in `{}`", path.display());
     ChannelError::input(what, why, "mend it, and put it in with `suture channel add --policy`")

@@ -1,9 +1,9 @@
 //! Publishing: a plan of files to write is made and signed, and then carried out.
 //!
-//! Every file but `timestamp.json` has a name of its own (a version or a digest), so that nothing that is in use is touched
-//! until the timestamp is replaced, in one rename: whoever dies in between leaves the old channel, complete. A new root
-//! comes after the timestamp if the old keys have signed that too, as the world then may look at either root with either
-//! timestamp; if the old keys are lost, clients are refused between those two renames.
+//! Every file but `timestamp.json` has a version or a digest in its name. No file in use changes
+//! until one rename replaces the timestamp, so a crash leaves the old channel intact. A new root is
+//! written after the timestamp if the old keys have signed that too. Clients then accept the
+//! channel at every step. If the old keys are lost, fetches fail between those two renames.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,19 +11,20 @@ use jiff::Timestamp as Time;
 use tough::TargetName;
 use tough::schema::{Root, Target, Targets};
 
-use crate::carry_out::{Content, TIMESTAMP, Write, carry_out};
+use crate::carry_out::carry_out;
 use crate::channel_dir::{self, Settings};
 use crate::limits::{FILE_LEN_MAX, FILES_MAX};
 use crate::metadata::{self, Document, keys_of, sha256};
 use crate::name::Kind;
-use crate::policy::{self, Files, kept};
+use crate::planned_write::{Content, TIMESTAMP, Write};
+use crate::policy::{self, Files, staged};
 use crate::published::{Current, Published};
 use crate::{
-    ChannelDir, ChannelError, Keys, News, Rejection, Role, RoleSigner, add, directories, embargo,
-    embargo_record, identity, refusals, rotate,
+    ChannelDir, ChannelError, Keys, News, Rejection, Role, RoleSigner, content, directories, embargo,
+    embargo_record, identity, lock, refusals, rotate,
 };
 
-/// What is to be signed anew.
+/// The metadata to sign again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
     /// Whatever has changed; needs the keys of the roles concerned.
@@ -37,13 +38,13 @@ pub enum Scope {
 pub struct Plan {
     /// The files, in the order in which they must be written.
     pub writes: Vec<Write>,
-    /// What it will be.
+    /// The resulting publication.
     pub publication: Publication,
     /// The SHA-256 of all files that it lists, by their names in the channel.
     pub(crate) signed: BTreeMap<String, String>,
 }
 
-/// What a publication brings.
+/// The summary of a publication.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Publication {
     /// Version and expiry by role.
@@ -52,23 +53,24 @@ pub struct Publication {
     pub added: Vec<String>,
     /// Names that are gone.
     pub removed: Vec<String>,
-    /// What could not be done once it was public, and what to do about it.
+    /// Steps that failed after the commit, each with its remedy.
     pub left: Vec<String>,
 }
 
 /// Makes a plan and carries it out.
 ///
 /// # Errors
-/// Keys are missing ([`Rejection::KeysMissing`]), a bundle lacks a refusal ([`Rejection::RefusalDropped`]), the trust policy can't
-/// be used, or the directory can't be read or written.
+/// Keys are missing ([`Rejection::KeysMissing`]), a bundle lacks a refusal
+/// ([`Rejection::RefusalDropped`]), the trust policy can't be used, or the directory can't be read
+/// or written.
 pub fn publish(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     scope: Scope,
     signers: &[&dyn RoleSigner],
     now: Time,
 ) -> Result<Publication, ChannelError> {
-    publish_if(place, scope, signers, now, |news| {
-        // Nobody here knows of cases.
+    publish_if(dir, scope, signers, now, |news| {
+        // This crate knows no cases, so only the disclosure time counts.
         for bundle in news.embargoes()? {
             let bundle = bundle?;
             if bundle.embargo_until.is_none_or(|until| until <= now) {
@@ -79,48 +81,48 @@ pub fn publish(
     })
 }
 
-/// The same, if `agreed` has nothing against it: it is asked when everything is signed and nothing is public yet, and nobody
-/// can change the channel in between.
+/// Like [`publish`], if `approve` approves. It is called under the channel's lock, after signing and
+/// before anything is public.
 ///
 /// # Errors
-/// Those of [`publish`], and those of `agreed`.
+/// Those of [`publish`], and those of `approve`.
 pub fn publish_if<E: From<ChannelError>>(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     scope: Scope,
     signers: &[&dyn RoleSigner],
     now: Time,
-    agreed: impl FnOnce(&News<'_>) -> Result<(), E>,
+    approve: impl FnOnce(&News<'_>) -> Result<(), E>,
 ) -> Result<Publication, E> {
-    let _lock = place.lock()?;
+    let _lock = lock::acquire(dir)?;
     if scope == Scope::Content {
-        add::check_content(place)?;
-        embargo_record::check_twice(place)?;
-        refusals::keep_all(place)?;
+        content::check_content(dir)?;
+        embargo_record::check_twice(dir)?;
+        refusals::keep_all(dir)?;
     }
-    let plan = plan(place, scope, signers, now)?;
-    let news = News::of(place, &plan.publication.added, &plan.signed);
-    agreed(&news)?;
-    let swept = || if scope == Scope::Content { embargo_record::sweep(place, &news.over()) } else { Ok(()) };
-    let left = carry_out(place, &plan, swept)?;
+    let plan = plan(dir, scope, signers, now)?;
+    let news = News::of(dir, &plan.publication.added, &plan.signed);
+    approve(&news)?;
+    let sweep = || if scope == Scope::Content { embargo_record::sweep(dir, &news.over()) } else { Ok(()) };
+    let left = carry_out(dir, &plan.writes, sweep)?;
     Ok(Publication { left, ..plan.publication })
 }
 
-/// Signs what is to be published, and says what has to be written for it.
+/// Signs the metadata and lists the files to write.
 ///
 /// # Errors
 /// As [`publish`].
 pub fn plan(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     scope: Scope,
     signers: &[&dyn RoleSigner],
     now: Time,
 ) -> Result<Plan, ChannelError> {
-    Press::load(place, scope, signers, now)?.plan()
+    Planner::load(dir, scope, signers, now)?.plan()
 }
 
 /// All that a publication is made from.
-struct Press<'a> {
-    place: &'a ChannelDir,
+struct Planner<'a> {
+    dir: &'a ChannelDir,
     scope: Scope,
     signers: &'a [&'a dyn RoleSigner],
     now: Time,
@@ -132,19 +134,19 @@ struct Press<'a> {
     root_is_new: bool,
 }
 
-impl<'a> Press<'a> {
+impl<'a> Planner<'a> {
     fn load(
-        place: &'a ChannelDir,
+        dir: &'a ChannelDir,
         scope: Scope,
         signers: &'a [&'a dyn RoleSigner],
         now: Time,
     ) -> Result<Self, ChannelError> {
-        let settings = place.settings()?;
-        let published = Published::read(place)?;
-        let pending = rotate::read_pending(place, published.root.as_ref())?;
+        let settings = dir.settings()?;
+        let published = Published::read(dir)?;
+        let pending = rotate::read_pending(dir, published.root.as_ref())?;
         let root_is_new = pending.is_some();
         let root = pending.or_else(|| published.root.clone()).ok_or_else(|| {
-            let what = format!("`{}`", place.pending_root().display());
+            let what = format!("`{}`", dir.pending_root().display());
             ChannelError::input(
                 what,
                 "there is no root, neither published nor waiting",
@@ -162,11 +164,11 @@ impl<'a> Press<'a> {
             let help = "run `suture channel rotate --renew` with the keys of root, and then `suture channel publish`";
             return Err(ChannelError::input("the root metadata", why, help));
         }
-        Ok(Self { place, scope, signers, now, settings, published, root, root_is_new })
+        Ok(Self { dir, scope, signers, now, settings, published, root, root_is_new })
     }
 
     fn plan(self) -> Result<Plan, ChannelError> {
-        let policy = kept::read(self.place)?;
+        let policy = staged::read(self.dir)?;
         let files = self.files(&policy)?;
         let patches = self.patches(&files)?;
         let targets = self.targets(&files)?;
@@ -185,7 +187,7 @@ impl<'a> Press<'a> {
         };
         let mut writes = self.target_writes(&files, &policy, &[&targets, &patches]);
         let mut put = |name: String, bytes: &[u8]| {
-            let path = self.place.metadata().join(name);
+            let path = self.dir.metadata().join(name);
             writes.push(Write { path, content: Content::Bytes(bytes.to_vec()) });
         };
         for (role, document) in [(Role::Patches, &patches), (Role::Targets, &targets)] {
@@ -226,11 +228,11 @@ impl<'a> Press<'a> {
         if self.scope == Scope::Refresh {
             return Ok(files);
         }
-        let directory = self.place.content();
+        let directory = self.dir.content();
         for entry in directories::entries(&directory)? {
             let path = entry.path();
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            // What a killed `add` has left.
+            // A temporary file of a killed `add`.
             if name.starts_with(channel_dir::UNFINISHED) {
                 continue;
             }
@@ -269,14 +271,14 @@ impl<'a> Press<'a> {
         Ok(files)
     }
 
-    /// A trust policy that nodes could not use is not published, and one that they have is not taken from them.
+    /// Refuses to publish an unusable trust policy, or to withdraw a published one.
     fn check_policy(&self, files: &Files) -> Result<(), ChannelError> {
         let current = self.published.current.as_ref();
         let is_public = current.is_some_and(|current| !current.targets.signed.signed.targets.is_empty());
         if files.is_empty() && !is_public {
             return Ok(());
         }
-        policy::check(files).map_err(|why| policy::unusable(&kept::file(self.place), why))
+        policy::check(files).map_err(|why| policy::unusable(&staged::file(self.dir), why))
     }
 
     fn patches(&self, files: &BTreeMap<String, (Kind, Target)>) -> Result<Document<Targets>, ChannelError> {
@@ -301,8 +303,8 @@ impl<'a> Press<'a> {
         let signed = |old: &Document<Targets>| self.root.signed.signed.verify_role(&old.signed).is_ok();
         let can_sign = keys.missing(self.signers).0 == 0;
         let same = |old: &Targets| {
-            // What programs before this one have signed stays as long as the key is not here.
-            let as_good = old.targets == files && identity::named(&old._extra).is_some();
+            // Metadata from older versions stays until the targets key is available.
+            let as_good = old.targets == files && metadata::channel_id(&old._extra).is_some();
             let as_was = !can_sign && digests(&old.targets) == digests(&files);
             (as_good || as_was) && old.delegations.as_ref() == Some(&delegations)
         };
@@ -311,12 +313,12 @@ impl<'a> Press<'a> {
         }
         let version = self.published.next(Role::Targets);
         let mut targets = metadata::targets(version, self.expires(Role::Targets)?, files, Some(delegations));
-        identity::name(&mut targets._extra, &identity::of_place(self.place, &self.root.signed.signed)?);
+        metadata::set_channel_id(&mut targets._extra, &identity::of_dir(self.dir, &self.root.signed.signed)?);
         self.sign(Role::Targets, targets)
     }
 
-    /// What is published already, if it can stay: it says the same, and has half its lifetime left or can't be
-    /// signed anew now.
+    /// Returns the published metadata if it can be reused. It must be unchanged, and have half its
+    /// lifetime left unless its keys are unavailable.
     fn reusable(
         &self,
         role: Role,
@@ -338,7 +340,7 @@ impl<'a> Press<'a> {
         Ok(stays.then(|| old.clone()))
     }
 
-    /// Signs for a role of root, by its old keys too if root is new and they are there.
+    /// Signs for a top-level role. Under a new root, the role's old keys sign too if available.
     fn sign<T: tough::schema::Role>(&self, role: Role, signed: T) -> Result<Document<T>, ChannelError> {
         let keys = keys_of(&self.root.signed.signed, role)?;
         let old = self.published.root.as_ref().filter(|_| self.root_is_new);
@@ -350,7 +352,8 @@ impl<'a> Press<'a> {
         self.settings.expires.of(role).after(self.now)
     }
 
-    /// Copies of the files that are listed and not public yet. A file's name is its digest, so one that is there is right.
+    /// Plans copies of the listed files that aren't public yet. Names contain the digest, so
+    /// existing files are skipped.
     fn target_writes(
         &self,
         files: &BTreeMap<String, (Kind, Target)>,
@@ -361,10 +364,10 @@ impl<'a> Press<'a> {
         let listed =
             listed.filter_map(|(name, target)| Some((name.raw(), files.get(name.raw())?, sha256(target))));
         let writes = listed.map(|(name, (kind, _), sha256)| {
-            let path = self.place.targets().join(format!("{sha256}.{name}"));
+            let path = self.dir.targets().join(format!("{sha256}.{name}"));
             let content = match kind {
                 Kind::Policy(file) => Content::Bytes(policy.get(file).cloned().unwrap_or_default()),
-                _ => Content::File { from: self.place.content().join(name), sha256 },
+                _ => Content::File { from: self.dir.content().join(name), sha256 },
             };
             Write { path, content }
         });
@@ -381,12 +384,12 @@ impl<'a> Press<'a> {
     }
 }
 
-/// What is listed, whatever is said of it beside.
+/// The digests of the targets, without their custom fields.
 fn digests(targets: &HashMap<TargetName, Target>) -> BTreeMap<&str, String> {
     targets.iter().map(|(name, target)| (name.raw(), sha256(target))).collect()
 }
 
-/// A root goes out only with all its signatures: its own threshold's and that of the root before it.
+/// Checks that a new root meets both its own threshold and that of the previous root.
 fn check_root(root: &Document<Root>, old: Option<&Document<Root>>) -> Result<(), ChannelError> {
     let mut sets = vec![keys_of(&root.signed.signed, Role::Root)?];
     sets.extend(old.map(|old| keys_of(&old.signed.signed, Role::Root)).transpose()?);

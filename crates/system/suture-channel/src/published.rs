@@ -1,7 +1,7 @@
-//! What a channel's directory shows to the world now.
+//! Reads the currently published metadata from a channel directory.
 //!
-//! The timestamp decides: it names a snapshot, which names the rest. Files that it does not lead to were left by a publication
-//! that was cut short; they count only for the next version, which is higher than any that has ever been seen.
+//! The timestamp names a snapshot, which names the rest. Other files, such as those of an
+//! interrupted publication, only serve to pick an unused next version.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -12,7 +12,7 @@ use crate::limits::{ROOT_LEN_MAX, SNAPSHOT_LEN_MAX, TARGETS_LEN_MAX, TIMESTAMP_L
 use crate::metadata::{Document, sha256};
 use crate::{ChannelDir, ChannelError, Role, directories};
 
-/// The newest root, and what the timestamp leads to.
+/// The newest root and the current metadata.
 pub(crate) struct Published {
     pub(crate) root: Option<Document<Root>>,
     pub(crate) current: Option<Current>,
@@ -20,7 +20,7 @@ pub(crate) struct Published {
     versions: Vec<(Role, u64)>,
 }
 
-/// What the timestamp leads to.
+/// The metadata that is reachable from the timestamp.
 pub(crate) struct Current {
     pub(crate) timestamp: Document<Timestamp>,
     pub(crate) snapshot: Document<Snapshot>,
@@ -29,9 +29,9 @@ pub(crate) struct Current {
 }
 
 impl Published {
-    pub(crate) fn read(place: &ChannelDir) -> Result<Self, ChannelError> {
-        let directory = place.metadata();
-        let versions = versions(place)?;
+    pub(crate) fn read(dir: &ChannelDir) -> Result<Self, ChannelError> {
+        let directory = dir.metadata();
+        let versions = versions(dir)?;
         let newest =
             versions.iter().filter(|(role, _)| *role == Role::Root).map(|(_, version)| *version).max();
         let root = match newest {
@@ -42,19 +42,19 @@ impl Published {
         let timestamp: Option<Document<Timestamp>> =
             Document::read(&directory.join("timestamp.json"), TIMESTAMP_LEN_MAX)?;
         if let Some(timestamp) = timestamp {
-            published.current = Some(Current::read(place, timestamp)?);
+            published.current = Some(Current::read(dir, timestamp)?);
         }
         Ok(published)
     }
 
-    /// The files that the world sees, by their names in the channel, with their SHA-256 in hexadecimal digits.
+    /// The published files by name, with their SHA-256 in hex.
     pub(crate) fn files(&self) -> BTreeMap<String, String> {
         let lists = self.current.iter().flat_map(|current| [&current.targets, &current.patches]);
         let files = lists.flat_map(|list| &list.signed.signed.targets);
         files.map(|(name, target)| (name.raw().to_owned(), sha256(target))).collect()
     }
 
-    /// The version of a role's metadata that the world sees.
+    /// The published version of a role's metadata.
     pub(crate) fn version(&self, role: Role) -> Option<u64> {
         let current = self.current.as_ref();
         let version = match role {
@@ -78,14 +78,14 @@ impl Published {
 }
 
 impl Current {
-    fn read(place: &ChannelDir, timestamp: Document<Timestamp>) -> Result<Self, ChannelError> {
+    fn read(dir: &ChannelDir, timestamp: Document<Timestamp>) -> Result<Self, ChannelError> {
         let damaged = |what: String| {
             let help = "restore the channel's directory from a copy";
-            ChannelError::input(format!("`{}`", place.metadata().display()), what, help)
+            ChannelError::input(format!("`{}`", dir.metadata().display()), what, help)
         };
         let version = timestamp.signed.signed.meta.get("snapshot.json").map(|meta| meta.version);
         let version = version.ok_or_else(|| damaged("its timestamp names no snapshot".to_owned()))?;
-        let path = |name: String| place.metadata().join(name);
+        let path = |name: String| dir.metadata().join(name);
         let snapshot: Document<Snapshot> =
             Document::read(&path(format!("{version}.snapshot.json")), SNAPSHOT_LEN_MAX)?
                 .ok_or_else(|| damaged(format!("{version}.snapshot.json is missing")))?;
@@ -101,8 +101,8 @@ impl Current {
     }
 }
 
-fn versions(place: &ChannelDir) -> Result<Vec<(Role, u64)>, ChannelError> {
-    let entries = directories::entries(&place.metadata())?;
+fn versions(dir: &ChannelDir) -> Result<Vec<(Role, u64)>, ChannelError> {
+    let entries = directories::entries(&dir.metadata())?;
     let version = |name: &str| {
         let (version, file) = name.split_once('.')?;
         let role = Role::ALL.into_iter().find(|role| file == format!("{role}.json"))?;

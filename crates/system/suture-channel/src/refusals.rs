@@ -1,14 +1,16 @@
-//! Refusals stay. Whoever has refused a bundle blocks it until they withdraw that; a refusal must not end because somebody
-//! puts the bundle in again without it, under another name, or after it was taken out.
+//! Keeps refusals attached to their bundle. A refusal blocks a bundle until its signer withdraws
+//! it. Adding the bundle again must not drop the refusal, even under another name or after a
+//! removal.
 //!
-//! What a channel was told of refusals is kept by the digest of the bundle, in `refusals`, and what is public counts as well. A
-//! withdrawal stands beside the refusal and does not replace it, so that nobody has to be believed about it but its signer.
+//! Refusals are stored in `refusals` by the bundle's digest, and published ones count too. A
+//! withdrawal accompanies the refusal instead of replacing it, so only its signer has to be
+//! trusted.
 //!
-//! Only a refusal that somebody has signed who is believed here is remembered and asked for: one that nobody can withdraw would
-//! end a bundle for ever. Believed is whom the trust root of this machine names, or the policy in the channel. A refusal of theirs
-//! in a form that only others can read counts like any other. What may be one and bears no signature that fits is
-//! refused before anything is remembered; what strangers say stops nothing. Where nobody is known no signature can be judged, and
-//! whatever says that it is a refusal is taken for one.
+//! Only refusals of trusted signers are stored and required: one that nobody can withdraw would
+//! block a bundle forever. A signer is trusted if this machine's trust root or the channel's policy
+//! names them. Their refusals count even in a format that this version can't parse. A possible
+//! refusal without a valid signature is rejected before anything is stored. Untrusted signers block
+//! nothing. Without any trust root, every statement that claims to be a refusal counts as one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::DirBuilder;
@@ -17,35 +19,36 @@ use std::path::PathBuf;
 
 use jiff::Timestamp;
 use suture_trust::{
-    Digest, ENVELOPES_MAX, Envelope, IN_TOTO, Kind as Says, Lines, Received, Rejected, Statement, TrustRoot,
-    read_lines, read_lines_for_any, verify,
+    Digest, ENVELOPES_MAX, Envelope, IN_TOTO, Kind as StatementKind, Lines, Received, Rejected, Statement,
+    TrustRoot, read_lines, read_lines_for_any, verify,
 };
 
 use crate::error::shown;
 use crate::limits::FILE_LEN_MAX;
 use crate::name::{Kind, STATEMENTS};
 use crate::published::Published;
-use crate::{ChannelDir, ChannelError, Rejection, add, channel_dir, embargo_record, policy};
+use crate::{ChannelDir, ChannelError, Rejection, channel_dir, content, embargo_record, lock, policy};
 
-/// Who judges refusals, and what nodes have been told.
-pub(crate) struct Court<'a> {
-    place: &'a ChannelDir,
-    /// By whom is believed; a refusal counts by any of them.
+/// Verifies and stores the refusals of a channel.
+pub(crate) struct RefusalStore<'a> {
+    dir: &'a ChannelDir,
+    /// The trust roots. A refusal counts if any of them accepts it.
     roots: Vec<TrustRoot>,
-    /// What is public and may be a refusal, by the bundle.
+    /// Published statements that may be refusals, by bundle.
     public: BTreeMap<Digest, Lines>,
 }
 
-/// A refusal by who has said it and what: the same in whatever company it travels.
-type Said = (usize, String, Vec<u8>);
+/// Identifies a refusal by trust root, signer and payload, regardless of other signatures on its
+/// envelope.
+type RefusalId = (usize, String, Vec<u8>);
 
-/// What a file of statements says against a bundle.
+/// The refusals of a bundle in one statements file.
 #[derive(Default)]
-struct Judged {
-    /// What counts, with the envelope that says it.
-    refusals: BTreeMap<Said, Envelope>,
-    /// What may be a refusal and bears no signature that fits: lines, and what is wrong with them.
-    doubts: BTreeSet<(usize, String)>,
+struct FoundRefusals {
+    /// The refusals that count, each with its envelope.
+    refusals: BTreeMap<RefusalId, Envelope>,
+    /// Possible refusals without a valid signature: line number and defect.
+    unverifiable: BTreeSet<(usize, String)>,
 }
 
 /// A line that was forgotten since no key has signed it.
@@ -55,40 +58,41 @@ pub struct Dropped {
     pub sha256: String,
 }
 
-impl<'a> Court<'a> {
-    pub(crate) fn open(place: &'a ChannelDir) -> Result<Self, ChannelError> {
-        let public = Published::read(place)?.files();
-        let waiting = place.read_content(&Kind::Policy(policy::ROOT.to_owned()).target())?;
+impl<'a> RefusalStore<'a> {
+    pub(crate) fn open(dir: &'a ChannelDir) -> Result<Self, ChannelError> {
+        let public = Published::read(dir)?.files();
+        let waiting = dir.read_content(&Kind::Policy(policy::ROOT.to_owned()).target())?;
         let waiting = waiting.and_then(|text| parse_root(&text));
-        let known = [place.trust().cloned(), public_root(place, &public)?, waiting];
+        let known = [dir.trust().cloned(), public_root(dir, &public)?, waiting];
         let mut roots: Vec<TrustRoot> = Vec::new();
         for root in known.into_iter().flatten() {
             if !roots.contains(&root) {
                 roots.push(root);
             }
         }
-        let public = public_refusals(place, &public, &roots)?;
-        Ok(Self { place, roots, public })
+        let public = public_refusals(dir, &public, &roots)?;
+        Ok(Self { dir, roots, public })
     }
 
-    /// Looks that statements lack no refusal of the bundle that is known and have none that can't be judged, and remembers those
-    /// that are new.
+    /// Checks that `statements` contain every known refusal of the bundle and no unverifiable one.
+    /// Stores the new refusals.
     pub(crate) fn keep(&self, name: &str, bundle: &[u8], statements: &[u8]) -> Result<(), ChannelError> {
         let digest = Digest::of(bundle);
-        let offered = self.judge(digest, &lines(name, statements, &self.roots)?);
-        let remembered = self.judge(digest, &self.remembered(digest)?);
-        let public = self.public.get(&digest).map(|public| self.judge(digest, public)).unwrap_or_default();
+        let offered = self.find_refusals(digest, &lines(name, statements, &self.roots)?);
+        let remembered = self.find_refusals(digest, &self.remembered(digest)?);
+        let public =
+            self.public.get(&digest).map(|public| self.find_refusals(digest, public)).unwrap_or_default();
         let mut known = remembered.refusals.iter().chain(&public.refusals);
-        if let Some((_, dropped)) = known.find(|(said, _)| !offered.refusals.contains_key(*said)) {
+        if let Some((_, dropped)) = known.find(|(id, _)| !offered.refusals.contains_key(*id)) {
             return Err(Rejection::RefusalDropped { name: name.to_owned(), reason: reason(dropped) }.into());
         }
-        if !remembered.doubts.is_empty() {
+        if !remembered.unverifiable.is_empty() {
             let file = format!("{digest}{STATEMENTS}");
-            let lines = remembered.told();
+            let lines = remembered.describe();
             return Err(Rejection::DoubtfulMemory { name: name.to_owned(), file, lines }.into());
         }
-        if !offered.doubts.is_empty() {
-            return Err(Rejection::Doubtful { name: name.to_owned(), lines: offered.told() }.into());
+        if !offered.unverifiable.is_empty() {
+            return Err(Rejection::Doubtful { name: name.to_owned(), lines: offered.describe() }.into());
         }
         self.add(digest, &offered)
     }
@@ -96,16 +100,16 @@ impl<'a> Court<'a> {
     /// Remembers the refusals of a bundle that are in statements.
     pub(crate) fn remember(&self, name: &str, bundle: &[u8], statements: &[u8]) -> Result<(), ChannelError> {
         let digest = Digest::of(bundle);
-        self.add(digest, &self.judge(digest, &lines(name, statements, &self.roots)?))
+        self.add(digest, &self.find_refusals(digest, &lines(name, statements, &self.roots)?))
     }
 
-    fn add(&self, bundle: Digest, judged: &Judged) -> Result<(), ChannelError> {
+    fn add(&self, bundle: Digest, found: &FoundRefusals) -> Result<(), ChannelError> {
         let remembered = self.remembered(bundle)?;
-        let known = self.judge(bundle, &remembered);
-        let new: Vec<&Envelope> = judged
+        let known = self.find_refusals(bundle, &remembered);
+        let new: Vec<&Envelope> = found
             .refusals
             .iter()
-            .filter(|(said, _)| !known.refusals.contains_key(*said))
+            .filter(|(id, _)| !known.refusals.contains_key(*id))
             .map(|(_, line)| line)
             .collect();
         if new.is_empty() {
@@ -131,8 +135,8 @@ impl<'a> Court<'a> {
                 "let some of them be withdrawn",
             ));
         }
-        let directory = self.place.refusals();
-        // What is under embargo may be among them.
+        let directory = self.dir.refusals();
+        // Refusals may concern embargoed bundles.
         let made = DirBuilder::new().recursive(true).mode(0o700).create(&directory);
         made.map_err(ChannelError::at(&directory))?;
         channel_dir::replace(&path, lines.concat().as_bytes())
@@ -147,38 +151,38 @@ impl<'a> Court<'a> {
     }
 
     fn file(&self, bundle: Digest) -> PathBuf {
-        self.place.refusals().join(format!("{bundle}{STATEMENTS}"))
+        self.dir.refusals().join(format!("{bundle}{STATEMENTS}"))
     }
 
-    fn judge(&self, bundle: Digest, lines: &Lines) -> Judged {
-        let mut judged = Judged::default();
+    fn find_refusals(&self, bundle: Digest, lines: &Lines) -> FoundRefusals {
+        let mut found = FoundRefusals::default();
         let unread = lines
             .unread
             .iter()
             .map(|unread| (unread.line, format!("it is no DSSE envelope: {}", unread.why)));
-        judged.doubts.extend(unread);
+        found.unverifiable.extend(unread);
         if self.roots.is_empty() {
-            judged.take_all(bundle, lines);
+            found.take_all(bundle, lines);
         }
-        let mut doubtful = Vec::new();
+        let mut unverifiable = Vec::new();
         for (number, root) in self.roots.iter().enumerate() {
-            doubtful.extend(judged.take(number, root, bundle, lines));
+            unverifiable.extend(found.take(number, root, bundle, lines));
         }
         let counts = |index: usize| {
             lines
                 .envelopes
                 .get(index)
-                .is_some_and(|(_, line)| judged.refusals.values().any(|known| known == line))
+                .is_some_and(|(_, line)| found.refusals.values().any(|known| known == line))
         };
-        doubtful.retain(|(index, _)| !counts(*index));
+        unverifiable.retain(|(index, _)| !counts(*index));
         let line = |index: usize| lines.envelopes.get(index).map_or(0, |(line, _)| *line);
-        judged.doubts.extend(doubtful.into_iter().map(|(index, why)| (line(index), why)));
-        judged
+        found.unverifiable.extend(unverifiable.into_iter().map(|(index, why)| (line(index), why)));
+        found
     }
 }
 
-impl Judged {
-    /// What counts by one trust root; what is in doubt by it comes back, by the place of the envelope.
+impl FoundRefusals {
+    /// Adds the refusals that `root` accepts. Returns the unverifiable ones by envelope index.
     fn take(
         &mut self,
         number: usize,
@@ -188,81 +192,81 @@ impl Judged {
     ) -> Vec<(usize, String)> {
         let received: Vec<Received<'_>> =
             lines.envelopes.iter().map(|(_, envelope)| Received { envelope, known_since: None }).collect();
-        // What a clock shows is no reason for or against a refusal.
+        // The current time has no bearing on a refusal.
         let verified = verify(root, bundle, &received, Timestamp::UNIX_EPOCH);
         let mut add = |index: usize, principal: &str| {
             if let Some((_, envelope)) = lines.envelopes.get(index) {
-                let said = (number, principal.to_owned(), envelope.payload.clone());
-                self.refusals.entry(said).or_insert_with(|| envelope.clone());
+                let id = (number, principal.to_owned(), envelope.payload.clone());
+                self.refusals.entry(id).or_insert_with(|| envelope.clone());
             }
         };
-        verified.of(Says::Refused).for_each(|refusal| add(refusal.index, &refusal.principal));
-        let mut doubtful = Vec::new();
+        verified.of(StatementKind::Refused).for_each(|refusal| add(refusal.index, &refusal.principal));
+        let mut unverifiable = Vec::new();
         for rejected in verified.unverifiable() {
             match &rejected.principal {
-                // Somebody has signed it who may refuse, and what they say only others can read.
+                // The signer may refuse, but this version can't parse the statement.
                 Some(principal) => add(rejected.index, principal),
-                None => doubtful.push((rejected.index, told(rejected, root))),
+                None => unverifiable.push((rejected.index, describe(rejected, root))),
             }
         }
-        doubtful
+        unverifiable
     }
 
-    /// Every refusal, with each of its signatures.
+    /// Adds every refusal without verification, once per signature.
     fn take_all(&mut self, bundle: Digest, lines: &Lines) {
         for (_, envelope) in lines.envelopes.iter().filter(|(_, envelope)| refuses(envelope, bundle)) {
             for signature in &envelope.signatures {
-                let said = [&envelope.payload[..], &signature.signature].concat();
-                self.refusals.insert((0, signature.key.to_string(), said), envelope.clone());
+                let id = [&envelope.payload[..], &signature.signature].concat();
+                self.refusals.insert((0, signature.key.to_string(), id), envelope.clone());
             }
         }
     }
 
-    fn told(&self) -> String {
-        let lines = self.doubts.iter().map(|(line, why)| format!("line {line}: {}", shown(why)));
+    fn describe(&self) -> String {
+        let lines = self.unverifiable.iter().map(|(line, why)| format!("line {line}: {}", shown(why)));
         lines.collect::<Vec<_>>().join("\n")
     }
 }
 
-/// What is wrong with a line, and whose it may be.
-fn told(rejected: &Rejected, root: &TrustRoot) -> String {
+/// Describes the defect of a line and its possible signer.
+fn describe(rejected: &Rejected, root: &TrustRoot) -> String {
     let owner = rejected.key.as_ref().and_then(|key| root.key(key));
     let owner = owner.map(|(owner, _)| format!("; it names a key of {}", owner.name));
     format!("{}{}", rejected.reason, owner.unwrap_or_default())
 }
 
-/// The same for everything that is about to be published, whoever has put it there.
-pub(crate) fn keep_all(place: &ChannelDir) -> Result<(), ChannelError> {
-    let court = Court::open(place)?;
-    for target in add::content_names(place)? {
+/// Runs [`RefusalStore::keep`] on every staged bundle, however it was added.
+pub(crate) fn keep_all(dir: &ChannelDir) -> Result<(), ChannelError> {
+    let store = RefusalStore::open(dir)?;
+    for target in content::content_names(dir)? {
         let Ok(Kind::Bundle(name)) = Kind::parse(&target) else { continue };
         if name.ends_with(STATEMENTS) {
             continue;
         }
-        let path = place.content().join(&target);
+        let path = dir.content().join(&target);
         let bundle = channel_dir::read(&path, FILE_LEN_MAX)?.unwrap_or_default();
         let statements =
-            channel_dir::read(&place.content().join(format!("{target}{STATEMENTS}")), FILE_LEN_MAX)?;
-        court.keep(&name, &bundle, &statements.unwrap_or_default())?;
+            channel_dir::read(&dir.content().join(format!("{target}{STATEMENTS}")), FILE_LEN_MAX)?;
+        store.keep(&name, &bundle, &statements.unwrap_or_default())?;
     }
-    for (entry, record) in embargo_record::records(place)?.into_iter().filter(|(entry, _)| entry.in_content) {
-        // What is not what it was is refused by whoever is asked whether it may be published.
-        if let Ok((bundle, statements)) = record.read(place, &entry.opaque) {
-            court.keep(&record.name, &bundle, &statements.unwrap_or_default())?;
+    for (entry, record) in embargo_record::records(dir)?.into_iter().filter(|(entry, _)| entry.in_content) {
+        // The approval checks reject a bundle with a damaged record.
+        if let Ok((bundle, statements)) = record.read(dir, &entry.opaque) {
+            store.keep(&record.name, &bundle, &statements.unwrap_or_default())?;
         }
     }
     Ok(())
 }
 
-/// Forgets what was remembered about a bundle and bears no signature of a key that is known: nothing that counts.
+/// Deletes the stored lines about a bundle that no known key has signed. Valid refusals stay.
 ///
 /// # Errors
-/// Nobody is known here who could have signed anything, or the directory can't be read or written.
-pub fn forget_unverifiable(place: &ChannelDir, bundle: &[u8]) -> Result<Vec<Dropped>, ChannelError> {
-    let _lock = place.lock()?;
-    let court = Court::open(place)?;
+/// There is no trust root, or the directory can't be read or written.
+pub fn forget_unverifiable(dir: &ChannelDir, bundle: &[u8]) -> Result<Vec<Dropped>, ChannelError> {
+    let _lock = lock::acquire(dir)?;
+    let store = RefusalStore::open(dir)?;
     let digest = Digest::of(bundle);
-    if court.roots.is_empty() {
+    if store.roots.is_empty() {
         let why = "nobody is known here, so that no signature can be judged";
         return Err(ChannelError::input(
             "what was remembered of refusals",
@@ -270,38 +274,40 @@ pub fn forget_unverifiable(place: &ChannelDir, bundle: &[u8]) -> Result<Vec<Drop
             "give a trust directory with --trust",
         ));
     }
-    let lines = court.remembered(digest)?;
-    let doubts = court.judge(digest, &lines).doubts;
-    if doubts.is_empty() {
+    let lines = store.remembered(digest)?;
+    let unverifiable = store.find_refusals(digest, &lines).unverifiable;
+    if unverifiable.is_empty() {
         return Ok(Vec::new());
     }
-    let path = court.file(digest);
+    let path = store.file(digest);
     let text = channel_dir::read(&path, FILE_LEN_MAX)?.unwrap_or_default();
-    let is_doubtful = |number: usize| doubts.iter().any(|(line, _)| *line == number + 1);
-    let dropped = text.split(|byte| *byte == b'\n').enumerate().filter(|(number, _)| is_doubtful(*number));
+    let is_unverifiable = |number: usize| unverifiable.iter().any(|(line, _)| *line == number + 1);
+    let dropped =
+        text.split(|byte| *byte == b'\n').enumerate().filter(|(number, _)| is_unverifiable(*number));
     let dropped = dropped.map(|(_, line)| Dropped { sha256: embargo_record::sha256(line) }).collect();
-    let kept = lines.envelopes.iter().filter(|(line, _)| !is_doubtful(line - 1));
-    court.write(digest, &kept.map(|(_, envelope)| envelope).collect::<Vec<_>>())?;
+    let retained = lines.envelopes.iter().filter(|(line, _)| !is_unverifiable(line - 1));
+    store.write(digest, &retained.map(|(_, envelope)| envelope).collect::<Vec<_>>())?;
     Ok(dropped)
 }
 
-/// The trust root of the policy that is public, if it can be read: what nodes go by.
+/// The trust root of the published policy, which nodes use, if it can be parsed.
 pub(crate) fn public_root(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     public: &BTreeMap<String, String>,
 ) -> Result<Option<TrustRoot>, ChannelError> {
     let name = Kind::Policy(policy::ROOT.to_owned()).target();
     let Some(digest) = public.get(&name) else { return Ok(None) };
-    Ok(parse_root(&public_file(place, &name, digest)?))
+    Ok(parse_root(&public_file(dir, &name, digest)?))
 }
 
 fn parse_root(text: &[u8]) -> Option<TrustRoot> {
     TrustRoot::parse(std::str::from_utf8(text).ok()?).ok()
 }
 
-/// What nodes have been told that may be a refusal. What can't be read of a bundle's statements is about that bundle.
+/// Collects the published statements that may be refusals. An unparsable one is attributed to the
+/// bundle that it accompanies.
 fn public_refusals(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     public: &BTreeMap<String, String>,
     roots: &[TrustRoot],
 ) -> Result<BTreeMap<Digest, Lines>, ChannelError> {
@@ -311,11 +317,11 @@ fn public_refusals(
             .strip_suffix(STATEMENTS)
             .and_then(|bundle| public.get(bundle))
             .and_then(|digest| digest.parse().ok());
-        let lines = lines(name, &public_file(place, name, digest)?, roots)?;
+        let lines = lines(name, &public_file(dir, name, digest)?, roots)?;
         for (line, envelope) in lines.envelopes {
             let statement = Statement::parse(&envelope.payload);
             let about: Vec<Digest> = match statement {
-                Ok(statement) if statement.kind() != Says::Refused => continue,
+                Ok(statement) if statement.kind() != StatementKind::Refused => continue,
                 Ok(statement) => statement.subjects.iter().map(|subject| subject.digest).collect(),
                 Err(_) => own.into_iter().collect(),
             };
@@ -328,10 +334,10 @@ fn public_refusals(
 }
 
 /// A file that is public, as it was published.
-fn public_file(place: &ChannelDir, name: &str, digest: &str) -> Result<Vec<u8>, ChannelError> {
-    let path = place.targets().join(format!("{digest}.{name}"));
-    // One that was lost is written again from what the channel contains.
-    for content in [channel_dir::read(&path, FILE_LEN_MAX)?, place.read_content(name)?] {
+fn public_file(dir: &ChannelDir, name: &str, digest: &str) -> Result<Vec<u8>, ChannelError> {
+    let path = dir.targets().join(format!("{digest}.{name}"));
+    // Fall back to the staged copy, from which a lost file is published again.
+    for content in [channel_dir::read(&path, FILE_LEN_MAX)?, dir.read_content(name)?] {
         if let Some(content) = content.filter(|content| embargo_record::sha256(content) == digest) {
             return Ok(content);
         }
@@ -349,7 +355,7 @@ fn refuses(envelope: &Envelope, bundle: Digest) -> bool {
     let statement = (envelope.payload_type == IN_TOTO).then(|| Statement::parse(&envelope.payload));
     statement
         .and_then(Result::ok)
-        .is_some_and(|statement| statement.kind() == Says::Refused && statement.is_about(bundle))
+        .is_some_and(|statement| statement.kind() == StatementKind::Refused && statement.is_about(bundle))
 }
 
 fn reason(refusal: &Envelope) -> String {

@@ -1,6 +1,6 @@
-//! Changing keys. A new root is made and signed here, by the old threshold and the new one (TUF 6.1), by several people one after
-//! the other if need be, on a machine that need not be the one that publishes. It goes out with the next publication,
-//! which signs everything anew with the new keys.
+//! Key rotation. A new root must meet the old and the new threshold (TUF 6.1). Several people can
+//! sign it in turn, on a machine other than the publisher's. The next publication releases it and
+//! signs with the new keys.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +10,9 @@ use tough::schema::{Root, Signature, Signed};
 use crate::limits::ROOT_LEN_MAX;
 use crate::metadata::{self, Document, keys_of};
 use crate::published::Published;
-use crate::{ChannelDir, ChannelError, Keys, PublicKey, Role, RoleSigner, channel_dir, identity};
+use crate::{ChannelDir, ChannelError, Keys, PublicKey, Role, RoleSigner, channel_dir, identity, lock};
 
-/// Keys that roles get instead of those they have.
+/// The requested key changes.
 #[derive(Debug, Clone, Default)]
 pub struct Rotation {
     /// New keys, by role; roles that are not named keep theirs.
@@ -21,12 +21,13 @@ pub struct Rotation {
     pub renew: bool,
 }
 
-/// How far a root is that waits for being published.
+/// The signing progress of a pending root.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RootState {
     /// Its version; 0 if no root is waiting, since only the patch team's keys were changed.
     pub version: u64,
-    /// How many signatures are missing, and the fingerprints of those who could give them: of its own keys, and of the root before it.
+    /// The number of missing signatures and the fingerprints of possible signers: first for this
+    /// root's keys, then for the previous root's.
     pub missing: Vec<(u64, Vec<String>)>,
 }
 
@@ -39,30 +40,30 @@ impl RootState {
 
 /// Makes a new root with other keys, or adds signatures to the one that waits.
 ///
-/// Keys of the patch team are not in root: they change in the settings, and targets delegates to them with the next
-/// publication.
+/// Keys of the patch team are not in root: they change in the settings, and targets delegates to
+/// them with the next publication.
 ///
 /// # Errors
 /// There is nothing to change and nothing to sign, or the directory can't be read or written.
 pub fn rotate(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     rotation: &Rotation,
     signers: &[&dyn RoleSigner],
     now: Timestamp,
 ) -> Result<RootState, ChannelError> {
-    let _lock = place.lock()?;
-    let settings = place.settings()?;
+    let _lock = lock::acquire(dir)?;
+    let settings = dir.settings()?;
     if let Some(patches) = rotation.keys.get(&Role::Patches) {
-        place.write_settings(settings.expires, patches.clone())?;
+        dir.write_settings(settings.expires, patches.clone())?;
     }
-    let published = Published::read(place)?.root;
-    let pending = read_pending(place, published.as_ref())?;
+    let published = Published::read(dir)?.root;
+    let pending = read_pending(dir, published.as_ref())?;
     let old = published.as_ref().map(|document| &document.signed.signed);
     let changes = rotation.renew || rotation.keys.keys().any(|role| *role != Role::Patches);
     match pending {
         Some(pending) if !changes => {
             let Signed { signed, signatures } = pending.signed;
-            put_pending(place, signed, signatures, old, signers)
+            put_pending(dir, signed, signatures, old, signers)
         }
         None if !changes && rotation.keys.contains_key(&Role::Patches) => {
             Ok(RootState { version: 0, missing: Vec::new() })
@@ -73,27 +74,27 @@ pub fn rotate(
         }
         pending => {
             let base = pending.as_ref().map(|document| &document.signed.signed).or(old);
-            let base = base.ok_or_else(|| no_root(place))?;
-            let channel = old.map(|old| identity::of_place(place, old)).transpose()?;
+            let base = base.ok_or_else(|| no_root(dir))?;
+            let channel = old.map(|old| identity::of_dir(dir, old)).transpose()?;
             let root = changed(base, old, rotation, settings.expires.root.after(now)?, channel.as_deref())?;
-            put_pending(place, root, Vec::new(), old, signers)
+            put_pending(dir, root, Vec::new(), old, signers)
         }
     }
 }
 
-/// The root that waits; one that is published already is left from a publication that was cut short.
+/// Reads the pending root. Ignores an already published one that an interrupted publication left.
 pub(crate) fn read_pending(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     published: Option<&Document<Root>>,
 ) -> Result<Option<Document<Root>>, ChannelError> {
-    let pending: Option<Document<Root>> = Document::read(&place.pending_root(), ROOT_LEN_MAX)?;
+    let pending: Option<Document<Root>> = Document::read(&dir.pending_root(), ROOT_LEN_MAX)?;
     let newest = published.map_or(0, |root| root.signed.signed.version.get());
     Ok(pending.filter(|root| root.signed.signed.version.get() > newest))
 }
 
-/// Writes a root that waits, with the signatures that it has and those that the signers give.
+/// Writes the pending root with its existing signatures and those of `signers`.
 pub(crate) fn put_pending(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     root: Root,
     mut signatures: Vec<Signature>,
     old: Option<&Root>,
@@ -106,11 +107,11 @@ pub(crate) fn put_pending(
     signatures.retain(|old| made.iter().all(|new| new.keyid != old.keyid));
     signatures.extend(made);
     let document = Document::new(Signed { signed: root, signatures })?;
-    channel_dir::replace(&place.pending_root(), &document.bytes)?;
+    channel_dir::replace(&dir.pending_root(), &document.bytes)?;
     Ok(state(&document.signed, &sets))
 }
 
-/// How far a root is.
+/// Counts the signatures that `root` lacks for each key set.
 pub(crate) fn state(root: &Signed<Root>, sets: &[Keys]) -> RootState {
     let has = |key: &PublicKey| root.signatures.iter().any(|signature| signature.keyid == key.id());
     let missing = |keys: &Keys| {
@@ -139,7 +140,7 @@ fn changed(
     metadata::root(version, expires, &named, channel)
 }
 
-fn no_root(place: &ChannelDir) -> ChannelError {
-    let what = format!("`{}`", place.pending_root().display());
+fn no_root(dir: &ChannelDir) -> ChannelError {
+    let what = format!("`{}`", dir.pending_root().display());
     ChannelError::input(what, "there is no root, neither published nor waiting", "restore it from a copy")
 }

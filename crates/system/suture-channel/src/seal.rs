@@ -1,62 +1,68 @@
-//! Putting something into a channel that must not be known yet: it is encrypted, and takes the place of what was there in the clear.
+//! Stages a bundle under embargo: encrypts it and replaces any staged plaintext.
 
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::add::{Added, put};
+use crate::content::{Added, put};
 use crate::embargo::{self, Recipients};
-use crate::embargo_record::{self, Sealed};
+use crate::embargo_record::{self, EmbargoRecord};
 use crate::name::{Kind, STATEMENTS};
 use crate::padded_archive::{self, Packed};
 use crate::published::Published;
 use crate::{ChannelDir, ChannelError, Rejection, channel_dir, directories};
 
-/// That and how something must not be known yet.
+/// The terms of an embargo.
 pub struct Embargo<'a> {
     /// The disclosure time.
     pub until: Timestamp,
-    /// Who may know before.
+    /// The recipients who may read the bundle before then.
     pub recipients: &'a Recipients,
     /// Whether it may be earlier than what was declared before.
     pub early: bool,
 }
 
-/// Puts it in encrypted. Nothing is taken out before that is done: who is stopped in between has both, and `publish` refuses that.
+/// Stages the ciphertext, then removes the plaintext. A crash in between leaves both, which
+/// `publish` refuses.
 pub(crate) fn add(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     name: &str,
     files: &[Packed],
     embargo: &Embargo<'_>,
 ) -> Result<Added, ChannelError> {
     let input = |why: String, help: &str| ChannelError::input(format!("the bundle `{name}`"), why, help);
-    let public = Published::read(place)?.files();
-    refuse_public(place, &public, &files[0])?;
-    let known = embargo_record::records(place)?;
+    let public = Published::read(dir)?.files();
+    refuse_public(dir, &public, &files[0])?;
+    let known = embargo_record::records(dir)?;
     let digest = embargo_record::sha256(&files[0].content);
-    let is_same = |record: &Sealed| record.bundle_sha256() == digest;
+    let is_same = |record: &EmbargoRecord| record.bundle_sha256() == digest;
     let later = known.iter().map(|(_, record)| record).filter(|record| is_same(record) && record.holds());
     if let Some(until) = later.map(|record| record.until).max().filter(|until| *until > embargo.until)
         && !embargo.early
     {
         return Err(Rejection::Shortened { name: name.to_owned(), until, wanted: embargo.until }.into());
     }
-    let parcel = padded_archive::pack(files).map_err(|why| input(why, "make the bundle smaller"))?;
-    let encrypted = embargo::seal(&parcel, embargo.recipients)?;
+    let archive = padded_archive::pack(files).map_err(|why| input(why, "make the bundle smaller"))?;
+    let encrypted = embargo::seal(&archive, embargo.recipients)?;
     let opaque = embargo::opaque_name()?;
     let kind = Kind::Sealed(opaque.clone());
     let recipients = embargo.recipients.lines().map(str::to_owned).collect();
-    embargo_record::write(place, &opaque, &Sealed::of(files, &encrypted, embargo.until, recipients), files)?;
-    // An embargo of something that was not put in would be in the way of trying again.
-    put(place, &kind, &encrypted).inspect_err(|_| drop(embargo_record::forget(place, &opaque)))?;
-    let mut replaced = remove_clear(place, name)?;
+    embargo_record::write(
+        dir,
+        &opaque,
+        &EmbargoRecord::of(files, &encrypted, embargo.until, recipients),
+        files,
+    )?;
+    // Drop the record on failure, or it would block a retry.
+    put(dir, &kind, &encrypted).inspect_err(|_| drop(embargo_record::forget(dir, &opaque)))?;
+    let mut replaced = remove_clear(dir, name)?;
     for (entry, record) in &known {
         let target = Kind::Sealed(entry.opaque.clone()).target();
-        // What was there under that name stays secret until its time, and so does the name that these bytes had.
+        // An earlier bundle of this name, or an earlier name of these bytes, keeps its embargo.
         if is_same(record) && (record.name == name || embargo.early) {
-            embargo_record::replace(place, &public, &entry.opaque, record)?;
+            embargo_record::replace(dir, &public, &entry.opaque, record)?;
         } else if is_same(record) || record.name == name {
-            channel_dir::remove(&place.content().join(&target))?;
+            channel_dir::remove(&dir.content().join(&target))?;
         } else {
             continue;
         }
@@ -65,9 +71,10 @@ pub(crate) fn add(
     Ok(Added { names: vec![kind.target()], replaced })
 }
 
-/// What has been public can't be made secret again, under no name; whatever else is in the channel in the clear can.
+/// Refuses to embargo a bundle that was ever published, under any name. One that was only staged is
+/// accepted.
 fn refuse_public(
-    place: &ChannelDir,
+    dir: &ChannelDir,
     public: &BTreeMap<String, String>,
     bundle: &Packed,
 ) -> Result<(), ChannelError> {
@@ -76,7 +83,7 @@ fn refuse_public(
     };
     // A file that was published once is served as long as it is there.
     let begin = format!("{}.bundle.", embargo_record::sha256(&bundle.content));
-    for entry in directories::entries(&place.targets())? {
+    for entry in directories::entries(&dir.targets())? {
         if let Some(name) = entry.file_name().to_string_lossy().strip_prefix(&begin) {
             return input(format!("it is public, as `{name}`"), "what is public can't be made secret again");
         }
@@ -87,13 +94,13 @@ fn refuse_public(
     Ok(())
 }
 
-/// Takes a bundle in the clear with its statements out of what is to be published.
-fn remove_clear(place: &ChannelDir, name: &str) -> Result<Vec<String>, ChannelError> {
+/// Unstages a plaintext bundle and its statements.
+fn remove_clear(dir: &ChannelDir, name: &str) -> Result<Vec<String>, ChannelError> {
     let mut removed = Vec::new();
     for name in [name.to_owned(), format!("{name}{STATEMENTS}")] {
         let target = Kind::Bundle(name).target();
-        if place.content().join(&target).exists() {
-            channel_dir::remove(&place.content().join(&target))?;
+        if dir.content().join(&target).exists() {
+            channel_dir::remove(&dir.content().join(&target))?;
             removed.push(target);
         }
     }

@@ -1,4 +1,4 @@
-//! What a channel is, for those who keep it.
+//! An overview of a channel for its publisher.
 
 use std::collections::BTreeMap;
 
@@ -8,27 +8,27 @@ use tough::schema::Root;
 use crate::metadata::{Document, keys_of, sha256};
 use crate::published::Published;
 use crate::rotate::{self, RootState};
-use crate::{ChannelDir, ChannelError, Keys, PublicKey, Rejection, Role, add, embargo_record};
+use crate::{ChannelDir, ChannelError, Keys, PublicKey, Rejection, Role, content, embargo_record};
 
-/// A channel at a moment.
+/// The current state of a channel.
 #[derive(Debug, Clone)]
 pub struct Overview {
     /// Its roles.
     pub roles: Vec<RoleView>,
     /// The root that waits for signatures or for being published.
     pub pending: Option<RootState>,
-    /// What it contains, by name.
+    /// Its files, by name.
     pub targets: Vec<TargetView>,
-    /// What is under embargo.
+    /// Its embargoed bundles.
     pub sealed: Vec<SealedView>,
-    /// Of what under embargo nobody here can say what it is, by opaque names, each with the reason.
+    /// The opaque names of embargoes with a missing or damaged record, each with the reason.
     pub unknown: Vec<(String, String)>,
 }
 
-/// A role at a moment.
+/// The current state of a role.
 #[derive(Debug, Clone)]
 pub struct RoleView {
-    /// Which.
+    /// The role.
     pub role: Role,
     /// Version and expiry of its metadata, if it is published.
     pub published: Option<(u64, Timestamp)>,
@@ -54,28 +54,28 @@ pub struct TargetView {
 /// A bundle under embargo.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SealedView {
-    /// The name that the world sees.
+    /// The opaque public name.
     pub opaque: String,
     /// Its name.
     pub name: String,
     /// The disclosure time.
     pub until: Timestamp,
-    /// Whether that has come.
+    /// Whether the disclosure time has come.
     pub due: bool,
-    /// To how many it is encrypted.
+    /// The number of recipients.
     pub recipients: usize,
-    /// Whether the next publication contains it; what was taken out stays secret all the same.
+    /// Whether the next publication contains it. A removed bundle stays embargoed.
     pub in_content: bool,
 }
 
-/// Looks at a channel.
+/// Reads the state of a channel.
 ///
 /// # Errors
 /// There is none in the directory, or it is damaged.
-pub fn show(place: &ChannelDir, now: Timestamp) -> Result<Overview, ChannelError> {
-    let settings = place.settings()?;
-    let published = Published::read(place)?;
-    let waiting = rotate::read_pending(place, published.root.as_ref())?;
+pub fn show(dir: &ChannelDir, now: Timestamp) -> Result<Overview, ChannelError> {
+    let settings = dir.settings()?;
+    let published = Published::read(dir)?;
+    let waiting = rotate::read_pending(dir, published.root.as_ref())?;
     let root = published.root.as_ref().or(waiting.as_ref()).map(|document| &document.signed.signed);
     let pending = waiting.as_ref().map(|waiting| {
         let mut sets = vec![keys_of(&waiting.signed.signed, Role::Root)?];
@@ -98,7 +98,7 @@ pub fn show(place: &ChannelDir, now: Timestamp) -> Result<Overview, ChannelError
             keys: keys.keys.iter().map(PublicKey::fingerprint).collect(),
         })
     };
-    let sealed = embargo_record::records(place)?.into_iter().map(|(entry, record)| SealedView {
+    let sealed = embargo_record::records(dir)?.into_iter().map(|(entry, record)| SealedView {
         opaque: entry.opaque,
         in_content: entry.in_content,
         due: record.until <= now,
@@ -109,17 +109,17 @@ pub fn show(place: &ChannelDir, now: Timestamp) -> Result<Overview, ChannelError
     Ok(Overview {
         roles: Role::ALL.into_iter().map(view).collect::<Result<_, ChannelError>>()?,
         pending: pending.transpose()?,
-        targets: targets(place, &published)?,
+        targets: targets(dir, &published)?,
         sealed: sealed.collect(),
-        unknown: embargo_record::all_unknown(place)?,
+        unknown: embargo_record::all_unknown(dir)?,
     })
 }
 
-/// Looks at a root file that somebody is about to trust: whose keys it names, and whether enough of its own have signed it.
-/// [`Overview::pending`] is there only if they have not.
+/// Describes a root file before it is pinned: its keys, and whether it meets its own threshold.
+/// [`Overview::pending`] is set only if it doesn't.
 ///
 /// # Errors
-/// It is no root of a channel, or has a signature that is none.
+/// The file is not a channel root, or has an invalid signature.
 pub fn show_root(file: &[u8], now: Timestamp) -> Result<Overview, ChannelError> {
     let help = "give the file N.root.json of a channel";
     let document = Document::<Root>::parse(file.to_vec(), "the root", help)?;
@@ -172,7 +172,7 @@ fn version_and_expiry(published: &Published, role: Role) -> Option<(u64, Timesta
     }
 }
 
-fn targets(place: &ChannelDir, published: &Published) -> Result<Vec<TargetView>, ChannelError> {
+fn targets(dir: &ChannelDir, published: &Published) -> Result<Vec<TargetView>, ChannelError> {
     let mut views: BTreeMap<String, TargetView> = BTreeMap::new();
     let lists = published.current.iter().flat_map(|current| [&current.targets, &current.patches]);
     for (name, target) in lists.flat_map(|list| &list.signed.signed.targets) {
@@ -180,7 +180,7 @@ fn targets(place: &ChannelDir, published: &Published) -> Result<Vec<TargetView>,
         let name = name.raw().to_owned();
         views.insert(name.clone(), TargetView { name, published, stays: false });
     }
-    for name in add::content_names(place)? {
+    for name in content::content_names(dir)? {
         let view = views.entry(name.clone()).or_insert(TargetView { name, published: None, stays: false });
         view.stays = true;
     }

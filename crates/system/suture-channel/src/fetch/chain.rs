@@ -1,5 +1,6 @@
-//! Which channel it is. A channel is the chain of its roots, each signed by the keys of the one before it (TUF 5.3.4); two roots
-//! are of one channel if one leads to the other. Whoever mixes two forgets what was seen of the first.
+//! Follows the root chain, in which the keys of each root sign the next (TUF 5.3.4). Two roots
+//! belong to one channel if one leads to the other. Mixing two channels would lose the rollback
+//! protection of the first.
 
 use std::future::poll_fn;
 
@@ -51,7 +52,7 @@ impl Roots<'_> {
         }
     }
 
-    /// Whether the channel has, or had, a root of this version with this digest. Nothing is proven by it.
+    /// Whether the server has a root with this version and digest. No signature is checked.
     pub(super) async fn has(&self, version: u64, digest: &str) -> Result<bool, ChannelError> {
         let root = self.get(version).await?;
         Ok(root.is_some_and(|root| metadata::digest(&root.signed).is_ok_and(|found| found == digest)))

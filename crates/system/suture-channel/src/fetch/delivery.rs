@@ -24,17 +24,17 @@ use crate::name::{self, Kind};
 use crate::padded_archive::Packed;
 use crate::{ChannelError, Rejection, Role, channel_dir, embargo, metadata, policy};
 
-/// What was fetched.
+/// The summary of a fetch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Delivery {
     schema: u32,
     /// When, by the clock of the caller.
     pub fetched_at: Timestamp,
-    /// The first moment at which something of it expires.
+    /// The earliest expiry of its metadata.
     pub good_until: Timestamp,
     /// Versions of the metadata, by role.
     pub versions: BTreeMap<String, u64>,
-    /// SHA-256 of what is signed of the root, by which a channel is known.
+    /// SHA-256 of the root's signed part, which identifies the channel.
     pub root_sha256: String,
     /// The files.
     pub files: Vec<Delivered>,
@@ -64,25 +64,25 @@ pub struct NotForUs {
     pub size_class: String,
 }
 
-/// How old what was fetched is.
+/// The time and the expiry of a fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fetched {
     /// When it was fetched.
     pub at: Timestamp,
-    /// The first moment at which something of it expires.
+    /// The earliest expiry of its metadata.
     pub good_until: Timestamp,
 }
 
-/// How old what a fetch has written to a directory is; `None` if none has.
+/// Reads the time and the expiry of the last fetch into `out`, if there was one.
 ///
 /// # Errors
-/// What is there can't be read.
+/// The summary can't be read.
 pub fn fetched(out: &Path) -> Result<Option<Fetched>, ChannelError> {
     let summary = Summary::read(out)?;
     Ok(summary.map(|summary| Fetched { at: summary.fetched_at, good_until: summary.good_until }))
 }
 
-/// What is read of a summary again.
+/// The fields of `channel.json` that are read back.
 #[derive(Deserialize)]
 struct Summary {
     fetched_at: Timestamp,
@@ -106,18 +106,18 @@ impl Summary {
 /// The directory being written.
 pub(super) struct Directory {
     out: PathBuf,
-    /// Beside it, so that a rename brings one to the other; holds `new`.
-    room: TempDir,
+    /// A temporary directory that holds `new`. It is next to `out`, so that a rename works.
+    staging: TempDir,
     files: Vec<Delivered>,
     not_for_us: Vec<NotForUs>,
 }
 
 const SUMMARY: &str = "channel.json";
-/// Longest summary, in bytes: more than the most files need.
+/// Longest summary, in bytes: enough for the maximum number of files.
 const SUMMARY_LEN_MAX: u64 = 16 << 20;
 
 impl Directory {
-    /// Whether a fetch may write there: nothing is there, or what a fetch has written.
+    /// Checks that `out` is missing, empty, or the result of an earlier fetch.
     pub(super) fn check(out: &Path) -> Result<(), ChannelError> {
         let mut entries = match fs::read_dir(out) {
             Ok(entries) => entries,
@@ -149,9 +149,9 @@ impl Directory {
     pub(super) fn begin(out: &Path) -> Result<Self, ChannelError> {
         let parent = out.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         fs::create_dir_all(parent).map_err(ChannelError::at(parent))?;
-        let room = tempfile::Builder::new().prefix(".fetch-").tempdir_in(parent);
-        let room = room.map_err(ChannelError::at(parent))?;
-        let new = Self { out: out.to_owned(), room, files: Vec::new(), not_for_us: Vec::new() };
+        let staging = tempfile::Builder::new().prefix(".fetch-").tempdir_in(parent);
+        let staging = staging.map_err(ChannelError::at(parent))?;
+        let new = Self { out: out.to_owned(), staging, files: Vec::new(), not_for_us: Vec::new() };
         for part in ["trust", "bundles"] {
             let path = new.new_path(part);
             fs::create_dir_all(&path).map_err(ChannelError::at(&path))?;
@@ -170,7 +170,7 @@ impl Directory {
         self.write(path, content, None)
     }
 
-    /// Puts a file there that was encrypted.
+    /// Writes a decrypted file.
     pub(super) fn put_unsealed(&mut self, opaque: &str, file: &Packed) -> Result<(), ChannelError> {
         let path = format!("bundles/{}", file.name);
         if self.files.iter().any(|other| other.path == path) {
@@ -203,7 +203,7 @@ impl Directory {
         write(&summary, &text).map_err(ChannelError::at(&summary))?;
         let new = self.new_path("");
         if self.files.iter().any(|file| file.sealed.is_some()) {
-            // What is under embargo is nobody else's business on this machine either.
+            // Hide embargoed bundles from other users of this machine too.
             let mode = fs::Permissions::from_mode(0o700);
             fs::set_permissions(&new, mode).map_err(ChannelError::at(&new))?;
         }
@@ -212,22 +212,22 @@ impl Directory {
         Ok(delivery)
     }
 
-    /// Puts the new directory in the place of the old one, which is removed with the room.
+    /// Swaps the new directory with the old one, which is then removed with `staging`.
     fn exchange(&self, new: &Path) -> io::Result<()> {
         let exchanged = renameat2(AT_FDCWD, new, AT_FDCWD, &self.out, RenameFlags::RENAME_EXCHANGE);
         match exchanged {
             Err(Errno::ENOENT) => fs::rename(new, &self.out)?,
             exchanged => exchanged?,
         }
-        let parent = self.room.path().parent().unwrap_or(Path::new("."));
+        let parent = self.staging.path().parent().unwrap_or(Path::new("."));
         File::open(parent)?.sync_all()
     }
 
     fn write(&mut self, path: String, content: &[u8], sealed: Option<&str>) -> Result<(), ChannelError> {
-        let place = self.new_path(&path);
-        let directory = place.parent().unwrap_or(Path::new("."));
+        let destination = self.new_path(&path);
+        let directory = destination.parent().unwrap_or(Path::new("."));
         fs::create_dir_all(directory).map_err(ChannelError::at(directory))?;
-        write(&place, content).map_err(ChannelError::at(&place))?;
+        write(&destination, content).map_err(ChannelError::at(&destination))?;
         self.files.push(Delivered {
             path,
             length: content.len() as u64,
@@ -238,7 +238,7 @@ impl Directory {
     }
 
     fn new_path(&self, path: &str) -> PathBuf {
-        let new = self.room.path().join("new");
+        let new = self.staging.path().join("new");
         if path.is_empty() { new } else { new.join(path) }
     }
 }

@@ -1,4 +1,4 @@
-//! What the TUF client refuses, as this crate says it.
+//! Translates the errors of the TUF client into this crate's errors.
 
 use std::error::Error as _;
 use std::io;
@@ -10,8 +10,8 @@ use tough::schema::{self, RoleType};
 
 use crate::{ChannelError, Rejection};
 
-/// Why the metadata was not loaded. What the client has left in its directory tells the roles apart that have one name in its
-/// errors.
+/// Translates an error from loading metadata. `tough` reports delegated roles as `targets`, so the
+/// files in `scratch` tell them apart.
 pub(super) fn load(error: Error, scratch: &Path) -> ChannelError {
     let name = |role: RoleType| match role {
         RoleType::Targets if scratch.join("targets.json").exists() => "delegated targets".to_owned(),
@@ -69,7 +69,7 @@ fn signature(role: String, error: &schema::Error) -> Rejection {
     }
 }
 
-/// Why a file did not come. What a stream ends with may be a failing server, or what the client found in what came.
+/// Translates a download error: either the server failed, or the client rejected the data.
 pub(super) fn transport(error: &TransportError, is_metadata: bool) -> ChannelError {
     let file = error.url().to_owned();
     let cause = error.source();

@@ -1,9 +1,9 @@
-//! What a client has seen of a channel: the newest root, timestamp and snapshot, and the time. Without it, an old and
-//! rightly signed channel would be as good as the newest (rollback).
+//! The client's trusted state: the newest root, timestamp and snapshot, and the time. It prevents a
+//! rollback to old but validly signed metadata.
 //!
-//! It is one file, `trusted.json`, replaced as a whole. The TUF client works on a copy in a directory of its own, and only
-//! what was verified completely comes back; of a fetch that fails, a newer root alone (TUF 5.3.8), since it says which
-//! keys no longer count.
+//! The state is one atomically replaced file, `trusted.json`. The TUF client works on a scratch
+//! copy, and only fully verified metadata is copied back. A failed fetch keeps only a newer root
+//! (TUF 5.3.8), since that revokes keys.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -19,10 +19,10 @@ use crate::limits::{ROOT_LEN_MAX, SNAPSHOT_LEN_MAX, TIMESTAMP_LEN_MAX};
 use crate::metadata::{self, Document};
 use crate::{ChannelError, Rejection, channel_dir, identity};
 
-/// What is kept.
+/// An open datastore.
 pub(super) struct Trusted {
     directory: PathBuf,
-    state: State,
+    state: TrustedState,
     /// The root that is pinned now.
     pinned: Document<Root>,
     /// The newest root that has been seen.
@@ -33,9 +33,9 @@ pub(super) struct Trusted {
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct State {
+struct TrustedState {
     schema: u32,
-    /// Roots of the channel by their versions: those that were pinned or the newest, each with the SHA-256 of what is signed.
+    /// SHA-256 of the signed part of each root that was once pinned or newest, by version.
     roots: BTreeMap<u64, String>,
     /// The time of the last fetch that succeeded.
     seen_at: Option<Timestamp>,
@@ -51,11 +51,11 @@ const SCRATCH: &str = ".fetch-";
 const STATE_LEN_MAX: u64 = 2 * (ROOT_LEN_MAX + TIMESTAMP_LEN_MAX + SNAPSHOT_LEN_MAX) + (1 << 20);
 /// Most roots that are remembered; of more, the oldest are forgotten and have to be looked up.
 const ROOTS_MAX: usize = 1024;
-/// Clocks are corrected by less than this.
+/// The largest backward step that counts as a normal clock correction.
 const STEP_BACK_MAX: SignedDuration = SignedDuration::from_mins(5);
 
 impl Trusted {
-    /// Reads what is known.
+    /// Locks and reads the datastore.
     pub(super) fn open(directory: &Path, pinned: &[u8], now: Timestamp) -> Result<Self, ChannelError> {
         let pinned = root(pinned).map_err(|why| {
             let help = "give a root.json of the channel, such as its 1.root.json";
@@ -77,8 +77,8 @@ impl Trusted {
         Ok(Self { directory: directory.to_owned(), state, pinned, newest, _lock: lock_file })
     }
 
-    /// The newest root that was seen, if it is not known that the pinned one is of the same channel.
-    pub(super) fn stranger(&self) -> Result<Option<&Signed<Root>>, ChannelError> {
+    /// Returns the newest stored root, unless the pinned root is known to be in the same chain.
+    pub(super) fn unlinked_root(&self) -> Result<Option<&Signed<Root>>, ChannelError> {
         let is_known = self.has(&self.pinned.signed.signed)?;
         Ok(self.newest.as_ref().filter(|_| !is_known).map(|newest| &newest.signed))
     }
@@ -96,8 +96,8 @@ impl Trusted {
         }
     }
 
-    /// The channel's first root has this digest.
-    pub(super) fn begins_with(&mut self, first: String) {
+    /// Records the digest of the channel's first root.
+    pub(super) fn set_first(&mut self, first: String) {
         self.state.roots.insert(1, first);
     }
 
@@ -106,7 +106,7 @@ impl Trusted {
         Ok(self.has_digest(root.version.get(), &metadata::digest(root)?))
     }
 
-    /// The same of its digest.
+    /// Whether a root with this version and digest was seen.
     pub(super) fn has_digest(&self, version: u64, digest: &str) -> bool {
         self.state.roots.get(&version).is_some_and(|known| known == digest)
     }
@@ -118,7 +118,7 @@ impl Trusted {
         &newest.unwrap_or(&self.pinned).bytes
     }
 
-    /// A directory for the client to work in, with what is known.
+    /// Creates a working directory for the TUF client with the stored metadata.
     pub(super) fn scratch(&self) -> Result<TempDir, ChannelError> {
         self.sweep();
         let scratch = tempfile::Builder::new().prefix(SCRATCH).tempdir_in(&self.directory);
@@ -133,11 +133,11 @@ impl Trusted {
         Ok(scratch)
     }
 
-    /// Removes what clients have left that were killed; the lock says that none is at work.
+    /// Removes the scratch directories of killed clients. The lock ensures that none is in use.
     fn sweep(&self) {
         let entries = fs::read_dir(&self.directory).into_iter().flatten().flatten();
         for entry in entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(SCRATCH)) {
-            // What can't be removed is in nobody's way.
+            // A leftover directory is harmless.
             let _ = fs::remove_dir_all(entry.path());
         }
     }
@@ -165,14 +165,15 @@ impl Trusted {
         self.write()
     }
 
-    /// Remembers a newer root alone, if it is not one of another channel with the same keys. If it has other keys for timestamp or snapshot, the client has taken those away that
-    /// were known (TUF 5.3.11), and they go here too.
+    /// Stores only a newer root, unless it belongs to another channel with the same keys. After a
+    /// rotation of timestamp or snapshot keys, `tough` deletes that metadata (TUF 5.3.11). It is
+    /// then dropped here too.
     pub(super) fn keep_root(&mut self, scratch: &Path) -> Result<(), ChannelError> {
         let Some(text) = text(scratch, "root.json", ROOT_LEN_MAX)? else { return Ok(()) };
         let least = self.newest_version().max(self.pinned.signed.signed.version.get());
         if let Ok(Document { signed, .. }) = root(text.as_bytes()) {
             let first = self.first()?;
-            let named = identity::named(&signed.signed._extra);
+            let named = metadata::channel_id(&signed.signed._extra);
             let is_foreign = named.is_some_and(|named| first.is_some_and(|first| named != first));
             if signed.signed.version.get() < least || is_foreign {
                 return Ok(());
@@ -197,7 +198,7 @@ impl Trusted {
             self.state.roots.insert(root.version.get(), metadata::digest(root)?);
         }
         while self.state.roots.len() > ROOTS_MAX {
-            // The first is what a channel is known by.
+            // Keep the first root, which identifies the channel.
             let oldest = self.state.roots.keys().copied().find(|version| *version != 1);
             oldest.map(|oldest| self.state.roots.remove(&oldest));
         }
@@ -212,10 +213,11 @@ fn file(directory: &Path) -> PathBuf {
     directory.join("trusted.json")
 }
 
-fn read(directory: &Path) -> Result<State, ChannelError> {
+fn read(directory: &Path) -> Result<TrustedState, ChannelError> {
     let path = file(directory);
-    let Some(text) = channel_dir::read(&path, STATE_LEN_MAX)? else { return Ok(State::default()) };
-    let state: State = serde_json::from_slice(&text).map_err(|error| damaged(&path, error.to_string()))?;
+    let Some(text) = channel_dir::read(&path, STATE_LEN_MAX)? else { return Ok(TrustedState::default()) };
+    let state: TrustedState =
+        serde_json::from_slice(&text).map_err(|error| damaged(&path, error.to_string()))?;
     if state.schema == SCHEMA {
         Ok(state)
     } else {

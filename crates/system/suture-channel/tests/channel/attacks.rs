@@ -1,5 +1,5 @@
-//! Attacks by whoever stands between the channel and its client, without any key: the list of the TUF specification (2.1.2).
-//! Each tampers with a real repository behind a real server, after the client has seen an honest one.
+//! The attacks of the TUF specification (2.1.2) by a man in the middle without keys. Each tampers
+//! with a real repository behind a real server, after the client has seen an honest one.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ fn second_publication() -> (Fixture, Client, std::path::PathBuf) {
     let mut fixture = Fixture::new();
     let before = fixture.copy("before");
     fixture.wait(1);
-    add_bundle(&fixture.place, "second.bundle", b"more", None, None).unwrap();
+    add_bundle(&fixture.dir, "second.bundle", b"more", None, None).unwrap();
     fixture.publish();
     let client = fixture.client();
     client.fetch(&fixture.serve().url(), fixture.now).unwrap();
@@ -26,7 +26,7 @@ fn rollback_to_an_old_channel() {
     let server = Server::start(before, None);
     let refusal = client.refusal(&server.url(), fixture.now);
     assert_eq!(refusal, Rejection::Rollback { role: "timestamp".into(), offered: 1, known: 2 });
-    // Someone who has never seen the newer one can't know; that is what expiry is for.
+    // A new client can't detect the rollback. Only expiry protects it.
     fixture.client().fetch(&server.url(), fixture.now).unwrap();
 }
 
@@ -68,7 +68,7 @@ fn a_clock_five_years_off() {
     let years = jiff::SignedDuration::from_hours(5 * 365 * 24);
     assert_eq!(client.refusal(&server.url(), fixture.now + years).code(), "expired");
     assert_eq!(client.refusal(&server.url(), fixture.now - years).code(), "clock-set-back");
-    // A clock that was ahead and found everything expired has taught nothing.
+    // The failed fetch didn't store the wrong time.
     client.fetch(&server.url(), fixture.now).unwrap();
 }
 
@@ -84,7 +84,7 @@ fn mix_and_match() {
             assert_eq!(refusal.code(), "mix-and-match", "{refusal}");
             assert!(refusal.to_string().contains(new), "{refusal}");
         }
-        copy(&honest, &fixture.place.public());
+        copy(&honest, &fixture.dir.public());
     }
     client.fetch(&server.url(), fixture.now).unwrap();
 }
@@ -126,7 +126,7 @@ fn endless_data() {
     for ending in
         ["timestamp.json", "2.root.json", "2.snapshot.json", "2.patches.json", "bundle.second.bundle"]
     {
-        let server = Server::start(fixture.place.public(), Some(ending));
+        let server = Server::start(fixture.dir.public(), Some(ending));
         let refusal = client.refusal(&server.url(), fixture.now);
         assert!(
             matches!(&refusal, Rejection::Endless { file, .. } if file.ends_with(ending)),
@@ -139,7 +139,7 @@ fn endless_data() {
 fn a_file_that_was_changed() {
     let (fixture, client, _) = second_publication();
     let server = fixture.serve();
-    let directory = fixture.place.public().join("targets");
+    let directory = fixture.dir.public().join("targets");
     let file = std::fs::read_dir(&directory).unwrap().flatten().map(|entry| entry.path());
     let file =
         file.into_iter().find(|path| path.to_string_lossy().ends_with("bundle.second.bundle")).unwrap();
@@ -153,7 +153,7 @@ fn a_file_that_was_changed() {
 }
 
 #[test]
-fn metadata_that_is_none() {
+fn malformed_metadata() {
     let (fixture, client, _) = second_publication();
     let server = fixture.serve();
     for text in ["", "{", "[]", "{\"signed\":{},\"signatures\":[]}", "\u{fffd}", &"[".repeat(10_000)] {
@@ -168,7 +168,7 @@ fn metadata_that_is_none() {
 }
 
 #[test]
-fn a_pinned_root_that_does_not_hold() {
+fn an_invalid_pinned_root() {
     let fixture = Fixture::new();
     let url = fixture.serve();
     fixture.forge("1.root.json", "forged.json", &[&Key::new(99)], |signed| signed["version"] = 1.into());

@@ -1,4 +1,4 @@
-//! What is put in comes out.
+//! Published content reaches the client unchanged.
 
 use suture_channel::limits::Limits;
 use suture_channel::{
@@ -8,7 +8,7 @@ use suture_channel::{
 use crate::fixture::{BUNDLE, Fixture, OTHER_RULES, RULES, STATEMENTS, file_url};
 
 #[test]
-fn what_is_published_is_fetched() {
+fn published_files_are_fetched() {
     let fixture = Fixture::new();
     let (server, client) = (fixture.serve(), fixture.client());
     let delivery = client.fetch(&server.url(), fixture.now).unwrap();
@@ -21,7 +21,7 @@ fn what_is_published_is_fetched() {
     assert_eq!(delivery.good_until.to_string(), "2026-01-02T00:00:00Z");
     // And again: nothing is new, nothing is refused.
     assert_eq!(client.fetch(&server.url(), fixture.now).unwrap(), delivery);
-    assert_eq!(client.fetch(&file_url(&fixture.place.public()), fixture.now).unwrap(), delivery);
+    assert_eq!(client.fetch(&file_url(&fixture.dir.public()), fixture.now).unwrap(), delivery);
 }
 
 #[test]
@@ -29,11 +29,11 @@ fn only_what_has_changed_is_signed_anew() {
     let mut fixture = Fixture::new();
     let client = fixture.client();
     fixture.wait(1);
-    add_bundle(&fixture.place, "demo.bundle", b"better", None, None).unwrap();
-    add_bundle(&fixture.place, "second.bundle", b"more", None, None).unwrap();
+    add_bundle(&fixture.dir, "demo.bundle", b"better", None, None).unwrap();
+    add_bundle(&fixture.dir, "second.bundle", b"more", None, None).unwrap();
     // The patch team has no need of the policy's key.
     let signers = fixture.signers(&[Role::Patches, Role::Snapshot, Role::Timestamp]);
-    let publication = publish(&fixture.place, Scope::Content, &signers, fixture.now).unwrap();
+    let publication = publish(&fixture.dir, Scope::Content, &signers, fixture.now).unwrap();
     assert_eq!(publication.added, ["bundle.demo.bundle", "bundle.second.bundle"]);
     assert_eq!(publication.removed, ["bundle.demo.bundle.intoto.jsonl"], "they were about another bundle");
     let versions: Vec<u64> = publication.roles.values().map(|(version, _)| *version).collect();
@@ -42,8 +42,8 @@ fn only_what_has_changed_is_signed_anew() {
     assert_eq!(client.read("bundles/demo.bundle"), b"better");
     assert!(!client.out().join("bundles/demo.bundle.intoto.jsonl").exists());
 
-    add_policy(&fixture.place, &fixture.policy(OTHER_RULES)).unwrap();
-    let error = plan(&fixture.place, Scope::Content, &signers, fixture.now).unwrap_err();
+    add_policy(&fixture.dir, &fixture.policy(OTHER_RULES)).unwrap();
+    let error = plan(&fixture.dir, Scope::Content, &signers, fixture.now).unwrap_err();
     assert!(matches!(
         error,
         ChannelError::Refused(Rejection::KeysMissing { role: Role::Targets, missing: 1, .. })
@@ -59,38 +59,38 @@ fn a_refresh_needs_no_more_than_the_keys_of_machines() {
     for day in 0..29 {
         fixture.wait(24);
         let signers = fixture.signers(&[Role::Snapshot, Role::Timestamp]);
-        publish(&fixture.place, Scope::Refresh, &signers, fixture.now).unwrap();
+        publish(&fixture.dir, Scope::Refresh, &signers, fixture.now).unwrap();
         client.fetch(&server.url(), fixture.now).unwrap_or_else(|error| panic!("day {day}: {error}"));
     }
     fixture.wait(24);
     let signers = fixture.signers(&[Role::Snapshot, Role::Timestamp]);
-    let error = publish(&fixture.place, Scope::Refresh, &signers, fixture.now).unwrap_err();
+    let error = publish(&fixture.dir, Scope::Refresh, &signers, fixture.now).unwrap_err();
     assert!(error.to_string().contains("patches"), "{error}");
 }
 
-/// Nodes would refuse whatever comes with it.
+/// Nodes would refuse anything under an expired root.
 #[test]
 fn nothing_is_signed_under_a_root_that_has_expired() {
     let mut fixture = Fixture::new();
     fixture.wait(365 * 24);
     for scope in [Scope::Refresh, Scope::Content] {
-        let error = publish(&fixture.place, scope, &fixture.signers(&Role::ALL), fixture.now).unwrap_err();
+        let error = publish(&fixture.dir, scope, &fixture.signers(&Role::ALL), fixture.now).unwrap_err();
         let ChannelError::Input { what, help, .. } = &error else { panic!("{error}") };
         assert!(what.contains("root") && help.contains("channel rotate --renew"), "{error}: {help}");
     }
     let rotation = Rotation { renew: true, ..Rotation::default() };
-    rotate(&fixture.place, &rotation, &fixture.signers(&[Role::Root]), fixture.now).unwrap();
+    rotate(&fixture.dir, &rotation, &fixture.signers(&[Role::Root]), fixture.now).unwrap();
     fixture.publish();
     fixture.client().fetch(&fixture.serve().url(), fixture.now).unwrap();
 }
 
 #[test]
-fn what_is_about_to_expire_is_signed_anew_if_the_keys_are_there() {
+fn expiring_metadata_is_renewed_if_its_keys_are_given() {
     let mut fixture = Fixture::new();
     fixture.wait(20 * 24);
     let machines = fixture.signers(&[Role::Snapshot, Role::Timestamp]);
     assert_eq!(
-        publish(&fixture.place, Scope::Content, &machines, fixture.now).unwrap().roles[&Role::Patches].0,
+        publish(&fixture.dir, Scope::Content, &machines, fixture.now).unwrap().roles[&Role::Patches].0,
         1
     );
     let publication = fixture.publish();
@@ -100,7 +100,7 @@ fn what_is_about_to_expire_is_signed_anew_if_the_keys_are_there() {
 #[test]
 fn limits_come_before_downloads() {
     let fixture = Fixture::new();
-    let url = file_url(&fixture.place.public());
+    let url = file_url(&fixture.dir.public());
     let mut client = fixture.client();
     let limits = Limits::default();
     for lowered in [
@@ -119,17 +119,17 @@ fn a_directory_of_others_is_left_alone() {
     let client = fixture.client();
     std::fs::create_dir_all(client.out()).unwrap();
     std::fs::write(client.out().join("thesis.txt"), "years of work").unwrap();
-    let error = client.fetch(&file_url(&fixture.place.public()), fixture.now).unwrap_err();
+    let error = client.fetch(&file_url(&fixture.dir.public()), fixture.now).unwrap_err();
     assert!(matches!(error, ChannelError::Input { .. }), "{error}");
     assert_eq!(client.read("thesis.txt"), b"years of work");
 }
 
 #[test]
-fn an_overview_tells_what_is_and_what_will_be() {
+fn the_overview_shows_published_and_staged_files() {
     let mut fixture = Fixture::new();
-    add_bundle(&fixture.place, "second.bundle", b"more", None, None).unwrap();
+    add_bundle(&fixture.dir, "second.bundle", b"more", None, None).unwrap();
     fixture.wait(48);
-    let overview = show(&fixture.place, fixture.now).unwrap();
+    let overview = show(&fixture.dir, fixture.now).unwrap();
     let expired: Vec<Role> =
         overview.roles.iter().filter(|role| role.expired).map(|role| role.role).collect();
     assert_eq!(expired, [Role::Timestamp]);
@@ -144,17 +144,17 @@ fn an_overview_tells_what_is_and_what_will_be() {
 }
 
 #[test]
-fn what_is_no_policy_and_no_bundle() {
+fn invalid_policies_and_bundles_are_refused() {
     let fixture = Fixture::new();
     let policy = fixture.policy(RULES);
     std::fs::write(policy.join("run.sh"), "rm").unwrap();
-    assert!(add_policy(&fixture.place, &policy).unwrap_err().to_string().contains("run.sh"));
+    assert!(add_policy(&fixture.dir, &policy).unwrap_err().to_string().contains("run.sh"));
     std::fs::remove_file(policy.join("run.sh")).unwrap();
     std::fs::remove_file(policy.join("root.toml")).unwrap();
-    assert!(add_policy(&fixture.place, &policy).unwrap_err().to_string().contains("root.toml"));
+    assert!(add_policy(&fixture.dir, &policy).unwrap_err().to_string().contains("root.toml"));
     for name in ["", "a/b", "../x", "x y", "x.intoto.jsonl"] {
         assert!(
-            matches!(add_bundle(&fixture.place, name, b"", None, None), Err(ChannelError::Input { .. })),
+            matches!(add_bundle(&fixture.dir, name, b"", None, None), Err(ChannelError::Input { .. })),
             "{name}"
         );
     }

@@ -1,4 +1,4 @@
-//! What is under embargo: who can read it, who can't, and what everybody sees.
+//! Embargoed bundles: only recipients can read them, and the public learns little.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -20,23 +20,23 @@ fn identity() -> (String, Identities) {
     (identity.to_public().to_string(), identities)
 }
 
-/// A channel with a bundle under embargo for a day, and who can open it.
+/// A channel with a bundle under embargo for a day, and the recipient's identity.
 fn sealed() -> (Fixture, Identities, Timestamp) {
     let fixture = Fixture::new();
     let (recipient, identities) = identity();
     let until = fixture.now + SignedDuration::from_mins(24 * 60 + 17);
     let recipients = Recipients::parse(&recipient).unwrap();
     let embargo = Embargo { until, recipients: &recipients, early: false };
-    add_bundle(&fixture.place, NAME, SECRET, Some(STATEMENTS), Some(&embargo)).unwrap();
+    add_bundle(&fixture.dir, NAME, SECRET, Some(STATEMENTS), Some(&embargo)).unwrap();
     fixture.publish();
     (fixture, identities, until)
 }
 
 #[test]
-fn the_world_sees_a_name_that_says_nothing_and_a_size_class() {
+fn only_an_opaque_name_and_a_size_class_are_public() {
     let (fixture, _, _) = sealed();
     let mut opaque = None;
-    for (path, content) in tree(&fixture.place.public()) {
+    for (path, content) in tree(&fixture.dir.public()) {
         let seen = [path.to_string_lossy().as_bytes(), &content].concat();
         for word in [&b"12345"[..], b"parseHeader, CVE", b"00:17:00", NAME.as_bytes()] {
             assert!(!seen.windows(word.len()).any(|window| window == word), "{}", path.display());
@@ -49,9 +49,9 @@ fn the_world_sees_a_name_that_says_nothing_and_a_size_class() {
     let patches: serde_json::Value = serde_json::from_str(&patches).unwrap();
     let custom = &patches["signed"]["targets"][format!("sealed.{opaque}")]["custom"];
     assert_eq!(*custom, serde_json::json!({"size_class": "64 KiB"}));
-    // The same once more has another name and another content.
+    // Sealing the same bundle again gives another name and ciphertext.
     let (again, _, _) = sealed();
-    assert_ne!(show(&again.place, again.now).unwrap().sealed[0].opaque, opaque);
+    assert_ne!(show(&again.dir, again.now).unwrap().sealed[0].opaque, opaque);
 }
 
 #[test]
@@ -61,10 +61,10 @@ fn lengths_do_not_tell_bundles_apart() {
     let recipients = Recipients::parse(&recipient).unwrap();
     let embargo = Embargo { until: fixture.now, recipients: &recipients, early: false };
     for (name, length) in [("a", 1), ("b", 30_000), ("c", 60_000)] {
-        add_bundle(&fixture.place, name, &vec![7; length], None, Some(&embargo)).unwrap();
+        add_bundle(&fixture.dir, name, &vec![7; length], None, Some(&embargo)).unwrap();
     }
     fixture.publish();
-    let lengths = show(&fixture.place, fixture.now)
+    let lengths = show(&fixture.dir, fixture.now)
         .unwrap()
         .targets
         .into_iter()
@@ -98,31 +98,31 @@ fn recipients_read_it_and_others_see_that_there_is_something() {
 #[test]
 fn it_is_revealed_when_its_time_has_come() {
     let (mut fixture, _, until) = sealed();
-    let error = reveal(&fixture.place, NAME, false, fixture.now).unwrap_err();
+    let error = reveal(&fixture.dir, NAME, false, fixture.now).unwrap_err();
     assert!(matches!(error, ChannelError::Refused(Rejection::Embargoed { .. })), "{error}");
     fixture.wait(25);
-    assert!(fixture.now > until && show(&fixture.place, fixture.now).unwrap().sealed[0].due);
-    let revealed = reveal(&fixture.place, NAME, false, fixture.now).unwrap();
+    assert!(fixture.now > until && show(&fixture.dir, fixture.now).unwrap().sealed[0].due);
+    let revealed = reveal(&fixture.dir, NAME, false, fixture.now).unwrap();
     assert_eq!(revealed.names, [format!("bundle.{NAME}"), format!("bundle.{NAME}.intoto.jsonl")]);
     let publication = fixture.publish();
     assert_eq!(publication.removed, [format!("sealed.{}", revealed.opaque)]);
     let client = fixture.client();
     client.fetch(&fixture.serve().url(), fixture.now).unwrap();
     assert_eq!(client.read(&format!("bundles/{NAME}")), SECRET);
-    assert!(show(&fixture.place, fixture.now).unwrap().sealed.is_empty());
-    assert!(matches!(reveal(&fixture.place, NAME, false, fixture.now), Err(ChannelError::Input { .. })));
+    assert!(show(&fixture.dir, fixture.now).unwrap().sealed.is_empty());
+    assert!(matches!(reveal(&fixture.dir, NAME, false, fixture.now), Err(ChannelError::Input { .. })));
 }
 
 #[test]
 fn it_can_become_known_early() {
     let (fixture, _, _) = sealed();
-    let opaque = show(&fixture.place, fixture.now).unwrap().sealed[0].opaque.clone();
-    reveal(&fixture.place, &opaque, true, fixture.now).unwrap();
+    let opaque = show(&fixture.dir, fixture.now).unwrap().sealed[0].opaque.clone();
+    reveal(&fixture.dir, &opaque, true, fixture.now).unwrap();
     assert!(fixture.publish().added.contains(&format!("bundle.{NAME}")));
 }
 
 #[test]
-fn what_is_public_can_not_be_made_secret() {
+fn a_public_bundle_can_not_be_embargoed() {
     let fixture = Fixture::new();
     let recipients = Recipients::parse(&identity().0).unwrap();
     let embargo = Embargo { until: fixture.now, recipients: &recipients, early: false };
@@ -132,29 +132,29 @@ fn what_is_public_can_not_be_made_secret() {
         ("demo.bundle", BUNDLE, "it is public, as `demo.bundle`"),
         ("other.bundle", BUNDLE, "it is public, as `demo.bundle`"),
     ] {
-        let error = add_bundle(&fixture.place, name, content, None, Some(&embargo)).unwrap_err();
+        let error = add_bundle(&fixture.dir, name, content, None, Some(&embargo)).unwrap_err();
         assert!(matches!(error, ChannelError::Input { .. }) && error.to_string().contains(words), "{error}");
     }
-    remove(&fixture.place, "demo.bundle", false).unwrap();
+    remove(&fixture.dir, "demo.bundle", false).unwrap();
     fixture.publish();
-    let error = add_bundle(&fixture.place, "other.bundle", BUNDLE, None, Some(&embargo)).unwrap_err();
+    let error = add_bundle(&fixture.dir, "other.bundle", BUNDLE, None, Some(&embargo)).unwrap_err();
     assert!(error.to_string().contains("it is public"), "{error}");
 }
 
-/// What was put in by mistake and nobody has seen is encrypted in its place.
+/// A bundle that was staged in the clear but never published can still be encrypted.
 #[test]
-fn what_waits_in_the_clear_can_be_made_secret() {
+fn a_staged_bundle_can_be_embargoed() {
     let fixture = Fixture::new();
-    add_bundle(&fixture.place, NAME, SECRET, Some(STATEMENTS), None).unwrap();
+    add_bundle(&fixture.dir, NAME, SECRET, Some(STATEMENTS), None).unwrap();
     let (recipient, identities) = identity();
     let recipients = Recipients::parse(&recipient).unwrap();
     let embargo =
         Embargo { until: fixture.now + SignedDuration::from_hours(1), recipients: &recipients, early: false };
-    let added = add_bundle(&fixture.place, NAME, SECRET, None, Some(&embargo)).unwrap();
+    let added = add_bundle(&fixture.dir, NAME, SECRET, None, Some(&embargo)).unwrap();
     assert_eq!(added.replaced, [format!("bundle.{NAME}"), format!("bundle.{NAME}.intoto.jsonl")]);
     fixture.publish();
     let is_told = |path: &std::path::PathBuf| path.to_string_lossy().contains(NAME);
-    assert!(!tree(&fixture.place.public()).keys().any(is_told));
+    assert!(!tree(&fixture.dir.public()).keys().any(is_told));
     let mut client = fixture.client();
     client.identities = identities;
     client.fetch(&fixture.serve().url(), fixture.now).unwrap();
@@ -167,7 +167,7 @@ fn other_recipients_replace_the_first_ones() {
     let (recipient, second) = identity();
     let recipients = Recipients::parse(&recipient).unwrap();
     let added = add_bundle(
-        &fixture.place,
+        &fixture.dir,
         NAME,
         SECRET,
         None,

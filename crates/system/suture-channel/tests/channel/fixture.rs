@@ -22,15 +22,15 @@ pub(crate) struct Key(pub(crate) SigningKey);
 
 /// A channel, its keys, and the time.
 pub(crate) struct Fixture {
-    pub(crate) room: TempDir,
-    pub(crate) place: ChannelDir,
+    pub(crate) scratch: TempDir,
+    pub(crate) dir: ChannelDir,
     pub(crate) keys: BTreeMap<Role, Vec<Key>>,
     pub(crate) now: Timestamp,
 }
 
-/// Someone who fetches from it, with a memory.
+/// A client with its own datastore.
 pub(crate) struct Client {
-    room: TempDir,
+    scratch: TempDir,
     root: Vec<u8>,
     pub(crate) identities: Identities,
     pub(crate) limits: Limits,
@@ -56,7 +56,7 @@ pub(crate) const RULES: &str =
     "@id(\"all\")\n@says(\"Everything may run.\")\npermit (principal, action, resource);\n";
 pub(crate) const OTHER_RULES: &str =
     "@id(\"some\")\n@says(\"Nodes may.\")\npermit (principal is Node, action, resource);\n";
-/// What somebody has said whom nobody knows.
+/// A statement by an untrusted signer.
 pub(crate) const STATEMENTS: &[u8] =
     b"{\"payloadType\":\"text/plain\",\"payload\":\"\",\"signatures\":[{\"keyid\":\"\",\"sig\":\"\"}]}\n";
 
@@ -87,7 +87,7 @@ impl Fixture {
     }
 
     pub(crate) fn at(lifetimes: Lifetimes, now: Timestamp) -> Self {
-        let room = tempfile::tempdir().unwrap();
+        let scratch = tempfile::tempdir().unwrap();
         let key = |byte: u8| vec![Key::new(byte)];
         let keys = BTreeMap::from([
             (Role::Root, [1, 2, 3].map(Key::new).to_vec()),
@@ -96,23 +96,23 @@ impl Fixture {
             (Role::Snapshot, key(30)),
             (Role::Timestamp, key(40)),
         ]);
-        let fixture = Self { place: ChannelDir::new(&room.path().join("channel")), room, keys, now };
+        let fixture = Self { dir: ChannelDir::new(&scratch.path().join("channel")), scratch, keys, now };
         let public = fixture
             .keys
             .iter()
             .map(|(role, keys)| (*role, public(*role, keys, if *role == Role::Root { 2 } else { 1 })));
         let founding = Founding { lifetimes, keys: public.collect() };
-        let state = init(&fixture.place, &founding, &fixture.signers(&Role::ALL), fixture.now).unwrap();
+        let state = init(&fixture.dir, &founding, &fixture.signers(&Role::ALL), fixture.now).unwrap();
         assert!(state.is_complete());
-        add_policy(&fixture.place, &fixture.policy(RULES)).unwrap();
-        add_bundle(&fixture.place, "demo.bundle", BUNDLE, Some(STATEMENTS), None).unwrap();
+        add_policy(&fixture.dir, &fixture.policy(RULES)).unwrap();
+        add_bundle(&fixture.dir, "demo.bundle", BUNDLE, Some(STATEMENTS), None).unwrap();
         fixture.publish();
         fixture
     }
 
     /// A directory with a trust policy.
     pub(crate) fn policy(&self, rules: &str) -> PathBuf {
-        let directory = self.room.path().join("policy");
+        let directory = self.scratch.path().join("policy");
         std::fs::create_dir_all(directory.join("policy")).unwrap();
         std::fs::write(directory.join("root.toml"), ROOT).unwrap();
         std::fs::write(directory.join("policy/1-rules.cedar"), rules).unwrap();
@@ -125,7 +125,7 @@ impl Fixture {
     }
 
     pub(crate) fn publish(&self) -> Publication {
-        publish(&self.place, Scope::Content, &self.signers(&Role::ALL), self.now).unwrap()
+        publish(&self.dir, Scope::Content, &self.signers(&Role::ALL), self.now).unwrap()
     }
 
     pub(crate) fn wait(&mut self, hours: i64) {
@@ -133,26 +133,26 @@ impl Fixture {
     }
 
     pub(crate) fn serve(&self) -> Server {
-        Server::start(self.place.public(), None)
+        Server::start(self.dir.public(), None)
     }
 
     /// A copy of what is public now, to be served later.
     pub(crate) fn copy(&self, name: &str) -> PathBuf {
-        let to = self.room.path().join(name);
-        copy(&self.place.public(), &to);
+        let to = self.scratch.path().join(name);
+        copy(&self.dir.public(), &to);
         to
     }
 
     /// A file of the metadata.
     pub(crate) fn metadata(&self, name: &str) -> PathBuf {
-        self.place.public().join("metadata").join(name)
+        self.dir.public().join("metadata").join(name)
     }
 
     pub(crate) fn client(&self) -> Client {
         Client::new(std::fs::read(self.metadata("1.root.json")).unwrap())
     }
 
-    /// Changes what a metadata file says, and signs it with these keys: what whoever has stolen them can do.
+    /// Edits a metadata file and signs it with these keys, as an attacker with stolen keys could.
     pub(crate) fn forge(&self, from: &str, to: &str, keys: &[&Key], change: impl FnOnce(&mut Value)) {
         let mut document: Value =
             serde_json::from_slice(&std::fs::read(self.metadata(from)).unwrap()).unwrap();
@@ -181,7 +181,7 @@ impl Fixture {
 impl Client {
     pub(crate) fn new(root: Vec<u8>) -> Self {
         Self {
-            room: tempfile::tempdir().unwrap(),
+            scratch: tempfile::tempdir().unwrap(),
             root,
             identities: Identities::default(),
             limits: Limits::default(),
@@ -196,7 +196,7 @@ impl Client {
         let request = Fetch {
             url,
             root: &self.root,
-            datastore: &self.room.path().join("datastore"),
+            datastore: &self.scratch.path().join("datastore"),
             out: &self.out(),
             identities: &self.identities,
             now,
@@ -205,7 +205,7 @@ impl Client {
         fetch(&request)
     }
 
-    /// Fetches what must be refused, and sees that nothing has changed.
+    /// Fetches, expects a rejection, and checks that the output is unchanged.
     pub(crate) fn refusal(&self, url: &Url, now: Timestamp) -> Rejection {
         let before = tree(&self.out());
         let refusal = match self.fetch(url, now) {
@@ -217,13 +217,13 @@ impl Client {
         refusal
     }
 
-    /// What it remembers.
+    /// The content of the datastore.
     pub(crate) fn seen(&self) -> Vec<u8> {
-        std::fs::read(self.room.path().join("datastore/trusted.json")).unwrap()
+        std::fs::read(self.scratch.path().join("datastore/trusted.json")).unwrap()
     }
 
     pub(crate) fn out(&self) -> PathBuf {
-        self.room.path().join("out")
+        self.scratch.path().join("out")
     }
 
     pub(crate) fn read(&self, path: &str) -> Vec<u8> {

@@ -1,4 +1,5 @@
-//! An embargo that was declared holds until its time, whatever becomes of its bundle and of what is known of it.
+//! An embargo holds until its disclosure time, even if its bundle is removed or its record is
+//! damaged.
 
 use std::fs;
 
@@ -13,7 +14,7 @@ const SECRET: &[u8] = b"heap overflow in parseHeader, CVE-2026-12345";
 const NAME: &str = "cve-2026-12345.bundle";
 const SOMEBODY: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
 
-/// Puts it in under embargo for so many hours.
+/// Adds a bundle under an embargo of the given number of hours.
 fn seal(
     fixture: &Fixture,
     name: &str,
@@ -24,7 +25,7 @@ fn seal(
     let recipients = Recipients::parse(SOMEBODY).unwrap();
     let until = fixture.now + SignedDuration::from_hours(hours);
     let embargo = Embargo { until, recipients: &recipients, early };
-    add_bundle(&fixture.place, name, content, Some(STATEMENTS), Some(&embargo)).map(|_| until)
+    add_bundle(&fixture.dir, name, content, Some(STATEMENTS), Some(&embargo)).map(|_| until)
 }
 
 /// A channel with a bundle under embargo for a day, published, and its opaque name.
@@ -32,7 +33,7 @@ fn sealed() -> (Fixture, String) {
     let fixture = Fixture::new();
     seal(&fixture, NAME, SECRET, 24, false).unwrap();
     fixture.publish();
-    let opaque = show(&fixture.place, fixture.now).unwrap().sealed[0].opaque.clone();
+    let opaque = show(&fixture.dir, fixture.now).unwrap().sealed[0].opaque.clone();
     (fixture, opaque)
 }
 
@@ -43,46 +44,46 @@ fn refusal<T: std::fmt::Debug>(result: Result<T, ChannelError>) -> Rejection {
     }
 }
 
-/// What happens to what is known of the bundle with this opaque name.
+/// Damages the embargo record with this opaque name.
 type Damage = fn(&Fixture, &str);
 
 /// The files of its record.
 fn record(fixture: &Fixture, opaque: &str, file: &str) -> std::path::PathBuf {
-    fixture.room.path().join("channel/embargo").join(opaque).join(file)
+    fixture.scratch.path().join("channel/embargo").join(opaque).join(file)
 }
 
 #[test]
-fn what_was_taken_out_is_not_put_in_in_the_clear() {
+fn a_removed_bundle_stays_embargoed() {
     let (fixture, opaque) = sealed();
-    let taken = remove(&fixture.place, NAME, false).unwrap();
+    let taken = remove(&fixture.dir, NAME, false).unwrap();
     assert_eq!((taken.held[0].opaque.as_str(), taken.ended.len()), (opaque.as_str(), 0));
-    // Before it is gone from what is public, and after.
+    // Check before and after the removal is published.
     for _ in 0..2 {
         for name in [NAME, "harmless.bundle"] {
-            let refused = refusal(add_bundle(&fixture.place, name, SECRET, None, None));
+            let refused = refusal(add_bundle(&fixture.dir, name, SECRET, None, None));
             assert!(matches!(&refused, Rejection::UnderEmbargo { name, .. } if name == NAME), "{refused}");
             assert!(refused.help().contains("suture channel reveal"), "{refused}");
         }
         fixture.publish();
-        let shown = show(&fixture.place, fixture.now).unwrap();
+        let shown = show(&fixture.dir, fixture.now).unwrap();
         assert!(shown.sealed.len() == 1 && !shown.sealed[0].in_content, "{:?}", shown.sealed);
         assert!(record(&fixture, &opaque, NAME).exists());
     }
-    assert!(matches!(remove(&fixture.place, NAME, false), Err(ChannelError::Input { .. })));
-    assert!(matches!(refusal(reveal(&fixture.place, NAME, false, fixture.now)), Rejection::Embargoed { .. }));
-    assert_eq!(remove(&fixture.place, NAME, true).unwrap().ended, [opaque]);
-    add_bundle(&fixture.place, NAME, SECRET, None, None).unwrap();
+    assert!(matches!(remove(&fixture.dir, NAME, false), Err(ChannelError::Input { .. })));
+    assert!(matches!(refusal(reveal(&fixture.dir, NAME, false, fixture.now)), Rejection::Embargoed { .. }));
+    assert_eq!(remove(&fixture.dir, NAME, true).unwrap().ended, [opaque]);
+    add_bundle(&fixture.dir, NAME, SECRET, None, None).unwrap();
     assert!(fixture.publish().added.contains(&format!("bundle.{NAME}")));
 }
 
 /// The same embargo, declared again for bytes that were taken out, replaces the first one.
 #[test]
-fn what_was_taken_out_is_put_in_again_under_embargo() {
+fn a_removed_bundle_can_be_added_under_embargo() {
     let (mut fixture, opaque) = sealed();
-    remove(&fixture.place, NAME, false).unwrap();
+    remove(&fixture.dir, NAME, false).unwrap();
     seal(&fixture, "other.bundle", SECRET, 24, false).unwrap();
     fixture.publish();
-    let shown = show(&fixture.place, fixture.now).unwrap().sealed;
+    let shown = show(&fixture.dir, fixture.now).unwrap().sealed;
     let names: Vec<(&str, bool)> =
         shown.iter().map(|sealed| (sealed.name.as_str(), sealed.in_content)).collect();
     // The name that it had is as secret as before.
@@ -92,12 +93,12 @@ fn what_was_taken_out_is_put_in_again_under_embargo() {
     );
     seal(&fixture, NAME, SECRET, 24, false).unwrap();
     fixture.publish();
-    let shown = show(&fixture.place, fixture.now).unwrap().sealed;
+    let shown = show(&fixture.dir, fixture.now).unwrap().sealed;
     assert!(!shown.iter().any(|sealed| sealed.opaque == opaque), "{shown:?}");
     fixture.wait(25);
-    reveal(&fixture.place, NAME, false, fixture.now).unwrap();
+    reveal(&fixture.dir, NAME, false, fixture.now).unwrap();
     assert!(fixture.publish().added.contains(&format!("bundle.{NAME}")));
-    assert!(show(&fixture.place, fixture.now).unwrap().sealed.is_empty());
+    assert!(show(&fixture.dir, fixture.now).unwrap().sealed.is_empty());
 }
 
 #[test]
@@ -112,31 +113,31 @@ fn an_embargo_is_not_shortened_unasked() {
         }
     }
     let longer = seal(&fixture, NAME, SECRET, 48, false).unwrap();
-    assert_eq!(show(&fixture.place, fixture.now).unwrap().sealed[0].until, longer);
+    assert_eq!(show(&fixture.dir, fixture.now).unwrap().sealed[0].until, longer);
     let shorter = seal(&fixture, NAME, SECRET, 1, true).unwrap();
     fixture.publish();
-    let shown = show(&fixture.place, fixture.now).unwrap().sealed;
+    let shown = show(&fixture.dir, fixture.now).unwrap().sealed;
     assert_eq!((shown.len(), shown[0].until), (1, shorter));
 }
 
 /// Recipients would get it twice, and refuse both.
 #[test]
-fn what_is_encrypted_is_not_added_beside_that_in_the_clear() {
+fn an_encrypted_bundle_is_not_also_added_in_the_clear() {
     let (mut fixture, _) = sealed();
     fixture.wait(25);
     for content in [SECRET, b"a better one"] {
-        let refused = refusal(add_bundle(&fixture.place, NAME, content, None, None));
+        let refused = refusal(add_bundle(&fixture.dir, NAME, content, None, None));
         assert!(matches!(refused, Rejection::UnderEmbargo { .. }), "{refused}");
     }
-    // By hand, or by whoever was stopped in between.
-    let clear = fixture.room.path().join("channel/content").join(format!("bundle.{NAME}"));
+    // A manual edit or an interrupted command can leave both.
+    let clear = fixture.scratch.path().join("channel/content").join(format!("bundle.{NAME}"));
     fs::write(&clear, SECRET).unwrap();
     let all = suture_channel::Role::ALL;
-    let refused = refusal(publish(&fixture.place, Scope::Content, &fixture.signers(&all), fixture.now));
+    let refused = refusal(publish(&fixture.dir, Scope::Content, &fixture.signers(&all), fixture.now));
     assert!(matches!(refused, Rejection::Twice { .. }), "{refused}");
-    reveal(&fixture.place, NAME, false, fixture.now).unwrap();
+    reveal(&fixture.dir, NAME, false, fixture.now).unwrap();
     fixture.publish();
-    assert!(show(&fixture.place, fixture.now).unwrap().sealed.is_empty());
+    assert!(show(&fixture.dir, fixture.now).unwrap().sealed.is_empty());
 }
 
 /// Another bundle of its name takes its place in the channel, and ends no embargo.
@@ -145,24 +146,25 @@ fn another_bundle_of_the_name_ends_no_embargo() {
     let (fixture, opaque) = sealed();
     seal(&fixture, NAME, b"a better one", 1, false).unwrap();
     fixture.publish();
-    let shown = show(&fixture.place, fixture.now).unwrap().sealed;
+    let shown = show(&fixture.dir, fixture.now).unwrap().sealed;
     assert_eq!(
         shown.iter().find(|sealed| sealed.opaque == opaque).map(|sealed| sealed.in_content),
         Some(false)
     );
     assert!(matches!(
-        refusal(add_bundle(&fixture.place, "x.bundle", SECRET, None, None)),
+        refusal(add_bundle(&fixture.dir, "x.bundle", SECRET, None, None)),
         Rejection::UnderEmbargo { .. }
     ));
-    // It is told with it.
-    reveal(&fixture.place, NAME, true, fixture.now).unwrap();
+    // Revealing the name ends both embargoes.
+    reveal(&fixture.dir, NAME, true, fixture.now).unwrap();
     fixture.publish();
-    assert!(show(&fixture.place, fixture.now).unwrap().sealed.is_empty());
+    assert!(show(&fixture.dir, fixture.now).unwrap().sealed.is_empty());
 }
 
-/// A record that can't be read closes nothing but what needs it, and goes by its opaque name, with a reason.
+/// A damaged record blocks only the operations that need it. It can be removed by its opaque name
+/// with `early`.
 #[test]
-fn what_nobody_knows_goes_with_a_reason_alone() {
+fn removing_a_damaged_record_needs_early() {
     let damages: [(&str, Damage); 4] = [
         ("can't be read", |fixture, opaque| fs::write(record(fixture, opaque, "record.json"), "{").unwrap()),
         ("is not in `embargo`", |fixture, opaque| {
@@ -174,18 +176,18 @@ fn what_nobody_knows_goes_with_a_reason_alone() {
     for (words, damage) in damages {
         let (fixture, opaque) = sealed();
         damage(&fixture, &opaque);
-        let shown = show(&fixture.place, fixture.now).unwrap();
+        let shown = show(&fixture.dir, fixture.now).unwrap();
         assert_eq!(shown.unknown.len(), 1, "{words}");
         assert!(shown.unknown[0].0 == opaque && shown.unknown[0].1.contains(words), "{:?}", shown.unknown);
-        assert!(reveal(&fixture.place, &opaque, true, fixture.now).is_err());
-        // What is known of its end goes by that.
+        assert!(reveal(&fixture.dir, &opaque, true, fixture.now).is_err());
+        // `early` is required only if the disclosure time is unreadable.
         if shown.sealed.is_empty() {
-            let refused = refusal(remove(&fixture.place, &opaque, false));
+            let refused = refusal(remove(&fixture.dir, &opaque, false));
             assert!(matches!(refused, Rejection::EmbargoUnknown { .. }), "{refused}");
         }
-        assert_eq!(remove(&fixture.place, &opaque, true).unwrap().ended, [opaque]);
+        assert_eq!(remove(&fixture.dir, &opaque, true).unwrap().ended, [opaque]);
         fixture.publish();
-        let shown = show(&fixture.place, fixture.now).unwrap();
+        let shown = show(&fixture.dir, fixture.now).unwrap();
         assert!(shown.unknown.is_empty() && shown.sealed.is_empty(), "{words}");
     }
 }
@@ -194,8 +196,8 @@ fn what_nobody_knows_goes_with_a_reason_alone() {
 fn statements_go_with_their_bundle() {
     let fixture = Fixture::new();
     for name in ["demo.bundle.intoto.jsonl", "bundle.demo.bundle.intoto.jsonl"] {
-        let refused = remove(&fixture.place, name, false).unwrap_err();
+        let refused = remove(&fixture.dir, name, false).unwrap_err();
         assert!(refused.to_string().contains("statements about `demo.bundle`"), "{refused}");
     }
-    assert_eq!(remove(&fixture.place, "demo.bundle", false).unwrap().files.len(), 2);
+    assert_eq!(remove(&fixture.dir, "demo.bundle", false).unwrap().files.len(), 2);
 }

@@ -1,4 +1,4 @@
-//! Keys that change: by several people, one after the other, without a client noticing.
+//! Key rotation, signed by several people in turn and transparent to clients.
 
 use suture_channel::{
     ChannelDir, ChannelError, Rejection, Role, RoleSigner, Rotation, Scope, plan, publish, rotate,
@@ -6,14 +6,14 @@ use suture_channel::{
 
 use crate::fixture::{Fixture, Key, copy, file_url, public, tree};
 
-/// New keys for these roles, and the state of the root that waits, signed by all old and new ones.
+/// Rotates the keys of these roles. All old and new keys sign the pending root.
 fn replace(fixture: &mut Fixture, roles: &[(Role, Vec<Key>, u64)]) -> Vec<Key> {
     let keys = roles.iter().map(|(role, keys, threshold)| (*role, public(*role, keys, *threshold))).collect();
     let rotation = Rotation { keys, renew: false };
     let mut all = fixture.keys[&Role::Root].clone();
     all.extend(roles.iter().flat_map(|(_, keys, _)| keys.clone()));
     let signers: Vec<&dyn RoleSigner> = all.iter().map(|key| -> &dyn RoleSigner { key }).collect();
-    let state = rotate(&fixture.place, &rotation, &signers, fixture.now).unwrap();
+    let state = rotate(&fixture.dir, &rotation, &signers, fixture.now).unwrap();
     assert!(state.is_complete(), "{state:?}");
     let mut old = Vec::new();
     for (role, keys, _) in roles {
@@ -41,7 +41,7 @@ fn clients_follow_root_from_the_one_that_they_have_pinned() {
         );
         let publication = fixture.publish();
         assert_eq!(publication.roles[&Role::Root].0, u64::from(round) + 2);
-        // The one that has seen the last, and one that knows only the first.
+        // One client has seen the previous root, and one knows only the first.
         client.fetch(&server.url(), fixture.now).unwrap();
         fixture.client().fetch(&server.url(), fixture.now).unwrap();
     }
@@ -100,24 +100,24 @@ fn several_people_sign_one_after_the_other() {
     let fixture = Fixture::new();
     let new = [Key::new(50), Key::new(51)];
     let keys = [(Role::Root, public(Role::Root, &new, 2))].into();
-    let state = rotate(&fixture.place, &Rotation { keys, renew: false }, &[&new[0]], fixture.now).unwrap();
+    let state = rotate(&fixture.dir, &Rotation { keys, renew: false }, &[&new[0]], fixture.now).unwrap();
     assert_eq!((state.version, state.missing[0].0, state.missing[1].0), (2, 1, 2));
     let old = &fixture.keys[&Role::Root];
     for (signer, missing) in [(&old[0], 1), (&new[1], 0), (&old[0], 0)] {
-        let state = rotate(&fixture.place, &Rotation::default(), &[signer], fixture.now).unwrap();
+        let state = rotate(&fixture.dir, &Rotation::default(), &[signer], fixture.now).unwrap();
         assert_eq!(state.missing[0].0, missing.min(1), "{state:?}");
         assert!(!state.is_complete());
     }
     let all = fixture.signers(&Role::ALL);
-    let error = plan(&fixture.place, Scope::Content, &all, fixture.now).unwrap_err();
+    let error = plan(&fixture.dir, Scope::Content, &all, fixture.now).unwrap_err();
     assert!(
         matches!(error, ChannelError::Refused(Rejection::KeysMissing { role: Role::Root, missing: 1, .. })),
         "{error}"
     );
-    assert!(rotate(&fixture.place, &Rotation::default(), &[&old[2]], fixture.now).unwrap().is_complete());
-    publish(&fixture.place, Scope::Content, &all, fixture.now).unwrap();
+    assert!(rotate(&fixture.dir, &Rotation::default(), &[&old[2]], fixture.now).unwrap().is_complete());
+    publish(&fixture.dir, Scope::Content, &all, fixture.now).unwrap();
     fixture.client().fetch(&fixture.serve().url(), fixture.now).unwrap();
-    let error = rotate(&fixture.place, &Rotation::default(), &[&old[2]], fixture.now).unwrap_err();
+    let error = rotate(&fixture.dir, &Rotation::default(), &[&old[2]], fixture.now).unwrap_err();
     assert!(matches!(error, ChannelError::Input { .. }), "{error}");
 }
 
@@ -126,12 +126,12 @@ fn root_is_renewed_before_it_expires() {
     let mut fixture = Fixture::new();
     fixture.wait(300 * 24);
     let signers = fixture.signers(&[Role::Root]);
-    rotate(&fixture.place, &Rotation { renew: true, ..Rotation::default() }, &signers, fixture.now).unwrap();
+    rotate(&fixture.dir, &Rotation { renew: true, ..Rotation::default() }, &signers, fixture.now).unwrap();
     let expires = fixture.publish().roles[&Role::Root].1;
     assert!(expires > fixture.now + jiff::SignedDuration::from_hours(364 * 24));
 }
 
-/// Whatever is written of a publication with new keys: a client can use the channel, if the old keys are there to sign too.
+/// A client can fetch after every single write of a rotation, if the old keys sign too.
 #[test]
 fn no_client_is_refused_while_keys_change() {
     let mut fixture = Fixture::new();
@@ -147,19 +147,19 @@ fn no_client_is_refused_while_keys_change() {
     );
     signers.extend(fixture.keys.values().flatten().cloned());
     let signers: Vec<&dyn RoleSigner> = signers.iter().map(|key| -> &dyn RoleSigner { key }).collect();
-    let plan = plan(&fixture.place, Scope::Content, &signers, fixture.now).unwrap();
+    let plan = plan(&fixture.dir, Scope::Content, &signers, fixture.now).unwrap();
     let client = fixture.client();
     for write in &plan.writes {
-        client.fetch(&file_url(&fixture.place.public()), fixture.now).unwrap();
+        client.fetch(&file_url(&fixture.dir.public()), fixture.now).unwrap();
         write.carry_out().unwrap();
     }
-    assert_eq!(client.fetch(&file_url(&fixture.place.public()), fixture.now).unwrap().versions["root"], 2);
-    assert_ne!(tree(&first).len(), tree(&fixture.place.public()).len());
-    // The next one is not confused by what is left of it.
+    assert_eq!(client.fetch(&file_url(&fixture.dir.public()), fixture.now).unwrap().versions["root"], 2);
+    assert_ne!(tree(&first).len(), tree(&fixture.dir.public()).len());
+    // The leftovers don't disturb the next publication.
     fixture.publish();
-    client.fetch(&file_url(&fixture.place.public()), fixture.now).unwrap();
-    let elsewhere = fixture.room.path().join("elsewhere");
-    copy(&fixture.place.public(), &elsewhere.join("public"));
+    client.fetch(&file_url(&fixture.dir.public()), fixture.now).unwrap();
+    let elsewhere = fixture.scratch.path().join("elsewhere");
+    copy(&fixture.dir.public(), &elsewhere.join("public"));
     assert!(plan_in(&elsewhere).is_err(), "what is public is not enough to publish");
 }
 

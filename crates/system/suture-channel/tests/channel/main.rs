@@ -1,15 +1,15 @@
-//! A channel from both sides: published into a real directory, served by a real web server, fetched by a real client;
-//! and what happens when somebody between them, or one of the key holders, is an attacker.
+//! End-to-end tests with a real directory, web server and client, including attacks on the network
+//! and by key holders.
 
 mod attacks;
 mod content;
 mod embargo;
 mod fixture;
-mod foreign;
 mod held;
 mod keys;
 mod other;
 mod policy;
+mod python_tuf;
 mod robbed;
 mod server;
 mod unfinished;

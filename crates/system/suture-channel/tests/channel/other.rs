@@ -1,5 +1,4 @@
-//! Two channels and one memory: what was seen of a channel is not forgotten for another one, and what was fetched from it
-//! does not give way to it.
+//! Another channel can't take over the datastore or the output directory of a channel.
 
 use std::collections::BTreeMap;
 
@@ -20,9 +19,7 @@ fn root(fixture: &Fixture, version: u64) -> Vec<u8> {
 fn renew(fixture: &Fixture) {
     let rotation = Rotation { keys: BTreeMap::new(), renew: true };
     assert!(
-        rotate(&fixture.place, &rotation, &fixture.signers(&[Role::Root]), fixture.now)
-            .unwrap()
-            .is_complete()
+        rotate(&fixture.dir, &rotation, &fixture.signers(&[Role::Root]), fixture.now).unwrap().is_complete()
     );
     fixture.publish();
 }
@@ -41,14 +38,14 @@ fn a_datastore_is_for_one_channel() {
     let refusal = client.refusal(&other.serve().url(), now);
     assert_eq!(refusal.code(), "other-channel");
     assert!(refusal.to_string().contains("datastore") && refusal.help().contains("--datastore"), "{refusal}");
-    // Neither does it matter who serves it, nor is anything forgotten.
+    // The server makes no difference, and the stored state is kept.
     assert_eq!(client.refusal(&ours.serve().url(), now).code(), "other-channel");
     client.pin(root(&ours, 1));
     assert_eq!(client.refusal(&before, now).code(), "rollback");
     client.fetch(&ours.serve().url(), now).unwrap();
 }
 
-/// Newer and older roots of the channel may be pinned, those of before the first that was seen too.
+/// Any root of the channel may be pinned, even one older than the first that was seen.
 #[test]
 fn any_root_of_the_channel_may_be_pinned() {
     let fixture = Fixture::new();
@@ -88,16 +85,16 @@ fn a_directory_is_for_one_channel() {
     let refusal = stranger.refusal(&other.serve().url(), other.now);
     assert_eq!(refusal.code(), "other-channel");
     assert!(refusal.to_string().contains("out`") && refusal.help().contains("--out"), "{refusal}");
-    // A datastore that is lost makes no other channel of it, though keys have changed since.
+    // The channel is still recognized after a lost datastore and a new root.
     renew(&ours);
     let forgetful = ours.client();
     copy(&client.out(), &forgetful.out());
     forgetful.fetch(&ours.serve().url(), ours.now).unwrap();
 }
 
-/// With the same keys everything of the other channel is rightly signed, and newer than what is known.
+/// With shared keys, the other channel's metadata is validly signed and newer.
 #[test]
-fn what_was_signed_for_another_channel_is_refused() {
+fn metadata_of_another_channel_is_refused() {
     let (ours, mut other) = (Fixture::new(), another());
     let client = ours.client();
     client.fetch(&ours.serve().url(), ours.now).unwrap();
@@ -111,13 +108,13 @@ fn what_was_signed_for_another_channel_is_refused() {
     other.publish();
     refused(&other, &client);
     assert_eq!(client.seen(), seen);
-    // Whoever has seen nothing yet knows the root that is pinned.
+    // A new client detects it from the pinned root.
     refused(&other, &ours.client());
-    // A newer root of it is signed by the keys of ours.
+    // Our keys have also signed the other channel's newer root.
     renew(&other);
     refused(&other, &client);
     assert_eq!(client.seen(), seen);
-    // And is not remembered either when it comes with what is not even good.
+    // That root isn't stored when the rest of the metadata has expired, either.
     other.wait(48);
     assert_eq!(client.refusal(&other.serve().url(), other.now).code(), "other-channel");
     let other = another();
@@ -127,7 +124,8 @@ fn what_was_signed_for_another_channel_is_refused() {
     assert_eq!(client.seen(), seen);
 }
 
-/// A later root that is pinned names the channel; one of a program that did not say so is led to by the first.
+/// A later pinned root carries the channel id. Without the id, the chain is followed from the first
+/// root.
 #[test]
 fn a_channel_is_known_by_its_first_root() {
     let (ours, other) = (Fixture::new(), another());
@@ -147,7 +145,7 @@ fn a_channel_is_known_by_its_first_root() {
     let mut client = fixture.client();
     client.pin(root(&fixture, 2));
     client.fetch(&fixture.serve().url(), fixture.now).unwrap();
-    // Served without its beginning nobody can say which channel it is.
+    // Without the first root, a new client can't identify the channel.
     std::fs::remove_file(fixture.metadata("1.root.json")).unwrap();
     client.fetch(&fixture.serve().url(), fixture.now).unwrap();
     let mut client = Client::new(root(&fixture, 2));
@@ -156,7 +154,7 @@ fn a_channel_is_known_by_its_first_root() {
     assert_eq!(client.refusal(&fixture.serve().url(), fixture.now).code(), "other-channel");
 }
 
-/// What programs before this one have signed is fetched, and bound to its channel as soon as the key of targets is there.
+/// Metadata without a channel id is accepted, and gets the id once the targets key is available.
 #[test]
 fn a_channel_that_does_not_say_which_it_is() {
     let fixture = Fixture::new();
@@ -179,7 +177,7 @@ fn a_channel_that_does_not_say_which_it_is() {
     fixture.client().fetch(&fixture.serve().url(), fixture.now).unwrap();
     let machines = fixture.signers(&[Role::Snapshot, Role::Timestamp]);
     let published =
-        suture_channel::publish(&fixture.place, suture_channel::Scope::Content, &machines, fixture.now)
+        suture_channel::publish(&fixture.dir, suture_channel::Scope::Content, &machines, fixture.now)
             .unwrap();
     assert_eq!(published.roles[&Role::Targets].0, 1);
     assert_eq!(fixture.publish().roles[&Role::Targets].0, 2);
@@ -188,7 +186,7 @@ fn a_channel_that_does_not_say_which_it_is() {
     assert!(named(&serde_json::from_slice::<serde_json::Value>(&text).unwrap()["signed"]));
 }
 
-/// Far behind is not of another channel, and says so.
+/// A client that is too many roots behind reports the limit, not another channel.
 #[test]
 fn roots_that_are_too_many_to_follow() {
     let fixture = Fixture::new();

@@ -1,4 +1,5 @@
-//! A trust policy that nodes can't use stops all of them: it is neither added nor published, and does not replace one.
+//! A trust policy that nodes can't use stops all of them: it is neither added nor published, and
+//! does not replace one.
 
 use std::fs;
 use std::path::PathBuf;
@@ -9,7 +10,7 @@ use suture_channel::{ChannelError, Rejection, Role, Scope, add_policy, plan, rem
 
 use crate::fixture::{Client, Fixture, OTHER_RULES, ROOT, RULES, sha256, tree};
 
-/// A file of a trust policy, its content, and what is said about it.
+/// A policy file, its content, and the expected error text.
 const BROKEN: [(&str, &[u8], &str); 6] = [
     ("policy/1-rules.cedar", b"permit (principal, action", "1-rules.cedar"),
     ("policy/1-rules.cedar", b"permit (principal, action, resource);\n", "1-rules.cedar"),
@@ -19,7 +20,7 @@ const BROKEN: [(&str, &[u8], &str); 6] = [
     ("root.toml", b"schema = 1\n", "root.toml: there is nobody in it"),
 ];
 
-/// What is wrong with the input, in words.
+/// The text of an input error.
 fn input<T: std::fmt::Debug>(result: Result<T, ChannelError>) -> String {
     match result {
         Err(error @ ChannelError::Input { .. }) => error.to_string(),
@@ -28,46 +29,46 @@ fn input<T: std::fmt::Debug>(result: Result<T, ChannelError>) -> String {
 }
 
 #[test]
-fn what_nodes_can_not_use_is_not_added() {
+fn an_unusable_policy_is_not_added() {
     let fixture = Fixture::new();
     for (file, content, words) in BROKEN {
         let policy = fixture.policy(RULES);
         fs::write(policy.join(file), content).unwrap();
-        let before = tree(&fixture.room.path().join("channel"));
-        let why = input(add_policy(&fixture.place, &policy));
+        let before = tree(&fixture.scratch.path().join("channel"));
+        let why = input(add_policy(&fixture.dir, &policy));
         assert!(why.contains(words), "{why}");
-        assert_eq!(tree(&fixture.room.path().join("channel")), before, "{file}");
+        assert_eq!(tree(&fixture.scratch.path().join("channel")), before, "{file}");
     }
     let policy = fixture.policy(RULES);
     fs::remove_file(policy.join("policy/1-rules.cedar")).unwrap();
-    let why = input(add_policy(&fixture.place, &policy));
+    let why = input(add_policy(&fixture.dir, &policy));
     assert!(why.contains("has no rules in it"), "{why}");
 }
 
-/// What waits to be published.
+/// The staged policy.
 fn waiting(fixture: &Fixture) -> Value {
     serde_json::from_slice(&fs::read(kept(fixture)).unwrap()).unwrap()
 }
 
 fn kept(fixture: &Fixture) -> PathBuf {
-    fixture.room.path().join("channel/policy.json")
+    fixture.scratch.path().join("channel/policy.json")
 }
 
 /// Somebody has edited the channel's directory by hand.
 #[test]
-fn what_nodes_can_not_use_is_not_published() {
+fn an_unusable_policy_is_not_published() {
     let fixture = Fixture::new();
-    let published = || input(plan(&fixture.place, Scope::Content, &fixture.signers(&Role::ALL), fixture.now));
+    let published = || input(plan(&fixture.dir, Scope::Content, &fixture.signers(&Role::ALL), fixture.now));
     for (file, broken, words) in BROKEN {
         let Ok(broken) = str::from_utf8(broken) else { continue };
-        add_policy(&fixture.place, &fixture.policy(RULES)).unwrap();
+        add_policy(&fixture.dir, &fixture.policy(RULES)).unwrap();
         let mut document = waiting(&fixture);
         document["files"][file.rsplit('/').next().unwrap()] = broken.into();
         fs::write(kept(&fixture), document.to_string()).unwrap();
         let why = published();
         assert!(why.contains(words) && why.contains("trust policy"), "{why}");
     }
-    add_policy(&fixture.place, &fixture.policy(RULES)).unwrap();
+    add_policy(&fixture.dir, &fixture.policy(RULES)).unwrap();
     let mut document = waiting(&fixture);
     document["files"].as_object_mut().unwrap().remove("root.toml");
     fs::write(kept(&fixture), document.to_string()).unwrap();
@@ -78,14 +79,14 @@ fn what_nodes_can_not_use_is_not_published() {
         let why = published();
         assert!(why.contains("policy.json"), "{why}");
     }
-    // Nor is the whole of it taken from nodes that have it.
+    // A published policy can't be withdrawn either.
     fs::remove_file(kept(&fixture)).unwrap();
     published();
-    add_policy(&fixture.place, &fixture.policy(OTHER_RULES)).unwrap();
+    add_policy(&fixture.dir, &fixture.policy(OTHER_RULES)).unwrap();
     fixture.publish();
 }
 
-/// Whoever puts a policy in and dies, or has no room left, leaves the one that was there, and no mix of two.
+/// A crash or a full disk leaves the previous policy, never a mix of two.
 #[test]
 fn a_policy_is_replaced_as_a_whole_or_not_at_all() {
     let fixture = Fixture::new();
@@ -95,10 +96,10 @@ fn a_policy_is_replaced_as_a_whole_or_not_at_all() {
     // No file can take the place of a directory that is not empty.
     fs::remove_file(kept(&fixture)).unwrap();
     fs::create_dir_all(kept(&fixture).join("in-the-way")).unwrap();
-    add_policy(&fixture.place, &policy).unwrap_err();
+    add_policy(&fixture.dir, &policy).unwrap_err();
     fs::remove_dir_all(kept(&fixture)).unwrap();
     assert!(
-        !fs::read_dir(fixture.room.path().join("channel/content"))
+        !fs::read_dir(fixture.scratch.path().join("channel/content"))
             .unwrap()
             .flatten()
             .any(|entry| { entry.file_name().to_string_lossy().starts_with("policy.") })
@@ -108,72 +109,72 @@ fn a_policy_is_replaced_as_a_whole_or_not_at_all() {
     fixture.publish();
     client.fetch(&fixture.serve().url(), fixture.now).unwrap();
     assert_eq!(client.read("trust/policy/1-rules.cedar"), RULES.as_bytes());
-    let added = add_policy(&fixture.place, &policy).unwrap();
+    let added = add_policy(&fixture.dir, &policy).unwrap();
     assert_eq!(added.names, ["policy.1-rules.cedar", "policy.2-more.cedar", "policy.root.toml"]);
     assert!(added.replaced.is_empty(), "{added:?}");
-    assert_eq!(add_policy(&fixture.place, &fixture.policy(RULES)).unwrap().replaced, Vec::<String>::new());
+    assert_eq!(add_policy(&fixture.dir, &fixture.policy(RULES)).unwrap().replaced, Vec::<String>::new());
     fs::remove_file(policy.join("policy/2-more.cedar")).unwrap();
-    assert_eq!(add_policy(&fixture.place, &policy).unwrap().replaced, ["policy.2-more.cedar"]);
+    assert_eq!(add_policy(&fixture.dir, &policy).unwrap().replaced, ["policy.2-more.cedar"]);
 }
 
-/// One that waits is taken out as a whole too: where the public one is not to be had nothing is changed.
+/// Removal is atomic too: nothing changes if the published policy can't be restored.
 #[test]
 fn a_policy_is_taken_out_as_a_whole_or_not_at_all() {
     let fixture = Fixture::new();
-    assert!(input(remove_policy(&fixture.place)).contains("no trust policy waits"));
+    assert!(input(remove_policy(&fixture.dir)).contains("no trust policy waits"));
     let before = fs::read(kept(&fixture)).unwrap();
-    add_policy(&fixture.place, &fixture.policy(OTHER_RULES)).unwrap();
+    add_policy(&fixture.dir, &fixture.policy(OTHER_RULES)).unwrap();
     let waits = fs::read(kept(&fixture)).unwrap();
     let copy =
-        fixture.place.public().join(format!("targets/{}.policy.1-rules.cedar", sha256(RULES.as_bytes())));
+        fixture.dir.public().join(format!("targets/{}.policy.1-rules.cedar", sha256(RULES.as_bytes())));
     fs::remove_file(&copy).unwrap();
-    let why = input(remove_policy(&fixture.place));
+    let why = input(remove_policy(&fixture.dir));
     assert!(why.contains("it is not what was published"), "{why}");
     assert_eq!(fs::read(kept(&fixture)).unwrap(), waits);
     fs::write(&copy, RULES).unwrap();
-    let removed = remove_policy(&fixture.place).unwrap();
+    let removed = remove_policy(&fixture.dir).unwrap();
     let removed: Vec<&str> = removed.iter().map(|file| file.name.as_str()).collect();
     assert_eq!(removed, ["policy.1-rules.cedar"]);
     assert_eq!(fs::read(kept(&fixture)).unwrap(), before);
-    // What is lost comes again too.
+    // A lost staged policy is restored too.
     fs::remove_file(kept(&fixture)).unwrap();
-    assert!(remove_policy(&fixture.place).unwrap().is_empty());
+    assert!(remove_policy(&fixture.dir).unwrap().is_empty());
     assert_eq!(fs::read(kept(&fixture)).unwrap(), before);
 }
 
-/// A channel of a program before this one has the files one by one, perhaps not all of them.
+/// Older versions staged separate policy files, which may be incomplete.
 #[test]
-fn files_of_a_policy_that_nobody_answers_for_are_not_published() {
+fn stray_policy_files_are_not_published() {
     let fixture = Fixture::new();
-    let content = fixture.room.path().join("channel/content");
+    let content = fixture.scratch.path().join("channel/content");
     for take_out in [true, false] {
         fs::remove_file(kept(&fixture)).unwrap();
         fs::write(content.join("policy.root.toml"), ROOT).unwrap();
-        let why = input(plan(&fixture.place, Scope::Content, &fixture.signers(&Role::ALL), fixture.now));
+        let why = input(plan(&fixture.dir, Scope::Content, &fixture.signers(&Role::ALL), fixture.now));
         assert!(why.contains("trust policy") && why.contains("all of it"), "{why}");
         if take_out {
-            remove_policy(&fixture.place).unwrap();
+            remove_policy(&fixture.dir).unwrap();
         } else {
-            add_policy(&fixture.place, &fixture.policy(OTHER_RULES)).unwrap();
+            add_policy(&fixture.dir, &fixture.policy(OTHER_RULES)).unwrap();
         }
         assert!(!content.join("policy.root.toml").exists());
         fixture.publish();
     }
 }
 
-/// Publishes a list of policy files with the keys of the channel and no questions.
+/// Publishes policy files with the channel's keys, without any checks.
 fn force(fixture: &Fixture, files: &[(&str, &[u8])]) {
     force_with(fixture, files, None);
 }
 
-/// The same, with what is said of the whole.
+/// Like `force`, with a policy digest.
 fn force_with(fixture: &Fixture, files: &[(&str, &[u8])], whole: Option<&str>) {
     let [targets, snapshot, timestamp] =
         [Role::Targets, Role::Snapshot, Role::Timestamp].map(|role| &fixture.keys[&role][0]);
     let mut listed = serde_json::Map::new();
     for (name, content) in files {
         let digest = sha256(content);
-        let path = fixture.place.public().join("targets").join(format!("{digest}.{name}"));
+        let path = fixture.dir.public().join("targets").join(format!("{digest}.{name}"));
         fs::write(path, content).unwrap();
         let mut target = json!({"length": content.len(), "hashes": {"sha256": digest}});
         if let Some(whole) = whole.filter(|_| *name == "policy.root.toml") {
@@ -204,9 +205,9 @@ fn refused(fixture: &Fixture, client: &Client) -> String {
     refusal.to_string()
 }
 
-/// Whoever holds the keys publishes it all the same, with another program or an older one: nodes keep what they have.
+/// Nodes keep their policy if another tool or an older version publishes an unusable one.
 #[test]
-fn what_a_node_can_not_use_does_not_replace_what_it_has() {
+fn an_unusable_policy_does_not_replace_a_fetched_one() {
     const OWN: (&str, &[u8]) = ("policy.root.toml", ROOT.as_bytes());
     for (files, words) in [
         (&[OWN, ("policy.1-rules.cedar", b"permit (")][..], "1-rules.cedar"),
@@ -225,7 +226,7 @@ fn what_a_node_can_not_use_does_not_replace_what_it_has() {
         let why = refused(&fixture, &client);
         assert!(why.contains(words), "{why}");
         assert_eq!(client.read("trust/policy/1-rules.cedar"), RULES.as_bytes());
-        // Whoever had none has none, unless there is none to be had.
+        // A new client refuses it too, unless the channel has no policy at all.
         let other = fixture.client();
         if files.is_empty() {
             other.fetch(&fixture.serve().url(), fixture.now).unwrap();
@@ -235,8 +236,7 @@ fn what_a_node_can_not_use_does_not_replace_what_it_has() {
     }
 }
 
-/// What was put in together comes together: a list that lacks a file, or has one of another policy, is refused although a node could
-/// use what is in it.
+/// A policy with a missing or foreign file is refused, even if it would be usable.
 #[test]
 fn a_policy_that_is_not_complete_does_not_replace_what_a_node_has() {
     let files = [("policy.1-rules.cedar", RULES.as_bytes()), ("policy.root.toml", ROOT.as_bytes())];
@@ -254,7 +254,7 @@ fn a_policy_that_is_not_complete_does_not_replace_what_a_node_has() {
             assert!(why.contains("not those that were put in together"), "{why}");
         }
     }
-    // Programs that say nothing of the whole: rules don't go by themselves, and whoever had none gets none.
+    // Without a policy digest, rules must not vanish. A client that had none accepts that.
     let fixture = Fixture::new();
     let client = fixture.client();
     client.fetch(&fixture.serve().url(), fixture.now).unwrap();
@@ -264,7 +264,7 @@ fn a_policy_that_is_not_complete_does_not_replace_what_a_node_has() {
     fixture.client().fetch(&fixture.serve().url(), fixture.now).unwrap();
 }
 
-/// As many people as a trust root may have, and rules can be asked about all of them.
+/// The rules can be evaluated with the maximum number of principals.
 #[test]
 fn a_policy_may_have_as_many_people_as_the_format_allows() {
     let fixture = Fixture::new();
@@ -273,12 +273,12 @@ fn a_policy_may_have_as_many_people_as_the_format_allows() {
         |number| format!("[[principal]]\nname = \"p{number}\"\nteam = \"core\"\nroles = [\"author\"]\n");
     let root = |count: usize| format!("schema = 1\n{}", (0..count).map(person).collect::<String>());
     fs::write(policy.join("root.toml"), root(1024)).unwrap();
-    add_policy(&fixture.place, &policy).unwrap();
+    add_policy(&fixture.dir, &policy).unwrap();
     fs::write(policy.join("root.toml"), root(1025)).unwrap();
-    assert!(input(add_policy(&fixture.place, &policy)).contains("more than 1024 principals"));
+    assert!(input(add_policy(&fixture.dir, &policy)).contains("more than 1024 principals"));
 }
 
-/// What can't be a policy is not downloaded.
+/// A policy over the limits is not downloaded.
 #[test]
 fn a_policy_has_limits() {
     let fixture = Fixture::new();

@@ -1,5 +1,5 @@
-//! Attacks with stolen keys: what a key can't do that it was not given for, and what a client that remembers does not accept
-//! even from the right keys.
+//! Attacks with stolen keys. A key works only for its role, and a client refuses a rollback even
+//! with valid signatures.
 
 use serde_json::json;
 use suture_channel::{Rejection, Role, add_bundle};
@@ -10,7 +10,7 @@ use crate::fixture::{Client, Fixture, Key, sha256};
 fn twice() -> (Fixture, Client) {
     let mut fixture = Fixture::new();
     fixture.wait(1);
-    add_bundle(&fixture.place, "second.bundle", b"more", None, None).unwrap();
+    add_bundle(&fixture.dir, "second.bundle", b"more", None, None).unwrap();
     fixture.publish();
     let client = fixture.client();
     client.fetch(&fixture.serve().url(), fixture.now).unwrap();
@@ -21,7 +21,7 @@ fn key(fixture: &Fixture, role: Role) -> &Key {
     &fixture.keys[&role][0]
 }
 
-/// Publishes a forged patches.json as version 3, as whoever holds the keys of the machines can.
+/// Publishes a forged `patches.json` as version 3, using the snapshot and timestamp keys.
 fn list_anew(fixture: &Fixture, patches_version: u64, listed_as: &str) {
     let listed = fixture.listed(listed_as, patches_version);
     fixture.forge("2.snapshot.json", "3.snapshot.json", &[key(fixture, Role::Snapshot)], |signed| {
@@ -95,16 +95,13 @@ fn the_keys_of_machines_can_not_sign_bundles() {
     assert_eq!(refusal, Rejection::Threshold { role: "delegated targets".into(), valid: 0, threshold: 1 });
 }
 
-/// What the patch team's key lists in the channel, and what comes of it.
+/// Lists a file with the patch team's key, and returns the client's rejection.
 fn stolen_patches(name: &str, length: u64) -> Rejection {
     let (fixture, client) = twice();
     let content = b"forbid nothing";
     let digest = sha256(content);
-    std::fs::write(
-        fixture.place.public().join("targets").join(format!("{digest}.policy.root.toml")),
-        content,
-    )
-    .unwrap();
+    std::fs::write(fixture.dir.public().join("targets").join(format!("{digest}.policy.root.toml")), content)
+        .unwrap();
     fixture.forge("2.patches.json", "3.patches.json", &[key(&fixture, Role::Patches)], |signed| {
         signed["version"] = 3.into();
         signed["targets"][name] = json!({"length": length, "hashes": {"sha256": digest}});
@@ -122,7 +119,7 @@ fn the_key_of_the_patch_team_is_good_for_bundles_and_nothing_else() {
 
 #[test]
 fn a_policy_of_the_patch_team_does_not_count_beside_that_of_targets() {
-    // The name is in targets too, which answers for it; the list of the patch team is not looked at.
+    // Targets lists the name too and takes precedence over the patch team.
     let (fixture, client) = twice();
     fixture.forge("2.patches.json", "3.patches.json", &[key(&fixture, Role::Patches)], |signed| {
         signed["version"] = 3.into();
@@ -142,7 +139,7 @@ fn names_that_lead_out_of_the_directory() {
 }
 
 #[test]
-fn lengths_that_nobody_has_room_for() {
+fn oversized_files_are_refused() {
     for length in [(1 << 30) + 1, 10 << 30, u64::MAX / 2] {
         let refusal = stolen_patches("bundle.big", length);
         assert!(matches!(refusal, Rejection::TooMuch { .. }), "{refusal}");

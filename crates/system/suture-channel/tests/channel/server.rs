@@ -1,4 +1,5 @@
-//! A static web server on this machine: one thread, one directory, and on request an answer that never ends.
+//! A static web server on this machine: one thread, one directory, and on request an answer that
+//! never ends.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};

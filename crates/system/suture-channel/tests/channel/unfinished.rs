@@ -1,4 +1,4 @@
-//! Publications and fetches that do not get to their end, and files that are damaged on their way.
+//! Interrupted publications and fetches, and files that are damaged in transit.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,20 +12,21 @@ use suture_channel::{
 
 use crate::fixture::{BUNDLE, Fixture, Key, OTHER_RULES, copy, file_url, public, tree};
 
-/// Killed after any write: clients see the old channel or the new one, and the next publication goes through.
+/// Killed after any write: clients see the old channel or the new one, and the next publication
+/// goes through.
 #[test]
 fn a_publication_that_is_cut_short_leaves_the_old_channel() {
     let count = {
         let fixture = changed();
-        plan(&fixture.place, Scope::Content, &fixture.signers(&Role::ALL), fixture.now).unwrap().writes.len()
+        plan(&fixture.dir, Scope::Content, &fixture.signers(&Role::ALL), fixture.now).unwrap().writes.len()
     };
     assert!(count >= 6, "{count} writes");
     for done in 0..=count {
         let fixture = changed();
         let client = fixture.client();
-        let plan = plan(&fixture.place, Scope::Content, &fixture.signers(&Role::ALL), fixture.now).unwrap();
+        let plan = plan(&fixture.dir, Scope::Content, &fixture.signers(&Role::ALL), fixture.now).unwrap();
         plan.writes.iter().take(done).for_each(|write| write.carry_out().unwrap());
-        let url = file_url(&fixture.place.public());
+        let url = file_url(&fixture.dir.public());
         client.fetch(&url, fixture.now).unwrap();
         let (bundle, rules) = (client.read("bundles/demo.bundle"), client.read("trust/policy/1-rules.cedar"));
         let is_new = done == count;
@@ -40,29 +41,29 @@ fn a_publication_that_is_cut_short_leaves_the_old_channel() {
 fn changed() -> Fixture {
     let mut fixture = Fixture::new();
     fixture.wait(1);
-    add_bundle(&fixture.place, "demo.bundle", b"better", None, None).unwrap();
-    add_policy(&fixture.place, &fixture.policy(OTHER_RULES)).unwrap();
+    add_bundle(&fixture.dir, "demo.bundle", b"better", None, None).unwrap();
+    add_policy(&fixture.dir, &fixture.policy(OTHER_RULES)).unwrap();
     fixture
 }
 
 #[test]
-fn content_that_changes_under_the_hands_of_the_publisher_is_not_published() {
+fn content_changed_after_signing_is_not_published() {
     let fixture = changed();
-    let plan = plan(&fixture.place, Scope::Content, &fixture.signers(&Role::ALL), fixture.now).unwrap();
-    let content = fixture.room.path().join("channel/content/bundle.demo.bundle");
+    let plan = plan(&fixture.dir, Scope::Content, &fixture.signers(&Role::ALL), fixture.now).unwrap();
+    let content = fixture.scratch.path().join("channel/content/bundle.demo.bundle");
     std::fs::write(content, "something else").unwrap();
     let outcome: Result<Vec<()>, _> = plan.writes.iter().map(suture_channel::Write::carry_out).collect();
     assert!(matches!(outcome, Err(ChannelError::Input { .. })));
-    fixture.client().fetch(&file_url(&fixture.place.public()), fixture.now).unwrap();
+    fixture.client().fetch(&file_url(&fixture.dir.public()), fixture.now).unwrap();
 }
 
-/// Those who have to agree are shown what is signed and nothing else, though somebody puts it there for a moment.
+/// The approval callback sees only signed content, even if a file is swapped briefly.
 #[test]
-fn nobody_agrees_to_what_is_not_published() {
+fn approval_sees_only_signed_content() {
     let fixture = changed();
-    let content = fixture.room.path().join("channel/content/bundle.demo.bundle");
+    let content = fixture.scratch.path().join("channel/content/bundle.demo.bundle");
     let published =
-        publish_if(&fixture.place, Scope::Content, &fixture.signers(&Role::ALL), fixture.now, |news| {
+        publish_if(&fixture.dir, Scope::Content, &fixture.signers(&Role::ALL), fixture.now, |news| {
             let signed = std::fs::read(&content).unwrap();
             assert_eq!(news.content("bundle.demo.bundle").unwrap(), signed);
             assert_eq!(news.content("policy.1-rules.cedar").unwrap(), OTHER_RULES.as_bytes());
@@ -88,17 +89,17 @@ fn nobody_agrees_to_what_is_not_published() {
 
 /// A publication that is stopped by `in_the_way` when it is signed.
 fn stopped(fixture: &Fixture, in_the_way: impl FnOnce()) -> Result<Publication, ChannelError> {
-    publish_if(&fixture.place, Scope::Content, &fixture.signers(&Role::ALL), fixture.now, |_| {
+    publish_if(&fixture.dir, Scope::Content, &fixture.signers(&Role::ALL), fixture.now, |_| {
         in_the_way();
         Ok(())
     })
 }
 
-/// What has failed is served to nobody, and its versions are not given to anything else.
+/// The files of a failed publication aren't served, and its versions aren't reused.
 #[test]
 fn a_publication_that_fails_takes_back_what_it_has_written() {
     let fixture = changed();
-    let public = fixture.place.public();
+    let public = fixture.dir.public();
     let before = tree(&public);
     let snapshot = fixture.metadata("2.snapshot.json");
     let failed = stopped(&fixture, || std::fs::create_dir_all(snapshot.join("in-the-way")).unwrap());
@@ -108,25 +109,25 @@ fn a_publication_that_fails_takes_back_what_it_has_written() {
         tree(&public).into_iter().filter(|(_, content)| !content.is_empty()).collect();
     assert_eq!(after, before);
     assert_eq!(std::fs::read(fixture.metadata("2.patches.json")).unwrap(), b"", "its version is taken");
-    let removed = remove(&fixture.place, "demo.bundle", false).unwrap();
+    let removed = remove(&fixture.dir, "demo.bundle", false).unwrap();
     assert!(removed.files.iter().all(|file| !file.is_served), "{removed:?}");
-    add_bundle(&fixture.place, "demo.bundle", b"better", None, None).unwrap();
+    add_bundle(&fixture.dir, "demo.bundle", b"better", None, None).unwrap();
     assert_eq!(fixture.publish().roles[&Role::Patches].0, 3);
     let client = fixture.client();
     client.fetch(&fixture.serve().url(), fixture.now).unwrap();
     assert_eq!(client.read("bundles/demo.bundle"), b"better");
 }
 
-/// Whoever is killed can't; the next command does. What was public is left alone.
+/// The next command cleans up after a killed publication. Files that were public stay.
 #[test]
-fn what_the_killed_have_left_is_taken_away_by_the_next() {
+fn the_next_command_cleans_up_after_a_killed_one() {
     let fixture = changed();
-    let channel = fixture.room.path().join("channel");
-    let (old, file) = (tree(&fixture.place.public()), channel.join("pending/publication.json"));
-    let plan = plan(&fixture.place, Scope::Content, &fixture.signers(&Role::ALL), fixture.now).unwrap();
+    let channel = fixture.scratch.path().join("channel");
+    let (old, file) = (tree(&fixture.dir.public()), channel.join("pending/publication.json"));
+    let plan = plan(&fixture.dir, Scope::Content, &fixture.signers(&Role::ALL), fixture.now).unwrap();
     let failed = stopped(&fixture, || std::fs::create_dir_all(file.join("in-the-way")).unwrap());
     assert!(failed.is_err(), "what can't be noted is not begun");
-    assert_eq!(tree(&fixture.place.public()), old);
+    assert_eq!(tree(&fixture.dir.public()), old);
     std::fs::remove_dir_all(&file).unwrap();
     let name = |path: &Path| path.file_name().unwrap().to_string_lossy().into_owned();
     let noted = |part: &str| -> Vec<String> {
@@ -142,20 +143,20 @@ fn what_the_killed_have_left_is_taken_away_by_the_next() {
     for directory in ["", "content", "pending", "public/metadata", "public/targets"] {
         std::fs::write(channel.join(directory).join(".new-abcdef"), "half of a fi").unwrap();
     }
-    remove(&fixture.place, "demo.bundle", false).unwrap();
+    remove(&fixture.dir, "demo.bundle", false).unwrap();
     let after: BTreeMap<_, _> =
-        tree(&fixture.place.public()).into_iter().filter(|(_, content)| !content.is_empty()).collect();
+        tree(&fixture.dir.public()).into_iter().filter(|(_, content)| !content.is_empty()).collect();
     assert_eq!(after, old);
     let left = tree(&channel).into_keys().filter(|path| name(path).starts_with(".new-")).count();
     assert_eq!((left, file.exists()), (0, false));
 }
 
-/// What is public is so, though something after it fails.
+/// A failure after the commit leaves the publication public.
 #[test]
-fn what_fails_after_it_is_public_is_told_beside() {
+fn a_failure_after_the_commit_is_a_warning() {
     let fixture = changed();
-    // What an `add` that was killed has left is swept away, if it can be.
-    let embargo = fixture.room.path().join("channel/embargo/.new-0123456789abcdef0123456789abcdef");
+    // The sweep tries to remove the leftovers of a killed `add`.
+    let embargo = fixture.scratch.path().join("channel/embargo/.new-0123456789abcdef0123456789abcdef");
     let published = stopped(&fixture, || std::fs::write(&embargo, "no directory").unwrap()).unwrap();
     assert!(matches!(&published.left[..], [left] if left.contains("0123456789abcdef")), "{published:?}");
     let client = fixture.client();
@@ -165,14 +166,15 @@ fn what_fails_after_it_is_public_is_told_beside() {
     assert!(fixture.publish().left.is_empty());
 }
 
-/// With a new root whose keys the old ones did not sign for, that is public first: it stays, and that is said.
+/// If the old keys didn't sign the metadata, the new root is written first. It stays after a
+/// failure, and the error says so.
 #[test]
 fn a_root_that_is_public_stays() {
     let mut fixture = changed();
     let keys = vec![Key::new(50)];
     let rotation =
         Rotation { keys: [(Role::Timestamp, public(Role::Timestamp, &keys, 1))].into(), renew: false };
-    rotate(&fixture.place, &rotation, &fixture.signers(&[Role::Root]), fixture.now).unwrap();
+    rotate(&fixture.dir, &rotation, &fixture.signers(&[Role::Root]), fixture.now).unwrap();
     fixture.keys.insert(Role::Timestamp, keys);
     let timestamp = fixture.metadata("timestamp.json");
     let old = std::fs::read(&timestamp).unwrap();
@@ -191,14 +193,14 @@ fn a_root_that_is_public_stays() {
     fixture.client().fetch(&fixture.serve().url(), fixture.now).unwrap();
 }
 
-/// What was public once and is served still is told as that.
+/// A removal reports a formerly published file that is still served.
 #[test]
-fn what_is_served_still_is_told_when_it_is_taken_out_again() {
+fn removal_reports_files_that_are_still_served() {
     let fixture = Fixture::new();
-    remove(&fixture.place, "demo.bundle", false).unwrap();
+    remove(&fixture.dir, "demo.bundle", false).unwrap();
     fixture.publish();
-    add_bundle(&fixture.place, "demo.bundle", BUNDLE, None, None).unwrap();
-    let removed = remove(&fixture.place, "demo.bundle", false).unwrap();
+    add_bundle(&fixture.dir, "demo.bundle", BUNDLE, None, None).unwrap();
+    let removed = remove(&fixture.dir, "demo.bundle", false).unwrap();
     let told: Vec<_> = removed.files.iter().map(|file| (file.is_public, file.is_served)).collect();
     assert_eq!(told, [(false, true)]);
 }
@@ -214,17 +216,17 @@ proptest! {
     fn damaged_files(file in any::<prop::sample::Index>(), at in any::<prop::sample::Index>(), byte in any::<u8>(), cut in any::<bool>()) {
         let (fixture, honest) = HONEST.get_or_init(|| {
             let fixture = Fixture::new();
-            let honest = fixture.client().fetch(&file_url(&fixture.place.public()), fixture.now).unwrap();
+            let honest = fixture.client().fetch(&file_url(&fixture.dir.public()), fixture.now).unwrap();
             (fixture, honest)
         });
-        let room = tempfile::tempdir().unwrap();
-        copy(&fixture.place.public(), room.path());
-        let files: Vec<_> = tree(room.path()).into_iter().collect();
+        let scratch = tempfile::tempdir().unwrap();
+        copy(&fixture.dir.public(), scratch.path());
+        let files: Vec<_> = tree(scratch.path()).into_iter().collect();
         let (path, mut content) = files[file.index(files.len())].clone();
         let at = at.index(content.len());
         if cut { content.truncate(at) } else { content[at] = byte }
         std::fs::write(path, content).unwrap();
-        match fixture.client().fetch(&file_url(room.path()), fixture.now) {
+        match fixture.client().fetch(&file_url(scratch.path()), fixture.now) {
             Ok(delivery) => prop_assert_eq!(&delivery.files, &honest.files),
             Err(ChannelError::Refused(_) | ChannelError::Input { .. }) => {}
             Err(other) => prop_assert!(false, "{other}"),

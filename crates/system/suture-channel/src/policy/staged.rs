@@ -1,8 +1,8 @@
-//! The trust policy that the next publication will contain: one file, `policy.json` in the channel's directory, so that it is replaced
-//! as a whole or not at all. Whoever is killed, or has no room, leaves the one that was there.
+//! The trust policy staged for the next publication. It is one atomically replaced file,
+//! `policy.json`, so a crash or a full disk leaves the previous policy.
 //!
-//! Programs before this one kept its files in `content`, one by one. What is there is not published, since nobody knows whether
-//! it is complete.
+//! Older versions stored separate files in `content`. Those are never published, since they may be
+//! incomplete.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::Files;
 use crate::limits::FILE_LEN_MAX;
 use crate::name::{self, Kind};
-use crate::{ChannelDir, ChannelError, add, channel_dir};
+use crate::{ChannelDir, ChannelError, channel_dir};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -24,9 +24,9 @@ struct Document {
 
 const SCHEMA: u32 = 1;
 
-/// Its files; none where there is no policy.
-pub(crate) fn read(place: &ChannelDir) -> Result<Files, ChannelError> {
-    let path = file(place);
+/// Reads the staged files. The result is empty if there is no policy.
+pub(crate) fn read(dir: &ChannelDir) -> Result<Files, ChannelError> {
+    let path = file(dir);
     let Some(text) = channel_dir::read(&path, FILE_LEN_MAX)? else { return Ok(Files::new()) };
     let wrong = |why: String| {
         let help = "put the policy in again with `suture channel add --policy`";
@@ -39,9 +39,9 @@ pub(crate) fn read(place: &ChannelDir) -> Result<Files, ChannelError> {
     Ok(document.files.into_iter().map(|(name, text)| (name, text.into_bytes())).collect())
 }
 
-/// Puts these files in the place of those that are there, all at once.
-pub(crate) fn replace(place: &ChannelDir, files: &Files) -> Result<(), ChannelError> {
-    let path = file(place);
+/// Replaces the staged policy atomically.
+pub(crate) fn replace(dir: &ChannelDir, files: &Files) -> Result<(), ChannelError> {
+    let path = file(dir);
     if files.is_empty() {
         channel_dir::remove(&path)?;
     } else {
@@ -54,19 +54,19 @@ pub(crate) fn replace(place: &ChannelDir, files: &Files) -> Result<(), ChannelEr
         let document = serde_json::to_vec_pretty(&Document { schema: SCHEMA, files });
         channel_dir::replace(&path, &document.map_err(|error| input(error.to_string()))?)?;
     }
-    for stray in strays(place)? {
-        channel_dir::remove(&place.content().join(stray))?;
+    for stray in strays(dir)? {
+        channel_dir::remove(&dir.content().join(stray))?;
     }
     Ok(())
 }
 
-/// Files of a policy that are not where one is kept.
-pub(crate) fn strays(place: &ChannelDir) -> Result<Vec<String>, ChannelError> {
-    let mut names = add::content_files(place)?;
+/// Lists the policy files that older versions left in `content`.
+pub(crate) fn strays(dir: &ChannelDir) -> Result<Vec<String>, ChannelError> {
+    let mut names = channel_dir::content_files(dir)?;
     names.retain(|name| matches!(Kind::parse(name), Ok(Kind::Policy(_))));
     Ok(names)
 }
 
-pub(crate) fn file(place: &ChannelDir) -> PathBuf {
-    place.directory().join("policy.json")
+pub(crate) fn file(dir: &ChannelDir) -> PathBuf {
+    dir.directory().join("policy.json")
 }

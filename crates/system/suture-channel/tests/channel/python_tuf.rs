@@ -1,4 +1,4 @@
-//! Other people's TUF: python-tuf reads what we write, and we read what it writes.
+//! Interoperability with python-tuf, in both directions.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -16,9 +16,9 @@ fn python(script: &str, arguments: &[&str]) -> String {
     let foreign = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../scripts/foreign");
     let installed = Command::new(foreign).arg("pypi").args(PACKAGES).output().unwrap();
     assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
-    let place = PathBuf::from(String::from_utf8(installed.stdout).unwrap().trim());
+    let dir = PathBuf::from(String::from_utf8(installed.stdout).unwrap().trim());
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/channel").join(script);
-    let output = Command::new(place.join("bin/python")).arg(script).args(arguments).output().unwrap();
+    let output = Command::new(dir.join("bin/python")).arg(script).args(arguments).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }
@@ -44,9 +44,9 @@ fn python_tuf_reads_ours() {
         keys: [(Role::Timestamp, crate::fixture::public(Role::Timestamp, &keys, 1))].into(),
         renew: false,
     };
-    suture_channel::rotate(&fixture.place, &rotation, &fixture.signers(&[Role::Root]), fixture.now).unwrap();
+    suture_channel::rotate(&fixture.dir, &rotation, &fixture.signers(&[Role::Root]), fixture.now).unwrap();
     fixture.keys.insert(Role::Timestamp, keys);
-    add_bundle(&fixture.place, "demo.bundle", b"better", None, None).unwrap();
+    add_bundle(&fixture.dir, "demo.bundle", b"better", None, None).unwrap();
     fixture.publish();
     assert!(read("bundle.demo.bundle").starts_with("2 2 6 "));
 }
