@@ -1,4 +1,4 @@
-//! What the build has made: is it there, and has it what the comparison needs?
+//! Reads the build's artifact and checks that it has everything the comparison needs.
 
 use std::path::Path;
 use std::time::SystemTime;
@@ -40,7 +40,7 @@ pub(crate) fn take(
     }
 }
 
-/// What a build lacks, and what to set.
+/// Returns the first requirement that a build lacks, and the remedy.
 pub(crate) fn lacking(build: &Build<'_>) -> Option<(&'static str, &'static str)> {
     if build.relocations().is_empty() {
         return Some((

@@ -15,8 +15,8 @@ use crate::{environment, wrappers};
 /// Lines of a failed command's output that are shown.
 const LAST_LINES: usize = 20;
 
-/// Runs `script` in the copy of the source tree, with the wrappers before all other programs. `which` of the
-/// builds it makes is for errors.
+/// Runs `script` in the copy of the source tree, with the wrappers first in `PATH`. `which` names
+/// the build in errors.
 pub(crate) fn run(
     watch: &Watch,
     scratch: &Scratch,
@@ -46,14 +46,14 @@ pub(crate) fn run(
 }
 
 fn prepare(command: &mut Command, scratch: &Scratch) {
-    environment::give(command, scratch.environment());
+    environment::apply(command, scratch.environment());
     let mut path = vec![scratch.wrappers()];
     path.extend(env::var_os("PATH").iter().flat_map(env::split_paths));
     if let Ok(path) = env::join_paths(path) {
         command.env("PATH", path);
     }
     command.env("RUSTC_WRAPPER", scratch.wrappers().join(wrappers::CARGO_WRAPPER));
-    // A cache elsewhere would hand out what was compiled with other flags.
+    // An external target directory may hold objects compiled with other flags.
     command.env_remove("CARGO_TARGET_DIR");
     command.env("TMPDIR", scratch.temporary());
 }
@@ -65,7 +65,7 @@ fn keep(scratch: &Scratch) -> std::io::Result<PathBuf> {
     Ok(path)
 }
 
-/// The end of what a command said.
+/// The last lines of a command's log.
 pub(crate) fn last_lines(log: &Path) -> std::io::Result<String> {
     let mut last = VecDeque::new();
     for line in BufReader::new(File::open(log)?).split(b'\n') {

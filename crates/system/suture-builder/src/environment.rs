@@ -1,14 +1,14 @@
-//! The variables that builds heed: those of this process, or those of an earlier build that is made again.
+//! The environment variables that affect builds, taken from this process or from a recorded build.
 
 use std::collections::BTreeMap;
 use std::process::Command;
 
 use crate::error::BuildError;
 
-/// The date that builds write into what they make, seconds since 1970.
+/// The date that builds embed in their output, in seconds since 1970.
 pub(crate) const DATE: &str = "SOURCE_DATE_EPOCH";
 
-/// Variables that make builds what they are.
+/// The variables that affect build output.
 const VARIABLES: [&str; 13] = [
     "CC",
     "CXX",
@@ -25,16 +25,16 @@ const VARIABLES: [&str; 13] = [
     DATE,
 ];
 
-/// Variables by name, as far as they are set.
+/// The variables that are set, by name.
 pub(crate) type Environment = BTreeMap<String, String>;
 
-/// Those of this process.
+/// Reads the build variables of this process.
 pub(crate) fn of_process() -> Environment {
     let set = VARIABLES.iter().filter_map(|name| Some(((*name).to_owned(), std::env::var(name).ok()?)));
     set.collect()
 }
 
-/// Whether builds may be given these: no others decide what is run.
+/// Refuses variables outside [`VARIABLES`], since they could change which programs run.
 pub(crate) fn check(environment: &Environment) -> Result<(), BuildError> {
     match environment.keys().find(|name| !VARIABLES.contains(&name.as_str())) {
         Some(name) => Err(BuildError::ForeignVariable { name: name.clone() }),
@@ -42,8 +42,8 @@ pub(crate) fn check(environment: &Environment) -> Result<(), BuildError> {
     }
 }
 
-/// Gives a command these, and none of the others.
-pub(crate) fn give(command: &mut Command, environment: &Environment) {
+/// Sets these variables for a command, and unsets the rest of [`VARIABLES`].
+pub(crate) fn apply(command: &mut Command, environment: &Environment) {
     for name in VARIABLES {
         match environment.get(name) {
             Some(value) => command.env(name, value),

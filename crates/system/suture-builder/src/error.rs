@@ -1,4 +1,4 @@
-//! Why there are no two builds.
+//! Build errors.
 
 mod package;
 
@@ -10,33 +10,33 @@ use thiserror::Error;
 use crate::Stage;
 pub use package::{PackageError, TwinDifference};
 
-/// Why there are no two builds. The source tree is as it was.
+/// Why the pair of builds could not be made. The source tree is unchanged.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum BuildError {
-    /// What the order names can't be used.
+    /// An input of the order can't be used.
     #[error("the {role} `{}` can't be used: {error}", path.display())]
     Input {
-        /// What it should be.
+        /// The purpose of the input, such as "patch".
         role: &'static str,
         /// Its path.
         path: PathBuf,
-        /// Why not.
+        /// The cause.
         error: io::Error,
     },
     /// The artifact is not in the source tree.
     #[error("the artifact `{}` is not a path inside the source tree", artifact.display())]
     ArtifactOutside {
-        /// As it was given.
+        /// The path as it was given.
         artifact: PathBuf,
     },
-    /// No tree can stand there.
+    /// The requested build path is invalid.
     #[error("the tree can't stand at `{}` while it is built", directory.display())]
     NoPlace {
-        /// As it was given.
+        /// The path as it was given.
         directory: PathBuf,
     },
-    /// A variable that decides more than what compilers do.
+    /// An environment variable that builds may not be given.
     #[error("`{}` is no variable that a build is given", name.escape_debug())]
     ForeignVariable {
         /// Its name.
@@ -45,13 +45,13 @@ pub enum BuildError {
     /// The fix can't be applied.
     #[error("the patch does not apply to the source tree:\n{said}")]
     PatchDoesNotApply {
-        /// What `patch` said.
+        /// The output of `patch`.
         said: String,
     },
     /// A program that is needed is missing, or something in the scratch directory failed.
     #[error("{what}: {error}")]
     Failed {
-        /// What was being done.
+        /// The step that failed.
         what: String,
         /// Why it failed.
         error: io::Error,
@@ -61,16 +61,16 @@ pub enum BuildError {
     CommandFailed {
         /// Which of the two builds.
         which: &'static str,
-        /// How it ended.
+        /// Its exit status.
         status: String,
-        /// The end of what it said.
+        /// The last lines of its output.
         last_lines: String,
-        /// All that it said, in a file that is kept.
+        /// A file with its full output, which is kept.
         log: PathBuf,
         /// Directories of the source tree that were not copied.
         left_out: Vec<PathBuf>,
     },
-    /// The command ended well, but did not make the artifact.
+    /// The command succeeded but did not make the artifact.
     #[error("the build command did not make `{}`", artifact.display())]
     NoArtifact {
         /// Relative to the source tree.
@@ -78,12 +78,12 @@ pub enum BuildError {
         /// Directories of the source tree that were not copied.
         left_out: Vec<PathBuf>,
     },
-    /// The builds were ended from outside.
+    /// A signal interrupted the builds.
     #[error("{signal} came while {stage}")]
     Interrupted {
         /// Name of the signal.
         signal: &'static str,
-        /// What was being done.
+        /// The stage that was interrupted.
         stage: Stage,
     },
     /// The tree has an artifact of an earlier build, and the command left it as it was.
@@ -92,12 +92,12 @@ pub enum BuildError {
         /// Relative to the source tree.
         artifact: PathBuf,
     },
-    /// The artifact is no linked program.
+    /// The artifact is not a linked program.
     #[error("`{}` can't be read as a linked program: {why}", artifact.display())]
     NotABuild {
         /// Relative to the source tree.
         artifact: PathBuf,
-        /// Why not.
+        /// The cause.
         why: String,
     },
     /// The artifact lacks what the comparison needs, so the flags did not reach the tools.
@@ -105,17 +105,17 @@ pub enum BuildError {
     FlagsMissed {
         /// Relative to the source tree.
         artifact: PathBuf,
-        /// What it lacks.
+        /// The missing requirement.
         missing: &'static str,
-        /// What to set.
+        /// The remedy.
         cure: &'static str,
     },
-    /// The build without the fix is another than the one that runs.
+    /// The build without the fix differs from the running one.
     #[error("the running program is not what the build command makes of `{}`: {why}", artifact.display())]
     NotTheRunningBuild {
         /// Relative to the source tree.
         artifact: PathBuf,
-        /// What differs.
+        /// The difference.
         why: String,
     },
     /// A package of the distribution can't be built again.
@@ -134,13 +134,13 @@ impl BuildError {
         Self::Input { role, path: path.to_owned(), error }
     }
 
-    /// For `map_err`: what was being done.
+    /// Attaches the name of the failed step to an I/O error. For `map_err`.
     pub(crate) fn doing(what: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
         let what = what.into();
         move |error| Self::Failed { what, error }
     }
 
-    /// What to do about it, one sentence.
+    /// The remedy, in one sentence.
     pub fn help(&self) -> String {
         match self {
             Self::Input { .. } => "name one that can be read".to_owned(),
@@ -187,7 +187,7 @@ impl BuildError {
     }
 }
 
-/// What of the source tree the command did not have.
+/// Names the cache directories that were not copied, for a help text.
 fn without(left_out: &[PathBuf]) -> String {
     const NAMED_MAX: usize = 5;
     if left_out.is_empty() {

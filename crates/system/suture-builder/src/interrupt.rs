@@ -1,8 +1,8 @@
-//! Whoever ends us ends what we have begun, and nothing of it stays.
+//! Stops the builds and cleans up when a termination signal arrives.
 //!
-//! While a [`Watch`] is held, a signal that would end this process only marks the watch and ends the command that
-//! is being run, with all its descendants: it has a process group of its own. The work sees the mark where it
-//! would go on, fails, and its scratch directory goes as it does after any other failure.
+//! While a [`Watch`] is held, such a signal is only recorded and terminates the process group of
+//! the running command. The build fails at its next check, and its scratch directory is removed as
+//! after any failure.
 
 use std::io;
 use std::os::unix::process::CommandExt as _;
@@ -16,19 +16,19 @@ use nix::unistd::Pid;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::{Handle, Signals};
 
-/// Signals that end a program that does not expect them.
-const ENDING: [i32; 3] = [SIGHUP, SIGINT, SIGTERM];
+/// The termination signals that are handled.
+const TERMINATION_SIGNALS: [i32; 3] = [SIGHUP, SIGINT, SIGTERM];
 
-/// Signals are watched for as long as this is held; afterwards they do again what they did before.
+/// Catches termination signals while it is held. Their default action applies again afterwards.
 pub(crate) struct Watch {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<SignalState>>,
     default: Arc<AtomicBool>,
     handle: Handle,
     thread: Option<JoinHandle<()>>,
 }
 
 #[derive(Default)]
-struct State {
+struct SignalState {
     caught: Option<Signal>,
     running: Option<Pid>,
 }
@@ -37,10 +37,10 @@ impl Watch {
     /// Begins to watch.
     pub(crate) fn begin() -> io::Result<Self> {
         let default = default_action()?;
-        let mut signals = Signals::new(ENDING)?;
+        let mut signals = Signals::new(TERMINATION_SIGNALS)?;
         let handle = signals.handle();
         default.store(false, Ordering::SeqCst);
-        let state = Arc::<Mutex<State>>::default();
+        let state = Arc::<Mutex<SignalState>>::default();
         let shared = Arc::clone(&state);
         let thread = std::thread::spawn(move || {
             for signal in signals.forever().filter_map(|signal| Signal::try_from(signal).ok()) {
@@ -60,16 +60,16 @@ impl Watch {
         lock(&self.state).caught
     }
 
-    /// An error once a signal has come.
+    /// Fails if a signal has arrived.
     pub(crate) fn check(&self) -> io::Result<()> {
         self.caught().map_or(Ok(()), |signal| Err(interrupted(signal)))
     }
 
-    /// Starts `command` and lets `attend` wait for it. A signal ends it.
+    /// Starts `command` and lets `wait` wait for it. A signal ends it.
     pub(crate) fn run<T>(
         &self,
         command: &mut Command,
-        attend: impl FnOnce(Child) -> io::Result<T>,
+        wait: impl FnOnce(Child) -> io::Result<T>,
     ) -> io::Result<T> {
         let child = {
             let mut state = lock(&self.state);
@@ -80,9 +80,9 @@ impl Watch {
             state.running = Some(Pid::from_raw(child.id().cast_signed()));
             child
         };
-        let attended = attend(child);
+        let result = wait(child);
         lock(&self.state).running = None;
-        attended
+        result
     }
 }
 
@@ -91,13 +91,13 @@ impl Drop for Watch {
         self.default.store(true, Ordering::SeqCst);
         self.handle.close();
         if let Some(thread) = self.thread.take() {
-            // It has no panic to tell of.
+            // The thread doesn't panic.
             let _ = thread.join();
         }
     }
 }
 
-fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
+fn lock(state: &Mutex<SignalState>) -> MutexGuard<'_, SignalState> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -105,14 +105,15 @@ fn interrupted(signal: Signal) -> io::Error {
     io::Error::new(io::ErrorKind::Interrupted, signal.as_str())
 }
 
-/// Whether signals do what they always do; handlers stay once they are registered.
+/// The flag that enables the signals' default action. It is needed because handlers stay
+/// registered.
 fn default_action() -> io::Result<Arc<AtomicBool>> {
     static DEFAULT: OnceLock<Arc<AtomicBool>> = OnceLock::new();
     if let Some(default) = DEFAULT.get() {
         return Ok(Arc::clone(default));
     }
     let default = Arc::new(AtomicBool::new(true));
-    for signal in ENDING {
+    for signal in TERMINATION_SIGNALS {
         signal_hook::flag::register_conditional_default(signal, Arc::clone(&default))?;
     }
     Ok(Arc::clone(DEFAULT.get_or_init(|| default)))

@@ -1,4 +1,5 @@
-//! Runs the build of a project twice, without and with a fix, and captures where the result came from.
+//! Runs the build of a project twice, without and with a fix, and captures where the result came
+//! from.
 //!
 //! ```text
 //!  source tree ──copy──► scratch tree, mounted over the source tree's own path
@@ -8,23 +9,24 @@
 //!                          └ tools, digests, command                     ─► provenance
 //! ```
 //!
-//! The user's tree is only read. The copy stands at the *same path* while the command runs (a bind mount in a
-//! mount namespace of its own), so that debug information, assertions and caches of build systems name the
-//! paths that they always name, and a build that is reproducible gives the very build that runs elsewhere. Whoever makes
-//! it again names that path and the variables that builds heed, and gets the same from a tree that is elsewhere.
+//! The user's tree is only read. While the command runs, the copy is bind-mounted at the *same
+//! path* in a private mount namespace. Debug information, assertions and build caches thus contain
+//! their usual paths, and a reproducible build matches the deployed one. To reproduce it from a
+//! tree elsewhere, pass that path and the recorded environment variables.
 //!
-//! The flags that the comparison needs come from wrappers of the compilers, found first in `PATH`: that
-//! reaches make, cmake, meson, autotools and cargo alike, whatever they do with `CFLAGS`.
+//! The flags that the comparison needs come from wrappers of the compilers, found first in `PATH`:
+//! that reaches make, cmake, meson, autotools and cargo alike, whatever they do with `CFLAGS`.
 #![forbid(unsafe_code)]
 
 mod artifact;
+mod build_path;
 mod command;
 mod environment;
 mod error;
 mod interrupt;
 mod package;
+mod package_file;
 mod patch;
-mod place;
 mod provenance;
 mod revision;
 mod running;
@@ -37,16 +39,17 @@ pub use package::{
     Fix, Installed, Origins, PackageOrder, Program, Waiting, build_package, installed, prepare_package,
     program_of,
 };
-pub use provenance::{PackageFile, Provenance, Shipped, Tool};
+pub use package_file::PackageFile;
+pub use provenance::{Provenance, Shipped, Tool};
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use interrupt::Watch;
 use scratch::Scratch;
-use wrappers::Adding;
+use wrappers::FlagMode;
 
-/// What is to be built, and how.
+/// The inputs and options of a build.
 #[derive(Debug, Clone, Copy)]
 pub struct Order<'a> {
     /// The source tree, without the fix.
@@ -55,15 +58,16 @@ pub struct Order<'a> {
     pub patch: &'a Path,
     /// The command, for a shell in the source tree.
     pub run: &'a str,
-    /// What it makes, relative to the source tree.
+    /// The file that the command builds, relative to the source tree.
     pub artifact: &'a Path,
-    /// Where the tree is to stand while it is built; its own path if this says nothing.
+    /// The path at which the tree is built. Defaults to its own path.
     pub directory: Option<&'a Path>,
-    /// The variables that builds heed and that are to be set, no others of them; as in this process if this says nothing.
+    /// The build variables to set. The other build variables are unset. Defaults to those of this
+    /// process.
     pub environment: Option<&'a BTreeMap<String, String>>,
-    /// What the record of an earlier build says of its flags, if that build is made again.
+    /// The recorded flags, when an earlier build is reproduced.
     pub flags: Option<&'a [String]>,
-    /// The content of the build that runs: the one without the fix must be that.
+    /// The content of the running build. The build without the fix must match it.
     pub running: Option<&'a [u8]>,
 }
 
@@ -78,7 +82,7 @@ pub struct Pair {
     pub provenance: Provenance,
 }
 
-/// What is being done, for people who wait.
+/// The current stage, for progress output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
     /// Getting the source of a package and a root directory in which it can be built.
@@ -105,11 +109,11 @@ impl std::fmt::Display for Stage {
     }
 }
 
-/// Makes both builds; `on_stage` hears what is being done.
+/// Makes both builds and reports progress to `on_stage`.
 ///
-/// Errors are about the order (no such file, the patch does not apply, the artifact lacks what the comparison
-/// needs) or about the command (it failed). In no case is the source tree changed. A signal that would end this
-/// process ends the builds instead, and is an error too.
+/// Fails if an input is missing, the patch doesn't apply, the command fails, or the artifact lacks
+/// what the comparison needs. The source tree is never changed. A termination signal stops the
+/// builds and is returned as an error.
 pub fn build(order: Order<'_>, on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {
     let watch = Watch::begin().map_err(BuildError::doing("watching for signals"))?;
     let mut current = Stage::Copying;
@@ -128,12 +132,12 @@ fn make(watch: &Watch, order: Order<'_>, on_stage: &mut dyn FnMut(Stage)) -> Res
     let source =
         order.source.canonicalize().map_err(|error| BuildError::input("source tree", order.source, error))?;
     let patch = std::fs::read(order.patch).map_err(|error| BuildError::input("patch", order.patch, error))?;
-    let directory = order.directory.map_or_else(|| Ok(source.clone()), place::checked)?;
+    let directory = order.directory.map_or_else(|| Ok(source.clone()), build_path::checked)?;
     let environment = order.environment.map_or_else(environment::of_process, Clone::clone);
     environment::check(&environment)?;
     on_stage(Stage::Copying);
-    let adding = Adding::recorded(order.flags);
-    let scratch = Scratch::new(watch, &source, directory, environment, adding)?;
+    let flag_mode = FlagMode::recorded(order.flags);
+    let scratch = Scratch::new(watch, &source, directory, environment, flag_mode)?;
     let earlier = artifact::made_at(&scratch, &artifact);
     patch::check(watch, &scratch.tree(), &scratch.temporary(), &patch)?;
     let mut provenance = Provenance::capture(&scratch, revision::of(&source), order.run, &artifact, &patch);
@@ -144,7 +148,7 @@ fn make(watch: &Watch, order: Order<'_>, on_stage: &mut dyn FnMut(Stage)) -> Res
         return Err(BuildError::NotTheRunningBuild { artifact, why });
     }
     patch::apply(watch, &scratch.tree(), &scratch.temporary(), &patch)?;
-    scratch.wrap(adding.with_fix(&patch))?;
+    scratch.wrap(flag_mode.with_fix(&patch))?;
     on_stage(Stage::BuildingNew);
     command::run(watch, &scratch, order.run, "with the fix")?;
     let new = artifact::take(&scratch, &artifact, None)?;
@@ -155,7 +159,7 @@ fn make(watch: &Watch, order: Order<'_>, on_stage: &mut dyn FnMut(Stage)) -> Res
     Ok(Pair { old, new, provenance })
 }
 
-/// A path that stays in the tree.
+/// Checks that the artifact's path stays inside the tree.
 fn checked_artifact(path: &Path) -> Result<PathBuf, BuildError> {
     use std::path::Component;
     let stays = path.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));

@@ -25,7 +25,8 @@ use sha2::{Digest as _, Sha256};
 
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
-use crate::provenance::{PackageFile, Provenance, Shipped};
+use crate::package_file::PackageFile;
+use crate::provenance::{Provenance, Shipped};
 use crate::{Pair, Stage, patch};
 use built::Built;
 use debian::Debian;

@@ -1,4 +1,5 @@
-//! Applying the fix, with the system's `patch`: it knows every spelling of a diff, but not the encodings of Windows shells.
+//! Applies the fix with the system's `patch`, which reads every diff format but not the encodings
+//! of Windows shells.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -10,12 +11,12 @@ use crate::interrupt::Watch;
 /// How many leading directories are taken off the names in a diff: `git diff` has one.
 const STRIPS: [&str; 2] = ["-p1", "-p0"];
 
-/// Whether the fix applies to the source in `tree`, exactly; hunks may have moved, but must not differ.
+/// Checks that the fix applies to `tree` without fuzz. Hunks may have moved.
 pub(crate) fn check(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) -> Result<(), BuildError> {
     strip(watch, tree, temporary, patch).map(drop)
 }
 
-/// Applies it.
+/// Applies the fix to `tree`.
 pub(crate) fn apply(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) -> Result<(), BuildError> {
     let strip = strip(watch, tree, temporary, patch)?;
     let output = run(watch, tree, temporary, patch, &[strip])?;
@@ -57,12 +58,12 @@ fn run(
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
-    let attend = |mut child: Child| {
+    let wait = |mut child: Child| {
         if let Some(mut stdin) = child.stdin.take() {
-            // It may have refused before it has read all; its status says so.
+            // `patch` may exit before it has read everything. Its status reports that.
             let _ = stdin.write_all(&suture_text::unmarked(patch));
         }
         child.wait_with_output()
     };
-    watch.run(&mut command, attend).map_err(failed())
+    watch.run(&mut command, wait).map_err(failed())
 }

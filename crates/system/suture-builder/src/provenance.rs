@@ -1,14 +1,14 @@
 //! Where two builds come from: what a reviewer needs to make them again.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::environment::{self, Environment};
+use crate::package_file::PackageFile;
 use crate::scratch::Scratch;
 
 /// Where two builds come from.
@@ -17,9 +17,10 @@ pub struct Provenance {
     /// Revision of the source tree in its repository, for people; empty if it is not known.
     #[serde(default)]
     pub source_revision: String,
-    /// SHA-256 of the source tree without the fix: over paths, modes and contents, without `.git` and caches.
+    /// SHA-256 of the source tree without the fix: over paths, modes and contents, without `.git`
+    /// and caches.
     pub source_sha256: String,
-    /// Where the tree stood while it was built; compilers write it into debug information.
+    /// The path at which the tree was built. Compilers write it into debug information.
     #[serde(default)]
     pub directory: String,
     /// SHA-256 of the patch.
@@ -30,13 +31,13 @@ pub struct Provenance {
     pub new_sha256: String,
     /// The build command.
     pub command: String,
-    /// What it makes, relative to the tree.
+    /// The file that the command builds, relative to the source tree.
     pub artifact: String,
-    /// What the wrappers tell C and C++ compilers, the linker, and rustc, where a command lacks it.
+    /// The flags that the wrappers add, if missing, for C and C++ compilers, the linker and rustc.
     pub flags: Vec<String>,
-    /// Variables that builds heed, as far as they were set.
+    /// The build variables that were set.
     pub environment: BTreeMap<String, String>,
-    /// Tools that were there, by what they say of themselves.
+    /// The installed tools and their versions.
     pub tools: Vec<Tool>,
     /// The package that was built, if it was one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -52,27 +53,12 @@ pub struct Shipped {
     pub source: String,
     /// Version of its source.
     pub version: String,
-    /// Accepted differences between the twin and the shipped program.
+    /// Accepted differences between the rebuilt and the shipped program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted: Vec<String>,
     /// Other programs and libraries that the fix changes. Each needs a delta of its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also_changed: Vec<PackageFile>,
-}
-
-/// A file of a binary package.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PackageFile {
-    /// Name of the package.
-    pub package: String,
-    /// Where the package installs it.
-    pub file: PathBuf,
-}
-
-impl fmt::Display for PackageFile {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.file.display(), self.package)
-    }
 }
 
 /// A tool.
@@ -84,7 +70,7 @@ pub struct Tool {
     pub version: String,
 }
 
-/// Tools that make builds what they are.
+/// The tools that affect build output.
 const TOOLS: [&str; 8] = ["cc", "c++", "clang", "ld", "ld.lld", "rustc", "cargo", "make"];
 
 impl Provenance {
@@ -98,20 +84,21 @@ impl Provenance {
         Self {
             source_revision: revision,
             source_sha256: scratch.source_sha256().to_owned(),
-            directory: scratch.place().display().to_string(),
+            directory: scratch.build_path().display().to_string(),
             patch_sha256: sha256(patch),
             old_sha256: String::new(),
             new_sha256: String::new(),
             command: command.to_owned(),
             artifact: artifact.display().to_string(),
-            flags: scratch.adding().flags(),
+            flags: scratch.flag_mode().flags(),
             environment: scratch.environment().clone(),
             tools: TOOLS.iter().filter_map(|name| tool(name, scratch.environment())).collect(),
             package: None,
         }
     }
 
-    /// For a package. `ask` runs a command in its build root, and `description` has the digests of its source.
+    /// For a package. `ask` runs a command in its build root, and `description` has the digests of
+    /// its source.
     pub(crate) fn of_package(
         ask: &dyn Fn(&str) -> Option<String>,
         (package, description): (Shipped, &[u8]),
@@ -139,7 +126,7 @@ impl Provenance {
         }
     }
 
-    /// Adds what came of it.
+    /// Adds the digests of both builds.
     pub(crate) fn add_builds(&mut self, old: &[u8], new: &[u8]) {
         (self.old_sha256, self.new_sha256) = (sha256(old), sha256(new));
     }
@@ -151,7 +138,7 @@ fn sha256(bytes: &[u8]) -> String {
 
 fn tool(name: &str, environment: &Environment) -> Option<Tool> {
     let mut command = Command::new(name);
-    environment::give(&mut command, environment);
+    environment::apply(&mut command, environment);
     let output = command.arg("--version").output().ok()?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let version = text.lines().next().filter(|_| output.status.success())?.to_owned();

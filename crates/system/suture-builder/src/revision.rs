@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// The commit that is checked out, as `git:` and its hash, with `-dirty` behind it if tracked files of the tree are not as they
-/// are in it. Empty if the tree is in no repository, or in one that does not track it.
+/// Returns `git:` and the hash of `HEAD`, plus `-dirty` if tracked files of the tree are modified.
+/// Empty if no repository tracks the tree.
 ///
-/// It is a name for people: what was built is told by the digest of the tree.
+/// This is only informative: the digest of the tree identifies the source.
 pub(crate) fn of(source: &Path) -> String {
     let is_tracked = git(source, &["ls-files", "--error-unmatch", "--", "."]).is_some();
     let Some(commit) = git(source, &["rev-parse", "--verify", "HEAD"]).filter(|_| is_tracked) else {
@@ -17,11 +17,11 @@ pub(crate) fn of(source: &Path) -> String {
     format!("git:{}{dirty}", commit.trim())
 }
 
-/// What git prints, if it can.
+/// Runs git and returns its output on success.
 fn git(source: &Path, arguments: &[&str]) -> Option<String> {
     let mut command = Command::new("git");
     command.arg("-C").arg(source).args(arguments).stdin(Stdio::null()).stderr(Stdio::null());
-    // The repository is the one around the tree, not the one of whoever calls.
+    // Use the repository that contains the tree, not the caller's.
     for variable in ["GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_PREFIX"] {
         command.env_remove(variable);
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use suture_elf::Build;
 use suture_elf::debug::{DebugInfo, DebugSections};
 
-/// What differs between the build that was `made` and the `running` one; `None` if they are one build.
+/// Describes how the build that was `made` differs from the `running` one. `None` if they match.
 pub(crate) fn difference(made: &[u8], running: &[u8]) -> Option<String> {
     if made == running {
         return None;
@@ -27,7 +27,7 @@ pub(crate) fn difference(made: &[u8], running: &[u8]) -> Option<String> {
     Some(format!("its build-id is {}, and that of this build is {}: {what}{options}", named(its), named(own)))
 }
 
-/// Names of the sections in memory that are not the same, but for the build-id.
+/// Names of the loaded sections that differ, except the build-id.
 fn sections(made: &Build<'_>, running: &Build<'_>) -> Vec<String> {
     let in_memory = |build: &Build<'_>| -> BTreeSet<String> {
         let loaded = build.sections().iter().filter(|section| section.is_loaded());
@@ -42,7 +42,7 @@ fn sections(made: &Build<'_>, running: &Build<'_>) -> Vec<String> {
     names.into_iter().filter(differs).collect()
 }
 
-/// Compilers and options that only one of them was made with, as the debug information has them.
+/// Describes a difference in compiler or options, from the debug information.
 fn options(made: &Build<'_>, running: &Build<'_>) -> Option<String> {
     let producers = |build: &Build<'_>| {
         let sections = DebugSections::load(build).ok()?;

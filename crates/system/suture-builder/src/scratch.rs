@@ -7,41 +7,41 @@ use std::time::UNIX_EPOCH;
 
 use tempfile::TempDir;
 
+use crate::build_path::Mounting;
 use crate::environment::{self, Environment};
 use crate::error::BuildError;
 use crate::interrupt::Watch;
-use crate::place::Mounting;
 use crate::tree;
-use crate::wrappers::{self, Adding};
+use crate::wrappers::{self, FlagMode};
 
 /// A directory for both builds, removed with this value.
 #[derive(Debug)]
 pub(crate) struct Scratch {
     directory: TempDir,
-    place: PathBuf,
+    build_path: PathBuf,
     mounting: Mounting,
     source_sha256: String,
     environment: Environment,
-    adding: Adding,
+    flag_mode: FlagMode,
     left_out: Vec<PathBuf>,
 }
 
 impl Scratch {
-    /// Copies the tree at `source` (an absolute path), to be built at `place` with these variables. Without a date among
-    /// them it is the newest time of a file of the source.
+    /// Copies the tree at `source` (an absolute path), to be built at `build_path` with these
+    /// variables. `SOURCE_DATE_EPOCH` defaults to the newest modification time in the source.
     pub(crate) fn new(
         watch: &Watch,
         source: &Path,
-        place: PathBuf,
+        build_path: PathBuf,
         mut environment: Environment,
-        adding: Adding,
+        flag_mode: FlagMode,
     ) -> Result<Self, BuildError> {
         if !source.is_dir() {
             let error = std::io::Error::from(std::io::ErrorKind::NotADirectory);
             return Err(BuildError::input("source tree", source, error));
         }
         let directory =
-            tempfile::Builder::new().prefix("suture-build.").tempdir_in(outside(&[source, &place]));
+            tempfile::Builder::new().prefix("suture-build.").tempdir_in(outside(&[source, &build_path]));
         let directory = directory.map_err(BuildError::doing("making a scratch directory"))?;
         let (source_sha256, newest) =
             tree::digest(watch, source).map_err(BuildError::doing("reading the source tree"))?;
@@ -52,11 +52,11 @@ impl Scratch {
         }
         let mut scratch = Self {
             directory,
-            place,
+            build_path,
             mounting: Mounting::possible(),
             source_sha256,
             environment,
-            adding,
+            flag_mode,
             left_out: Vec::new(),
         };
         for path in [scratch.tree(), scratch.wrappers(), scratch.temporary(), scratch.mirror()] {
@@ -64,7 +64,7 @@ impl Scratch {
         }
         let copied = tree::copy(watch, source, &scratch.tree());
         scratch.left_out = copied.map_err(BuildError::doing("copying the source tree"))?;
-        scratch.wrap(adding)?;
+        scratch.wrap(flag_mode)?;
         if scratch.mounting == Mounting::Nowhere {
             tracing::warn!(
                 "no mount namespace can be made: paths in the debug information are those of a scratch directory, \
@@ -75,13 +75,13 @@ impl Scratch {
     }
 
     /// Writes wrappers that add these flags.
-    pub(crate) fn wrap(&self, adding: Adding) -> Result<(), BuildError> {
-        wrappers::write(&self.wrappers(), adding).map_err(BuildError::doing("wrapping the compilers"))
+    pub(crate) fn wrap(&self, flag_mode: FlagMode) -> Result<(), BuildError> {
+        wrappers::write(&self.wrappers(), flag_mode).map_err(BuildError::doing("wrapping the compilers"))
     }
 
     /// Which flags are added to the build without the fix.
-    pub(crate) fn adding(&self) -> Adding {
-        self.adding
+    pub(crate) fn flag_mode(&self) -> FlagMode {
+        self.flag_mode
     }
 
     /// The copy.
@@ -89,7 +89,7 @@ impl Scratch {
         self.directory.path().join("tree")
     }
 
-    /// Directories of the source tree that are not in the copy: caches, by their mark.
+    /// The directories that were not copied because they have a `CACHEDIR.TAG`.
     pub(crate) fn left_out(&self) -> &[PathBuf] {
         &self.left_out
     }
@@ -99,14 +99,14 @@ impl Scratch {
         &self.source_sha256
     }
 
-    /// The variables that both builds are given, with the date that they write into what they make.
+    /// The variables for both builds, including `SOURCE_DATE_EPOCH`.
     pub(crate) fn environment(&self) -> &Environment {
         &self.environment
     }
 
-    /// Where the copy stands while it is built.
-    pub(crate) fn place(&self) -> PathBuf {
-        if self.mounting == Mounting::Nowhere { self.tree() } else { self.place.clone() }
+    /// The path of the copy while it is built.
+    pub(crate) fn build_path(&self) -> PathBuf {
+        if self.mounting == Mounting::Nowhere { self.tree() } else { self.build_path.clone() }
     }
 
     /// An empty directory for [`Mounting::shell`].
@@ -114,12 +114,12 @@ impl Scratch {
         self.directory.path().join("mirror")
     }
 
-    /// Programs that are found first.
+    /// The directory of the wrappers, which is first in `PATH`.
     pub(crate) fn wrappers(&self) -> PathBuf {
         self.directory.path().join("wrappers")
     }
 
-    /// Temporary files of the programs that are run, wherever those of the user are.
+    /// The `TMPDIR` of the commands, independent of the user's.
     pub(crate) fn temporary(&self) -> PathBuf {
         self.directory.path().join("tmp")
     }
@@ -131,18 +131,19 @@ impl Scratch {
         Ok(file.keep()?)
     }
 
-    /// What the commands say.
+    /// The file with the output of the commands.
     pub(crate) fn log(&self) -> PathBuf {
         self.directory.path().join("log")
     }
 
-    /// A shell that runs `script` in the copy, at its place if that can be.
+    /// A shell that runs `script` in the copy, at the build path if possible.
     pub(crate) fn shell(&self, script: &str) -> Command {
-        self.mounting.shell(&self.tree(), &self.place, &self.mirror(), script)
+        self.mounting.shell(&self.tree(), &self.build_path, &self.mirror(), script)
     }
 }
 
-/// A directory for temporary files that is in none of these trees: it would be copied into itself, or hidden by the copy.
+/// A directory for temporary files that is in none of these trees: it would be copied into itself,
+/// or hidden by the copy.
 fn outside(trees: &[&Path]) -> PathBuf {
     let usual = std::env::temp_dir();
     let whole = usual.canonicalize().unwrap_or_else(|_| usual.clone());

@@ -11,11 +11,11 @@ use sha2::{Digest as _, Sha256};
 
 use crate::interrupt::Watch;
 
-/// The mark of directories that hold nothing but what can be made again: <https://bford.info/cachedir/>.
+/// The file that marks a cache directory: <https://bford.info/cachedir/>.
 const CACHE_MARK: &str = "CACHEDIR.TAG";
 
-/// Copies the tree at `from` into the empty directory `to`: files, links, modes and times. Caches (such as
-/// cargo's `target`), sockets and devices stay behind; gives the caches.
+/// Copies the tree at `from` into the empty directory `to`: files, links, modes and times. Skips
+/// sockets, devices and caches (such as cargo's `target`), and returns the caches.
 pub(crate) fn copy(watch: &Watch, from: &Path, to: &Path) -> io::Result<Vec<PathBuf>> {
     let mut directories = Vec::new();
     let caches = walk(watch, from, &mut |entry| {
@@ -64,8 +64,9 @@ pub(crate) fn files(watch: &Watch, root: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// SHA-256 over paths, kinds and contents of all that [`copy`] copies but the version control's own files, and the newest
-/// time of a file. Of the modes only counts what version control keeps: the rest is another in each checkout.
+/// Returns the SHA-256 over paths, kinds and contents, and the newest modification time. It covers
+/// everything that [`copy`] copies, except `.git`. Only the mode bits that git stores count, as the
+/// rest vary between checkouts.
 pub(crate) fn digest(watch: &Watch, root: &Path) -> io::Result<(String, SystemTime)> {
     let mut hash = Sha256::new();
     let mut newest = SystemTime::UNIX_EPOCH;
@@ -93,7 +94,7 @@ pub(crate) fn digest(watch: &Watch, root: &Path) -> io::Result<(String, SystemTi
     Ok((hex::encode(hash.finalize()), newest))
 }
 
-/// The mode as git spells it.
+/// The mode as git stores it.
 fn kind(metadata: &fs::Metadata) -> u32 {
     const DIRECTORY: u32 = 0o040_000;
     const LINK: u32 = 0o120_000;
@@ -110,16 +111,17 @@ fn kind(metadata: &fs::Metadata) -> u32 {
     }
 }
 
-struct Entry<'p> {
+struct TreeEntry<'p> {
     path: &'p Path,
     relative: &'p Path,
 }
 
-/// Visits everything below `root` in the order of names, directories before what is in them. Gives the caches that it has passed over.
+/// Visits everything below `root` by name, each directory before its entries. Returns the skipped
+/// caches.
 fn walk(
     watch: &Watch,
     root: &Path,
-    visit: &mut dyn FnMut(Entry<'_>) -> io::Result<()>,
+    visit: &mut dyn FnMut(TreeEntry<'_>) -> io::Result<()>,
 ) -> io::Result<Vec<PathBuf>> {
     let mut caches = Vec::new();
     let mut waiting = vec![PathBuf::new()];
@@ -127,7 +129,7 @@ fn walk(
         watch.check()?;
         let path = root.join(&relative);
         if !relative.as_os_str().is_empty() {
-            visit(Entry { path: &path, relative: &relative }).map_err(|error| named(&path, &error))?;
+            visit(TreeEntry { path: &path, relative: &relative }).map_err(|error| named(&path, &error))?;
         }
         if !fs::symlink_metadata(&path)?.is_dir() {
             continue;

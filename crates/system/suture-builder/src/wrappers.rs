@@ -1,48 +1,48 @@
 //! Wrappers of the compilers that add what the comparison needs.
 //!
-//! Build systems find compilers by name, and honour or overwrite `CFLAGS` each in its own way; a wrapper that
-//! is found first reaches all of them. What asks a compiler about itself (`--version`, `-print-…`, `-E`) is
-//! handed through untouched, so that configure scripts see the compiler that they would see.
+//! Build systems differ in how they treat `CFLAGS`, but all find compilers by name. A wrapper first
+//! in `PATH` therefore works for all of them. Queries (`--version`, `-print-…`, `-E`) pass through
+//! unchanged, so configure scripts see the real compiler.
 //!
-//! A flag that a command has already is not added again: a project that is released with these flags gives the very build that is released,
-//! down to its build-id.
+//! A flag is not added twice. A project that is released with these flags is thus reproduced
+//! exactly, down to its build-id.
 
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// What the compiler is told: sections of their own for functions and objects, and debug information.
+/// Compiler flags: one section per function and object, and debug information.
 const COMPILER_FLAGS: &str = "-g -ffunction-sections -fdata-sections";
-/// What the linker is told, through the compiler: to keep relocations.
+/// The linker flag that keeps relocations, passed through the compiler.
 const LINKER_FLAG: &str = "-Wl,--emit-relocs";
-/// What rustc is told; function sections it makes anyway.
+/// Flags for rustc, which emits function sections by default.
 const RUSTC_FLAGS: &str = "-C debuginfo=2 -C strip=none -C link-arg=-Wl,--emit-relocs";
-/// What the linker is told if the fix has hooks, to which nothing refers.
+/// The linker flag that keeps the hooks of a fix, since nothing refers to them.
 const HOOKS_FLAG: &str =
     "-Wl,-u,suture_pre_apply,-u,suture_post_apply,-u,suture_pre_revert,-u,suture_post_revert";
 
 /// Which flags the wrappers add.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Adding {
-    /// Those that a command lacks, and hooks are kept if there are any.
+pub(crate) enum FlagMode {
+    /// Only the flags that a command lacks, plus [`HOOKS_FLAG`] if there are hooks.
     Missing {
         /// Whether the source has hooks.
         hooks: bool,
     },
-    /// All of them each time, as the first release did. Records of its builds say so, and they are made again in the same way.
+    /// All flags, always. This reproduces builds that the first release recorded.
     Everything,
 }
 
-impl Adding {
-    /// What a record of a build says; without one what is missing.
+impl FlagMode {
+    /// Derives the mode from the flags of a recorded build. Defaults to [`Self::Missing`].
     pub(crate) fn recorded(flags: Option<&[String]>) -> Self {
         let kept_hooks =
             flags.is_some_and(|flags| flags.iter().any(|flag| flag.contains("suture_pre_apply")));
         if kept_hooks { Self::Everything } else { Self::Missing { hooks: false } }
     }
 
-    /// The same for the build with a fix: whether that has hooks shows its patch.
+    /// The mode for the build with the fix. Hooks are detected in the text of `patch`.
     pub(crate) fn with_fix(self, patch: &[u8]) -> Self {
         const HOOK: &[u8] = b"suture_p";
         match self {
@@ -53,7 +53,7 @@ impl Adding {
         }
     }
 
-    /// For the record of the build: what compilers for C and C++, the linker and rustc are told.
+    /// The flags to record for C and C++ compilers, the linker and rustc.
     pub(crate) fn flags(self) -> Vec<String> {
         let flags = [COMPILER_FLAGS, LINKER_FLAG, RUSTC_FLAGS].map(str::to_owned).to_vec();
         if self != Self::Everything {
@@ -67,22 +67,21 @@ impl Adding {
 /// Name of the wrapper for cargo's `RUSTC_WRAPPER`.
 pub(crate) const CARGO_WRAPPER: &str = "rustc-for-cargo";
 
-/// Names that begin the names of compilers for C and C++; behind them may stand a version, and before them
-/// a target.
+/// Base names of C and C++ compilers. They may have a target prefix and a version suffix.
 const COMPILERS: [&str; 8] = ["cc", "c++", "gcc", "g++", "clang", "clang++", "c99", "c11"];
-/// Directories in which programs with a version or a target in their names are looked for.
-const VERSIONED_MAX: usize = 4096;
+/// Most entries of one `PATH` directory that are searched for compilers.
+const DIRECTORY_ENTRIES_MAX: usize = 4096;
 
 /// Writes a wrapper for each compiler in `PATH` into `directory`, or writes them anew.
-pub(crate) fn write(directory: &Path, adding: Adding) -> io::Result<()> {
+pub(crate) fn write(directory: &Path, flag_mode: FlagMode) -> io::Result<()> {
     for (name, real) in compilers(directory) {
-        script(&directory.join(name), &compiler(&real, adding))?;
+        script(&directory.join(name), &compiler(&real, flag_mode))?;
     }
     if let Some(rustc) = find("rustc") {
-        script(&directory.join("rustc"), &rust_compiler(&quoted(&rustc), adding))?;
+        script(&directory.join("rustc"), &rust_compiler(&quoted(&rustc), flag_mode))?;
     }
     let chained = std::env::var_os("RUSTC_WRAPPER").map(|wrapper| quoted(Path::new(&wrapper)));
-    script(&directory.join(CARGO_WRAPPER), &rust_compiler(&chained.unwrap_or_default(), adding))?;
+    script(&directory.join(CARGO_WRAPPER), &rust_compiler(&chained.unwrap_or_default(), flag_mode))?;
     script(&directory.join("strip"), STRIP)
 }
 
@@ -100,7 +99,7 @@ done
 [ -z "$output" ] || exec cp -p "$input" "$output"
 "#;
 
-/// For each flag a word of the shell that is empty if the command lacks it.
+/// Shell `case` arms that set a variable for each flag that the command already has.
 const FIND_FLAGS: &str = r"    -g|-g[1-9]|-ggdb*|-gdwarf*) debug=yes ;;
     -g0) debug= ;;
     -ffunction-sections) functions=yes ;;
@@ -108,11 +107,11 @@ const FIND_FLAGS: &str = r"    -g|-g[1-9]|-ggdb*|-gdwarf*) debug=yes ;;
     --emit-relocs|-Wl,*emit-relocs*|-Wl,-q|-Wl,-q,*|-Wl,*,-q|-Wl,*,-q,*) relocations=yes ;;
 ";
 
-fn compiler(real: &Path, adding: Adding) -> String {
+fn compiler(real: &Path, flag_mode: FlagMode) -> String {
     let real = quoted(real);
-    let (find_flags, hooks) = match adding {
-        Adding::Missing { hooks } => (FIND_FLAGS, if hooks { HOOKS_FLAG } else { "" }),
-        Adding::Everything => ("", HOOKS_FLAG),
+    let (find_flags, hooks) = match flag_mode {
+        FlagMode::Missing { hooks } => (FIND_FLAGS, if hooks { HOOKS_FLAG } else { "" }),
+        FlagMode::Everything => ("", HOOKS_FLAG),
     };
     format!(
         r#"link=yes debug= functions= data= relocations=
@@ -145,13 +144,13 @@ exec {real} "$@"
     )
 }
 
-/// A wrapper of `real`, which may be nothing: cargo names the compiler itself.
-fn rust_compiler(real: &str, adding: Adding) -> String {
-    let flags = adding.flags();
+/// A wrapper of `real`, which is empty when cargo passes the compiler as an argument.
+fn rust_compiler(real: &str, flag_mode: FlagMode) -> String {
+    let flags = flag_mode.flags();
     let for_hooks = HOOKS_FLAG.replacen("-Wl", "-C link-arg=-Wl", 1);
-    let hooks = match adding {
-        Adding::Everything => return format!("exec {real} \"$@\" {}\n", flags[2]),
-        Adding::Missing { hooks } => {
+    let hooks = match flag_mode {
+        FlagMode::Everything => return format!("exec {real} \"$@\" {}\n", flags[2]),
+        FlagMode::Missing { hooks } => {
             if hooks {
                 for_hooks.as_str()
             } else {
@@ -188,12 +187,12 @@ pub(crate) fn quoted(path: &Path) -> String {
     format!("'{}'", path.to_string_lossy().replace('\'', r"'\''"))
 }
 
-/// All compilers in `PATH`: name and path, the first of each name. The wrappers in `own` are none.
+/// Lists the first compiler of each name in `PATH`, skipping the wrappers in `own`.
 fn compilers(own: &Path) -> Vec<(String, PathBuf)> {
     let mut found: Vec<(String, PathBuf)> = Vec::new();
     for directory in search_path().into_iter().filter(|directory| directory != own) {
         let Ok(entries) = fs::read_dir(&directory) else { continue };
-        for entry in entries.flatten().take(VERSIONED_MAX) {
+        for entry in entries.flatten().take(DIRECTORY_ENTRIES_MAX) {
             let Ok(name) = entry.file_name().into_string() else { continue };
             // A cache finds the compiler by its name in `PATH`, which would be the wrapper again.
             if is_compiler(&name)
@@ -216,7 +215,8 @@ fn is_compiler(name: &str) -> bool {
     COMPILERS.contains(&base)
 }
 
-/// Whether a program that is called like a compiler is a compiler cache, or sends compilations elsewhere.
+/// Whether a program that is called like a compiler is a compiler cache, or sends compilations
+/// elsewhere.
 fn is_cache(path: &Path) -> bool {
     const CACHES: [&str; 4] = ["ccache", "sccache", "distcc", "icecc"];
     let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
@@ -236,7 +236,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn compilers_are_told_by_their_names() {
+    fn compilers_are_recognized_by_name() {
         for name in
             ["cc", "gcc", "gcc-12", "g++-12", "clang-14", "clang++-14", "x86_64-linux-gnu-gcc-12", "c99"]
         {

@@ -1,4 +1,4 @@
-//! A tree is built at the path that is asked for, wherever it is and whether this machine has that path or not.
+//! A tree is built at the requested path, whether or not that path exists on this machine.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,7 +9,7 @@ use suture_builder::{BuildError, Order, Pair, build};
 
 const SOURCE: &str =
     "int limit(int x) { return x > 100 ? 100 : x; }\nint main(int n, char **v) { return limit(n); }\n";
-/// The place is also written down by the command itself, with a variable that builds do not heed.
+/// The command also embeds the build path itself, through `$PWD`.
 const RUN: &str = "cc -O2 -DWHERE=\"\\\"$PWD $CFLAGS\\\"\" -o server server.c";
 
 struct Tree(tempfile::TempDir);
@@ -113,7 +113,7 @@ fn what_can_not_be_asked_for() {
     assert!(matches!(error, BuildError::ForeignVariable { .. }), "{error}");
 }
 
-/// An ordinary user has the same in a user namespace.
+/// An unprivileged user gets the same result in a user namespace.
 #[test]
 fn without_being_root() {
     let uid = Command::new("id").arg("-u").output().unwrap().stdout;
@@ -121,7 +121,7 @@ fn without_being_root() {
         eprintln!("not root: the other tests have shown it");
         return;
     }
-    // Others may not read where this program stands.
+    // Other users may be unable to read the directory of this test binary.
     let here = tempfile::tempdir().unwrap();
     let (program, temporary) = (here.path().join("program"), here.path().join("tmp"));
     fs::copy(std::env::current_exe().unwrap(), &program).unwrap();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use crate::provenance::PackageFile;
+use crate::package_file::PackageFile;
 
 /// Why a package of the distribution can't be built again.
 #[derive(Debug, Error)]
@@ -65,7 +65,7 @@ pub struct TwinDifference {
     pub version: String,
     /// Sections that differ.
     pub sections: Vec<String>,
-    /// The functions, objects and texts that differ, if all differences are in such.
+    /// The functions, objects and strings that differ, if they account for all differences.
     pub parts: Vec<String>,
     /// Recorded build dependencies that were not available. `None` without a record.
     pub substitutes: Option<Vec<String>>,

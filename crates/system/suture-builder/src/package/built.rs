@@ -9,7 +9,7 @@ use suture_elf::{Build, twin};
 use super::root::Root;
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
-use crate::provenance::PackageFile;
+use crate::package_file::PackageFile;
 use crate::tree;
 
 /// The packages of one build, unpacked.

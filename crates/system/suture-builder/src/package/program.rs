@@ -1,4 +1,4 @@
-//! The program or the library that is to be patched, as a package brings it.
+//! The program or library to patch, as its package ships it.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ pub struct Program {
     pub file: PathBuf,
     /// Its content as it runs: the file may have been replaced since.
     pub content: Vec<u8>,
-    /// Its package, if that is not to be found by the file: it is not installed here.
+    /// Its package, if that isn't installed and so can't be found from the file.
     package: Option<Package>,
     /// When the process that runs it was started.
     started: Option<SystemTime>,
@@ -46,8 +46,9 @@ impl Program {
     }
 }
 
-/// A file of the package `NAME` or `NAME=VERSION`: the one that is named, or the only program or library in it. A package that is not
-/// installed is looked for in the directory of `origins`, and then in the archives.
+/// A file of the package `NAME` or `NAME=VERSION`: the one that is named, or the only program or
+/// library in it. A package that is not installed is looked for in the directory of `origins`, and
+/// then in the archives.
 ///
 /// # Errors
 /// The package can't be had, has no such file, or has several.
@@ -70,7 +71,7 @@ pub fn program_of(package: &str, file: Option<&Path>, origins: Origins<'_>) -> R
     Ok(Program { file, content, package: Some(shipped), started: None })
 }
 
-/// The file that is meant, of files with where their content is.
+/// Picks the requested file. `files` pairs each installation path with the path of its content.
 fn choose(
     package: &str,
     files: impl Iterator<Item = (PathBuf, PathBuf)>,
@@ -94,7 +95,7 @@ fn choose(
     if programs.is_empty() {
         programs = others;
     }
-    // `haproxy` has its tools beside it.
+    // Prefer the program named like the package: `haproxy`, for example, also ships tools.
     let of_that_name = programs.iter().position(|(place, _)| place.file_name() == Some(package.as_ref()));
     if let Some(index) = of_that_name.or_else(|| (programs.len() == 1).then_some(0)) {
         return Ok(programs.swap_remove(index));

@@ -1,4 +1,4 @@
-//! Which files the distribution has newer versions of.
+//! Finds the installed files for which the distribution has updates.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,12 +9,12 @@ use crate::error::BuildError;
 use crate::package::built::aliases;
 use crate::package::tool;
 
-/// What the package manager knows of a file that it has installed.
+/// The package and version of an installed file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Installed {
     /// Name of the package.
     pub package: String,
-    /// The version that is on disk, as its source has it.
+    /// The installed source version.
     pub version: String,
     /// The version that an upgrade would install, if there is one.
     pub waiting: Option<Waiting>,
@@ -29,11 +29,11 @@ pub struct Waiting {
     pub is_security: bool,
 }
 
-/// What the package manager knows of these files; those of no package are left out. It asks the lists as they are: `apt-get update` renews
-/// them.
+/// Looks up the packages of `files`, skipping files that belong to none. It uses the current
+/// package lists, which `apt-get update` refreshes.
 ///
 /// # Errors
-/// There is no package manager that is known.
+/// No supported package manager is installed.
 pub fn installed(files: &[PathBuf]) -> Result<BTreeMap<PathBuf, Installed>, BuildError> {
     let owners = owners(files)?;
     let mut names: Vec<&str> = owners.values().map(String::as_str).collect();
@@ -52,7 +52,7 @@ pub fn installed(files: &[PathBuf]) -> Result<BTreeMap<PathBuf, Installed>, Buil
     let waiting = waiting(&policy);
     let known = owners.into_iter().filter_map(|(file, package)| {
         let version = *versions.get(&*package).or_else(|| versions.get(bare(&package)))?;
-        // What was only built again has the same source.
+        // A binary-only rebuild has the same source version and is no update.
         let is_newer = |waiting: &&Waiting| of_source(&waiting.version) != version;
         let waiting = waiting.get(bare(&package)).filter(is_newer).cloned();
         let package = bare(&package).to_owned();
@@ -83,7 +83,7 @@ fn owners(files: &[PathBuf]) -> Result<BTreeMap<PathBuf, String>, BuildError> {
     Ok(files.iter().filter_map(owner).collect())
 }
 
-/// The versions that an upgrade would install, from what the package manager says of each package:
+/// Parses the upgrade candidates from the output of `apt-cache policy`:
 ///
 /// ```text
 /// NAME:
@@ -112,7 +112,7 @@ fn waiting(policy: &str) -> BTreeMap<&str, Waiting> {
         }
         let is_version = |line: &&&str| line.trim_start_matches("*** ").split(' ').next() == Some(candidate);
         let of_candidate = block.iter().skip_while(|line| !is_version(line)).skip(1);
-        // Of a source there are four words and more, of a version two.
+        // An archive line has at least four words, and a version line has fewer.
         let mut sources = of_candidate.take_while(|line| line.split_whitespace().count() > 3);
         let is_security = sources.any(|source| source.to_ascii_lowercase().contains("security"));
         found.insert(name, Waiting { version: candidate.to_owned(), is_security });

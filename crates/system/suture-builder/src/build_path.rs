@@ -1,14 +1,16 @@
-//! The path at which a tree is built: compilers write it into debug information, and build-ids depend on that.
+//! The path at which a tree is built: compilers write it into debug information, and build-ids
+//! depend on that.
 //!
-//! The copy is mounted there in a mount namespace of its own. Where another machine has no such path, the nearest directory
-//! above it is mirrored with mounts of everything in it, and the path is made in the mirror; the machine itself never sees it.
+//! The copy is mounted there in a private mount namespace. If the path doesn't exist, its nearest
+//! existing ancestor is mirrored with bind mounts, and the path is created in the mirror. Nothing
+//! changes outside the namespace.
 
 use std::path::{Component, Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::error::BuildError;
 
-/// How a tree gets to a path.
+/// How the tree is mounted at the build path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mounting {
     /// In a mount namespace.
@@ -19,8 +21,9 @@ pub(crate) enum Mounting {
     Nowhere,
 }
 
-/// For a shell with the tree, the path, the script and an empty directory for the mirror as its arguments. What somebody
-/// else removes while it is being mirrored is not missed.
+/// The script that mounts the tree and runs the build. Its arguments are the tree, the build path,
+/// the command and an empty directory for the mirror. It ignores entries that vanish while it
+/// mirrors them.
 const ENTER: &str = r#"set -e
 if [ -d "$2" ]; then
   mount --bind "$1" "$2"
@@ -54,11 +57,11 @@ exec /bin/sh -c "$3"
 "#;
 
 impl Mounting {
-    /// What this machine lets us do.
+    /// Probes which method this machine allows.
     pub(crate) fn possible() -> Self {
         let works = |options: &[&str]| {
             let mut command = unshare(options);
-            // Recursively: in a user namespace what is below a mount can't be uncovered.
+            // Bind recursively: a user namespace may not uncover files that a mount hides.
             let status = command.args(["mount", "--rbind", "/", "/"]).stderr(Stdio::null()).status();
             status.is_ok_and(|status| status.success())
         };
@@ -71,7 +74,7 @@ impl Mounting {
         }
     }
 
-    /// A shell that runs `script` in `tree`, which stands at `path` if that can be.
+    /// A shell that runs `script` in `tree`, mounted at `path` if possible.
     pub(crate) fn shell(self, tree: &Path, path: &Path, mirror: &Path, script: &str) -> Command {
         let mut command = match self {
             Self::Nowhere => {
@@ -87,13 +90,13 @@ impl Mounting {
     }
 }
 
-/// A path at which a tree can stand.
+/// Checks that a build path is absolute, is not `/`, and has no `..`.
 pub(crate) fn checked(path: &Path) -> Result<PathBuf, BuildError> {
     let mut parts = path.components();
     let is_absolute = parts.next() == Some(Component::RootDir);
     let names = parts.clone().count();
     if is_absolute && names > 0 && parts.all(|part| matches!(part, Component::Normal(_))) {
-        // Spelled once more, without what may stand twice in a path.
+        // Normalize repeated slashes and `.` components.
         Ok(path.components().collect())
     } else {
         Err(BuildError::NoPlace { directory: path.to_owned() })
@@ -111,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tree_stands_at_an_absolute_path() {
+    fn the_build_path_must_be_absolute() {
         assert_eq!(checked(Path::new("/home//alice/src/")).unwrap(), Path::new("/home/alice/src"));
         for wrong in ["", "/", "src", "./src", "/home/../etc"] {
             assert!(checked(Path::new(wrong)).is_err(), "{wrong}");
