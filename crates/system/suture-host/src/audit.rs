@@ -1,4 +1,5 @@
-//! The audit log, as far as operations are concerned: each is noted before it begins, and recorded with its outcome.
+//! Audit logging of operations. Each gets a pending record before it begins, and a log entry with
+//! its outcome.
 
 pub mod act;
 mod interruptions;

@@ -1,13 +1,13 @@
-//! Why something could not be done: what, why, and how to go on.
+//! The error type of operations: the problem, its cause and a remedy.
 
 use std::fmt;
 
-/// What kind of failure it is. Exit codes, and the outcome in the audit log, follow from it.
+/// The kind of a failure. It determines the exit code and the outcome in the audit log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Kind {
     /// Something failed that was not expected to.
     Unexpected,
-    /// What was asked for is wrong, or a file that it names can't be used.
+    /// The request is wrong, or a file that it names can't be used.
     Input,
     /// The analysis refuses: the change can't be a live patch.
     Analysis,
@@ -18,7 +18,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The code of a failure that has no closer one.
+    /// The default code for this kind.
     fn code(self) -> &'static str {
         match self {
             Self::Unexpected => "unexpected",
@@ -30,18 +30,18 @@ impl Kind {
     }
 }
 
-/// The end of something that did not reach its own.
+/// An error to report to the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// What kind it is.
+    /// Its kind.
     pub kind: Kind,
     /// The cause in one word, for scripts and the audit log.
     pub code: &'static str,
-    /// What could not be done.
+    /// The problem.
     pub what: String,
     /// The reason.
     pub why: Option<String>,
-    /// How to go on, one sentence.
+    /// The remedy, in one sentence.
     pub help: Option<String>,
 }
 
@@ -81,19 +81,19 @@ impl Failure {
         Self { why: Some(why.to_string()), ..self }
     }
 
-    /// Adds how to go on, one sentence.
+    /// Adds the remedy, in one sentence.
     #[must_use]
     pub fn help(self, help: impl Into<String>) -> Self {
         Self { help: Some(help.into()), ..self }
     }
 
-    /// Names the cause more closely than its kind does.
+    /// Sets a code that is more specific than the default.
     #[must_use]
     pub fn with_code(self, code: &'static str) -> Self {
         Self { code, ..self }
     }
 
-    /// What and why, for a list of several.
+    /// Formats the problem and its cause on one line.
     pub fn in_one_line(&self) -> String {
         match &self.why {
             Some(why) => format!("{}: {}", self.what, why.trim_end().replace('\n', " ")),

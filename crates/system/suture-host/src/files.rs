@@ -1,4 +1,4 @@
-//! Reading what the command line names, and writing files so that nobody ever sees half of one.
+//! Reads input files with size limits, and writes files atomically.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -24,16 +24,16 @@ pub fn read(path: &Path, role: &str) -> Result<Vec<u8>, Failure> {
     read_up_to(path, role, FILE_BYTES_MAX)
 }
 
-/// The content of a linked build, with zeros in the parts that nobody looks at ([`skippable`]): they take no memory.
+/// Reads a linked build. Unused parts ([`skippable`]) stay zero and take no memory.
 pub fn read_build(path: &Path, role: &str) -> Result<Vec<u8>, Failure> {
     match File::open(path).and_then(|file| read_needed(&file)) {
         Ok(Some(content)) => Ok(content),
-        // Whatever is wrong with it, reading all of it says what.
+        // A full read reports any problem properly.
         Ok(None) | Err(_) => read(path, role),
     }
 }
 
-/// Nothing for a file of another kind.
+/// Reads only the needed parts. Returns `None` unless it is a regular ELF file within the limit.
 fn read_needed(file: &File) -> std::io::Result<Option<Vec<u8>>> {
     let metadata = file.metadata()?;
     let len = metadata.len();
@@ -68,19 +68,20 @@ pub fn read_text(path: &Path, role: &str) -> Result<String, Failure> {
     read_text_up_to(path, role, TEXT_BYTES_MAX)
 }
 
-/// The text of a file that may have `limit` bytes.
+/// Reads a text file of at most `limit` bytes.
 pub fn read_text_up_to(path: &Path, role: &str, limit: u64) -> Result<String, Failure> {
     text(path, role, &read_up_to(path, role, limit)?)
 }
 
-/// The content of a file as the text that it should be, however editors and shells have saved it.
+/// Decodes a text file, in any encoding that editors and shells commonly write.
 pub fn text(path: &Path, role: &str, bytes: &[u8]) -> Result<String, Failure> {
     suture_text::decoded(bytes).map_err(|error| {
         Failure::usage(format!("{role} `{}` can't be used", path.display())).why(&error).help(error.help())
     })
 }
 
-/// The content of a file of lines that are read one by one, so that a damaged one does not hide the others.
+/// The content of a file of lines that are read one by one, so that a damaged one does not hide the
+/// others.
 pub fn read_lines_up_to(path: &Path, role: &str, limit: u64) -> Result<Vec<u8>, Failure> {
     let bytes = read_up_to(path, role, limit)?;
     let converted = match suture_text::unmarked(&bytes) {
@@ -90,14 +91,14 @@ pub fn read_lines_up_to(path: &Path, role: &str, limit: u64) -> Result<Vec<u8>, 
     Ok(converted.unwrap_or(bytes))
 }
 
-/// The content of a file that may have `limit` bytes.
+/// Reads a file of at most `limit` bytes.
 pub fn read_bytes_up_to(path: &Path, role: &str, limit: u64) -> Result<Vec<u8>, Failure> {
     read_up_to(path, role, limit)
 }
 
-/// The same of a file and nothing else: a pipe might never end.
+/// Like [`read_bytes_up_to`], but refuses pipes and devices, which might never end.
 pub fn read_regular_up_to(path: &Path, role: &str, limit: u64) -> Result<Vec<u8>, Failure> {
-    // What can't be looked at can't be read either, and reading it says why.
+    // If `stat` fails, the read fails too and reports why.
     if path.metadata().is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir()) {
         return Err(Failure::usage(format!("{role} `{}` can't be read", path.display()))
             .why("it is no file")
@@ -153,13 +154,13 @@ pub fn read_perhaps_bundle(path: &Path, role: &str) -> Result<Vec<u8>, Failure> 
     read_up_to(path, role, suture_bundle::FILE_BYTES_MAX)
 }
 
-/// Writes `content` to `path` as a whole or not at all. Links are followed, and what is no file (`/dev/stdout`, a pipe)
+/// Writes `content` to `path` atomically, following links. A device or pipe, such as `/dev/stdout`,
 /// is written to and not replaced.
 pub fn write(path: &Path, content: &[u8]) -> Result<(), Failure> {
     write_with(path, |file| file.write_all(content)).map_err(|error| unwritable(path, &error))
 }
 
-/// The same with what `write` writes, for content that is not to be in memory.
+/// Like [`write()`], but streams the content from a callback.
 pub fn write_with<E: From<std::io::Error>>(
     path: &Path,
     write: impl FnOnce(&mut File) -> Result<(), E>,
@@ -172,7 +173,7 @@ pub fn write_with<E: From<std::io::Error>>(
 /// Refuses a file whose directory does not exist or can't be written to.
 pub fn check_directory_of(path: &Path) -> Result<(), Failure> {
     let directory = directory_of(path);
-    // A file without a name leaves no trace, and says more than the permissions do.
+    // Creating an unnamed file leaves no trace and is more reliable than checking permissions.
     match tempfile::tempfile_in(directory) {
         Ok(_) => Ok(()),
         Err(error) => Err(unwritable(path, &error)),
@@ -185,7 +186,7 @@ pub fn unwritable(path: &Path, error: &std::io::Error) -> Failure {
     Failure::unexpected(format!("`{}` can't be written", path.display())).why(&why).help(help)
 }
 
-/// What keeps a file or directory from being written at `path`, and what to do.
+/// Returns the cause of a write error at `path`, and the remedy.
 pub fn obstacle(path: &Path, error: &std::io::Error) -> (String, &'static str) {
     let directory = directory_of(path);
     let shown = directory.display();
@@ -212,7 +213,7 @@ pub fn obstacle(path: &Path, error: &std::io::Error) -> (String, &'static str) {
     }
 }
 
-/// Lets a file that was written be run, by whom it may be read.
+/// Makes a file executable for everyone who may read it.
 pub fn make_executable(path: &Path) -> Result<(), Failure> {
     use std::os::unix::fs::PermissionsExt as _;
     let made = path.metadata().and_then(|metadata| {

@@ -1,4 +1,4 @@
-//! Operations on the processes of this machine: may they be done, what is recorded of them, and their outcome.
+//! Authorizes, records and carries out operations on the processes of this machine.
 //!
 //! ```text
 //! FILE ─► trust::permission ─► audit::Act ─► operation::operate ─► a row for each process
@@ -6,8 +6,8 @@
 //!          statements, age      before it      chosen, in parallel
 //! ```
 //!
-//! The command line and the agent both stand on it. Nothing here parses arguments or prints: whoever calls is given values, or a
-//! [`Failure`] that says what, why and how to go on.
+//! The command line and the agent both use this crate. It doesn't parse arguments or print. It
+//! returns values, or a [`Failure`] with a cause and a remedy.
 #![forbid(unsafe_code)]
 
 pub mod audit;
@@ -19,5 +19,5 @@ pub mod trust;
 
 pub use failure::Failure;
 
-/// Where whoever calls hears what is no answer and no failure.
+/// A callback for warnings and notices.
 pub type Note<'n> = &'n dyn Fn(&str);

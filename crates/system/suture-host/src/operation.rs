@@ -1,4 +1,4 @@
-//! Operations on processes: which patch, which processes, and what became of each.
+//! Operations on processes: selecting the patch and the targets, and reporting each outcome.
 
 pub mod applied;
 mod config;

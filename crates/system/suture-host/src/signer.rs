@@ -1,4 +1,4 @@
-//! The key that a command line names: a file or an agent's.
+//! Loads the signing key that the user names, from a file or from ssh-agent.
 
 use std::path::{Path, PathBuf};
 
@@ -20,7 +20,7 @@ pub fn passphrase_source() -> PassphraseSource {
     passphrase_file().map_or(PassphraseSource::Terminal, PassphraseSource::File)
 }
 
-/// Where they come from if nobody is there to be asked.
+/// The passphrase source for unattended use, which never prompts.
 pub fn unattended_source() -> PassphraseSource {
     passphrase_file().map_or(PassphraseSource::Nobody, PassphraseSource::File)
 }
@@ -38,7 +38,7 @@ pub fn named(key: Option<&Path>, agent: Option<&str>) -> Result<Option<BoxedSign
     }
 }
 
-/// The key in a file, whose passphrase `source` knows if it has one.
+/// Loads a key file, asking `source` for the passphrase if it is encrypted.
 pub fn from_file(path: &Path, source: &PassphraseSource) -> Result<BoxedSigner, Failure> {
     let mut ask = |_attempt: u32| source.ask(&path.display().to_string());
     match FileKey::read(path, source.tries(), &mut ask) {
@@ -47,7 +47,7 @@ pub fn from_file(path: &Path, source: &PassphraseSource) -> Result<BoxedSigner, 
     }
 }
 
-/// Why a key file is of no use.
+/// The failure for an unusable key file.
 pub fn unusable(path: &Path, error: &KeyFileError) -> Failure {
     Failure::usage(format!("the key `{}` can't be used", path.display())).why(error).help(error.help(path))
 }
@@ -62,7 +62,7 @@ pub fn from_agent(asked: &str) -> Result<BoxedSigner, Failure> {
     Ok(Box::new(key))
 }
 
-/// The agent of this process.
+/// The ssh-agent that `SSH_AUTH_SOCK` names.
 pub fn agent() -> Result<Agent, Failure> {
     let socket: Option<PathBuf> =
         std::env::var_os(AGENT_SOCKET).filter(|path| !path.is_empty()).map(Into::into);
@@ -74,7 +74,7 @@ pub fn agent() -> Result<Agent, Failure> {
     Ok(Agent::at(&socket))
 }
 
-/// A passphrase for a new key could not be had.
+/// The failure when no passphrase for a new key is available.
 pub fn no_new_passphrase(error: &PassphraseError) -> Failure {
     let help = "run it at a terminal, name a file with the passphrase in SUTURE_PASSPHRASE_FILE, or give --no-passphrase";
     Failure::usage("no key was made, since it is to be encrypted").why(error).help(help)

@@ -1,4 +1,5 @@
-//! Whether a patch may be used on this machine: whom its operator trusts, what was signed, and by which rules it is decided.
+//! Decides whether a patch may run on this machine, from the trust root, the statements and the
+//! policy.
 
 pub mod channel_failure;
 pub mod freshness;

@@ -1,13 +1,13 @@
-//! What is being done, as the audit log will tell it.
+//! Collects the audit log entries of an operation in progress.
 //!
 //! ```text
-//! begin ─► Act ◄── subjects, key, details: whoever does it, meanwhile
+//! begin ─► Act ◄── subjects, key, details: added by the command as it runs
 //!           └────► end: the outcome
 //! ```
 //!
-//! Whoever acts never opens the log. It is given an [`Act`] and says on it what it acts on as soon as it knows. What may be said is
-//! told in docs/reference/formats/audit-log.md: digests, names that the public sees, and fingerprints; never a path, a title, or
-//! anything else that people have written.
+//! A command never opens the log. It adds its subjects to an [`Act`] as soon as it knows them.
+//! docs/reference/formats/audit-log.md allows only digests, public names and fingerprints. Paths,
+//! titles and other free text are never logged.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,27 +15,27 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use suture_audit_log::{Draft, Outcome, Subject, Value};
 use suture_bundle::Digest;
 
-use super::interruptions::{Book, EarlyEnd};
+use super::interruptions::{EarlyEnd, Recording};
 use super::record::{Record, actor};
 use crate::{Failure, Note};
 
-/// The code of an act that somebody has ended.
+/// The outcome code of an interrupted operation.
 pub const INTERRUPTED: &str = "interrupted";
 
-/// Subjects of one entry; an act on more of them has several.
+/// Most subjects of one entry. An operation with more gets several entries.
 const SUBJECTS_MAX: usize = 128;
 /// Longest name of a subject, in bytes.
 const NAME_BYTES_MAX: usize = 256;
 
-/// An act that is going on. Of one that is not recorded nothing is kept.
+/// An operation in progress. Without an audit log, its details are discarded.
 pub struct Act {
-    said: Mutex<Said>,
-    pub(super) book: Mutex<Book>,
+    facts: Mutex<ActFacts>,
+    pub(super) recording: Mutex<Recording>,
     pub(super) early_end: Mutex<EarlyEnd>,
 }
 
 #[derive(Default)]
-struct Said {
+struct ActFacts {
     name: String,
     keys: Vec<String>,
     subjects: Vec<Subject>,
@@ -45,136 +45,138 @@ struct Said {
 }
 
 impl Act {
-    /// One that is recorded nowhere.
+    /// Creates an operation that is not logged.
     pub fn unrecorded() -> Arc<Self> {
         Self::new("")
     }
 
-    /// Notes in the log that the environment names, if it names one, that something of this name begins. What can't be noted is not begun,
-    /// but for the way back. From here on whoever ends the program is told in the log too.
-    pub fn begin(name: &str, is_the_way_back: bool, note: Note<'_>) -> Result<Arc<Self>, Failure> {
+    /// Writes a pending record for the operation `name`, if the environment names a log. If that
+    /// fails, only a rollback may proceed. From here on, interruptions are logged too.
+    pub fn begin(name: &str, is_rollback: bool, note: Note<'_>) -> Result<Arc<Self>, Failure> {
         let act = Self::new(name);
         let known = act.entries(&Outcome::failed(INTERRUPTED));
-        let record = if is_the_way_back {
-            Record::begin_the_way_back(&known, note)
-        } else {
-            Record::begin(&known, note)?
-        };
+        let record =
+            if is_rollback { Record::begin_the_way_back(&known, note) } else { Record::begin(&known, note)? };
         if let Some(record) = record {
-            *act.book() = Book::Open(record);
+            *act.recording() = Recording::Open(record);
             act.watch()?;
         }
         Ok(act)
     }
 
     fn new(name: &str) -> Arc<Self> {
-        let said = Said { name: name.to_owned(), ..Said::default() };
-        Arc::new(Self { said: Mutex::new(said), book: Mutex::new(Book::Closed), early_end: Mutex::default() })
+        let facts = ActFacts { name: name.to_owned(), ..ActFacts::default() };
+        Arc::new(Self {
+            facts: Mutex::new(facts),
+            recording: Mutex::new(Recording::Closed),
+            early_end: Mutex::default(),
+        })
     }
 
-    /// Names the act more closely than the arguments could.
+    /// Renames the operation, once more is known than the arguments showed.
     pub fn is_called(&self, name: String) {
-        self.said().name = name;
+        self.facts().name = name;
         self.note();
     }
 
-    /// The key with this fingerprint signs.
+    /// Adds the fingerprint of a signing key.
     pub fn by(&self, key: &str) {
-        let mut said = self.said();
-        if said.keys.iter().all(|known| known != key) {
-            said.keys.push(key.to_owned());
+        let mut facts = self.facts();
+        if facts.keys.iter().all(|known| known != key) {
+            facts.keys.push(key.to_owned());
         }
-        drop(said);
+        drop(facts);
         self.note();
     }
 
-    /// It is done on this. It is said before it is done, so that it is known if the program is killed.
+    /// Adds a subject. Call it before acting, so that the subject is recorded even if this process
+    /// is killed.
     pub fn on(&self, subject: Subject) {
         self.on_each([subject]);
     }
 
-    /// It is done on each of these.
+    /// Adds several subjects.
     pub fn on_each(&self, subjects: impl IntoIterator<Item = Subject>) {
-        let mut said = self.said();
+        let mut facts = self.facts();
         for subject in subjects {
             let subject = Subject { id: subject.id.as_deref().map(shown), ..subject };
-            if !said.subjects.contains(&subject) {
-                said.subjects.push(subject);
+            if !facts.subjects.contains(&subject) {
+                facts.subjects.push(subject);
             }
         }
-        drop(said);
+        drop(facts);
         self.note();
     }
 
-    /// The subject of this kind is so now. What it was is told as `before`.
+    /// Replaces the subject of the same kind. A changed digest is kept as the detail `before`.
     pub fn became(&self, subject: Subject) {
-        let mut said = self.said();
-        let old = said.subjects.iter().position(|known| known.kind == subject.kind);
-        let old = old.map(|at| said.subjects.remove(at));
+        let mut facts = self.facts();
+        let old = facts.subjects.iter().position(|known| known.kind == subject.kind);
+        let old = old.map(|at| facts.subjects.remove(at));
         let before = old.and_then(|old| old.digest).filter(|digest| subject.digest.as_ref() != Some(digest));
-        said.detail.extend(before.map(|digest| ("before".to_owned(), Value::Text(digest))));
-        drop(said);
+        facts.detail.extend(before.map(|digest| ("before".to_owned(), Value::Text(digest))));
+        drop(facts);
         self.on(subject);
     }
 
-    /// Tells a number.
+    /// Adds a numeric detail.
     pub fn count(&self, name: &str, number: usize) {
-        // Nothing that is counted here comes near what an entry can't hold.
-        self.tell(name, Value::Number(u32::try_from(number).unwrap_or(u32::MAX).into()));
+        // No count comes near the limit.
+        self.set_detail(name, Value::Number(u32::try_from(number).unwrap_or(u32::MAX).into()));
     }
 
-    /// Tells whether something is so.
+    /// Adds a boolean detail.
     pub fn flag(&self, name: &str, flag: bool) {
-        self.tell(name, Value::Flag(flag));
+        self.set_detail(name, Value::Flag(flag));
     }
 
-    /// Tells one of several words.
+    /// Adds a detail whose value is a keyword.
     pub fn word(&self, name: &str, word: &str) {
-        self.tell(name, Value::Text(word.to_owned()));
+        self.set_detail(name, Value::Text(word.to_owned()));
     }
 
-    /// Says which of several ways it ends in, where no failure does.
+    /// Sets the outcome code, for an operation that ends without a [`Failure`].
     pub fn ends(&self, code: &'static str) {
-        self.said().code = Some(code);
+        self.facts().code = Some(code);
     }
 
-    /// Is told by entries of its own, one for each thing that was acted on.
+    /// Logs `entries`, one per affected object, instead of the default entry.
     pub fn told_by(&self, entries: Vec<Draft>) {
-        self.said().each = entries;
+        self.facts().each = entries;
     }
 
-    fn tell(&self, name: &str, value: Value) {
-        self.said().detail.insert(name.to_owned(), value);
+    fn set_detail(&self, name: &str, value: Value) {
+        self.facts().detail.insert(name.to_owned(), value);
         self.note();
     }
 
-    fn said(&self) -> MutexGuard<'_, Said> {
-        self.said.lock().unwrap_or_else(PoisonError::into_inner)
+    fn facts(&self) -> MutexGuard<'_, ActFacts> {
+        self.facts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The way that was said with [`Self::ends`].
+    /// The code set with [`Self::ends`].
     pub fn code(&self) -> Option<&'static str> {
-        self.said().code
+        self.facts().code
     }
 
-    /// The entries that tell it.
+    /// Builds the log entries.
     pub(super) fn entries(&self, outcome: &Outcome) -> Vec<Draft> {
-        let said = self.said();
-        if !said.each.is_empty() {
-            return said.each.clone();
+        let facts = self.facts();
+        if !facts.each.is_empty() {
+            return facts.each.clone();
         }
-        let mut subjects = said.subjects.clone();
-        if said.keys.len() > 1 {
-            subjects.extend(said.keys.iter().map(|key| Subject::id("key", key)));
+        let mut subjects = facts.subjects.clone();
+        if facts.keys.len() > 1 {
+            subjects.extend(facts.keys.iter().map(|key| Subject::id("key", key)));
         }
         let mut actor = actor();
-        actor.key = said.keys.first().cloned();
+        actor.key = facts.keys.first().cloned();
         let entry = |subjects: &[Subject]| Draft {
-            act: said.name.clone(),
+            act: facts.name.clone(),
             actor: actor.clone(),
             subjects: subjects.to_vec(),
             outcome: outcome.clone(),
-            detail: said.detail.clone(),
+            detail: facts.detail.clone(),
         };
         if subjects.is_empty() {
             vec![entry(&[])]
@@ -184,12 +186,12 @@ impl Act {
     }
 }
 
-/// Something that is known by its content.
+/// A subject that is identified by the digest of its content.
 pub fn content(kind: &str, bytes: &[u8]) -> Subject {
     Subject::digest(kind, &Digest::of(bytes).to_string())
 }
 
-/// A name as an entry can have it.
+/// Removes control characters from a name and truncates it to fit an entry.
 fn shown(name: &str) -> String {
     let shown: String = name.chars().filter(|c| !c.is_control()).collect();
     let end = (0..=NAME_BYTES_MAX.min(shown.len())).rev().find(|end| shown.is_char_boundary(*end));
@@ -208,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_into_one_entry_is_told_by_several() {
+    fn many_subjects_are_split_over_entries() {
         let act = act();
         for number in 0..300 {
             act.on(Subject::id("target", format!("{number}-{}\n", "é".repeat(400))));
@@ -223,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_became_of_a_thing_is_told_with_what_it_was() {
+    fn a_changed_subject_keeps_its_old_digest() {
         let act = act();
         act.on(content("case", b"old"));
         act.became(content("case", b"new"));
@@ -233,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn several_keys_are_all_told() {
+    fn all_signing_keys_are_logged() {
         let act = act();
         act.by("SHA256:one");
         act.by("SHA256:two");

@@ -1,8 +1,8 @@
-//! How the recording of an act goes on until its end, and what an interruption does to it.
+//! Keeps the audit record of an operation current, and handles interruptions.
 //!
-//! What is known of the act is noted beside the log, so that it is recorded by the next one if this program is killed. Whoever interrupts it
-//! (Ctrl-C, SIGTERM, SIGHUP) ends it, and that is told too: a thread waits for signals while an act is going on. What must not be
-//! left half done is shielded with [`Act::outlast_interruptions`].
+//! If this process is killed, the next operation logs its pending record. A thread waits for
+//! Ctrl-C, SIGTERM and SIGHUP, logs the interruption and ends the process.
+//! [`Act::outlast_interruptions`] protects steps that must not be left half done.
 
 use std::mem;
 use std::sync::atomic::AtomicBool;
@@ -18,33 +18,34 @@ use super::act::{Act, INTERRUPTED};
 use super::record::Record;
 use crate::Failure;
 
-/// Signals that end a program that does not expect them.
-const ENDING: [i32; 3] = [SIGHUP, SIGINT, SIGTERM];
+/// The termination signals that are handled.
+const TERMINATION_SIGNALS: [i32; 3] = [SIGHUP, SIGINT, SIGTERM];
 
-/// The log, as far as an act is concerned.
-pub(super) enum Book {
-    /// Nothing is recorded, or it has been.
+/// The recording state of an operation.
+pub(super) enum Recording {
+    /// There is no log, or the outcome is already recorded.
     Closed,
-    /// The act is going on, and may be interrupted.
+    /// The operation is running and may be interrupted.
     Open(Record),
-    /// It is going on, and no longer ends for a signal.
-    Outlasting(Record),
+    /// The operation is running, and a signal no longer ends it.
+    Uninterruptible(Record),
 }
 
-/// How a command that ends by itself is told to do so earlier.
+/// A request to a command to finish early.
 #[derive(Default)]
 pub(super) struct EarlyEnd {
-    /// What the first interruption calls.
+    /// The function that the first interruption calls.
     end: Option<fn()>,
     /// When it was called.
     called: Option<Instant>,
 }
 
-/// Signals that come so shortly behind the first are that one: `timeout` sends its signal to the program, and to the group that it is in.
+/// Signals within this time of the first count as duplicates: `timeout` signals both the process
+/// and its group.
 const SAME_SIGNAL: Duration = Duration::from_secs(1);
 
 impl EarlyEnd {
-    /// Whether the command sees to an interruption by itself.
+    /// Whether the command handles this interruption itself.
     fn takes_interruption(&mut self) -> bool {
         if let Some(end) = self.end.take() {
             end();
@@ -57,13 +58,13 @@ impl EarlyEnd {
 /// Waits for signals as long as the program runs.
 fn on_signals(mut interrupt: impl FnMut(i32) + Send + 'static) -> Result<(), Failure> {
     let failed = |error: std::io::Error| Failure::unexpected("signals can't be watched").why(&error);
-    let mut signals =
-        Signals::new(ENDING.into_iter().filter(|signal| !is_ignored(*signal))).map_err(failed)?;
+    let mut signals = Signals::new(TERMINATION_SIGNALS.into_iter().filter(|signal| !is_ignored(*signal)))
+        .map_err(failed)?;
     let thread = std::thread::Builder::new().spawn(move || signals.forever().for_each(&mut interrupt));
     thread.map(drop).map_err(failed)
 }
 
-/// Whether whoever started the program has it live on, as `nohup` does.
+/// Whether the signal is ignored, as under `nohup`.
 fn is_ignored(signal: i32) -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
@@ -72,48 +73,49 @@ fn is_ignored(signal: i32) -> bool {
 }
 
 impl Act {
-    /// Whether the log has it. What it answers is then not certain before that is so of its end as well.
+    /// Whether the operation is being logged. If so, its result is final only once its outcome is
+    /// logged.
     pub fn is_recorded(&self) -> bool {
-        !matches!(&*self.book(), Book::Closed)
+        !matches!(&*self.recording(), Recording::Closed)
     }
 
-    /// Ends the act when a signal comes that would end the program, as long as it runs.
+    /// Starts the thread that ends the operation on a termination signal.
     pub(super) fn watch(self: &Arc<Self>) -> Result<(), Failure> {
         let act = Arc::clone(self);
         on_signals(move |signal| act.interrupt(signal))
     }
 
-    /// From here on an interruption no longer ends the command: what is left are milliseconds of writing, which is then whole,
-    /// and the answer that says so.
+    /// Ignores interruptions from here on, so that the command can finish a short write and report
+    /// it.
     pub fn outlast_interruptions(&self) {
         let caught = Arc::new(AtomicBool::new(false));
-        for signal in ENDING {
-            // Without it the writing is as whole; a file under a temporary name may stay.
+        for signal in TERMINATION_SIGNALS {
+            // Writes are atomic even if this fails. At worst a temporary file stays.
             let _ = flag::register(signal, Arc::clone(&caught));
         }
         self.sees_to_interruptions();
     }
 
-    /// From here on an interruption is for the command to see to: it ends by itself, leaves nothing behind, and says so.
+    /// Leaves interruptions to the command, which must stop, clean up and report them.
     pub fn sees_to_interruptions(&self) {
-        let mut book = self.book();
-        *book = match mem::replace(&mut *book, Book::Closed) {
-            Book::Open(record) => Book::Outlasting(record),
-            book => book,
+        let mut recording = self.recording();
+        *recording = match mem::replace(&mut *recording, Recording::Closed) {
+            Recording::Open(record) => Recording::Uninterruptible(record),
+            recording => recording,
         };
     }
 
-    /// From here on an interruption calls `end`, upon which the command ends soon, says so, and is recorded as it has ended. A second one
-    /// ends the program at once.
+    /// Makes the first interruption call `end`. The command then finishes soon, and its actual
+    /// outcome is logged. A second interruption ends the process at once.
     pub fn ends_early_by(&self, end: fn()) -> Result<(), Failure> {
-        if !matches!(&*self.book(), Book::Closed) {
+        if !matches!(&*self.recording(), Recording::Closed) {
             self.early_end().end = Some(end);
             return Ok(());
         }
         let mut early = EarlyEnd { end: Some(end), called: None };
         on_signals(move |signal| {
             if !early.takes_interruption() {
-                // If it can't end the program, that ends by itself.
+                // If this fails, the command still ends by itself.
                 let _ = low_level::emulate_default_handler(signal);
             }
         })
@@ -123,42 +125,42 @@ impl Act {
         self.early_end.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records how it has ended, once.
+    /// Records the outcome. Later calls do nothing.
     pub fn end(&self, outcome: &Outcome) -> Result<(), Failure> {
-        let mut book = self.book();
-        match mem::replace(&mut *book, Book::Closed) {
-            Book::Closed => Ok(()),
-            Book::Open(record) | Book::Outlasting(record) => {
+        let mut recording = self.recording();
+        match mem::replace(&mut *recording, Recording::Closed) {
+            Recording::Closed => Ok(()),
+            Recording::Open(record) | Recording::Uninterruptible(record) => {
                 record.end(&self.entries(outcome), outcome, false)
             }
         }
     }
 
-    /// Notes what is known by now.
+    /// Updates the pending record.
     pub fn note(&self) {
-        if let Book::Open(record) | Book::Outlasting(record) = &*self.book() {
+        if let Recording::Open(record) | Recording::Uninterruptible(record) = &*self.recording() {
             record.note(&self.entries(&Outcome::failed(INTERRUPTED)));
         }
     }
 
-    /// Ends the program as `signal` would, if the act is still going on and may be interrupted. The book is held, so that the act
-    /// does not go past [`Self::outlast_interruptions`] meanwhile.
+    /// Logs the interruption and ends the process as `signal` would, if the operation is
+    /// interruptible. The lock keeps it from passing [`Self::outlast_interruptions`] meanwhile.
     fn interrupt(&self, signal: i32) {
         if self.early_end().takes_interruption() {
             return;
         }
-        let book = self.book();
-        if let Book::Open(record) = &*book {
+        let recording = self.recording();
+        if let Recording::Open(record) = &*recording {
             let outcome = Outcome::failed(INTERRUPTED);
             if let Err(failure) = record.end(&self.entries(&outcome), &outcome, true) {
                 tracing::error!("{}", failure.in_one_line());
             }
-            // It ends the program, and if it can't, the act goes on and is recorded again.
+            // This ends the process. If it fails, the operation continues and is logged again.
             let _ = low_level::emulate_default_handler(signal);
         }
     }
 
-    pub(super) fn book(&self) -> MutexGuard<'_, Book> {
-        self.book.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn recording(&self) -> MutexGuard<'_, Recording> {
+        self.recording.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,5 +1,4 @@
-//! The keys of logs and witnesses: like other keys, in a file or with an agent, and here with the name under which they
-//! sign.
+//! Signing keys of logs and witnesses: a key file or an ssh-agent key, plus the signer's name.
 
 use std::path::Path;
 
@@ -9,7 +8,7 @@ use suture_keys::PassphraseSource;
 use crate::Failure;
 use crate::signer::{self, BoxedSigner};
 
-/// What stands before the name of an agent's key where a file could be named.
+/// The prefix that selects an ssh-agent key instead of a file.
 const AGENT: &str = "agent:";
 
 /// A private key and the name under which it signs.
@@ -19,13 +18,13 @@ pub struct LogKey {
 }
 
 impl LogKey {
-    /// The key of a log, in the file `named` or, after `agent:`, with the agent. It is used whenever an act is recorded, and
-    /// then nobody is there to be asked for a passphrase.
+    /// Loads a log's key from the file `named`, or from ssh-agent after `agent:`. It never prompts
+    /// for a passphrase, because logging runs unattended.
     pub fn of_log(named: &Path, name: &str) -> Result<Self, Failure> {
         Self::read(named, name, &signer::unattended_source())
     }
 
-    /// The key of a witness, who is there.
+    /// Loads a witness's key. It may prompt for a passphrase.
     pub fn of_witness(named: &Path, name: &str) -> Result<Self, Failure> {
         Self::read(named, name, &signer::passphrase_source())
     }
@@ -39,7 +38,7 @@ impl LogKey {
     }
 }
 
-/// What an agent is asked for, if the key is with one.
+/// Returns the key name after `agent:`, if `named` has that prefix.
 pub fn agents(named: &Path) -> Option<&str> {
     named.to_str().and_then(|named| named.strip_prefix(AGENT))
 }

@@ -1,9 +1,9 @@
-//! Where acts of this program are recorded: the log that the environment names, or nowhere.
+//! Writes operations to the audit log that the environment names, if any.
 //!
-//! It is asked for *before* anything is done ([`Record::begin`]): an act that could not be recorded is not
-//! begun, and one that is begun is noted beside the log, so that it is recorded even if this program is killed. When it is done, refused or
-//! has failed, that is said ([`Record::end`]). The way back alone is done whatever the log says ([`Record::begin_the_way_back`]). An [`Act`](super::Act) does
-//! all this.
+//! [`Record::begin`] runs *before* the operation, which doesn't start if the log is unusable. It
+//! writes a pending record, which survives if this process is killed. [`Record::end`] logs the
+//! outcome. Only a rollback proceeds despite a broken log ([`Record::begin_the_way_back`]). An
+//! [`Act`](super::Act) makes these calls.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -16,27 +16,28 @@ use crate::{Failure, Note};
 
 /// Names the directory of the log.
 const DIRECTORY_VARIABLE: &str = "SUTURE_AUDIT_DIR";
-/// Names the log's private key, where it is not the one in `log.toml`: its file, or `agent:` and the name of an agent's key.
+/// Names the log's private key, where it is not the one in `log.toml`: its file, or `agent:` and
+/// the name of an agent's key.
 const KEY_VARIABLE: &str = "SUTURE_AUDIT_KEY";
-/// How long other writers of the log are waited for by whoever has done what can't wait, or was told to end: what is not recorded then is
-/// noted beside the log.
-const HASTY_WAIT_MAX: Duration = Duration::from_secs(5);
-/// What to do about what is left in `pending/` and is no note.
+/// The longest wait for the log's lock after a rollback or an interruption. On a timeout the
+/// pending record stays.
+const SHORT_WAIT_MAX: Duration = Duration::from_secs(5);
+/// The help text for a file in `pending/` that is not a valid record.
 pub const UNUSABLE_HELP: &str =
     "it may be the only trace of an operation; `suture help audit-log` says what to do";
 
-/// The record of an act that is going on.
+/// The record of an operation in progress.
 pub struct Record {
     directory: PathBuf,
-    /// Nothing if the act could not wait for the log and its key, which are asked for when it has ended.
+    /// `None` for a rollback, which loads the log and its key only when it ends.
     key: Option<LogKey>,
-    /// Nothing if it could not be noted, and is done all the same.
+    /// `None` if a rollback proceeds without a pending record.
     pending: Option<Pending>,
 }
 
 impl Record {
-    /// Notes in the log of the environment, if it names one, that an act is begun, of which `acts` is what is known. What is wrong with the
-    /// log, or with the clock, is said here, before anything is done; and what others have begun who are gone is recorded first.
+    /// Writes `acts` as a pending record, if the environment names a log. A bad log or clock fails
+    /// here, before the operation starts. Pending records of dead processes are logged first.
     pub fn begin(acts: &[Draft], note: Note<'_>) -> Result<Option<Self>, Failure> {
         let Some(directory) = directory_of_environment() else { return Ok(None) };
         let key = signing_key(&directory)?;
@@ -49,7 +50,7 @@ impl Record {
         Ok(Some(Self { directory, key: Some(key), pending: Some(pending) }))
     }
 
-    /// The same for an act that is done whatever is wrong with the log. It is noted without a look at the rest of it.
+    /// Like [`Self::begin`], for a rollback. It doesn't check the log, and only warns on failure.
     pub fn begin_the_way_back(acts: &[Draft], note: Note<'_>) -> Option<Self> {
         let directory = directory_of_environment()?;
         let noted = now().and_then(|now| Pending::begin(&directory, now, acts));
@@ -57,23 +58,25 @@ impl Record {
         Some(Self { directory, key: None, pending })
     }
 
-    /// Notes what is known now, for whoever records it if this program can't.
+    /// Updates the pending record, which is logged later if this process dies.
     pub fn note(&self, acts: &[Draft]) {
         if let Some(Err(error)) = self.pending.as_ref().map(|pending| pending.note(acts)) {
-            // What was noted first is there, and the act is recorded as a whole when it ends.
+            // The earlier pending record remains, and the full entry is logged at the end.
             tracing::debug!("{error}");
         }
     }
 
-    /// Records how it has ended, as one batch; it is on the disk when this returns. Whoever was told to end waits less for others.
-    pub fn end(&self, acts: &[Draft], outcome: &Outcome, was_told_to: bool) -> Result<(), Failure> {
-        // If what follows fails, this tells more than that nobody has seen the end.
+    /// Logs the outcome as one batch, which is on disk on return. After an interruption it waits
+    /// less for the lock.
+    pub fn end(&self, acts: &[Draft], outcome: &Outcome, was_interrupted: bool) -> Result<(), Failure> {
+        // If appending fails, the pending record still has the outcome.
         if let (Some(pending), Ok(now)) = (&self.pending, now()) {
             let _ = pending.end(now, acts);
         }
         let recorded = match &self.key {
             Some(key) => {
-                let wait_max = if was_told_to { HASTY_WAIT_MAX } else { suture_audit_store::LOCK_WAIT_MAX };
+                let wait_max =
+                    if was_interrupted { SHORT_WAIT_MAX } else { suture_audit_store::LOCK_WAIT_MAX };
                 let log = Log::open_within(&self.directory, key, wait_max);
                 log.and_then(|log| self.append(log, acts, key))
                     .map_err(|error| (error.to_string(), error.help()))
@@ -95,7 +98,8 @@ impl Record {
         })
     }
 
-    /// The time is taken when the log is this program's: others may have written to it while it was waited for.
+    /// Appends the entries. The time is read under the lock, since others may have appended during
+    /// the wait.
     fn append(&self, mut log: Log, acts: &[Draft], key: &LogKey) -> Result<(), suture_audit_store::Error> {
         let now = now()?;
         match &self.pending {
@@ -104,11 +108,12 @@ impl Record {
         }
     }
 
-    /// Does what could not be waited for before the act. Why not, and how to go on.
+    /// Loads the key and the log, which a rollback skipped, and appends. An error holds the cause
+    /// and the remedy.
     fn catch_up(&self, acts: &[Draft]) -> Result<(), (String, &'static str)> {
         let key = signing_key(&self.directory);
         let key = key.map_err(|failure| (failure.in_one_line(), "see to the log and its key"))?;
-        let recorded = Log::open_within(&self.directory, &key, HASTY_WAIT_MAX).and_then(|mut log| {
+        let recorded = Log::open_within(&self.directory, &key, SHORT_WAIT_MAX).and_then(|mut log| {
             for unusable in log.settle(now()?, &key)?.unusable {
                 tracing::warn!("{unusable}; {UNUSABLE_HELP}");
             }
@@ -118,12 +123,12 @@ impl Record {
     }
 }
 
-/// Says that what takes a patch back is done without the log, which `failure` keeps from being used.
+/// Warns that a rollback proceeds although the log is unusable.
 fn go_on_without(failure: &Failure, note: Note<'_>) {
     note(&format!("{}; the patch is switched off or removed all the same", failure.in_one_line()));
 }
 
-/// Says that there may be acts that can't be added.
+/// Warns about pending records that can't be added to the log.
 pub fn warn(unusable: &[Unusable], note: Note<'_>) {
     for unusable in unusable {
         note(&format!("{unusable}; {UNUSABLE_HELP}"));
@@ -146,19 +151,20 @@ pub fn signing_key(directory: &Path) -> Result<LogKey, Failure> {
     LogKey::of_log(&path, settings.vkey.name())
 }
 
-/// Who runs this program.
+/// The user who runs this process.
 pub fn actor() -> Actor {
     let uid = suture_process::effective_uid();
     let name = suture_process::user_name(uid);
     Actor { key: None, name: name.unwrap_or_else(|| format!("uid {uid}")) }
 }
 
-/// What the clock says.
+/// The current time.
 pub fn now() -> Result<Time, suture_audit_store::Error> {
     Ok(Time::from_unix_ms(jiff::Timestamp::now().as_millisecond())?)
 }
 
-/// A log that can't be used is a mistake in what the command was told, like any other file.
+/// The failure for an unusable log. It counts as bad input, except for I/O errors and lock
+/// timeouts.
 pub fn unusable(directory: &Path, error: &suture_audit_store::Error) -> Failure {
     let what = format!("the audit log `{}` can't be used", directory.display());
     let failure = match error {

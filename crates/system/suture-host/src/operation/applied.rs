@@ -1,4 +1,4 @@
-//! The patches that a process has, as the process itself says.
+//! Lists the patches of a process, from the patch records in its memory.
 
 use std::fmt;
 
@@ -10,11 +10,11 @@ use suture_process::TargetProcess;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum PatchState {
-    /// The new one.
+    /// The new code runs.
     On,
-    /// The old one, again.
+    /// The old code runs again.
     Off,
-    /// The old one: it has never been on.
+    /// The old code runs, and the patch has never been on.
     Dark,
     /// Its module is loaded more than once, and old code runs in some of the copies.
     Partly,
@@ -42,8 +42,8 @@ pub struct Applied {
     pub copies: usize,
     /// In how many of them it is on.
     pub copies_on: usize,
-    /// Whether an operation on it is under way or was cut short: which code runs is certain, but objects that the patch changes in
-    /// place may hold what belongs to the other.
+    /// Whether an operation on it is running or was interrupted. The switch is definite, but data
+    /// that the patch overwrites may not match it.
     pub unfinished: bool,
     /// Module that it patches.
     pub name: String,
@@ -57,7 +57,7 @@ pub struct Applied {
     pub functions: Vec<String>,
 }
 
-/// One for each patch, in however many copies of its module it is.
+/// Lists each patch once, even if it is in several copies of its module.
 pub fn applied(target: &TargetProcess) -> Vec<Applied> {
     let mut patches: Vec<Vec<&PatchImage>> = Vec::new();
     for image in target.applied() {
@@ -94,9 +94,10 @@ fn patch(target: &TargetProcess, images: &[&PatchImage]) -> Applied {
     }
 }
 
-/// Of patches on each other the uppermost has its jumps at the sites that they share.
+/// Whether the last operation on `image` completed. The patch sites of a base patch aren't checked,
+/// since the topmost patch owns shared sites.
 fn is_settled(target: &TargetProcess, image: &PatchImage) -> bool {
     let mut here = target.applied().filter(|other| other.record.bias == image.record.bias);
-    let is_below = here.any(|other| other.record.on.contains(&image.record.id));
-    image.hooks_settled() && if is_below { image.data_settled() } else { target.is_settled(image) }
+    let is_base = here.any(|other| other.record.on.contains(&image.record.id));
+    image.hooks_settled() && if is_base { image.data_settled() } else { target.is_settled(image) }
 }

@@ -1,4 +1,4 @@
-//! Operations on processes as acts of the audit log: one for each process.
+//! Builds the audit log entries of an operation, one per process.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use super::patch_name::{Part, PatchName};
 use super::row::Row;
 use crate::audit::record::actor;
 
-/// What was tried on each process, and how it ended. A patch that gave its place to another was taken out.
+/// One entry per row, with its outcome. A replaced patch is logged as reverted.
 pub(super) fn entries(goal: Goal, patch: &PatchName, rows: &[Row]) -> Vec<Draft> {
     let taken_out = |row: &Row| {
         let gone = row.replaced.iter().map(|id| Row { patch: id.clone(), ..row.clone() });
@@ -21,7 +21,7 @@ pub(super) fn entries(goal: Goal, patch: &PatchName, rows: &[Row]) -> Vec<Draft>
     rows.iter().flat_map(|row| taken_out(row).into_iter().chain([act(goal, patch, row)])).collect()
 }
 
-/// What will be tried, and on which processes: all that there is to say if nobody is left to say how it ended.
+/// The subjects for the pending record: the deltas and the target processes.
 pub(super) fn concerned(parts: &[Part<'_>], pids: &[i32]) -> Vec<Subject> {
     let deltas = parts.iter().filter_map(|part| match part {
         Part::Delta(_, id) | Part::Id(id) => Some(delta(id)),
@@ -61,7 +61,7 @@ fn act(goal: Goal, patch: &PatchName, row: &Row) -> Draft {
     }
 }
 
-/// A program may give itself any name; what can't be shown is not in it.
+/// The subject for a process. A process chooses its own name, so control characters are removed.
 fn process(name: &str, pid: i32) -> Subject {
     let name: String = name.chars().filter(|c| !c.is_control()).collect();
     Subject::id("process", format!("{name}[{pid}]"))
@@ -89,7 +89,7 @@ fn bundle(patch: &PatchName) -> Option<Subject> {
     }
 }
 
-/// A patch as others name it.
+/// The subject for a patch file, by its digest.
 pub fn subject(patch: &Patch) -> Subject {
     Subject::digest(if patch.is_bundle { "bundle" } else { "delta" }, &patch.digest.to_string())
 }

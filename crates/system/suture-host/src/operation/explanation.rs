@@ -1,17 +1,17 @@
-//! What a refusal means where more is known here than in the process layer: which patch was named, what the delta calls the
-//! new build, and what kind of process an id stands for.
+//! Explains refusals with context that `suture-process` lacks: the named patch, the delta's new
+//! build, and the kind of process.
 
 use suture_livepatch::outcome::Refusal;
 
 use super::patch_name::Part;
 use crate::Failure;
 
-/// A refusal for people.
+/// A refusal, worded for the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Explanation {
-    /// Why.
+    /// The reason.
     pub reason: String,
-    /// How to go on.
+    /// The remedy, in one sentence.
     pub help: String,
 }
 
@@ -27,7 +27,7 @@ pub fn explain(pid: i32, refusal: &Refusal) -> Explanation {
     }
 }
 
-/// The same of an operation with a patch.
+/// Like [`explain`], with the context of a patch.
 pub fn explain_for(pid: i32, part: &Part<'_>, refusal: &Refusal) -> Explanation {
     match (refusal, part) {
         (Refusal::WrongBuild { found, .. }, Part::Delta(delta, _)) => {
@@ -49,13 +49,13 @@ pub fn explain_for(pid: i32, part: &Part<'_>, refusal: &Refusal) -> Explanation 
     }
 }
 
-/// The failure of a command that needs to look at this process first.
+/// Adds the explanation of a refusal to `failure`.
 pub fn because(failure: Failure, pid: i32, refusal: &Refusal) -> Failure {
     let Explanation { reason, help } = explain(pid, refusal);
     failure.why(&reason).help(help)
 }
 
-/// A process without memory is one of the kernel's, unless it has ended and waits for its parent (state `Z`).
+/// A process without memory is a kernel thread, unless it is a zombie (state `Z`).
 fn is_kernel_thread(pid: i32) -> bool {
     let status = std::fs::read(format!("/proc/{pid}/status")).unwrap_or_default();
     let status = String::from_utf8_lossy(&status);

@@ -1,7 +1,7 @@
 //! `--all` while processes come and go: servers fork workers and restart them.
 //!
-//! A process that is born while others are operated on may have the old code, so all are looked at again until none needs anything.
-//! One that was forked from a process that is as wished already is so too.
+//! A process created during the operation may have the old code, so the scan repeats until nothing
+//! is left to do. A forked child inherits the patch state of its parent.
 
 use suture_livepatch::image::PatchImage;
 use suture_livepatch::operation::Goal;
@@ -14,15 +14,15 @@ use super::patch_name::Part;
 use super::row::{Row, Unexamined};
 use crate::Failure;
 
-/// How often all processes are looked at again. More are needed only where unpatched processes are started all the time.
+/// Most rescans. The limit is reached only if unpatched processes keep starting.
 const PASSES_MAX: usize = 20;
 
-/// Chooses from all processes, of which some are known, those that are wanted.
+/// Selects the processes that match a predicate, given the rows of earlier passes.
 type Choose<'c> =
     dyn Fn(&[Row], &dyn Fn(&TargetProcess) -> bool) -> Result<(Vec<i32>, Unexamined), Failure> + 'c;
 
-/// Operates on what is new until nothing is, and adds that to `rows`. `choose` is asked for them.
-pub(super) fn follow(
+/// Operates on the processes that `choose` finds until there are no more, and adds them to `rows`.
+pub(super) fn catch_up(
     (goal, parts): (Goal, &[Part<'_>]),
     rows: &mut Vec<Row>,
     choose: &Choose<'_>,
@@ -53,18 +53,18 @@ fn drop_ended(rows: &mut Vec<Row>) {
     rows.retain(|row| row.outcome.end != End::Refused(Refusal::Gone));
 }
 
-/// Whether a process is to be operated on in this pass: it is new, or it is no longer as it was left, because it runs another program now or
-/// has opened a library.
+/// Whether a process needs this pass: it is new, or has since run another program or loaded a
+/// library.
 fn needs(goal: Goal, parts: &[Part<'_>], rows: &[Row], target: &TargetProcess) -> bool {
     let concerned = || parts.iter().filter(|part| concerns(part, target));
     let mut known = rows.iter().filter(|row| row.pid == target.pid).peekable();
     if known.peek().is_none() {
         return concerned().next().is_some();
     }
-    known.all(|row| row.outcome.is_success()) && !concerned().all(|part| is_as_wished(goal, part, target))
+    known.all(|row| row.outcome.is_success()) && !concerned().all(|part| has_reached_goal(goal, part, target))
 }
 
-fn is_as_wished(goal: Goal, part: &Part<'_>, target: &TargetProcess) -> bool {
+fn has_reached_goal(goal: Goal, part: &Part<'_>, target: &TargetProcess) -> bool {
     let id = match part {
         Part::Delta(_, id) | Part::Id(id) => id,
         Part::Every => "",

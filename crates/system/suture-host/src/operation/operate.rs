@@ -1,4 +1,4 @@
-//! Applying, switching and taking out: on all chosen processes at once.
+//! Applies, toggles or reverts a patch in all chosen processes in parallel.
 
 use std::time::Duration;
 
@@ -15,12 +15,12 @@ use super::{config, new_processes};
 use crate::Failure;
 use crate::audit::Act;
 
-/// What is to be done with the processes.
+/// The requested operation.
 #[derive(Debug, Clone, Copy)]
 pub struct Wish {
-    /// What they are to be like.
+    /// The state to reach.
     pub goal: Goal,
-    /// Whether other patches of the build give their place to this one.
+    /// Whether this patch replaces the other patches of the build.
     pub replace: bool,
 }
 
@@ -30,34 +30,34 @@ impl From<Goal> for Wish {
     }
 }
 
-/// Which processes.
+/// The target processes.
 #[derive(Debug, Clone)]
 pub enum Targets {
-    /// All that the patch concerns, as far as they may be examined.
+    /// All processes that the patch concerns and that can be examined.
     All,
-    /// Those that are chosen.
+    /// An explicit selection.
     Chosen(Selection),
 }
 
-/// How long to try, and how.
+/// The timeout and the stop mode of an operation.
 #[derive(Debug, Clone, Copy)]
 pub struct Patience {
-    /// How long to try while a thread is in the way.
+    /// How long to retry while a thread is busy.
     pub deadline: Duration,
     /// Whether every thread is stopped, even where blocked ones could be left alone.
     pub stop_all: bool,
 }
 
-/// What became of all of them.
+/// The results for all processes.
 #[derive(Debug, Clone, Default)]
 pub struct Operated {
     /// One for each patch in each process.
     pub rows: Vec<Row>,
-    /// Others that might have been meant.
+    /// Possible targets that couldn't be examined.
     pub unexamined: Unexamined,
 }
 
-/// Does with every chosen process as wished, in parallel, and tells `act` of each.
+/// Carries out `wish` on every chosen process in parallel, and records each in `act`.
 pub fn run(
     wish: Wish,
     patch: &PatchName,
@@ -78,13 +78,13 @@ pub fn run(
             operate_on_all(wish, &parts, pids, patience)
         };
         let choose = |known: &[Row], wanted: &dyn Fn(&TargetProcess) -> bool| choose(targets, known, wanted);
-        unexamined = new_processes::follow((goal, &parts), &mut rows, &choose, &again);
+        unexamined = new_processes::catch_up((goal, &parts), &mut rows, &choose, &again);
     }
     act.told_by(entries(goal, patch, &rows));
     Ok(Operated { rows, unexamined })
 }
 
-/// The parts of a patch in the order in which they are put in or taken out.
+/// The parts of a patch in the order in which they are applied or reverted.
 pub fn ordered(patch: &PatchName, goal: Goal) -> Vec<Part<'_>> {
     let mut parts = patch.parts();
     if goal == Goal::Revert {
@@ -104,8 +104,9 @@ fn operate_on_all(wish: Wish, parts: &[Part<'_>], pids: &[i32], patience: Patien
     })
 }
 
-/// Operates with all parts that concern a process, in one stop, and gives a row for each; one row alone for the part that was refused, in
-/// which case none of them has changed anything. Of parts of which none concerns it the first says why.
+/// Operates on one process with all parts that concern it, in one stop, and returns a row for each.
+/// If a part is refused, nothing changes and only its row is returned. If no part concerns the
+/// process, the first is tried so that its refusal explains why.
 fn operate(wish: Wish, parts: &[Part<'_>], pid: i32, patience: Patience) -> Vec<Row> {
     let target = if parts.len() > 1 { TargetProcess::examine(pid).ok() } else { None };
     let concerned = parts.iter().filter(|part| target.as_ref().is_some_and(|target| concerns(part, target)));
@@ -126,7 +127,7 @@ fn operate(wish: Wish, parts: &[Part<'_>], pid: i32, patience: Patience) -> Vec<
         Row { pid, name, patch: patch.to_owned(), replaced: Vec::new(), outcome, explanation }
     };
     let is_every = matches!(parts, [Part::Every]);
-    // What is there before is asked where it matters: all of it is to go, or may have to give its place.
+    // The applied patches are needed only to revert all of them or to replace some.
     let before = match if is_every || replace { applied(pid) } else { Ok(Vec::new()) } {
         Ok(before) => before,
         Err(why) => return vec![row("", Outcome { end: End::Refused(why), pause_us: 0, attempts: 0 })],
@@ -158,7 +159,7 @@ fn operate(wish: Wish, parts: &[Part<'_>], pid: i32, patience: Patience) -> Vec<
     }
 }
 
-/// The ids of the patches that a process has, each in front of those that it stands on.
+/// The ids of a process's patches, each before its base patches.
 fn applied(pid: i32) -> Result<Vec<String>, Refusal> {
     let target = TargetProcess::examine(pid)?;
     if let Some(error) = target.unreadable.first() {
@@ -175,7 +176,8 @@ fn applied(pid: i32) -> Result<Vec<String>, Refusal> {
     Ok(ids)
 }
 
-/// The processes that are named, or, if all are asked for, those that are `wanted`; `known` are processes that were operated on.
+/// The processes that are named, or, if all are asked for, those that are `wanted`; `known` are
+/// processes that were operated on.
 fn choose(
     targets: &Targets,
     known: &[Row],
@@ -190,7 +192,7 @@ fn choose(
         match TargetProcess::examine(pid) {
             Ok(target) if wanted(&target) => pids.push(pid),
             Ok(_) if known.iter().any(|row| row.pid == pid) => {}
-            // What can't be read may be the patch.
+            // An unreadable patch image might be this patch.
             Ok(target) => {
                 unexamined.extend(target.unreadable.first().map(|error| Refusal::PatchImage(error.clone())));
             }

@@ -18,18 +18,18 @@ pub enum PatchName {
     File(Box<Patch>),
     /// The id of a delta, or the beginning of one, in lower-case hex.
     Id(String),
-    /// All that a process has.
+    /// Every patch of the process.
     Every,
 }
 
 /// One delta to operate with.
 #[derive(Debug, Clone, Copy)]
 pub enum Part<'a> {
-    /// At hand, with its id.
+    /// A loaded delta and its id.
     Delta(&'a Delta, &'a str),
     /// By its id, or the beginning of it.
     Id(&'a str),
-    /// Each that the process has.
+    /// Every patch of the process.
     Every,
 }
 
@@ -44,7 +44,8 @@ impl<'a> Part<'a> {
 }
 
 impl PatchName {
-    /// A file of that name comes first; what can't be an id is meant to be one.
+    /// Takes `text` as an id if it looks like one and no such file exists. Otherwise reads it as a
+    /// file.
     pub fn resolve(text: &str) -> Result<Self, Failure> {
         let looks_like_id = (PREFIX_LEN_MIN..=ID_LEN).contains(&text.len())
             && text.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -54,14 +55,14 @@ impl PatchName {
         permission::read_patch(Path::new(text)).map(|patch| Self::File(Box::new(patch)))
     }
 
-    /// Its deltas, in an order in which each comes after those that it stands on.
+    /// Its deltas, each after its base patches.
     pub fn parts(&self) -> Vec<Part<'_>> {
         match self {
             Self::Id(id) => vec![Part::Id(id)],
             Self::Every => vec![Part::Every],
             Self::File(patch) => {
                 let mut deltas: Vec<_> = patch.deltas.iter().collect();
-                // What stands on n others has at least n below it.
+                // A delta lists more base patches than any of its bases does.
                 deltas.sort_by_key(|(_, facts)| facts.on.len());
                 deltas.into_iter().map(|(delta, facts)| Part::Delta(delta, &facts.id)).collect()
             }

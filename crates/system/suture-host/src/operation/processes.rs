@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use crate::Failure;
 
 /// Code of a selection that no process fits, for the audit log.
-const NOBODY: &str = "gone";
-/// What the kernel adds to the path of a program whose file was removed or replaced.
+const NO_MATCH: &str = "gone";
+/// The suffix that the kernel adds to the path of a removed or replaced program.
 const DELETED: &str = " (deleted)";
 /// How the names of most units end.
 const SERVICE: &str = ".service";
 
-/// Processes as people think of them.
+/// The user's selection of processes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Selection {
     /// By their ids.
@@ -30,23 +30,23 @@ impl Selection {
     }
 }
 
-/// The processes that are asked for, ascending. Ids are taken as they are, whether a process has them or not.
+/// The selected processes, ascending. Ids are not checked for existence.
 ///
 /// # Errors
-/// No process has a name, or belongs to a unit, that is asked for.
+/// A name or a unit matches no process.
 pub fn chosen(selection: &Selection) -> Result<Vec<i32>, Failure> {
     let mut chosen: Vec<i32> = selection.pids.clone();
     if !selection.names.is_empty() || !selection.units.is_empty() {
         let running = all()?;
         for name in &selection.names {
             chosen.extend(matching(&running, |pid| has_name(pid, name)).ok_or_else(|| {
-                nobody(format!("no process is named `{name}`"))
+                no_match(format!("no process is named `{name}`"))
                     .help("`suture ps` lists the running processes with their names")
             })?);
         }
         for unit in &selection.units {
             chosen.extend(matching(&running, |pid| is_in_unit(pid, unit)).ok_or_else(|| {
-                nobody(format!("no process belongs to the systemd unit `{unit}`"))
+                no_match(format!("no process belongs to the systemd unit `{unit}`"))
                     .help("`systemctl status UNIT` shows whether a unit runs, and its processes")
             })?);
         }
@@ -67,7 +67,7 @@ pub fn of_one_program(selection: &Selection) -> Result<i32, Failure> {
         file.map(|file| (file.dev(), file.ino()))
     };
     let [first, others @ ..] = chosen.as_slice() else {
-        return Err(nobody("no process is chosen".to_owned()));
+        return Err(no_match("no process is chosen".to_owned()));
     };
     if others.iter().any(|other| file(other) != file(first)) {
         return Err(Failure::usage("the chosen processes run different programs")
@@ -88,8 +88,8 @@ pub fn all() -> Result<Vec<i32>, Failure> {
     Ok(running)
 }
 
-/// Those that `fits` chooses. Kernel threads and ended processes are among them only if there is nothing else, so that the
-/// refusal says what they are.
+/// The processes that match `fits`. Kernel threads and zombies are included only if nothing else
+/// matches, so that the refusal explains them.
 fn matching(running: &[i32], fits: impl Fn(i32) -> bool) -> Option<Vec<i32>> {
     let found = running.iter().copied().filter(|pid| fits(*pid));
     let (programs, others): (Vec<i32>, Vec<i32>) =
@@ -97,7 +97,8 @@ fn matching(running: &[i32], fits: impl Fn(i32) -> bool) -> Option<Vec<i32>> {
     [programs, others].into_iter().find(|found| !found.is_empty())
 }
 
-/// The kernel cuts names of processes off after 15 bytes, so that the file of the program counts too.
+/// Matches the process name or the program's file name, since the kernel truncates the former to 15
+/// bytes.
 fn has_name(pid: i32, name: &str) -> bool {
     let file = || -> Option<String> {
         let file = std::fs::read_link(format!("/proc/{pid}/exe")).ok()?;
@@ -107,13 +108,14 @@ fn has_name(pid: i32, name: &str) -> bool {
     suture_process::process_name(pid) == name || file().is_some_and(|file| file == name)
 }
 
-/// systemd gives each unit a control group of its name. `nginx` stands for `nginx.service`, as it does for `systemctl`.
+/// systemd gives each unit a control group of its name. `nginx` stands for `nginx.service`, as it
+/// does for `systemctl`.
 fn is_in_unit(pid: i32, unit: &str) -> bool {
     let unit = unit.strip_suffix(SERVICE).unwrap_or(unit);
     units(pid).iter().any(|own| own == unit)
 }
 
-/// The systemd units that a process belongs to, without `.service`, and what else control groups are called.
+/// The components of a process's cgroup paths, which include its systemd units without `.service`.
 pub fn units(pid: i32) -> Vec<String> {
     let groups = std::fs::read(PathBuf::from(format!("/proc/{pid}/cgroup"))).unwrap_or_default();
     units_of(&String::from_utf8_lossy(&groups))
@@ -126,8 +128,8 @@ fn units_of(groups: &str) -> Vec<String> {
     names.map(|name| name.strip_suffix(SERVICE).unwrap_or(name).to_owned()).collect()
 }
 
-fn nobody(what: String) -> Failure {
-    Failure::by_target(what).with_code(NOBODY)
+fn no_match(what: String) -> Failure {
+    Failure::by_target(what).with_code(NO_MATCH)
 }
 
 #[cfg(test)]

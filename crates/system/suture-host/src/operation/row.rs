@@ -1,4 +1,4 @@
-//! What became of each process.
+//! The outcome for each process.
 
 use suture_livepatch::outcome::{Outcome, Refusal};
 
@@ -13,7 +13,7 @@ pub struct Row {
     pub name: String,
     /// Id of the delta, or the beginning of it.
     pub patch: String,
-    /// Ids of the deltas whose place it has taken.
+    /// Ids of the deltas that it replaced.
     pub replaced: Vec<String>,
     /// How it ended.
     pub outcome: Outcome,
@@ -22,25 +22,25 @@ pub struct Row {
 }
 
 impl Row {
-    /// Why nothing was changed in it, of one that has refused.
+    /// Explains this row's refusal.
     pub fn explained(&self, refusal: &Refusal) -> Explanation {
         self.explanation.clone().unwrap_or_else(|| explain(self.pid, refusal))
     }
 }
 
-/// Processes of which nobody can say whether they should have been operated on.
+/// Processes that couldn't be examined and might be targets.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Unexamined {
     /// How many there are.
     pub count: usize,
-    /// What was in the way of looking into the first.
+    /// Why the first one couldn't be examined.
     pub why: Option<Refusal>,
     /// Whether new ones kept appearing faster than they could be operated on.
     pub is_growing: bool,
 }
 
 impl Unexamined {
-    /// There are always new ones.
+    /// The result when new processes keep appearing.
     pub fn growing() -> Self {
         Self { is_growing: true, ..Self::default() }
     }

@@ -1,10 +1,10 @@
-//! What goes wrong with channels, and how it ends: bad input, a failing world, or a refusal for want of trust.
+//! Maps channel errors to failures: bad input, an unexpected failure, or a trust refusal.
 
 use suture_channel::ChannelError;
 
 use crate::Failure;
 
-/// `what` is what could not be done.
+/// Converts a channel error. `what` describes the action that failed.
 pub fn failure(what: impl Into<String>, error: &ChannelError) -> Failure {
     match error {
         ChannelError::Refused(refusal) => {

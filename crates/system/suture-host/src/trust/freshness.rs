@@ -1,8 +1,9 @@
-//! How long what was fetched may be believed. A channel that has stopped answering, or is kept from this machine, tells it neither of a
-//! refusal nor of another policy; what was fetched is therefore good for a time and no longer, as the channel has signed.
+//! Expiry of fetched files. A machine that can't reach its channel misses new refusals and
+//! policies. Fetched files are therefore valid only until the channel's metadata expires.
 //!
-//! That time is in `channel.json`, beside the directories `trust` and `bundles` of a fetch. It holds for what goes into a process and
-//! never for the way back. What an operator has put elsewhere is theirs, and does not expire.
+//! That time is in `channel.json`, beside the fetched `trust` and `bundles` directories. It
+//! restricts applying a patch, never a rollback. Files that the operator has put elsewhere don't
+//! expire.
 
 use std::path::{Path, PathBuf};
 
@@ -12,18 +13,18 @@ use suture_channel::Fetched;
 use super::channel_failure::failure;
 use crate::Failure;
 
-/// Clocks are corrected by less than this.
+/// The largest backward step that counts as a normal clock correction.
 const STEP_BACK_MAX: SignedDuration = SignedDuration::from_mins(5);
 
-/// Why what was fetched is not to be believed.
+/// Why fetched files can't be trusted now.
 pub struct Staleness {
     code: &'static str,
-    /// In words.
+    /// The reason.
     pub why: String,
     help: &'static str,
 }
 
-/// Refuses to go by a trust directory, or to use the file of a patch, that was fetched and is no longer good.
+/// Refuses a fetched trust directory or patch file that is stale.
 pub fn require(trust: &Path, patch: &Path) -> Result<(), Failure> {
     match staleness(trust, patch)? {
         None => Ok(()),
@@ -33,7 +34,7 @@ pub fn require(trust: &Path, patch: &Path) -> Result<(), Failure> {
     }
 }
 
-/// What speaks against a trust directory or the file of a patch, if they were fetched.
+/// Returns why the trust directory or the patch file is stale, if it was fetched.
 pub fn staleness(trust: &Path, patch: &Path) -> Result<Option<Staleness>, Failure> {
     let now = Timestamp::now();
     let patches = patch.canonicalize().ok();
@@ -49,7 +50,7 @@ pub fn staleness(trust: &Path, patch: &Path) -> Result<Option<Staleness>, Failur
     Ok(None)
 }
 
-/// The directory that a fetch has written, if this is the part of it that it seems to be.
+/// The possible output directory of a fetch: the parent of `directory`, if that is called `name`.
 fn fetched_into((directory, name): &(Option<PathBuf>, &str)) -> Option<PathBuf> {
     let directory = directory.as_deref().filter(|directory| directory.ends_with(name))?;
     directory.parent().map(Path::to_owned)

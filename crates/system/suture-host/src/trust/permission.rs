@@ -1,4 +1,4 @@
-//! Whether a patch may be used on this machine: the question every command asks before it touches a process.
+//! The authorization check that commands make before they use a patch on a process.
 
 use std::path::Path;
 
@@ -22,14 +22,14 @@ pub struct CaseQuery<'a> {
     pub id: &'a CaseId,
     /// The directory of all cases.
     pub cases: &'a Path,
-    /// Reads what the rules are told of it.
+    /// Reads the facts of the case for the rules.
     pub read: fn(&Path, &CaseId) -> Result<CaseFacts, Failure>,
 }
 
-/// By what it is decided, besides the patch and its statements.
+/// The inputs of a decision, besides the patch and its statements.
 #[derive(Debug, Clone, Copy)]
 pub struct Terms<'a> {
-    /// The trust directory, if another than that of this machine is to be asked.
+    /// A trust directory to use instead of this machine's.
     pub trust: Option<&'a Path>,
     /// The case of the patch.
     pub case: Option<CaseQuery<'a>>,
@@ -41,7 +41,7 @@ pub fn read_patch(path: &Path) -> Result<Patch, Failure> {
     Patch::read(&bytes).map_err(|error| unusable(path, &error))
 }
 
-/// Why a file is no patch.
+/// The failure for an invalid patch file.
 pub fn unusable(path: &Path, error: &PatchError) -> Failure {
     let no_bundle = || Failure::usage(format!("`{}` is no bundle that can be used", path.display()));
     let refused = || Failure::refused(format!("the bundle `{}` is refused", path.display()));
@@ -58,7 +58,7 @@ pub fn unusable(path: &Path, error: &PatchError) -> Failure {
     }
 }
 
-/// Asks the rules of `authority` about a patch, with the statements in `statements`.
+/// Evaluates the rules of `authority` for a patch and its `statements`.
 pub fn ask(
     authority: &Authority,
     patch: &Patch,
@@ -84,31 +84,31 @@ fn incomplete(file: &Path, gaps: &Gaps) -> Failure {
         .help("complete the dossier, and make the bundle again with `suture bundle create`")
 }
 
-/// Why there is no answer about the patch in `file`, with the statements in this file.
+/// The failure when no decision can be made about the patch in `file`.
 pub fn unanswered(error: &AuthorizeError, file: &Path, statements: &Path) -> Failure {
     match error {
         AuthorizeError::Incomplete(gaps) => incomplete(file, gaps),
-        AuthorizeError::Doubtful(doubts) => doubtful(doubts, statements),
+        AuthorizeError::Doubtful(lines) => unverifiable(lines, statements),
         AuthorizeError::PolicyRequest(why) => unanswerable(why),
     }
 }
 
-/// Why the rules can't be asked.
+/// The failure when the rules can't be evaluated.
 pub fn unanswerable(why: &RequestError) -> Failure {
     Failure::refused("the rules can't be applied to this patch")
         .why(why)
         .help("`suture help policy-format` describes the rules")
 }
 
-fn doubtful(doubts: &UnverifiableLines, statements: &Path) -> Failure {
+fn unverifiable(lines: &UnverifiableLines, statements: &Path) -> Failure {
     let statements = statements.display();
     Failure::refused(format!("the statements file `{statements}` is damaged, and may hide a refusal"))
         .with_code("damaged-statements")
-        .why(doubts)
+        .why(lines)
         .help("get the file again, or have the signers of these lines sign again, and remove the lines")
 }
 
-/// What the case of a patch is, if it is named on the command line.
+/// Reads the facts of the patch's case, if the user named one.
 pub fn case_of(patch: &Patch, query: Option<CaseQuery<'_>>) -> Result<Option<CaseFacts>, Failure> {
     let Some(CaseQuery { id, cases, read }) = query else { return Ok(None) };
     if let Some(other) = patch.case.as_deref().filter(|named| *named != id.as_str()) {
@@ -119,7 +119,8 @@ pub fn case_of(patch: &Patch, query: Option<CaseQuery<'_>>) -> Result<Option<Cas
     read(cases, id).map(Some)
 }
 
-/// Refuses what the rules of this machine forbid. Where it has none nothing is verified, and that is said.
+/// Refuses a use that this machine's policy forbids. Without a trust directory it warns that
+/// nothing was verified.
 pub fn require(
     patch: &Patch,
     file: &Path,
@@ -150,7 +151,7 @@ pub fn require(
         .help(format!("`{}` shows who could give what is missing", check_of(file, terms, wanted))))
 }
 
-/// The command that asks the same without touching anything.
+/// The `suture policy check` command that repeats this check without side effects.
 fn check_of(file: &Path, terms: Terms<'_>, wanted: &Use) -> String {
     let trust = terms.trust.map(|directory| format!(" --trust {}", directory.display()));
     let case = terms.case.map(|case| format!(" --case {} --cases {}", case.id, case.cases.display()));
@@ -159,7 +160,7 @@ fn check_of(file: &Path, terms: Terms<'_>, wanted: &Use) -> String {
     format!("suture policy check {}{trust}{case}{dark}", file.display())
 }
 
-/// What has to follow, a line for each rule.
+/// The requirements that must be met later, one line per rule.
 pub fn owed(authorization: &Authorization) -> Vec<String> {
     let requirements = authorization.decision.requirements.iter();
     let owed = requirements.filter(|requirement| requirement.state == RequirementState::Owed);
@@ -170,7 +171,7 @@ pub fn owed(authorization: &Authorization) -> Vec<String> {
     .collect()
 }
 
-/// What stands in the way, a line for each rule.
+/// The reasons for a denial, one line each.
 pub fn missing(authorization: &Authorization) -> Vec<String> {
     let decision = &authorization.decision;
     let lacking = decision.requirements.iter().filter(|requirement| {
@@ -188,7 +189,7 @@ pub fn missing(authorization: &Authorization) -> Vec<String> {
     lines
 }
 
-/// Statements that might have been what is missing, and why they don't count.
+/// Describes the rejected statements, which may explain a missing requirement.
 fn uncounted(rejected: &[Rejected]) -> impl Iterator<Item = String> {
     const SHOWN_MAX: usize = 8;
     let line = |rejected: &Rejected| {

@@ -1,7 +1,7 @@
-//! Files of statements: found beside what they are about, read with their limits, added to without ever losing a line.
+//! Finds, reads and appends to statements files, without ever losing a line.
 //!
-//! A file may be longer than what anything is decided on: nobody keeps a statement out by filling it. What reads to decide refuses
-//! a file that is too long; what adds to it goes on a little longer.
+//! The size limit for appending is higher than the limit for decisions. Filling a file therefore
+//! can't keep a statement out: a file that full is refused.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -18,12 +18,12 @@ use crate::{Failure, files};
 
 /// The name of the file that holds a trust root in its directory.
 const ROOT_FILE: &str = "root.toml";
-/// How long others who add statements in the same directory are waited for. Each takes a few syncs.
+/// The longest wait for the directory lock. Each writer holds it for a few syncs.
 const LOCK_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Longest file that is pruned, in bytes.
 const PRUNED_LEN_MAX: u64 = 1 << 30;
 
-/// Where statements are: in a file that somebody has named, or beside what they are about.
+/// A statements file: either named by the user, or next to its subject.
 #[derive(Debug, Clone)]
 pub struct StatementFile {
     path: PathBuf,
@@ -39,7 +39,7 @@ impl StatementFile {
         }
     }
 
-    /// This file, which may not be there.
+    /// A statements file that need not exist.
     pub fn perhaps(path: PathBuf) -> Self {
         Self { path, is_named: false }
     }
@@ -49,7 +49,7 @@ impl StatementFile {
         &self.path
     }
 
-    /// All statements in it. None if nobody has said anything yet; a file that was named must be there.
+    /// Reads all statements. A missing file counts as empty, unless the user named it.
     pub fn read(&self) -> Result<Lines, Failure> {
         read_lines(&self.content(FILE_LEN_MAX)?).map_err(|error| {
             Failure::usage(self.unusable()).why(&error).help(
@@ -58,7 +58,8 @@ impl StatementFile {
         })
     }
 
-    /// The statements in it that are to be judged by `root`. Of one that is too long nobody can say what is in it.
+    /// Reads the statements to verify against `root`. An oversized file is refused, as its content
+    /// is unknown.
     pub fn read_for(&self, root: &TrustRoot) -> Result<Lines, Failure> {
         let too_much = |error: TooMuch| {
             Failure::refused(self.unusable()).with_code("statements-too-long").why(&error).help(PRUNE)
@@ -70,19 +71,20 @@ impl StatementFile {
         read_lines_for(&self.content(FILE_LEN_MAX)?, root).map_err(too_much)
     }
 
-    /// Looks at every line in it, in whatever number; at nothing where one is no envelope.
+    /// Calls `look` for every line, with no limit on their number. It gets `None` for an invalid
+    /// envelope.
     pub fn each(&self, mut look: impl FnMut(Option<&Envelope>)) -> Result<(), Failure> {
         let content = self.content(WRITTEN_LEN_MAX)?;
         lines(&content).for_each(|(_, envelope)| look(envelope.as_ref().ok()));
         Ok(())
     }
 
-    /// Says that nobody has said anything yet, if there is no such file.
+    /// Returns a message if the file doesn't exist.
     pub fn absent(&self) -> Option<String> {
         self.is_absent().then(|| format!("there is no statements file `{}`", self.path.display()))
     }
 
-    /// A file that was named must be there, whether anything is made of it or not.
+    /// Fails if the user named a file that doesn't exist, even if it won't be read.
     pub fn must_be_there(&self) -> Result<(), Failure> {
         match self.absent().filter(|_| self.is_named) {
             None => Ok(()),
@@ -109,21 +111,22 @@ impl StatementFile {
     }
 }
 
-/// What helps if strangers have filled a file.
+/// The help text for a file that untrusted signers have filled.
 const PRUNE: &str =
     "`suture statements FILE --trust DIR --prune` removes the lines that no key of the trust root has signed";
 
-/// Where the statements about `file` are, if nothing else is said (in-toto, `bundle.md`, "File naming convention").
+/// The default path of the statements about `file` (in-toto, `bundle.md`, "File naming
+/// convention").
 pub fn beside(file: &Path) -> PathBuf {
     with_suffix(file, ".intoto.jsonl")
 }
 
-/// Where the summary is that was signed of `file`, if nothing else is said.
+/// The default path of the signed verification summary of `file`.
 pub fn summary_beside(file: &Path) -> PathBuf {
     with_suffix(file, ".vsa.intoto.jsonl")
 }
 
-/// `path` with more behind its name.
+/// Appends `suffix` to the file name.
 pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
@@ -141,8 +144,8 @@ pub fn read_root(path: &Path) -> Result<TrustRoot, Failure> {
     })
 }
 
-/// Adds envelopes to `path`, but for those that are there already, to the letter: signing twice is signing. Others may add to it at
-/// the same time; whoever reads it sees all of the old or all of the new file, and if anything fails, the old one.
+/// Appends envelopes to `path`, skipping exact duplicates. Concurrent appends are safe. The file is
+/// replaced atomically, so a failed write leaves the old one.
 pub fn append(path: &Path, envelopes: &[Envelope]) -> Result<(), Failure> {
     let added = envelopes.iter().map(added_line).collect::<Result<Vec<_>, _>>()?;
     rewrite(path, WRITTEN_LEN_MAX as u64, |mut content| {
@@ -168,7 +171,8 @@ pub fn append(path: &Path, envelopes: &[Envelope]) -> Result<(), Failure> {
     })
 }
 
-/// Takes out of `path` what no key of `root` can have signed; everything else stays as it is, damage too. Gives what was taken out.
+/// Removes the lines that no key of `root` can have signed, and returns their payload digests. All
+/// other lines stay, even damaged ones.
 pub fn prune(path: &Path, root: &TrustRoot) -> Result<Vec<Digest>, Failure> {
     let mut gone = Vec::new();
     rewrite(path, PRUNED_LEN_MAX, |content| {
@@ -186,7 +190,7 @@ pub fn prune(path: &Path, root: &TrustRoot) -> Result<Vec<Digest>, Failure> {
     Ok(gone)
 }
 
-/// The line of an envelope, which others can read.
+/// Serializes an envelope and checks that it can be parsed again.
 fn added_line(envelope: &Envelope) -> Result<String, Failure> {
     let line = envelope.to_json();
     match Envelope::parse(1, line.as_bytes()) {
@@ -200,7 +204,8 @@ fn added_line(envelope: &Envelope) -> Result<String, Failure> {
     }
 }
 
-/// Replaces the content of a file of statements, which may not be there yet, by what `change` makes of it.
+/// Replaces the content of a file of statements, which may not be there yet, by what `change` makes
+/// of it.
 fn rewrite(
     path: &Path,
     limit: u64,
@@ -215,7 +220,8 @@ fn rewrite(
             .help(format!("nothing was changed; {help} with --statements"))
     };
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    // The file itself is replaced, so what is locked is its directory, until this goes out of scope.
+    // Lock the directory, because the file itself is replaced. The lock lasts until the end of the
+    // scope.
     let lock = File::open(directory).and_then(|file| lock_within(file, LOCK_WAIT_MAX)).map_err(failed)?;
     let lock = lock.ok_or_else(|| busy(&path, directory))?;
     let before = match fs::metadata(&path) {

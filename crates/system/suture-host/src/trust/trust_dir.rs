@@ -1,8 +1,9 @@
-//! The trust directory of this machine: whom its operator believes, and by which rules.
+//! Reads the trust directory of this machine: the trusted signers and the rules.
 //!
-//! `root.toml` is the trust root, `policy/*.cedar` are the rules (without any, the default pack holds), `node.toml` says
-//! what this machine is; a trust directory that came through a channel has none, and then `/etc/suture/node.toml` does.
-//! Where no directory is configured nothing is verified, and commands say so.
+//! `root.toml` is the trust root. `policy/*.cedar` are the rules, and without them the default pack
+//! applies. `node.toml` describes this machine. A fetched trust directory has none, so
+//! `/etc/suture/node.toml` is used. Without a trust directory nothing is verified, and commands
+//! warn about that.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,30 +17,31 @@ use crate::{Failure, files};
 
 /// Names the directory where no option does.
 const VARIABLE: &str = "SUTURE_TRUST_DIR";
-/// Where it is if neither does.
+/// The default trust directory.
 const SYSTEM: &str = "/etc/suture/trust";
-/// What this machine is, where the directory does not say it.
+/// The node description to use if the trust directory has none.
 pub const SYSTEM_NODE: &str = "/etc/suture/node.toml";
 
-/// The directory that holds here: the one that is given, else the one of the environment, else the system's if it is there.
+/// Finds the trust directory: `given`, then `SUTURE_TRUST_DIR`, then the system's if it exists.
 pub fn find(given: Option<&Path>) -> Option<PathBuf> {
     let environment = || std::env::var_os(VARIABLE).filter(|value| !value.is_empty()).map(PathBuf::from);
-    // A directory that can't be looked at is one that is configured: its reading then says what is wrong.
+    // An unreadable directory or a dangling link counts as configured. Reading it reports the
+    // problem.
     let system = || Some(PathBuf::from(SYSTEM)).filter(|path| path.symlink_metadata().is_ok());
     given.map(Path::to_owned).or_else(environment).or_else(system)
 }
 
-/// Rules, and the people that they speak of.
+/// Rules and the principals that they refer to.
 pub struct RuleSet {
     /// Where the rules are from, for people.
     pub name: String,
     /// The rules.
     pub pack: Pack,
-    /// Nobody where there is no trust root.
+    /// The principals. Empty without a trust root.
     pub people: Vec<Principal>,
 }
 
-/// The rules of the trust directory that holds here, or the default pack where there is none.
+/// The rules of the trust directory in effect, or the default pack if there is none.
 pub fn rules_or_default(given: Option<&Path>) -> Result<RuleSet, Failure> {
     if let Some(directory) = find(given) {
         let authority = read(&directory)?;
@@ -85,13 +87,13 @@ pub fn read(directory: &Path) -> Result<Authority, Failure> {
 /// A file of rules.
 struct Rule {
     name: String,
-    /// What is in the file, and digested.
+    /// The raw bytes, for the digest.
     content: Vec<u8>,
     /// The same as text.
     text: String,
 }
 
-/// Rules beside the directory of rules would be there and not hold.
+/// Refuses rule files outside `policy`, where they would be silently ignored.
 fn refuse_strays(directory: &Path) -> Result<(), Failure> {
     let is_rule = |path: &PathBuf| path.extension().is_some_and(|ending| ending == "cedar");
     let mut entries = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
