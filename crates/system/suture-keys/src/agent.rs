@@ -1,7 +1,7 @@
-//! Keys that an ssh-agent holds: the secret never comes here.
+//! Signs with keys that an ssh-agent holds. The private key never enters this process.
 //!
-//! Two requests of the protocol (draft-miller-ssh-agent §3.5 and §3.6) are all that is needed; `wire` has their bytes.
-//! Every signature is verified before it is given on, so an agent that signs with something else is found here.
+//! Only two requests are needed (draft-miller-ssh-agent §3.5 and §3.6), and `wire` encodes them.
+//! Every signature is verified, which catches an agent that signs with the wrong key.
 
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
@@ -16,7 +16,7 @@ mod wire;
 /// How long an agent may take: it may be asking its owner.
 const ANSWER_TIME_MAX: Duration = Duration::from_mins(2);
 
-/// An agent that listens somewhere.
+/// An ssh-agent, identified by its socket.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Agent {
     socket: PathBuf,
@@ -29,29 +29,29 @@ pub struct AgentKey {
     public: PublicKey,
 }
 
-/// Why an agent is of no use.
+/// Why a request to the agent failed.
 #[derive(Debug, Error)]
 pub enum AgentError {
     /// It does not listen, or it went away.
     #[error("the agent at `{}` does not answer: {source}", socket.display())]
     Silent {
-        /// Where it should be.
+        /// The agent's socket.
         socket: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
-    /// It says what no agent says.
+    /// The response violates the protocol.
     #[error("the agent answers what can't be understood: {0}")]
     Nonsense(&'static str),
-    /// It says no.
+    /// The agent refused the request.
     #[error("the agent refuses")]
     Refused,
     /// It has no such key.
     #[error("the agent has no Ed25519 key `{asked}`; it has {}", shown(has))]
     NoSuchKey {
-        /// What was asked for.
+        /// The requested key.
         asked: String,
-        /// What it has.
+        /// The keys that the agent has.
         has: Vec<KeyId>,
     },
 }
@@ -72,7 +72,7 @@ impl Agent {
         Ok(keys.into_iter().map(|public| AgentKey { agent: self.clone(), public }).collect())
     }
 
-    /// The key with this name (`SHA256:…`) or, if it is the only one, this comment.
+    /// Finds a key by its fingerprint (`SHA256:…`) or by a unique comment.
     ///
     /// # Errors
     /// There is none, or the agent does not answer.

@@ -1,5 +1,5 @@
-//! OpenSSH private key files (`openssh-key-v1`), encrypted ones too, read as ssh reads them: a file that others can read
-//! is refused.
+//! OpenSSH private key files (`openssh-key-v1`), encrypted ones too, read as ssh reads them: a file
+//! that others can read is refused.
 
 use std::fmt;
 use std::fs::File;
@@ -40,31 +40,31 @@ pub enum KeyFileError {
     /// Too long for a key.
     #[error("it is longer than {} KiB", FILE_LEN_MAX >> 10)]
     TooLong,
-    /// Something else altogether.
+    /// It is not a private key.
     #[error("it is no private key")]
     NotPrivate,
-    /// Not of the format.
+    /// It is not in OpenSSH's format.
     #[error("it is no OpenSSH private key: {0}")]
     Malformed(ssh_key::Error),
     /// Another algorithm.
     #[error("it is a key of type {0}; only ssh-ed25519 is accepted")]
     WrongType(String),
-    /// It would keep the machine busy.
+    /// Its key derivation would take too long.
     #[error("it asks for {0} rounds of bcrypt, at most {ROUNDS_MAX} are done")]
     TooManyRounds(u32),
-    /// It is encrypted.
+    /// It is encrypted, and no passphrase is available.
     #[error("it is encrypted: {0}")]
     NoPassphrase(#[source] PassphraseError),
     /// It is encrypted with another passphrase.
     #[error("the passphrase is not the right one")]
     WrongPassphrase,
-    /// What is in it is no key to sign with.
+    /// It holds no valid signing key.
     #[error("it can't be used: {0}")]
     Unusable(KeyError),
 }
 
 impl KeyFileError {
-    /// How to go on.
+    /// The remedy, in one sentence.
     pub fn help(&self, path: &Path) -> String {
         let path = path.display();
         match self {
@@ -96,8 +96,8 @@ impl KeyFileError {
 }
 
 impl FileKey {
-    /// Reads a key file. `passphrase` is asked, with the number of the attempt from 1 on, if the file is encrypted; it is
-    /// asked again after a wrong one until it gives an error or `tries` are used up.
+    /// Reads a key file. For an encrypted file it calls `passphrase` with the attempt number,
+    /// starting at 1. A wrong passphrase is retried until the callback fails or `tries` is reached.
     ///
     /// # Errors
     /// Why the file can't be used.
@@ -128,7 +128,7 @@ impl FileKey {
         Err(KeyFileError::WrongPassphrase)
     }
 
-    /// The public half is computed from the secret, whatever the file says that it is.
+    /// Derives the public key from the secret, ignoring the one in the file.
     fn new(key: &PrivateKey) -> Result<Self, KeyFileError> {
         let pair = key.key_data().ed25519();
         let pair = pair.ok_or_else(|| KeyFileError::WrongType(key.algorithm().to_string()))?;
@@ -149,15 +149,15 @@ impl Signer for FileKey {
     }
 }
 
-/// The public half alone.
+/// Shows only the public key.
 impl fmt::Debug for FileKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("FileKey").field("public", &self.public).finish_non_exhaustive()
     }
 }
 
-/// The public key in `path`: a `.pub` file, or a private key file, whose public half can be read without its
-/// passphrase.
+/// The public key in `path`: a `.pub` file, or a private key file, whose public half can be read
+/// without its passphrase.
 ///
 /// # Errors
 /// Why it can't be used.
@@ -178,7 +178,7 @@ pub fn read_public(path: &Path) -> Result<PublicKey, KeyFileError> {
     PublicKey::from_bytes(&public.0, key.comment()).map_err(KeyFileError::Unusable)
 }
 
-/// Whether the file in `path` is one of a private key, and not of a public one.
+/// Whether `path` holds a private key.
 ///
 /// # Errors
 /// It can't be read.
@@ -189,7 +189,8 @@ pub fn is_private(path: &Path) -> Result<bool, KeyFileError> {
 fn parse(text: &[u8]) -> Result<PrivateKey, KeyFileError> {
     PrivateKey::from_openssh(text).map_err(|error| match error {
         ssh_key::Error::AlgorithmUnsupported { algorithm } => KeyFileError::WrongType(algorithm.to_string()),
-        // The crate knows the names of the ECDSA types, but without its feature does not say which it was.
+        // The crate knows the names of the ECDSA types, but without its feature does not say which
+        // it was.
         ssh_key::Error::AlgorithmUnknown => KeyFileError::WrongType("ecdsa".to_owned()),
         other => KeyFileError::Malformed(other),
     })
@@ -203,7 +204,8 @@ fn read_private(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeyFileError> {
     if mode & OTHERS != 0 { Err(KeyFileError::TooOpen(mode)) } else { Ok(text) }
 }
 
-/// The content, and the mode of the very file that was read. The buffer never grows, so no copy is left behind.
+/// The content, and the mode of the very file that was read. The buffer never grows, so no copy is
+/// left behind.
 fn read_up_to_limit(path: &Path) -> Result<(Zeroizing<Vec<u8>>, u32), KeyFileError> {
     let mut file = File::open(path).map_err(KeyFileError::Unreadable)?;
     let mode = file.metadata().map_err(KeyFileError::Unreadable)?.mode() & 0o7777;

@@ -7,8 +7,7 @@
 //!  `suture key new` ─► new ─► id_ed25519, id_ed25519.pub
 //! ```
 //!
-//! Secrets live in buffers that are overwritten when they are dropped, are never formatted, and no error quotes what
-//! stands in a key file or in a passphrase.
+//! Secrets are zeroed on drop and never formatted. No error quotes a key file or a passphrase.
 #![forbid(unsafe_code)]
 
 mod agent;

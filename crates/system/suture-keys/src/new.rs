@@ -26,7 +26,7 @@ pub struct NewKey {
 }
 
 impl NewKey {
-    /// Makes a key that people call `comment`.
+    /// Generates a key with this comment.
     ///
     /// # Errors
     /// The system gives no randomness.
@@ -49,8 +49,8 @@ impl NewKey {
         &self.public
     }
 
-    /// Writes `path` and `path.pub`, neither of which may be there: a key that is overwritten is gone for good. Returns
-    /// where the public half is.
+    /// Writes `path` and `path.pub`, and returns the latter. Neither may exist, because an
+    /// overwritten key is lost.
     ///
     /// # Errors
     /// Nothing was written, or it was removed again.
@@ -87,14 +87,14 @@ impl NewKey {
     }
 }
 
-/// The public half alone.
+/// Shows only the public key.
 impl fmt::Debug for NewKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("NewKey").field("public", &self.public).finish_non_exhaustive()
     }
 }
 
-/// A file that was not there, whole or not at all.
+/// Creates a new file, and removes it if writing fails.
 fn create(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
     let mut file = File::options().write(true).create_new(true).mode(mode).open(path)?;
     let written = file.write_all(content).and_then(|()| file.sync_all());

@@ -1,4 +1,5 @@
-//! Where passphrases come from: a terminal that does not show them, or a file that only its owner can read.
+//! Where passphrases come from: a terminal that does not show them, or a file that only its owner
+//! can read.
 
 use std::fmt;
 use std::fs::File;
@@ -10,11 +11,12 @@ use nix::sys::termios::{self, LocalFlags, SetArg, Termios};
 use thiserror::Error;
 use zeroize::Zeroizing;
 
-/// Longest passphrase, in bytes. Buffers have this size from the beginning, so that none is left behind when it grows.
+/// Longest passphrase, in bytes. Buffers are preallocated, so that no reallocation leaves a copy
+/// behind.
 const PASSPHRASE_LEN_MAX: usize = 1024;
 /// How often a person may try.
 const TRIES_MAX: u32 = 3;
-/// What a terminal sends for Ctrl-C, Ctrl-D, Ctrl-U, backspace and delete.
+/// The bytes for Ctrl-C, Ctrl-D, Ctrl-U, backspace and delete.
 const INTERRUPT: u8 = 3;
 const END: u8 = 4;
 const KILL: u8 = 21;
@@ -31,14 +33,14 @@ pub enum PassphraseSource {
     File(PathBuf),
     /// A person at the terminal of the process.
     Terminal,
-    /// Nowhere: the key has to do without.
+    /// No source: only unencrypted keys work.
     Nobody,
 }
 
 /// Why there is no passphrase.
 #[derive(Debug, Error)]
 pub enum PassphraseError {
-    /// It is used where nobody is asked.
+    /// The key is used unattended.
     #[error("nobody is there to be asked for its passphrase")]
     Nobody,
     /// No terminal to ask at.
@@ -49,7 +51,7 @@ pub enum PassphraseError {
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
     /// Others can read the file.
@@ -63,7 +65,7 @@ pub enum PassphraseError {
     /// Too long.
     #[error("the passphrase is longer than {PASSPHRASE_LEN_MAX} bytes")]
     TooLong,
-    /// The person does not want to.
+    /// The user cancelled the prompt.
     #[error("interrupted")]
     Interrupted,
     /// The two that were typed differ.
@@ -93,7 +95,7 @@ impl fmt::Debug for Passphrase {
 }
 
 impl PassphraseSource {
-    /// How often it is worth asking.
+    /// The number of attempts to allow.
     pub fn tries(&self) -> u32 {
         match self {
             Self::File(_) | Self::Nobody => 1,
@@ -101,10 +103,10 @@ impl PassphraseSource {
         }
     }
 
-    /// Asks for the passphrase of the key that people call `key`.
+    /// Gets the passphrase of a key. `key` names it in the prompt.
     ///
     /// # Errors
-    /// There is none to be had.
+    /// No passphrase is available.
     pub fn ask(&self, key: &str) -> Result<Passphrase, PassphraseError> {
         match self {
             Self::File(path) => first_line(path),
@@ -113,10 +115,10 @@ impl PassphraseSource {
         }
     }
 
-    /// Asks for the passphrase of a key that is yet to be: a person types it twice.
+    /// Gets the passphrase for a new key. At a terminal it is typed twice.
     ///
     /// # Errors
-    /// There is none to be had, it is empty, or the two differ.
+    /// No passphrase is available, it is empty, or the two entries differ.
     pub fn ask_new(&self, key: &str) -> Result<Passphrase, PassphraseError> {
         let passphrase = match self {
             Self::File(path) => first_line(path)?,
@@ -134,7 +136,7 @@ impl PassphraseSource {
     }
 }
 
-/// Bits of a mode that let others in.
+/// The permission bits of group and others.
 pub(crate) const OTHERS: u32 = 0o077;
 
 fn first_line(path: &Path) -> Result<Passphrase, PassphraseError> {
@@ -157,14 +159,15 @@ fn first_line(path: &Path) -> Result<Passphrase, PassphraseError> {
     Ok(Passphrase(line))
 }
 
-/// Reads a line from the terminal of the process, whatever its standard streams are, without showing it.
+/// Reads a line from the terminal of the process, whatever its standard streams are, without
+/// showing it.
 fn type_in(prompt: &str) -> Result<Passphrase, PassphraseError> {
     let no_terminal = PassphraseError::NoTerminal;
     let terminal = File::options().read(true).write(true).open("/dev/tty").map_err(no_terminal)?;
-    let _silence = Silence::begin(&terminal).map_err(|error| no_terminal(error.into()))?;
+    let _no_echo = NoEcho::begin(&terminal).map_err(|error| no_terminal(error.into()))?;
     (&terminal).write_all(prompt.as_bytes()).map_err(no_terminal)?;
     let line = read_keys(&terminal);
-    // The person's own line end was not shown either.
+    // The user's newline was not echoed.
     let _ = (&terminal).write_all(b"\n");
     line
 }
@@ -204,14 +207,14 @@ fn push(line: &mut Vec<u8>, byte: u8) -> Result<(), PassphraseError> {
     Ok(())
 }
 
-/// While it lives, the terminal shows nothing and sends no signals: Ctrl-C comes as a byte, so that the terminal is
-/// always set back.
-struct Silence<'t> {
+/// Turns off terminal echo and signals until dropped. Ctrl-C arrives as a byte, so the settings are
+/// always restored.
+struct NoEcho<'t> {
     terminal: &'t File,
     before: Termios,
 }
 
-impl<'t> Silence<'t> {
+impl<'t> NoEcho<'t> {
     fn begin(terminal: &'t File) -> nix::Result<Self> {
         let before = termios::tcgetattr(terminal)?;
         let mut silent = before.clone();
@@ -223,7 +226,7 @@ impl<'t> Silence<'t> {
     }
 }
 
-impl Drop for Silence<'_> {
+impl Drop for NoEcho<'_> {
     fn drop(&mut self) {
         // There is nothing left to try if the terminal has gone away.
         let _ = termios::tcsetattr(self.terminal, SetArg::TCSAFLUSH, &self.before);

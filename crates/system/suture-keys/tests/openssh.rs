@@ -1,4 +1,4 @@
-//! Keys of OpenSSH's own tools are used, and they read ours: `ssh-keygen`, `ssh-agent`, `ssh-add`.
+//! Interoperability with `ssh-keygen`, `ssh-agent` and `ssh-add`.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -28,7 +28,7 @@ fn keygen(directory: &Path, name: &str, kind: &str, passphrase: &str) -> PathBuf
     file
 }
 
-/// The name that `ssh-keygen -lf` prints.
+/// The fingerprint that `ssh-keygen -lf` prints.
 fn printed_name(file: &Path) -> String {
     output("ssh-keygen", &["-lf", path(file)]).split(' ').nth(1).unwrap().to_owned()
 }
@@ -76,7 +76,7 @@ fn encrypted_keys_of_ssh_keygen_sign() {
     signs(&key.unwrap());
     let wrong = FileKey::read(&file, 2, &mut |_| Ok(passphrase(here, "a guess"))).unwrap_err();
     assert!(matches!(wrong, KeyFileError::WrongPassphrase), "{wrong}");
-    // Its name can be told without its passphrase.
+    // The fingerprint can be read without the passphrase.
     assert_eq!(suture_keys::read_public(&file).unwrap().id().as_str(), printed_name(&file));
 }
 
@@ -153,7 +153,7 @@ fn files_that_are_refused() {
     assert!(matches!(read(&slow), KeyFileError::TooManyRounds(1025)));
 }
 
-/// A key file with any bytes changed is an error or a key that signs, and no error tells what is in it.
+/// A corrupted key file gives an error or a working key, and no error leaks its content.
 #[test]
 fn changed_files() {
     let directory = tempfile::tempdir().unwrap();

@@ -1,4 +1,5 @@
-//! The agent protocol's bytes (draft-miller-ssh-agent): a length, a type, and strings with lengths of their own.
+//! The agent protocol's bytes (draft-miller-ssh-agent): a length, a type, and strings with lengths
+//! of their own.
 
 use suture_trust::PublicKey;
 
@@ -25,7 +26,7 @@ pub(super) fn sign_request(key: &PublicKey, message: &[u8]) -> Vec<u8> {
     framed(&[&[SIGN_REQUEST][..], &string(&blob), &string(message), &no_flags].concat())
 }
 
-/// How long the answer is that begins with `len`.
+/// Decodes and checks the length prefix of a response.
 pub(super) fn answer_len(len: [u8; 4]) -> Result<usize, AgentError> {
     match u32::from_be_bytes(len) as usize {
         0 => Err(AgentError::Nonsense("an answer of no bytes")),
@@ -63,7 +64,7 @@ pub(super) fn signature(answer: &[u8]) -> Result<[u8; 64], AgentError> {
     bytes.try_into().map_err(|_| AgentError::Nonsense("a signature that is not 64 bytes long"))
 }
 
-/// Keys of other algorithms, and certificates, are none.
+/// Parses an Ed25519 key. Returns `None` for other algorithms and for certificates.
 fn key(blob: &[u8], comment: &str) -> Option<PublicKey> {
     let mut reader = Reader(blob);
     let is_ed25519 = reader.string().ok()? == ED25519;
@@ -88,7 +89,7 @@ fn framed(message: &[u8]) -> Vec<u8> {
     string(message)
 }
 
-/// What is left to read.
+/// A cursor over the unread bytes.
 struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -154,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_believed_of_a_length() {
+    fn lengths_are_validated() {
         assert!(answer_len(0_u32.to_be_bytes()).is_err());
         assert!(answer_len(u32::MAX.to_be_bytes()).is_err());
         assert_eq!(answer_len(1_u32.to_be_bytes()).unwrap(), 1);
