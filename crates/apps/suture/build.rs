@@ -1,5 +1,7 @@
-//! Links the command so that it takes as little of a processor as can be until it gives way to others (docs/decisions/link-suture-statically.md): it begins where it asks
-//! for short turns, no dynamic linker works before that, and nothing is relocated after it.
+//! Links `suture` so that it uses as little CPU as possible before it lowers its priority.
+//!
+//! The entry point requests short time slices. No dynamic linker runs before it, and nothing is
+//! relocated after it. See docs/decisions/link-suture-statically.md.
 
 use std::ffi::OsStr;
 use std::io;
@@ -9,8 +11,8 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::{env, fs};
 
-/// What the standard library is linked with where the compiler isn't told that a program is static. It can be told only of all
-/// programs of the build together with their macros, which can't be.
+/// The system libraries that `std` links without `crt-static`, each with its static replacement.
+/// `crt-static` would apply to the whole build, including proc macros, which can't be static.
 const LIBRARIES: [(&str, &str); 7] = [
     ("libgcc_s.a", "libgcc_eh.a"),
     ("libutil.a", "libutil.a"),
@@ -37,7 +39,8 @@ fn main() -> io::Result<()> {
         );
         return Ok(());
     };
-    // In a directory that is searched before the system's, an archive is found even by who looks for shared libraries first.
+    // The linker prefers shared libraries only within one directory. Archives in a directory that
+    // is searched earlier win.
     let directory = PathBuf::from(env::var_os("OUT_DIR").expect("a build script has one")).join("archives");
     fs::create_dir_all(&directory)?;
     for (name, archive) in archives {
@@ -68,9 +71,9 @@ fn argument(argument: &str) {
 fn archives(linker: &OsStr) -> io::Result<Option<Vec<(&'static str, PathBuf)>>> {
     let mut found = Vec::new();
     for (name, archive) in LIBRARIES {
-        let said = Command::new(linker).arg(format!("-print-file-name={archive}")).output()?;
-        let path = PathBuf::from(OsStr::from_bytes(said.stdout.trim_ascii()));
-        // What isn't found is said as it was asked.
+        let output = Command::new(linker).arg(format!("-print-file-name={archive}")).output()?;
+        let path = PathBuf::from(OsStr::from_bytes(output.stdout.trim_ascii()));
+        // The compiler prints the bare name of a file that it can't find.
         if !path.is_absolute() {
             return Ok(None);
         }

@@ -1,4 +1,5 @@
-//! The commands and their options. Help texts are the manual: what a command does, when it refuses, how it ends.
+//! The commands and their options. The help texts are the manual: they describe each command's
+//! effect, refusals and exit codes.
 
 pub(crate) mod advisory;
 pub(crate) mod agent;
@@ -101,7 +102,7 @@ pub(crate) struct Arguments {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Diff(DiffArgs),
-    Build(BuildArgs),
+    Build(Box<BuildArgs>),
     Inspect(InspectArgs),
     Ps(PsArgs),
     Doctor(DoctorArgs),

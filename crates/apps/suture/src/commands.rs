@@ -1,5 +1,5 @@
-//! One file for each command. A command takes its arguments and the console, and says how it ended; one that is an act of
-//! the audit log says on its [`Act`] what it acts on.
+//! One module for each command. A command takes its arguments and the console, and returns an exit
+//! code. An audited command also adds its subjects to its [`Act`].
 
 mod advisory;
 mod advisory_salt;
@@ -41,13 +41,13 @@ use crate::args::{Command, TrustArgs};
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// By what it is decided whether a patch may be used, as the arguments say.
+/// The trust directory and the case with which a patch is authorized.
 fn terms(args: &TrustArgs) -> Terms<'_> {
     let case = args.case.as_ref().map(|id| CaseQuery { id, cases: &args.cases, read: case::for_rules });
     Terms { trust: args.trust.as_deref(), case }
 }
 
-/// Does what `command` says.
+/// Dispatches `command`.
 pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exit, Failure> {
     match command {
         Command::Diff(args) => diff::run(args, console),

@@ -1,4 +1,4 @@
-//! Where answers go: one document or text to stdout, talk and progress to stderr.
+//! Prints answers to stdout as text or one JSON document, and diagnostics and progress to stderr.
 
 use std::cell::RefCell;
 use std::io::{self, ErrorKind, IsTerminal as _, Write as _};
@@ -13,7 +13,7 @@ use suture_text::page::{Look, clean};
 use crate::exit::Exit;
 use crate::failure;
 
-/// The terminal, pipe or file that a command talks to.
+/// The output streams of a command.
 pub(crate) struct Console {
     json: bool,
     color: ColorChoice,
@@ -21,17 +21,17 @@ pub(crate) struct Console {
     held: RefCell<Option<String>>,
 }
 
-/// Progress of one piece of work; it leaves the terminal when dropped.
+/// A progress spinner, which is cleared when dropped.
 pub(crate) struct Progress(ProgressBar);
 
-/// Work that takes less shows no progress.
+/// The delay before the spinner appears.
 const PROGRESS_AFTER: Duration = Duration::from_secs(1);
 const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 /// Wider lines than this are hard to read, however wide the terminal.
 const WIDTH_MAX: usize = 160;
 
 impl Console {
-    /// `json`: the command owes a document instead of text.
+    /// With `json`, answers are JSON documents instead of text.
     pub(crate) fn new(json: bool, color: ColorChoice) -> Self {
         Self { json, color, held: RefCell::new(None) }
     }
@@ -54,18 +54,18 @@ impl Console {
         Ok(())
     }
 
-    /// Holds answers back from here on: what they say is not certain before it is recorded.
+    /// Buffers answers from now on. They are not final until the audit log has the operation.
     pub(crate) fn hold(&self) {
         self.held.replace(Some(String::new()));
     }
 
-    /// Prints what was held back.
+    /// Prints the buffered answers.
     pub(crate) fn release(&self) -> Result<(), Failure> {
         self.held.take().map_or(Ok(()), |text| print(&text))
     }
 
-    /// Says how an act has ended, and that the log does not have it: what it answers, or why it does not, comes with that. Gives the code to
-    /// end with.
+    /// Prints an operation's answer or failure, and the error that kept it out of the audit log.
+    /// Returns the exit code.
     pub(crate) fn unrecorded(
         &self,
         ended: Result<Exit, Failure>,
@@ -77,7 +77,7 @@ impl Console {
                 Ok(exit) => (*exit, held),
                 Err(failure) => (Exit::of(failure), in_one_line(&failure::document(failure))?),
             };
-            // What is no document is a text.
+            // An answer that is not JSON is embedded as a string.
             let answer = serde_json::from_str(&answer).unwrap_or(serde_json::Value::String(answer));
             print(&in_one_line(&failure::document_with(unrecorded, exit, &answer))?)?;
         } else {
@@ -89,31 +89,32 @@ impl Console {
         Ok(self.explain(unrecorded))
     }
 
-    /// Whether the command owes a document.
+    /// Whether `--json` was given.
     pub(crate) fn is_json(&self) -> bool {
         self.json
     }
 
-    /// Says why there is no answer, and with what code to end.
+    /// Reports a failure instead of an answer, and returns its exit code.
     pub(crate) fn fail(&self, failure: &Failure) -> Exit {
-        // There is no third place to complain to if neither can be written.
+        // Write errors are ignored: there is nowhere left to report them.
         if self.json {
             let _ = in_one_line(&failure::document(failure)).and_then(|document| print(&document));
         }
         self.explain(failure)
     }
 
-    /// Says why the answer is a refusal, beside a document that has been printed, and with what code to end.
+    /// Prints a failure to stderr only, and returns its exit code. Stdout may already have a
+    /// document.
     pub(crate) fn explain(&self, failure: &Failure) -> Exit {
         let _ = io::stderr().write_all(failure::text(failure, self.colour_for(&io::stderr())).as_bytes());
         Exit::of(failure)
     }
 
-    /// Says something that is no answer and no failure, to stderr.
+    /// Prints a note to stderr.
     pub(crate) fn note(&self, text: &str) {
         let stderr = io::stderr();
         let word = if self.colour_for(&stderr) { "\x1b[1;33mnote:\x1b[0m" } else { "note:" };
-        // Whoever does not listen misses nothing that the answer depends on.
+        // The answer does not depend on notes, so a write error is ignored.
         let _ = writeln!(stderr.lock(), "{word} {}", clean(text));
     }
 
@@ -124,7 +125,8 @@ impl Console {
         Look { width, colour: self.colour_for(&stdout) }
     }
 
-    /// <https://no-color.org>: any value but the empty one. A terminal that is `dumb` shows colours as signs.
+    /// Whether to use colours. Any non-empty `NO_COLOR` (<https://no-color.org>) turns automatic
+    /// colours off, and so does a `dumb` terminal, which would show the escape codes.
     fn colour_for(&self, stream: &impl io::IsTerminal) -> bool {
         match self.color {
             ColorChoice::Always => true,
@@ -172,7 +174,7 @@ fn in_one_line(document: &impl Serialize) -> Result<String, Failure> {
     Ok(json)
 }
 
-/// Whoever stops reading (`suture ps | head -1`) has what they wanted.
+/// Writes to stdout. A broken pipe (`suture ps | head -1`) is not an error.
 pub(crate) fn print(text: &str) -> Result<(), Failure> {
     let mut stdout = io::stdout().lock();
     match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {

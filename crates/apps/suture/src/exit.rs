@@ -8,13 +8,13 @@ use suture_host::failure::Kind;
 use suture_host::operation::row::Row;
 use suture_livepatch::outcome::End;
 
-/// How `suture` ends.
+/// The exit code of `suture`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub(crate) enum Exit {
-    /// Done, or it was so before.
+    /// Done, or there was nothing to do.
     Done = 0,
-    /// Something failed that was not expected to.
+    /// An unexpected failure.
     Failed = 1,
     /// The command line is wrong, or a file that it names can't be used.
     Usage = 2,
@@ -27,7 +27,7 @@ pub(crate) enum Exit {
 }
 
 impl Exit {
-    /// The code that a command ends with for want of anything better.
+    /// The exit code for a failure.
     pub(crate) fn of(failure: &Failure) -> Self {
         match failure.kind {
             Kind::Unexpected => Self::Failed,
@@ -38,7 +38,7 @@ impl Exit {
         }
     }
 
-    /// The worst of all processes counts.
+    /// The worst exit code of all processes.
     pub(crate) fn of_rows(rows: &[Row]) -> Self {
         let codes = rows.iter().map(|row| match row.outcome.end {
             End::Failed(_) => (2, Self::Failed),
@@ -48,7 +48,7 @@ impl Exit {
         codes.max_by_key(|(weight, _)| *weight).map_or(Self::Done, |(_, exit)| exit)
     }
 
-    /// How an act has ended that ends so, in the words of the log. `code` is its cause, if that is known.
+    /// Converts the exit code to an outcome for the audit log. `code` is the cause, if known.
     pub(crate) fn outcome(self, code: Option<&str>) -> Outcome {
         match self {
             Self::Done => Outcome { code: code.map(str::to_owned), ..Outcome::done() },

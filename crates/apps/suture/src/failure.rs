@@ -6,12 +6,12 @@ use suture_text::page::clean;
 
 use crate::exit::Exit;
 
-/// The document that stands in for the command's own.
+/// The JSON document that is printed instead of the command's answer.
 pub(crate) fn document(failure: &Failure) -> impl Serialize + '_ {
     Document { schema: 1, error: explanation(failure), unrecorded: None }
 }
 
-/// The same, with the document of an act that is only not recorded, and the code that it would have ended with.
+/// Like [`document`], plus the answer and exit code of an operation that could not be recorded.
 pub(crate) fn document_with<'a>(
     failure: &'a Failure,
     exit: Exit,
@@ -31,8 +31,8 @@ fn explanation(failure: &Failure) -> Explanation<'_> {
     }
 }
 
-/// The text for people, with the colours of clap's own errors if `colour` says so. Names of files and what libraries quote
-/// may be anybody's: nothing in them acts on the terminal.
+/// Formats a failure as text, optionally in the colours of clap's errors. Control characters are
+/// escaped, because file names and quoted input are untrusted.
 pub(crate) fn text(failure: &Failure, colour: bool) -> String {
     let paint = |code: &str, text: &str| {
         if colour { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn says_what_why_and_how_to_go_on() {
+    fn shows_error_reason_and_help() {
         let failure =
             Failure::usage("`x` can't be read").why("it is gone\nfor good").help("name another file");
         let shown =
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_foreign_acts_on_the_terminal() {
+    fn control_characters_are_escaped() {
         let failure =
             Failure::usage("`a\x1b[2J` can't be read").why("b\r\x1b]0;c\x07\n\u{202e}d").help("e\x08");
         let shown = "error: `a\\u{1b}[2J` can't be read\n  why: b\\u{d}\\u{1b}]0;c\\u{7}\n       \\u{202e}d\n  help: e\\u{8}\n";

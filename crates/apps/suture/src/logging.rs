@@ -1,4 +1,5 @@
-//! Logs go to stderr: warnings by default, more with each `-v`, exactly what `SUTURE_LOG` says if it is set.
+//! Logs go to stderr: warnings by default, more with each `-v`, exactly what `SUTURE_LOG` says if
+//! it is set.
 
 use std::io::{self, IsTerminal as _};
 

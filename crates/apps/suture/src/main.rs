@@ -1,17 +1,17 @@
 //! The `suture` command line: parse, wire, print.
 //!
 //! ```text
-//!  argv ─► args ─► act ─► commands::NAME ─► document or text on stdout ─► exit code
-//!                   │          └─► Failure ─► what, why, how to go on on stderr
-//!                   └─► audit: the log before, the outcome after
+//!  argv ─► args ─► audit ─► commands::NAME ─► document or text on stdout ─► exit code
+//!                   │            └─► Failure ─► error, reason and help on stderr
+//!                   └─► opens the log before, records the outcome after
 //! ```
 //!
-//! stdout is data, stderr is talk. Everything that decides anything is in the crates below.
+//! Data goes to stdout and diagnostics to stderr. The decision logic is in the library crates.
 #![forbid(unsafe_code)]
 
-mod act;
 mod agent;
 mod args;
+mod audit;
 mod commands;
 mod console;
 mod exit;
@@ -30,7 +30,8 @@ use console::Console;
 
 fn main() -> ExitCode {
     if means_patching() {
-        // Before anything else: to read the arguments alone takes longer than the pause.
+        // Lower the priority first: parsing the arguments alone takes longer than the target's
+        // pause.
         suture_process::use_idle_priority();
     } else {
         suture_process::use_normal_priority();
@@ -45,15 +46,15 @@ fn main() -> ExitCode {
     logging::start(arguments.verbose);
     let console = Console::new(arguments.json, arguments.color);
     let command = &arguments.command;
-    let exit = match act::recorded(command, &console, |act| commands::run(command, act, &console)) {
+    let exit = match audit::recorded(command, &console, |act| commands::run(command, act, &console)) {
         Ok(exit) => exit,
         Err(failure) => console.fail(&failure),
     };
     exit.into()
 }
 
-/// Whether the command is one that works on processes, which may be waiting for this processor. Where the word is something else,
-/// a file perhaps, nothing is lost.
+/// Guesses whether the command patches processes, which may be waiting for this CPU. A false match,
+/// such as a file named `apply`, is harmless.
 fn means_patching() -> bool {
     std::env::args_os().skip(1).any(|word| ["apply", "toggle", "revert"].iter().any(|name| word == *name))
 }

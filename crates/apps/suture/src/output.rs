@@ -1,7 +1,7 @@
-//! The one rule for every `-o`: a file that is there already is replaced only by another of its kind, and never if the
-//! command reads it.
+//! Guards every `-o`: an existing file is replaced only by one of the same kind, and never if it is
+//! an input of the command.
 //!
-//! The rule is asked before the work begins, and again when the file is written.
+//! The path is checked before the work begins, and again when the file is written.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -13,10 +13,10 @@ use suture_delta::format;
 use suture_host::Failure;
 use suture_host::files;
 
-/// Longest text that is searched for the mark of its kind; what is longer is none of ours.
+/// How many bytes of a text are searched for the marker of its kind. Suture writes none longer.
 const TEXT_BYTES_MAX: u64 = 16 << 20;
 
-/// What a command writes.
+/// The kind of an output file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// The difference between two builds.
@@ -31,7 +31,7 @@ pub(crate) enum Kind {
     Checkpoint,
     /// A proof that an entry is in an audit log.
     EntryProof,
-    /// A proof that an audit log went on from an earlier state.
+    /// A proof that an audit log extends an earlier state.
     ConsistencyProof,
     /// An advisory in one of its formats.
     Advisory,
@@ -40,7 +40,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// With its article.
+    /// The name for messages, with its article.
     fn name(self) -> &'static str {
         match self {
             Self::Delta => "a delta",
@@ -102,7 +102,7 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    /// Refuses a place that is taken by something else, or by one of the `inputs` of the command, or that can't be written to.
+    /// Refuses a path that holds another kind of file, is one of `inputs`, or can't be written.
     pub(crate) fn new<'p>(
         path: &Path,
         kind: Kind,
@@ -121,7 +121,7 @@ impl Output {
         &self.path
     }
 
-    /// Writes the result as a whole or not at all.
+    /// Writes the result atomically.
     pub(crate) fn write(&self, content: &[u8]) -> Result<(), Failure> {
         self.check()?;
         files::write(&self.path, content)
@@ -132,7 +132,7 @@ impl Output {
         if metadata.is_dir() {
             return Err(taken(&self.path, "it is a directory"));
         }
-        // Nothing is lost of an empty file, and a device or a pipe is written to and not replaced.
+        // An empty file has nothing to lose, and a device or pipe is written to, not replaced.
         if !metadata.is_file() || metadata.len() == 0 {
             return Ok(());
         }

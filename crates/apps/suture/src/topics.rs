@@ -1,4 +1,5 @@
-//! The topics of `suture help TOPIC`: messages point to them, since an installed program has no `docs/`.
+//! The topics of `suture help TOPIC`: messages point to them, since an installed program has no
+//! `docs/`.
 
 use std::ffi::OsString;
 use std::fmt::Write as _;
@@ -6,7 +7,7 @@ use std::fmt::Write as _;
 /// A page for a terminal of 100 columns.
 pub(crate) struct Topic {
     pub(crate) name: &'static str,
-    /// What it is about, in a few words.
+    /// A short description.
     about: &'static str,
     pub(crate) text: &'static str,
 }
@@ -34,7 +35,7 @@ const TOPICS: &[Topic] = topics! {
     "audit-log": "what to do about unfinished or damaged records",
 };
 
-/// The topic that a command line asks for. clap knows commands only, and takes it for a mistake.
+/// The topic that the command line requests. clap reports it as an unknown subcommand.
 pub(crate) fn asked(arguments: &[OsString]) -> Option<&'static Topic> {
     let words = arguments.iter().skip_while(|word| *word != "help").skip(1);
     let mut words = words.filter(|word| !word.as_encoded_bytes().starts_with(b"-"));
@@ -42,7 +43,7 @@ pub(crate) fn asked(arguments: &[OsString]) -> Option<&'static Topic> {
     TOPICS.iter().find(|topic| name == topic.name && words.next().is_none())
 }
 
-/// The list of topics, as the help of `suture` ends with it.
+/// The list of topics at the end of `suture --help`.
 pub(crate) fn list() -> String {
     TOPICS.iter().fold("Topics of `suture help TOPIC`:".to_owned(), |mut list, Topic { name, about, .. }| {
         let _ = write!(list, "\n  {name:<17}  {about}");

@@ -1,4 +1,4 @@
-//! What is answered to a command line that can't be parsed, and to `suture help TOPIC`, which clap takes for one.
+//! Handles clap's errors: invalid command lines, and `suture help TOPIC`, which clap treats as one.
 
 use std::ffi::OsString;
 
@@ -14,11 +14,11 @@ use crate::topics::{self, Topic};
 /// Commands that choose processes by options.
 const FOR_PROCESSES: [&str; 5] = ["apply", "toggle", "revert", "ps", "build"];
 
-/// Help and version are answers, everything else is a mistake. `--json` may be in the arguments that could
-/// not be parsed, and its promise of one document holds for mistakes too.
+/// Prints help, the version or a usage error. `--json` is honoured even if parsing failed, so that
+/// errors also give exactly one document.
 pub(crate) fn explain(mut error: clap::Error) -> Exit {
     if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
-        // A reader that has gone away needs no help.
+        // The reader may have closed the pipe.
         let _ = error.print();
         return Exit::Done;
     }
@@ -57,7 +57,7 @@ fn explain_topic(topic: &Topic, console: &Console) -> Exit {
     }
 }
 
-/// How to choose a process, for those who name one without an option, and where the topics are.
+/// Suggests `--pid` or `--name` for a stray argument, or `suture help` for an unknown topic.
 fn tip(error: &clap::Error, arguments: &[OsString]) -> Option<String> {
     if error.kind() == ErrorKind::InvalidSubcommand && arguments.iter().any(|word| word == "help") {
         return Some("`suture help` lists commands and topics".to_owned());

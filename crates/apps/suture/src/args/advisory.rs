@@ -1,4 +1,4 @@
-//! `suture advisory …`: what the world is told about a case, and when.
+//! The arguments of `suture advisory`.
 
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -10,7 +10,7 @@ use suture_advisory::weakness::WeaknessId;
 use suture_case::model::Tlp;
 use suture_case::values::{Digest, Line, Moment, Prose};
 
-use super::case::PlaceArgs;
+use super::case::CasesDirArgs;
 
 /// Write and publish the advisory about a vulnerability
 ///
@@ -65,7 +65,7 @@ pub(crate) struct NewArgs {
     pub(crate) changes: ChangeArgs,
 
     #[command(flatten)]
-    pub(crate) place: PlaceArgs,
+    pub(crate) place: CasesDirArgs,
 }
 
 /// Make the next version of an advisory, or move it to its next stage
@@ -106,7 +106,7 @@ pub(crate) struct UpdateArgs {
     pub(crate) changes: ChangeArgs,
 
     #[command(flatten)]
-    pub(crate) place: PlaceArgs,
+    pub(crate) place: CasesDirArgs,
 }
 
 /// Print an advisory in a format for other tools or for people
@@ -131,7 +131,7 @@ pub(crate) struct RenderArgs {
     pub(crate) output: Option<PathBuf>,
 
     #[command(flatten)]
-    pub(crate) place: PlaceArgs,
+    pub(crate) place: CasesDirArgs,
 
     #[command(flatten)]
     pub(crate) bundle: BundledArgs,
@@ -163,7 +163,7 @@ pub(crate) struct ShowArgs {
     pub(crate) case: PathBuf,
 
     #[command(flatten)]
-    pub(crate) place: PlaceArgs,
+    pub(crate) place: CasesDirArgs,
 }
 
 /// What is written into an advisory.
@@ -328,7 +328,7 @@ impl FromStr for ReferenceChoice {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        // An address may have the sign too.
+        // The URL may contain `=` too.
         let at = text.rfind('=').ok_or("write URL=TEXT, such as https://example.org/fix=The fix")?;
         let (url, summary) = (text.get(..at).unwrap_or_default(), text.get(at + 1..).unwrap_or_default());
         Ok(Self { url: url.parse()?, summary: summary.parse()? })

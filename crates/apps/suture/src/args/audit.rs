@@ -1,4 +1,4 @@
-//! `suture audit …`: the record of every act, and how it is checked.
+//! The arguments of `suture audit`.
 
 use std::path::PathBuf;
 
@@ -224,12 +224,12 @@ pub(crate) struct LogArgs {
     pub(crate) directory: Option<PathBuf>,
 }
 
-/// Numbers of entries.
+/// A range of entry indices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct EntryRange {
-    /// The first.
+    /// The first index.
     pub(crate) first: u64,
-    /// The one behind the last.
+    /// One past the last index.
     pub(crate) end: u64,
 }
 

@@ -1,4 +1,4 @@
-//! `suture case …`: one directory per case, in files that live well in version control.
+//! The arguments of `suture case`.
 
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -45,7 +45,7 @@ pub(crate) struct NewArgs {
     pub(crate) changes: ChangeArgs,
 
     #[command(flatten)]
-    pub(crate) place: PlaceArgs,
+    pub(crate) place: CasesDirArgs,
 
     #[command(flatten)]
     pub(crate) rules: RulesArgs,
@@ -88,14 +88,14 @@ pub(crate) struct ClassifyArgs {
     pub(crate) changes: ChangeArgs,
 
     #[command(flatten)]
-    pub(crate) place: PlaceArgs,
+    pub(crate) place: CasesDirArgs,
 
     #[command(flatten)]
     pub(crate) rules: RulesArgs,
 }
 
 impl ClassifyArgs {
-    /// Whether it says what the analysis of the fix has found.
+    /// Whether the result of analysing the fix is given, by `--delta` or `--analysis`.
     pub(crate) fn has_analysis(&self) -> bool {
         self.delta.is_some() || self.analysis.is_some()
     }
@@ -117,7 +117,7 @@ pub(crate) struct ShowArgs {
     pub(crate) facts: bool,
 
     #[command(flatten)]
-    pub(crate) place: PlaceArgs,
+    pub(crate) place: CasesDirArgs,
 
     #[command(flatten)]
     pub(crate) rules: RulesArgs,
@@ -129,7 +129,7 @@ pub(crate) struct ShowArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
     #[command(flatten)]
-    pub(crate) place: PlaceArgs,
+    pub(crate) place: CasesDirArgs,
 
     #[command(flatten)]
     pub(crate) rules: RulesArgs,
@@ -137,7 +137,7 @@ pub(crate) struct ListArgs {
 
 /// Where cases are.
 #[derive(Debug, Clone, Args)]
-pub(crate) struct PlaceArgs {
+pub(crate) struct CasesDirArgs {
     /// The directory of all cases
     #[arg(long, value_name = "DIR", default_value = "cases", value_hint = ValueHint::DirPath)]
     pub(crate) cases: PathBuf,
@@ -233,7 +233,7 @@ pub(crate) struct ChangeArgs {
 }
 
 impl ChangeArgs {
-    /// Whether nothing is said about the case.
+    /// Whether no option changes the case.
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self { by: self.by.clone(), ..Self::default() }
     }

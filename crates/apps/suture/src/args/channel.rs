@@ -238,12 +238,12 @@ pub(crate) struct PublishArgs {
     pub(crate) signing: SigningArgs,
 
     #[command(flatten)]
-    pub(crate) gate: GateArgs,
+    pub(crate) gate: PublishCheckArgs,
 }
 
 /// What has to be known before something becomes public.
 #[derive(Debug, Args)]
-pub(crate) struct GateArgs {
+pub(crate) struct PublishCheckArgs {
     /// The trust directory whose rules are asked [default: that of this machine]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) trust: Option<PathBuf>,

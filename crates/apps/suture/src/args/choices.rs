@@ -1,4 +1,4 @@
-//! What an author decided about a comparison, as the record of a build keeps it: options of the command line.
+//! Converts the author's comparison options to and from the strings in a build record.
 
 use super::ComparisonArgs;
 
@@ -7,8 +7,8 @@ const TYPE: &str = "--type";
 const IGNORE: &str = "--ignore-symbol";
 
 impl ComparisonArgs {
-    /// The decisions, in an order that does not depend on how they were given. What the delta says itself (on what it
-    /// stands) and what has a digest (critical marks) is not among them.
+    /// Returns the options in canonical order. Base patches are omitted because the delta names
+    /// them, and critical marks because they are recorded by digest.
     pub(crate) fn choices(&self) -> Vec<String> {
         let data = self.data.iter().map(|choice| format!("{DATA} {choice}"));
         let types = self.types.iter().map(|choice| format!("{TYPE} {choice}"));
@@ -19,7 +19,7 @@ impl ComparisonArgs {
         choices
     }
 
-    /// The same decisions again.
+    /// Parses the output of [`Self::choices`].
     pub(crate) fn from_choices(choices: &[String]) -> Result<Self, String> {
         let (mut data, mut types, mut ignore_symbol) = (Vec::new(), Vec::new(), Vec::new());
         for choice in choices {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// What the author has decided about one writable object.
+/// The author's decision about one writable object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DataChoice {
     /// Name of the object, demangled or as in the symbol table.

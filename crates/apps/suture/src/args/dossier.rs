@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueEnum, ValueHint};
 use suture_case::names::CaseId;
 
-use super::case::PlaceArgs;
+use super::case::CasesDirArgs;
 
 /// Write, check and print the document that goes with a patch
 ///
@@ -41,7 +41,7 @@ pub(crate) struct DossierNewArgs {
     pub(crate) case: Option<CaseId>,
 
     #[command(flatten)]
-    pub(crate) place: PlaceArgs,
+    pub(crate) place: CasesDirArgs,
 
     /// Take the answers from this earlier dossier, for deltas that were made again
     ///

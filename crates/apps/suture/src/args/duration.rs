@@ -1,4 +1,4 @@
-//! Times on the command line: `0`, `500ms`, `10s`, `1m30s`, `48h`, `3d`, `1d12h`. A day has 24 hours.
+//! Parses durations such as `0`, `500ms`, `10s`, `1m30s`, `48h` or `1d12h`. A day has 24 hours.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ const UNITS_MS: [(&str, u64); 5] = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h"
 const PATIENCE_MAX: Duration = Duration::from_millis(DAY_MS);
 /// Shortest time that may be declared.
 const SPAN_MIN: Duration = Duration::from_secs(1);
-/// Longest time that may be declared; what of it counts is for the policy to say.
+/// Longest time that may be declared. The policy may limit it further.
 const SPAN_MAX: Duration = Duration::from_millis(365 * DAY_MS);
 
-/// How long a command waits: nothing, or up to a day.
+/// Parses a timeout, from zero to one day.
 pub(super) fn patience(text: &str) -> Result<Duration, String> {
     match parse(text)? {
         time if time > PATIENCE_MAX => Err(format!("`{text}` is longer than a day")),
@@ -19,7 +19,8 @@ pub(super) fn patience(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// How long something lasts that is declared, with times in seconds: one at least, up to a year.
+/// Parses a declared duration, up to a year. The minimum is one second, the resolution of
+/// timestamps.
 pub(super) fn span(text: &str) -> Result<Duration, String> {
     match parse(text)? {
         time if time > SPAN_MAX => Err(format!("`{text}` is longer than a year")),
@@ -28,7 +29,7 @@ pub(super) fn span(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// A bare number other than 0 is refused: it does not say of what.
+/// Parses a duration. Every number needs a unit, except a bare `0`.
 fn parse(text: &str) -> Result<Duration, String> {
     if text == "0" {
         return Ok(Duration::ZERO);
@@ -54,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_what_people_write() {
+    fn parses_valid_durations() {
         let rows = [
             ("0", 0),
             ("0s", 0),
@@ -72,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_has_no_meaning() {
+    fn rejects_invalid_durations() {
         for text in [
             "",
             "10",

@@ -1,4 +1,4 @@
-//! `suture leak-check`: what is public must not give a hole away before its time.
+//! The arguments of `suture leak-check`.
 
 use std::path::PathBuf;
 

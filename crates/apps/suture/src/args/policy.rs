@@ -126,7 +126,7 @@ pub(crate) struct PolicyRouteArgs {
     pub(crate) policy: Option<PathBuf>,
 
     #[command(flatten)]
-    pub(crate) place: super::case::PlaceArgs,
+    pub(crate) place: super::case::CasesDirArgs,
 
     #[command(flatten)]
     pub(crate) rules: super::case::RulesArgs,

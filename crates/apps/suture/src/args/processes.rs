@@ -1,4 +1,4 @@
-//! `--pid`, `--name` and `--unit`: how every command is told which processes it is for.
+//! `--pid`, `--name` and `--unit`: the options that select processes.
 
 use clap::Args;
 use suture_host::operation::processes::Selection;
@@ -20,7 +20,7 @@ pub(crate) struct ProcessArgs {
 }
 
 impl ProcessArgs {
-    /// What is asked for.
+    /// The selection that the options describe.
     pub(crate) fn selection(&self) -> Selection {
         Selection {
             pids: self.pid.iter().flat_map(|ids| ids.0.iter().copied()).collect(),
@@ -34,7 +34,7 @@ impl ProcessArgs {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Ids(pub(crate) Vec<i32>);
 
-/// Ids as people and `pidof` write them: separated by commas or spaces.
+/// Parses ids separated by commas, or by spaces as `pidof` prints them.
 fn ids(text: &str) -> Result<Ids, String> {
     let words = text.split(|c: char| c == ',' || c.is_whitespace()).filter(|word| !word.is_empty());
     let ids = words.map(id).collect::<Result<Vec<_>, _>>()?;

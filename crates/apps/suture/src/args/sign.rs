@@ -89,13 +89,13 @@ pub(crate) struct SignArgs {
 /// Which refusals are withdrawn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Withdraw {
-    /// Those of the key that signs.
+    /// All refusals by the signing key.
     Own,
-    /// This one.
+    /// The refusal with this id.
     One(Digest),
 }
 
-/// What stands for [`Withdraw::Own`] where no id is given.
+/// The value of `--withdraw` without an id, which means [`Withdraw::Own`].
 const OWN: &str = "own";
 
 impl FromStr for Withdraw {
@@ -106,7 +106,7 @@ impl FromStr for Withdraw {
     }
 }
 
-/// Refusals and withdrawals have options of their own.
+/// Parses `--statement`. Refusals and withdrawals are excluded: they have their own options.
 fn parse_kind(text: &str) -> Result<Kind, String> {
     let mut kinds = Kind::ALL.into_iter().filter(|kind| !matches!(kind, Kind::Refused | Kind::Withdrawn));
     let names = || {

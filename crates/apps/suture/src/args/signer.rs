@@ -1,4 +1,4 @@
-//! Which key signs, for commands that may sign.
+//! The options that select a key, for commands in which signing is optional.
 
 use std::path::PathBuf;
 

@@ -3,12 +3,12 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// What stands between the name of a type and the reason why its old objects can be used as they are.
+/// Separates the name of a type from the reason why its old objects are compatible.
 const COMPATIBLE: &str = "=compatible:";
 /// Longest reason, characters.
 const REASON_MAX: usize = 1000;
 
-/// What the author has decided about one type whose layout changed.
+/// The author's decision about one type whose layout changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TypeChoice {
     /// Name of the type, scopes included.

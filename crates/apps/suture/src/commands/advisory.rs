@@ -1,8 +1,8 @@
-//! `suture advisory …`: what the world is told about a case.
+//! `suture advisory …`: writes and renders the public advisory for a case.
 //!
 //! ```text
 //! case ──► begin ──┐
-//! advisory.toml ───┤► Advisory ─► changes ─► revised ─► advisory.toml, an act in the case's timeline
+//! advisory.toml ───┤► Advisory ─► changes ─► revised ─► advisory.toml, a timeline entry
 //! options ─────────┘       └────► csaf, osv, openvex, markdown, html
 //!                  bundle ────────┘
 //! ```
@@ -10,7 +10,7 @@
 mod bundled;
 mod changes;
 mod documents;
-pub(super) mod place;
+pub(super) mod location;
 
 use serde::Serialize;
 use suture_advisory::from_case::TooMany;
@@ -29,7 +29,7 @@ use crate::args::advisory::{
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
-use place::ChannelDir;
+use location::AdvisoryLocation;
 use suture_host::operation::entries::subject;
 
 pub(super) fn run(args: &AdvisoryArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
@@ -42,10 +42,10 @@ pub(super) fn run(args: &AdvisoryArgs, act: &Act, console: &Console) -> Result<E
 }
 
 fn new(args: &NewArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let place = ChannelDir::find(&args.case, &args.place.cases)?;
-    let stored = place.open_case()?;
+    let location = AdvisoryLocation::find(&args.case, &args.place.cases)?;
+    let stored = location.open_case()?;
     act.on(stored.subject());
-    let file = place.file();
+    let file = location.file();
     if file.exists() {
         return Err(Failure::usage(format!("`{}` is there already", file.display()))
             .help("edit it, and make a version of it with `suture advisory update`"));
@@ -69,18 +69,18 @@ fn new(args: &NewArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     };
     let advisory = advisory.revised(&update).map_err(|refusal| refused(&file, &refusal))?;
     act.outlast_interruptions();
-    act.on(content("advisory", place::write(&file, None, &advisory)?.as_bytes()));
+    act.on(content("advisory", location::write(&file, None, &advisory)?.as_bytes()));
     note(stored, &update, &advisory, act)?;
     documents::answer(&file, &advisory, console)?;
     Ok(Exit::Done)
 }
 
 fn update(args: &UpdateArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let place = ChannelDir::find(&args.case, &args.place.cases)?;
-    let stored = place.open_case()?;
+    let location = AdvisoryLocation::find(&args.case, &args.place.cases)?;
+    let stored = location.open_case()?;
     act.on(stored.subject());
-    let file = place.file();
-    let (text, mut advisory) = place::read(&file)?;
+    let file = location.file();
+    let (text, mut advisory) = location::read(&file)?;
     act.on(content("advisory", text.as_bytes()));
     if advisory.id != stored.case.id {
         return Err(Failure::usage(format!("`{}` can't be used", file.display()))
@@ -102,7 +102,7 @@ fn update(args: &UpdateArgs, act: &Act, console: &Console) -> Result<Exit, Failu
     };
     let advisory = advisory.revised(&update).map_err(|refusal| refused(&file, &refusal))?;
     act.outlast_interruptions();
-    act.became(content("advisory", place::write(&file, Some(&text), &advisory)?.as_bytes()));
+    act.became(content("advisory", location::write(&file, Some(&text), &advisory)?.as_bytes()));
     note(stored, &update, &advisory, act)?;
     documents::answer(&file, &advisory, console)?;
     Ok(Exit::Done)
@@ -114,9 +114,9 @@ fn render(args: &RenderArgs, act: &Act, console: &Console) -> Result<Exit, Failu
     let bundle = bundled::patch(args)?;
     let file = match &bundle {
         Some(patch) => bundled::advisory_file(patch, args)?,
-        None => ChannelDir::find(&args.case, &args.place.cases)?.file(),
+        None => AdvisoryLocation::find(&args.case, &args.place.cases)?.file(),
     };
-    let (text, mut advisory) = place::read(&file)?;
+    let (text, mut advisory) = location::read(&file)?;
     act.on(content("advisory", text.as_bytes()));
     check_version(&file, &advisory)?;
     if let Some(patch) = &bundle {
@@ -141,7 +141,7 @@ fn render(args: &RenderArgs, act: &Act, console: &Console) -> Result<Exit, Failu
     Ok(Exit::Done)
 }
 
-/// OSV is read by machines, for which what is not listed is not affected.
+/// Refuses affected versions that OSV can't express. Tools would treat them as not affected.
 fn check_versions(file: &std::path::Path, advisory: &Advisory) -> Result<(), Failure> {
     let unsaid = osv::unsaid(advisory);
     if unsaid.is_empty() {
@@ -156,7 +156,7 @@ fn check_versions(file: &std::path::Path, advisory: &Advisory) -> Result<(), Fai
         ))
 }
 
-/// What was published is never rendered as anything but its last version.
+/// Refuses to render a published advisory that was edited since its last version.
 fn check_version(file: &std::path::Path, advisory: &Advisory) -> Result<(), Failure> {
     if !advisory.is_edited() {
         return Ok(());
@@ -174,8 +174,8 @@ fn check_version(file: &std::path::Path, advisory: &Advisory) -> Result<(), Fail
 }
 
 fn show(args: &ShowArgs, console: &Console) -> Result<Exit, Failure> {
-    let file = ChannelDir::find(&args.case, &args.place.cases)?.file();
-    let (_, advisory) = place::read(&file)?;
+    let file = AdvisoryLocation::find(&args.case, &args.place.cases)?.file();
+    let (_, advisory) = location::read(&file)?;
     documents::answer(&file, &advisory, console)?;
     Ok(Exit::Done)
 }

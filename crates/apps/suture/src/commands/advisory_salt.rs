@@ -1,4 +1,5 @@
-//! The salt of a commitment to an advisory, as a file beside it: 64 hex digits, secret until both are published.
+//! The salt of a commitment to an advisory. It is stored beside the advisory as 64 hex digits, and
+//! stays secret until both are published.
 
 use std::path::{Path, PathBuf};
 
@@ -7,14 +8,14 @@ use suture_host::files;
 use suture_host::trust::statement_file;
 use suture_trust::Digest;
 
-/// Where it is kept.
+/// The path of the salt file for `advisory`.
 pub(crate) fn beside(advisory: &Path) -> PathBuf {
     statement_file::with_suffix(advisory, ".salt")
 }
 
 /// The content of the file.
 pub(crate) fn to_text(salt: &[u8; 32]) -> String {
-    // The same spelling as that of a digest, and as long.
+    // A salt has the same length and encoding as a digest.
     format!("{}\n", Digest::from(*salt))
 }
 

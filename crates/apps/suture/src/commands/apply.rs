@@ -30,7 +30,7 @@ pub(super) fn run(args: &ApplyArgs, act: &Act, console: &Console) -> Result<Exit
     Ok(exit)
 }
 
-/// Whoever watches the process is told which of its functions are closed to them now.
+/// Warns about functions on which probes must not be set while the patch is applied.
 fn warn_of_probes(patch: &PatchName, console: &Console) {
     for part in patch.parts() {
         if let Part::Delta(delta, _) = part

@@ -1,4 +1,4 @@
-//! `suture audit …`: one file for each, and here what they have in common.
+//! `suture audit …`: dispatches the subcommands, and reads the inputs that they share.
 
 mod consistency;
 mod export;
@@ -35,7 +35,7 @@ pub(super) fn run(args: &AuditArgs, console: &Console) -> Result<Exit, Failure> 
     }
 }
 
-/// The directory that was named, or that of the environment.
+/// The log directory from the command line, or else from `SUTURE_AUDIT_DIR`.
 fn directory(named: Option<&PathBuf>) -> Result<PathBuf, Failure> {
     named.cloned().or_else(directory_of_environment).ok_or_else(|| {
         Failure::usage("no audit log is named").help("name its directory, or set SUTURE_AUDIT_DIR")
@@ -49,7 +49,7 @@ fn open(args: &LogArgs) -> Result<(PathBuf, Reader), Failure> {
     Ok((directory, reader))
 }
 
-/// A log's public key, or a file with it.
+/// Parses a log's public key, given literally or as a file name.
 fn log_key(text: &str) -> Result<VerifierKey, Failure> {
     let is_file = !text.contains('+') || Path::new(text).is_file();
     let content = if is_file { files::read_text(Path::new(text), "the key")? } else { text.to_owned() };

@@ -45,7 +45,7 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
     comparison::run(&old, &new, &comparison, output.as_ref(), console, Some(&pair.provenance))
 }
 
-/// The file that runs: the one that is named, or what the process has of the `artifact`.
+/// Reads the running program: the file `named`, or for a PID that process's copy of `artifact`.
 fn running(named: &Path, artifact: &Path) -> Result<Vec<u8>, Failure> {
     const ROLE: &str = "the running program";
     let pid = named.to_str().and_then(|text| text.parse::<i32>().ok()).filter(|_| !named.exists());
@@ -60,7 +60,7 @@ fn running(named: &Path, artifact: &Path) -> Result<Vec<u8>, Failure> {
     files::read(Path::new(&path), ROLE)
 }
 
-/// Makes both builds, and says what is being done.
+/// Makes both builds, and shows progress.
 pub(super) fn make(order: Order<'_>) -> Result<Pair, Failure> {
     let mut progress = None;
     let pair = suture_builder::build(order, &mut |stage| {
@@ -70,7 +70,7 @@ pub(super) fn make(order: Order<'_>) -> Result<Pair, Failure> {
     pair.map_err(|error| failure(&error))
 }
 
-/// The marks of the project that is built count, unless others are named.
+/// Defaults `--critical` to the `suture.toml` in the source tree.
 fn with_project_marks(args: &ComparisonArgs, source: &Path) -> ComparisonArgs {
     let of_project = Some(source.join(comparison::PROJECT_FILE)).filter(|path| path.exists());
     ComparisonArgs { critical: args.critical.clone().or(of_project), ..args.clone() }

@@ -1,4 +1,4 @@
-//! `suture bundle create|show|verify|diff`, and what `inspect` says of a bundle.
+//! `suture bundle create|show|verify|diff`, and `suture inspect` for bundles.
 
 mod create;
 mod diff;
@@ -27,8 +27,8 @@ pub(super) fn run(args: &BundleArgs, act: &Act, console: &Console) -> Result<Exi
     }
 }
 
-/// The bundle with this content, and what is in it. A file of another kind is a mistake on the command line; a bundle in
-/// which something is not as it must be is refused.
+/// Parses a bundle and its contents. Another kind of file is a usage error, and an invalid bundle
+/// is a refusal.
 pub(super) fn open<'a>(path: &Path, bytes: &'a [u8]) -> Result<(Bundle<'a>, Contents<'a>), Failure> {
     let bundle = Bundle::read(bytes).map_err(|error| {
         let failure = if error.is_foreign() {
@@ -42,7 +42,8 @@ pub(super) fn open<'a>(path: &Path, bytes: &'a [u8]) -> Result<(Bundle<'a>, Cont
     Ok((bundle, contents))
 }
 
-/// Refuses a bundle that `bundle verify` refuses, whoever has signed it.
+/// Refuses a bundle that fails the structural checks of `bundle verify`. Signatures are not
+/// checked.
 pub(super) fn require_sound(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
     let (_, contents) = open(path, bytes)?;
     match verify::dossier_fault(&contents) {

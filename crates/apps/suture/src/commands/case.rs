@@ -27,7 +27,7 @@ use suture_host::Failure;
 use suture_host::audit::Act;
 use suture_host::files;
 
-use crate::args::case::{CaseArgs, CaseCommand, ClassifyArgs, NewArgs, PlaceArgs, RulesArgs, ShowArgs};
+use crate::args::case::{CaseArgs, CaseCommand, CasesDirArgs, ClassifyArgs, NewArgs, RulesArgs, ShowArgs};
 use crate::console::Console;
 use crate::exit::Exit;
 use changes::Changes;
@@ -43,22 +43,22 @@ pub(super) fn run(args: &CaseArgs, act: &Act, console: &Console) -> Result<Exit,
     }
 }
 
-/// A case and what follows from it, for other commands.
+/// Reads and classifies a case, for other commands.
 pub(super) fn classified(cases: &Path, id: &CaseId) -> Result<(Case, Classification), Failure> {
     let case = Store::at(cases).open(id)?.case;
     let found = suture_case::classify(&case, &tables()?);
     Ok((case, found))
 }
 
-/// What the rules are told of a case.
+/// The facts about a case that the policy evaluates.
 pub(crate) fn for_rules(cases: &Path, id: &CaseId) -> Result<suture_policy::CaseFacts, Failure> {
     let (case, found) = classified(cases, id)?;
     Ok(suture_authorization::view(&case, &found).facts)
 }
 
-/// Which way a case goes, by `pack` or else the rules that hold here.
+/// Decides the route of a case by `pack`, or else by the rules of this machine.
 pub(super) fn route(
-    place: &PlaceArgs,
+    place: &CasesDirArgs,
     rules: &RulesArgs,
     id: &CaseId,
     pack: Option<suture_policy::Pack>,
@@ -70,7 +70,7 @@ pub(super) fn route(
     judge.route(&Store::at(&place.cases).open(id)?.case)
 }
 
-/// A case, for the acts of other commands.
+/// A case as a subject for the audit log.
 pub(super) fn subject(cases: &Path, id: &CaseId) -> Result<Subject, Failure> {
     Store::at(cases).open(id).map(|stored| stored.subject())
 }
@@ -111,7 +111,7 @@ fn classify(args: &ClassifyArgs, act: &Act, console: &Console) -> Result<Exit, F
     let mut asked = args.changes.clone();
     let says_nothing = asked.is_empty() && args.kev.is_none() && args.epss.is_none() && !args.has_analysis();
     if says_nothing && may_ask(console) {
-        // Nobody else has to wait for the answers: they are applied to the case as it is then.
+        // Prompt without holding the lock. The case is read again before the answers are applied.
         let case = store.open(&args.id)?.case;
         prompts::for_open(&case, &judge.classify(&case), &mut asked)?;
     }
@@ -159,7 +159,7 @@ fn show(args: &ShowArgs, console: &Console) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Reads the files that are named, and writes down what they say.
+/// Reads the KEV, EPSS, delta and analysis files in `args`, and records their facts in the case.
 fn look_up(args: &ClassifyArgs, case: &mut Case, changes: &mut Changes) -> Result<(), Failure> {
     let cves: Vec<VulnerabilityId> = case.cves().cloned().collect();
     if let Some(path) = &args.kev {
@@ -197,14 +197,14 @@ fn read(path: &Path, role: &str, limit: usize) -> Result<String, Failure> {
     files::read_text_up_to(path, role, limit as u64)
 }
 
-/// A text that is not what it should be, with its place.
+/// The failure for a file that can't be parsed, with its line number.
 fn unusable(path: &Path, error: &CaseError) -> Failure {
     Failure::usage(format!("`{}:{}` can't be used", path.display(), error.line))
         .why(error)
         .help(error.help.clone())
 }
 
-/// Whether a person is there to be asked.
+/// Whether interactive prompts are possible.
 fn may_ask(console: &Console) -> bool {
     !console.is_json() && std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
@@ -218,7 +218,7 @@ pub(super) fn now() -> Result<Moment, Failure> {
     Moment::from_unix_s(now).map_err(|why| Failure::unexpected("the clock can't be used").why(&why))
 }
 
-/// Who does this.
+/// The author of a change: `--by`, or else the user name.
 pub(super) fn who(named: Option<&Line>) -> Result<Line, Failure> {
     if let Some(name) = named {
         return Ok(name.clone());

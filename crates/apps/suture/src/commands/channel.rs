@@ -1,10 +1,10 @@
-//! `suture channel`: what its keepers do with a channel.
+//! `suture channel`: the commands that maintain a channel.
 
 mod add;
-mod gate;
 mod keys;
 mod leaks;
 mod publish;
+mod publish_checks;
 mod record;
 mod remove;
 mod rotate;

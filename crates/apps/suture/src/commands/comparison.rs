@@ -1,4 +1,5 @@
-//! What `diff` and `build` have in common: two linked builds in, a report and perhaps a delta out.
+//! The shared part of `diff` and `build`: compares two builds, and produces a report and possibly a
+//! delta.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -31,7 +32,7 @@ pub(super) struct BuildFile<'a> {
     pub(super) content: &'a [u8],
 }
 
-/// Where the delta is to be written, if anywhere. The command reads `inputs` and what its options name.
+/// Checks the output path, if any. It must not be one of `inputs` or of the files in `args`.
 pub(super) fn output(
     path: Option<&Path>,
     inputs: &[&Path],
@@ -41,7 +42,7 @@ pub(super) fn output(
     path.map(|path| Output::new(path, Kind::Delta, inputs.iter().copied().chain(named))).transpose()
 }
 
-/// The document of `diff` and `build` (DESIGN §8).
+/// The JSON output of `diff` and `build`.
 #[derive(Serialize)]
 struct Document<'a> {
     schema: u32,
@@ -49,7 +50,7 @@ struct Document<'a> {
     id: Option<String>,
     #[serde(flatten)]
     report: &'a Report,
-    /// Of `build`.
+    /// Set only by `build`.
     #[serde(skip_serializing_if = "Option::is_none")]
     provenance: Option<Record>,
 }
@@ -108,7 +109,7 @@ fn answer(
     })
 }
 
-/// Whether the two builds do the same, so that there is nothing else to report.
+/// Whether the two builds are equivalent, so that there is nothing else to report.
 fn is_same(report: &Report) -> bool {
     report.refusals.iter().all(|refusal| refusal.code == RefusalCode::NoDifference)
         && report.new.is_empty()
@@ -123,14 +124,14 @@ fn no_difference(refusal: &Refusal, look: &Look) -> String {
     page.finish()
 }
 
-/// The file of the delta, if there is one.
+/// Serializes the delta, if there is one.
 pub(super) fn written(comparison: &Comparison) -> Result<Option<Vec<u8>>, Failure> {
     comparison.delta.as_ref().map(format::write).transpose().map_err(|error| {
         Failure::unexpected("the delta can't be written down").why(&error).help(error.help())
     })
 }
 
-/// What differs between the two, and the delta if it can be hot.
+/// Compares two builds. The result has a delta if the change can be a hot patch.
 pub(super) fn compare(
     old: &BuildFile<'_>,
     new: &BuildFile<'_>,
@@ -167,8 +168,7 @@ fn debug_info<'s>(
 /// The file in which a project says what is critical.
 pub(super) const PROJECT_FILE: &str = "suture.toml";
 
-/// The marks of the project, and what [`marks`] says of their file: the one that is named, or `suture.toml` here if there is
-/// one.
+/// Reads [`marks`] from `named`, or else from `./suture.toml` if that exists.
 fn own_marks(named: Option<&Path>) -> Result<(Marks, String), Failure> {
     let path = named.unwrap_or(Path::new(PROJECT_FILE));
     if named.is_none() && !path.exists() {
@@ -188,7 +188,7 @@ pub(super) fn marks(path: &Path) -> Result<(Marks, String), Failure> {
     Ok((marks, Digest::of(text.as_bytes()).to_string()))
 }
 
-/// What `args` and the project say of a comparison.
+/// Builds the comparison options from `args` and the project's critical marks.
 pub(super) fn options(
     old: &BuildFile<'_>,
     new: &BuildFile<'_>,
@@ -222,7 +222,7 @@ pub(super) fn options(
     })
 }
 
-/// A patch on which the new one is to stand.
+/// Reads a base patch.
 fn earlier(path: &Path) -> Result<Earlier, Failure> {
     let (delta, id, _) = files::read_delta(path)?;
     Ok(Earlier { id, delta })
@@ -230,9 +230,9 @@ fn earlier(path: &Path) -> Result<Earlier, Failure> {
 
 /// Why a file can't be compared.
 enum Unusable {
-    /// It is a sound file of another kind: an answer.
+    /// A valid ELF file of an unsupported kind, which is reported as a refusal.
     Foreign(Box<Refusal>),
-    /// It can't be read: no answer.
+    /// A file that can't be parsed, which is an error.
     Malformed(Failure),
 }
 

@@ -1,4 +1,4 @@
-//! `suture doctor FILE|PID`: what stands in the way of a patch before one is needed.
+//! `suture doctor FILE|PID`: finds obstacles to patching before a patch is needed.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -20,19 +20,19 @@ use crate::exit::Exit;
 #[derive(Serialize)]
 struct Document {
     schema: u32,
-    /// Whether a patch can be made, and, of a process, put in.
+    /// Whether a patch can be made and, for a process, applied.
     ready: bool,
     /// The process, if one was named.
     process: Option<Process>,
     file: String,
     build_id: Option<String>,
-    /// The package that the file came with, which `suture build` can make again with all that is missing.
+    /// The file's package, which `suture build` can rebuild with everything in `missing`.
     package: Option<String>,
-    /// What a delta is made from and the file lacks.
+    /// The inputs for a delta that the file lacks.
     missing: Vec<Refusal>,
     /// How many functions it has.
     functions: usize,
-    /// Those that can't be replaced while the program runs.
+    /// The functions that can't be replaced while the program runs.
     closed: Vec<Refusal>,
 }
 
@@ -40,7 +40,7 @@ struct Document {
 struct Process {
     pid: i32,
     name: String,
-    /// Whether a patch could be put into it; `null` if that can't be seen from outside.
+    /// Whether a patch could be applied; `null` if that is unknown without attaching.
     patchable: Option<bool>,
     why: Option<String>,
 }
@@ -51,10 +51,10 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
         None => &PathBuf::from(processes::of_one_program(&args.processes.selection())?.to_string()),
     };
     let pid = named.to_str().and_then(|text| text.parse::<i32>().ok()).filter(|_| !named.exists());
-    let (process, place, content) = match pid {
+    let (process, path, content) = match pid {
         Some(pid) => {
-            let (process, place) = examined(pid)?;
-            (Some(process), place, PathBuf::from(format!("/proc/{pid}/exe")))
+            let (process, path) = examined(pid)?;
+            (Some(process), path, PathBuf::from(format!("/proc/{pid}/exe")))
         }
         None if !named.exists() => {
             return Err(Failure::usage(format!("there is no file `{}`", named.display()))
@@ -65,20 +65,20 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
     let progress = Progress::start("looking at each function");
     let content = files::read_build(&content, "the program")?;
     let build = Build::parse(&content).map_err(|error| {
-        Failure::usage(format!("`{}` can't be read", place.display()))
+        Failure::usage(format!("`{}` can't be read", path.display()))
             .why(&error)
             .help("name a linked executable or shared library for x86-64 Linux, or a process")
     })?;
     let Readiness { missing, functions, closed } = ready::examine(&build);
     drop(progress);
-    let package = if missing.is_empty() { None } else { package(&place) };
+    let package = if missing.is_empty() { None } else { package(&path) };
     let can_be_made = missing.is_empty() || package.is_some();
     let is_open = process.as_ref().is_none_or(|process| process.patchable != Some(false));
     let document = Document {
         schema: 1,
         ready: can_be_made && is_open,
         process,
-        file: place.display().to_string(),
+        file: path.display().to_string(),
         build_id: build.build_id().map(hex::encode),
         package,
         missing,
@@ -93,7 +93,7 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
     })
 }
 
-/// The process as it can be seen from outside, and where its program's file was.
+/// Examines a process without attaching. Also returns the original path of its executable.
 fn examined(pid: i32) -> Result<(Process, PathBuf), Failure> {
     let target = TargetProcess::examine(pid).map_err(|refusal| {
         explanation::because(Failure::by_target(format!("process {pid} can't be examined")), pid, &refusal)
@@ -104,11 +104,11 @@ fn examined(pid: i32) -> Result<(Process, PathBuf), Failure> {
         Patchability::Blocked(refusal) => (Some(false), Some(refusal.to_string())),
     };
     let program = target.modules.iter().find(|module| module.is_executable);
-    let place = program.map(|module| module.path.trim_end_matches(" (deleted)")).unwrap_or_default();
-    Ok((Process { pid, name: suture_process::process_name(pid), patchable, why }, PathBuf::from(place)))
+    let path = program.map(|module| module.path.trim_end_matches(" (deleted)")).unwrap_or_default();
+    Ok((Process { pid, name: suture_process::process_name(pid), patchable, why }, PathBuf::from(path)))
 }
 
-/// Nothing where there is no package manager that is known.
+/// The package that owns `file`. Returns `None` without a supported package manager.
 fn package(file: &Path) -> Option<String> {
     let mut known = suture_builder::installed(&[file.to_owned()]).ok()?;
     known.remove(file).map(|installed| installed.package)
@@ -147,7 +147,7 @@ fn text(document: &Document, look: &Look) -> String {
     page.finish()
 }
 
-/// How many functions can be replaced, and the others by what is in the way.
+/// Shows how many functions can be replaced, and groups the others by refusal code.
 fn functions(document: &Document, page: &mut Page, indent: usize) {
     const NAMES_MAX: usize = 6;
     let open = document.functions - document.closed.len();

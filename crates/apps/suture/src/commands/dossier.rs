@@ -66,7 +66,7 @@ struct Source {
     dossier: Dossier,
     /// SHA-256 of the file.
     digest: Digest,
-    /// Of the deltas beside it, if the file is a bundle.
+    /// The facts of the bundled deltas, if the file is a bundle.
     facts: Option<Vec<Facts>>,
 }
 
@@ -83,7 +83,7 @@ fn read(path: &Path) -> Result<Source, Failure> {
     Ok(Source { dossier: parse(&text)?, digest, facts: None })
 }
 
-/// Why a file is no dossier.
+/// The failure for a dossier that can't be parsed.
 pub(super) fn unusable(path: &Path, error: &ParseError) -> Failure {
     Failure::usage(format!("`{}` is no dossier that can be used", path.display()))
         .why(error)
@@ -95,7 +95,7 @@ pub(super) fn are_gaps(count: usize) -> String {
     format!("{} {}", counted(count, "gap"), if count == 1 { "is" } else { "are" })
 }
 
-/// The list of gaps: place and id, what is asked, who knows.
+/// Lists each gap with its id, location, question, and whom to ask.
 pub(super) fn gaps(gaps: &[Finding], path: &Path, page: &mut Page) {
     for gap in gaps {
         let place = if gap.line == 0 { String::new() } else { format!(":{}", gap.line) };

@@ -1,4 +1,4 @@
-//! `suture fetch`: a channel into a directory.
+//! `suture fetch`: downloads and verifies a channel into a directory.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -25,7 +25,7 @@ pub(super) fn run(args: &FetchArgs, act: &Act, console: &Console) -> Result<Exit
             .why(&format!("its address is no URL: {error}"))
             .help("write it as https://…, http://… or file:///…")
     })?;
-    act.on(Subject::id("channel", place(&url)));
+    act.on(Subject::id("channel", redacted_url(&url)));
     let root = files::read_regular_up_to(&args.root, "the root", ROOT_LEN_MAX)?;
     let identities = identities(args)?;
     let request = Fetch {
@@ -45,19 +45,19 @@ pub(super) fn run(args: &FetchArgs, act: &Act, console: &Console) -> Result<Exit
     Ok(Exit::Done)
 }
 
-/// The address without what may be secret in it.
-fn place(url: &Url) -> String {
+/// The URL without credentials, query and fragment, which may be secret.
+fn redacted_url(url: &Url) -> String {
     let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
     format!("{}://{}{port}{}", url.scheme(), url.host_str().unwrap_or_default(), url.path())
 }
 
-/// A file by the name that everybody sees.
+/// A fetched file as a subject for the audit log, under its public name.
 fn delivered(file: &Delivered) -> Subject {
     let name = file.sealed.as_ref().map_or_else(|| file.path.clone(), |opaque| format!("sealed.{opaque}"));
     Subject { id: Some(name), ..Subject::digest("target", &file.sha256) }
 }
 
-/// The keys that open what is under embargo.
+/// Loads the keys that decrypt embargoed bundles.
 fn identities(args: &FetchArgs) -> Result<Identities, Failure> {
     let mut identities = Identities::default();
     if args.identity.is_empty() {

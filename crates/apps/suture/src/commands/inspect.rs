@@ -13,7 +13,7 @@ use crate::args::InspectArgs;
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// What `--disasm --json` prints.
+/// The output of `--disasm --json`.
 #[derive(Serialize)]
 struct CodeDocument {
     schema: u32,

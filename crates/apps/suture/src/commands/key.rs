@@ -1,4 +1,4 @@
-//! `suture key`: makes keys, and says what they are called and whether they are trusted.
+//! `suture key`: creates keys, and shows their fingerprints and whether they are trusted.
 
 mod new;
 mod show;

@@ -1,4 +1,4 @@
-//! `suture leak-check`: gathers what must not be told, and looks for it in files.
+//! `suture leak-check`: collects secret terms, and searches files for them.
 
 use std::path::{Path, PathBuf};
 
@@ -15,9 +15,9 @@ use crate::args::leak_check::LeakCheckArgs;
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// Longest file that is looked through, in bytes.
+/// Longest file that is searched, in bytes.
 const FILE_BYTES_MAX: u64 = 32 << 20;
-/// Most files.
+/// The most files in one run.
 const FILES_MAX: usize = 100_000;
 /// Longest fix, in bytes.
 const FIX_BYTES_MAX: u64 = 16 << 20;
@@ -27,12 +27,12 @@ struct Document<'a> {
     schema: u32,
     /// How many terms were looked for.
     terms: usize,
-    /// How many files were looked through.
+    /// How many files were searched.
     files: usize,
     /// How many findings there are; the list ends at a limit.
     count: usize,
     findings: &'a [Finding],
-    /// What could not be looked into.
+    /// The files that could not be searched.
     closed: &'a [Closed],
 }
 
@@ -86,7 +86,7 @@ pub(super) fn run(args: &LeakCheckArgs, act: &Act, console: &Console) -> Result<
     Ok(if found.count == 0 && found.closed.is_empty() { Exit::Done } else { Exit::PolicyRefused })
 }
 
-/// What must not be told.
+/// Collects the search terms.
 fn secrets(args: &LeakCheckArgs) -> Result<Secrets, Failure> {
     let texts = |lines: &[suture_case::values::Line]| lines.iter().map(ToString::to_string).collect();
     let mut secrets = Secrets { more: texts(&args.term), known: texts(&args.known), ..Secrets::default() };
@@ -103,19 +103,20 @@ fn secrets(args: &LeakCheckArgs) -> Result<Secrets, Failure> {
     Ok(secrets)
 }
 
-/// What is to be looked through.
+/// The paths to search.
 #[derive(Default)]
 struct Gathered {
     files: Vec<PathBuf>,
-    /// Links, and where they lead: a name like another. What they lead to is looked through where it is.
+    /// Symbolic links with their target paths, which are searched as text. A target's content is
+    /// searched under its own path.
     links: Vec<(PathBuf, PathBuf)>,
-    /// What can't be read as a file, and why.
+    /// Paths that can't be read as files, with the reason.
     closed: Vec<(PathBuf, &'static str)>,
 }
 
 impl Gathered {
-    /// The file, or all files in the directory, in the order of their names. Links in directories are not followed; what they lead to
-    /// has to be below `top`, or is not seen.
+    /// Adds a file, or all files under a directory in name order. Links in directories are not
+    /// followed. A link that leads outside `top` is reported as unsearchable.
     fn collect(&mut self, named: &Path, top: &Path) -> Result<(), Failure> {
         let unreadable = |error: &std::io::Error| {
             Failure::usage(format!("`{}` can't be looked through", named.display())).why(error)
@@ -148,7 +149,7 @@ impl Gathered {
         let unreadable =
             |error| Failure::usage(format!("the link `{}` can't be read", path.display())).why(&error);
         let target = std::fs::read_link(&path).map_err(unreadable)?;
-        // One that leads nowhere has nothing but its name.
+        // A dangling link has no content to miss.
         let leads_out = path
             .canonicalize()
             .is_ok_and(|target| top.canonicalize().is_ok_and(|top| !target.starts_with(top)));
@@ -160,8 +161,8 @@ impl Gathered {
     }
 }
 
-/// Where something is that can't be looked into.
-pub(super) fn place_of(closed: &Closed) -> String {
+/// Formats the location of an unsearchable file or archive member.
+pub(super) fn location_of(closed: &Closed) -> String {
     match &closed.member {
         None => closed.file.clone(),
         Some(member) => format!("{} ({member} in it)", closed.file),
@@ -207,7 +208,8 @@ fn page(document: &Document<'_>, look: &Look) -> String {
         page.prose(2, "-", Tone::Plain, "and more of the same");
     }
     for closed in document.closed {
-        let words = format!("{}: {}; unpack it, or look through it yourself", place_of(closed), closed.kind);
+        let words =
+            format!("{}: {}; unpack it, or look through it yourself", location_of(closed), closed.kind);
         page.prose(2, "?", Tone::Warn, &words);
     }
     page.finish()

@@ -1,4 +1,4 @@
-//! What `apply`, `toggle` and `revert` have in common: operate on the chosen processes, answer.
+//! The shared part of `apply`, `toggle` and `revert`.
 
 use suture_host::Failure;
 use suture_host::audit::Act;
@@ -10,7 +10,7 @@ use crate::args::{PatienceArgs, TargetArgs};
 use crate::console::{Console, Progress};
 use crate::exit::Exit;
 
-/// Does with every chosen process as wished, and prints a row for each.
+/// Runs the operation on every selected process, and prints a row for each.
 pub(super) fn run(
     wish: impl Into<Wish>,
     patch: &PatchName,

@@ -1,4 +1,4 @@
-//! How an operation on processes ended: one row for each, for people and for scripts.
+//! Prints the outcome of an operation, one row per process, as text or JSON.
 
 use serde::Serialize;
 use suture_host::Failure;
@@ -12,12 +12,12 @@ use suture_text::page::{Column, Look, Page, Tone, grouped};
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// The document of `apply`, `toggle` and `revert` (DESIGN §8).
+/// The JSON output of `apply`, `toggle` and `revert`.
 #[derive(Serialize)]
 struct Document<'a> {
     schema: u32,
     results: Vec<Line<'a>>,
-    /// How many processes could not be looked into when all were asked for.
+    /// How many processes could not be examined with `--all`.
     unexamined: usize,
     /// Whether new processes with the old state kept appearing, so that some may be left.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -35,7 +35,7 @@ struct Line<'a> {
     help: Option<String>,
     pause_us: u64,
     attempts: u32,
-    /// Where the thread in the way is, innermost frame first.
+    /// The stack of the busy thread, innermost frame first.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     stack: &'a [FrameText],
     /// Ids of the deltas that were taken out in the same stop (`--replace`).
@@ -48,7 +48,7 @@ const GROWING_WHY: &str = "something starts them faster than `suture` can handle
 const GROWING_HELP: &str =
     "handle the process that starts them first, or keep it from starting more, then try again";
 
-/// That no process was found to operate on. `processes` says among which.
+/// The message that no process matched. `processes` describes those that were searched.
 fn nobody(parts: &[Part<'_>], processes: &str) -> String {
     match parts {
         [Part::Id(id)] => format!("no {processes} has a patch whose id begins with {id}"),
@@ -57,8 +57,8 @@ fn nobody(parts: &[Part<'_>], processes: &str) -> String {
     }
 }
 
-/// Prints the rows, and gives the exit code: the worst of all processes counts. Without any process that is success only if all could be
-/// examined. `parts` is the patch that was asked for.
+/// Prints the rows, and returns the worst exit code of all processes. No match is a success only if
+/// every process could be examined. `parts` is the requested patch.
 pub(super) fn answer(
     Operated { rows, unexamined }: &Operated,
     parts: &[Part<'_>],
@@ -149,7 +149,7 @@ fn text(rows: &[Row], unexamined: &Unexamined, nobody: &str, look: &Look) -> Str
     page.finish()
 }
 
-/// Why a process is as it was before.
+/// Explains the refusal or failure of one process.
 fn reason(row: &Row, page: &mut Page) {
     const INDENT: usize = 4;
     match &row.outcome.end {
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_end_decides() {
+    fn the_worst_outcome_decides_the_exit_code() {
         let rows = rows();
         assert_eq!(Exit::of_rows(&rows[..2]), Exit::Done);
         assert_eq!(Exit::of_rows(&rows[..3]), Exit::TargetRefused);

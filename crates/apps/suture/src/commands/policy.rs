@@ -1,4 +1,4 @@
-//! `suture policy`: the rules that decide what may run, shown, tested and tried.
+//! `suture policy`: shows, tests and evaluates the rules that decide which patches may run.
 
 mod check;
 mod decision;

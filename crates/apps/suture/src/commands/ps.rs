@@ -1,4 +1,4 @@
-//! `suture ps`: what the processes themselves say.
+//! `suture ps`: lists processes and the patches recorded in their memory.
 
 mod outdated;
 
@@ -29,12 +29,13 @@ struct Process {
     /// Its executable and libraries, as far as they have a build-id.
     builds: Vec<Build>,
     patches: Vec<Applied>,
-    /// Whether a patch could be put into it; `null` if that can't be seen from outside.
+    /// Whether a patch could be applied; `null` if that is unknown without attaching.
     patchable: Option<bool>,
-    /// Why not, or why it can't be seen; `null` if it could.
+    /// The reason if `patchable` is not true.
     why: Option<String>,
-    /// What the file of its program lacks that a delta is made from: `relocations`, `symbols`, `debug-information`. A delta that was
-    /// made from a complete copy of the same build can be applied all the same.
+    /// The inputs for a delta that its executable lacks: `relocations`, `symbols`,
+    /// `debug-information`. A delta made from a complete copy of the same build can still be
+    /// applied.
     lacks: Vec<&'static str>,
     /// With `--outdated`: its files that a package has replaced since, or has an update for.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -70,7 +71,7 @@ pub(super) fn run(args: &PsArgs, console: &Console) -> Result<Exit, Failure> {
                 }
                 processes.push(process(&target));
             }
-            // Without a question for this very process, what can't be looked at is left out.
+            // A process that can't be examined is listed only if it was selected explicitly.
             Err(why) if asked => {
                 all_readable = false;
                 processes.push(unreadable(pid, explain(pid, &why).reason));
@@ -161,7 +162,7 @@ fn text(processes: &[Process], look: &Look) -> String {
                 state if patch.copies > 1 => format!("{state} in {} copies of", patch.copies),
                 state => format!("{state} in"),
             };
-            // A patch may do no more than add symbols for others.
+            // A patch may only add symbols for other patches.
             let functions = match &patch.functions[..] {
                 [] => "replaces no function".to_owned(),
                 functions => functions.join(", "),
@@ -186,7 +187,7 @@ fn text(processes: &[Process], look: &Look) -> String {
     page.finish()
 }
 
-/// The state of a process that nothing stands in the way of, and what is missing to make a delta for it.
+/// Describes a patchable process, and the inputs for a delta that its file lacks.
 fn can_be_patched(lacks: &[&str]) -> String {
     if lacks.is_empty() {
         return "can be patched".to_owned();
@@ -198,7 +199,7 @@ fn can_be_patched(lacks: &[&str]) -> String {
     )
 }
 
-/// A time as the clock on the wall shows it, with the offset of its zone.
+/// Formats a Unix time in the local zone, with its offset.
 fn local_time(unix_s: u64) -> String {
     let time = i64::try_from(unix_s).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
     let zoned = time.map(|time| time.to_zoned(jiff::tz::TimeZone::system()));

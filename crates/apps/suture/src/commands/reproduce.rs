@@ -1,8 +1,9 @@
-//! `suture reproduce BUNDLE --source DIR`: somebody else builds the deltas again, and signs that the same came out.
+//! `suture reproduce BUNDLE --source DIR`: rebuilds the deltas independently, and signs that they
+//! are identical.
 //!
 //! ```text
-//!  dossier in the bundle ─► order (which builds, with which fix) ─► rebuild ─► outcome of each delta, with what differs
-//!  source tree ────────────────────────────────────────────────────┘              └─► statement, if all is the same
+//!  dossier ─► order (builds and fix) ─► rebuild ─► outcome and differences of each delta
+//!  source tree ─────────────────────────┘          └─► statement, if all are identical
 //! ```
 
 mod order;
@@ -19,7 +20,7 @@ use suture_host::audit::act::{Act, content};
 use suture_host::files;
 use suture_host::signer;
 
-use self::outcome::{Outcome, State};
+use self::outcome::{Outcome, Reproduction};
 use self::statement::Signed;
 use crate::args::ReproduceArgs;
 use crate::console::Console;
@@ -43,7 +44,7 @@ pub(super) fn run(args: &ReproduceArgs, act: &Act, console: &Console) -> Result<
     act.on(content("bundle", &bytes));
     let (bundle, contents) = super::bundle::open(&args.file, &bytes)?;
     let orders = order::orders(args, &bundle, &contents)?;
-    // A key that can't be used is told before anybody waits for two builds.
+    // Report an unusable key before the two slow builds.
     let signer = signer::named(args.signer.key.as_deref(), args.signer.agent.as_deref())?;
     act.sees_to_interruptions();
     let mut built = Vec::new();
@@ -65,14 +66,14 @@ pub(super) fn run(args: &ReproduceArgs, act: &Act, console: &Console) -> Result<
     Ok(if is_same { Exit::Done } else { Exit::PolicyRefused })
 }
 
-/// A bundle may have deltas for builds of other platforms. Where nobody asked for them, and the build of one came out the
-/// same, the others are no failure.
+/// Returns whether the bundle was reproduced. It may have deltas for other platforms. With
+/// `may_skip`, those are no failure if at least one delta is identical.
 fn settle(outcomes: &mut [Outcome], may_skip: bool) -> bool {
-    let some_are_same = outcomes.iter().any(|outcome| outcome.state == State::Same);
+    let some_are_same = outcomes.iter().any(|outcome| outcome.state == Reproduction::Same);
     if may_skip && some_are_same {
         for outcome in outcomes.iter_mut().filter(|outcome| !outcome.fits) {
-            outcome.state = State::AnotherBuild;
+            outcome.state = Reproduction::AnotherBuild;
         }
     }
-    some_are_same && outcomes.iter().all(|outcome| outcome.state != State::Different)
+    some_are_same && outcomes.iter().all(|outcome| outcome.state != Reproduction::Different)
 }

@@ -1,4 +1,4 @@
-//! What must not be told before its time, gathered from where it is known.
+//! Collects the search terms for leak checks from cases, advisories and deltas.
 
 use std::path::Path;
 
@@ -6,13 +6,13 @@ use suture_advisory::leak::Secrets;
 use suture_delta::Delta;
 use suture_host::Failure;
 
-use super::advisory::place::{self, ChannelDir};
+use super::advisory::location::{self, AdvisoryLocation};
 use super::case::store::Store;
 
-/// What a case says that is not public.
+/// Adds the secret terms of a case and of its advisory.
 pub(super) fn of_case(named: &Path, cases: &Path, secrets: &mut Secrets) -> Result<(), Failure> {
-    let place = ChannelDir::find(named, cases)?;
-    let ChannelDir::Case { cases, id } = &place else {
+    let location = AdvisoryLocation::find(named, cases)?;
+    let AdvisoryLocation::Case { cases, id } = &location else {
         return Err(
             Failure::usage(format!("`{}` is no case", named.display())).help("name a case or its directory")
         );
@@ -25,8 +25,8 @@ pub(super) fn of_case(named: &Path, cases: &Path, secrets: &mut Secrets) -> Resu
         secrets.symbols.extend(delta.touches.iter().map(|touch| touch.function.to_string()));
         secrets.symbols.extend(delta.by_pointer.iter().map(ToString::to_string));
     }
-    if place.file().exists() {
-        let (_, advisory) = place::read(&place.file())?;
+    if location.file().exists() {
+        let (_, advisory) = location::read(&location.file())?;
         secrets.titles.push(advisory.title.to_string());
         secrets.ids.extend(advisory.ids.iter().map(ToString::to_string));
         secrets.weaknesses.extend(advisory.cwe.iter().map(ToString::to_string));
@@ -36,7 +36,7 @@ pub(super) fn of_case(named: &Path, cases: &Path, secrets: &mut Secrets) -> Resu
     Ok(())
 }
 
-/// What a delta changes.
+/// Adds the symbols and source paths that a delta changes.
 pub(super) fn of_delta(delta: &Delta, secrets: &mut Secrets) {
     let report = &delta.meta.report;
     for function in &report.changed {

@@ -1,9 +1,9 @@
-//! `suture sign`: one more statement about a file.
+//! `suture sign`: adds a signed statement about a file.
 //!
 //! Everything is read, decided and signed before anything is written.
 
+mod predicate;
 mod provenance;
-mod speech;
 mod withdrawal;
 
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ use crate::args::SignArgs;
 use crate::commands::bundle;
 use crate::console::Console;
 use crate::exit::Exit;
-use speech::Speech;
+use predicate::PredicateBuilder;
 
 #[derive(Serialize)]
 struct Document {
@@ -55,12 +55,12 @@ struct Target {
     subject: Subject,
     statements: StatementFile,
     is_bundle: bool,
-    /// What it says itself, where that is said: how it was built.
+    /// The provenance predicates from the bundle's dossier, for `built` without `--predicate`.
     own: Vec<Map<String, Value>>,
 }
 
 impl Target {
-    /// The file as others name it.
+    /// The file as a subject for the audit log.
     fn acted_on(&self) -> suture_audit_log::Subject {
         let kind = if self.is_bundle { "bundle" } else { "file" };
         suture_audit_log::Subject::digest(kind, &self.subject.digest.to_string())
@@ -77,7 +77,7 @@ pub(super) fn run(args: &SignArgs, act: &Act, console: &Console) -> Result<Exit,
     for target in &targets {
         act.on(target.acted_on());
     }
-    let speech = Speech::prepare(args, kind, now)?;
+    let builder = PredicateBuilder::prepare(args, kind, now)?;
     let signer = match (&args.key, &args.agent) {
         (Some(file), _) => signer::from_file(file, &signer::passphrase_source())?,
         (None, asked) => signer::from_agent(asked.as_deref().unwrap_or_default())?,
@@ -86,14 +86,14 @@ pub(super) fn run(args: &SignArgs, act: &Act, console: &Console) -> Result<Exit,
 
     let mut ready = Vec::new();
     for target in &targets {
-        let statements = speech.about(target, signer.public_key())?;
+        let statements = builder.about(target, signer.public_key())?;
         let envelopes = statements.iter().map(|statement| sign(statement, &*signer));
         ready.push((target, envelopes.collect::<Result<Vec<_>, _>>()?));
     }
     for envelope in ready.iter().flat_map(|(_, envelopes)| envelopes) {
         act.on(content("statement", &envelope.payload));
     }
-    let salt_file = speech.keep_salt()?;
+    let salt_file = builder.save_salt()?;
     let mut document = Document { schema: 1, signed: Vec::new(), salt_file };
     for (target, envelopes) in ready {
         statement_file::append(target.statements.path(), &envelopes)?;
@@ -111,7 +111,7 @@ pub(super) fn run(args: &SignArgs, act: &Act, console: &Console) -> Result<Exit,
     Ok(Exit::Done)
 }
 
-/// What is said, and whether it can be said in that role.
+/// Determines the kind of statement, and checks that the role may sign it.
 fn kind(args: &SignArgs) -> Result<Kind, Failure> {
     let kind = match (args.refuse, &args.withdraw, args.says) {
         (true, _, _) => Some(Kind::Refused),
@@ -131,7 +131,7 @@ fn kind(args: &SignArgs) -> Result<Kind, Failure> {
         .help(format!("it is said as {}", roles.join(" or "))))
 }
 
-/// A bundle that everybody refuses is signed by nobody, but to say that it must not run.
+/// Reads a file to sign. An invalid bundle can only get a refusal or a withdrawal.
 fn target(path: &Path, kind: Kind, args: &SignArgs) -> Result<Target, Failure> {
     let content = files::read(path, "the file")?;
     let is_bundle = begins_like_a_bundle(&content);
@@ -151,12 +151,12 @@ fn target(path: &Path, kind: Kind, args: &SignArgs) -> Result<Target, Failure> {
     Ok(Target { path: path.to_owned(), subject, statements, is_bundle, own })
 }
 
-/// What is called a bundle is meant to be one, and damaged if it is none.
+/// Whether the name ends in `.bundle`. Such a file counts as damaged if it is not a bundle.
 fn names_bundle(name: &str) -> bool {
     Path::new(name).extension().is_some_and(|ending| ending == "bundle")
 }
 
-/// Whether somebody has signed what is here as a bundle.
+/// Whether an existing statement names a bundle as its subject.
 fn is_of_bundle(statements: &StatementFile) -> Result<bool, Failure> {
     if !statements.path().exists() {
         return Ok(false);
@@ -170,7 +170,7 @@ fn is_of_bundle(statements: &StatementFile) -> Result<bool, Failure> {
     Ok(found)
 }
 
-/// What is signed is read once more as everybody will read it.
+/// Signs a statement after checking that verifiers can parse it.
 pub(super) fn sign(statement: &Statement, signer: &dyn Signer) -> Result<Envelope, Failure> {
     let payload = statement.to_json();
     Statement::parse(&payload).map_err(|error| {

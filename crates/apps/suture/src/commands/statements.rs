@@ -1,4 +1,4 @@
-//! `suture statements`: who said what about a file, and what of it counts.
+//! `suture statements`: lists the signed statements about a file, and which of them count.
 
 mod rows;
 
@@ -23,26 +23,26 @@ use rows::Row;
 #[derive(Serialize)]
 struct Document {
     schema: u32,
-    /// What the statements are about; its digest where only that is known.
+    /// The path of the subject, or its digest if only that was given.
     file: String,
     /// SHA-256 of the file.
     digest: Digest,
     statements_file: String,
-    /// That there is no such file.
+    /// A note if the statements file is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     absent: Option<String>,
-    /// Whether a trust root was asked; without one, everything below is only claimed.
+    /// Whether a trust root was used. Without one, everything below is unverified.
     verified: bool,
-    /// Whether a refusal stands.
+    /// Whether a refusal is in force.
     refused: bool,
     statements: Vec<Row>,
-    /// Lines that are no statements.
+    /// Lines that can't be parsed as statements.
     unread: Vec<Unread>,
-    /// Lines of strangers that are too many to be shown.
+    /// How many lines by untrusted signers were skipped because there were too many.
     left_out: usize,
-    /// Lines that were taken out; `null` if nothing was to be.
+    /// How many lines were removed; `null` without `--prune`.
     pruned: Option<usize>,
-    /// Whether the advisory is one that was committed to, and by whom; `null` if none was asked about.
+    /// The result of checking the commitment; `null` without `--advisory`.
     advisory: Option<Advisory>,
 }
 
@@ -95,7 +95,7 @@ pub(super) fn run(args: &StatementsArgs, act: &Act, console: &Console) -> Result
     Ok(if is_fine { Exit::Done } else { Exit::PolicyRefused })
 }
 
-/// What the statements are about, and where they are.
+/// The subject of the statements, and the file that holds them.
 struct Subject {
     name: String,
     digest: Digest,
@@ -119,12 +119,12 @@ fn subject(args: &StatementsArgs) -> Result<Subject, Failure> {
     }
 }
 
-/// Takes out of the file what no key of the trust root can have signed, and says how many lines that were.
+/// Removes the lines that no key of the trust root can have signed. Returns their number.
 fn prune(file: &StatementFile, digest: Digest, root: &TrustRoot, act: &Act) -> Result<usize, Failure> {
     act.on(suture_audit_log::Subject::digest("file", &digest.to_string()));
     file.must_be_there()?;
     let gone = if file.absent().is_some() { Vec::new() } else { statement_file::prune(file.path(), root)? };
-    // All of them are told by one digest, that of a text with a line for each.
+    // The audit log gets one digest, computed over the list of their digests.
     if !gone.is_empty() {
         let text = gone.iter().map(Digest::to_string).collect::<Vec<_>>().join("\n") + "\n";
         act.on(content("statements", text.as_bytes()));
@@ -139,7 +139,7 @@ fn judge(root: &TrustRoot, digest: Digest, lines: &Lines) -> Verified {
     verify(root, digest, &received, Timestamp::now())
 }
 
-/// Whether the advisory that was asked about is one that was committed to.
+/// Checks `--advisory` against the verified commitments.
 fn advisory(args: &StatementsArgs, verified: &Verified) -> Result<Option<Advisory>, Failure> {
     let Some(path) = &args.advisory else { return Ok(None) };
     let text = files::read(path, "the advisory")?;

@@ -1,7 +1,7 @@
-//! `suture ps --symbols DIR`: what gdb and perf need to name the code of patches.
+//! `suture ps --symbols DIR`: writes the symbols of patches for gdb and perf.
 //!
-//! The directory looks like the file system that the process sees: perf takes it as its `--symfs`. gdb takes the
-//! script in it.
+//! The directory looks like the file system that the process sees: perf takes it as its `--symfs`.
+//! gdb takes the script in it.
 
 use std::fmt::Write as _;
 use std::os::unix::fs::symlink;
@@ -44,7 +44,7 @@ pub(super) fn write(target: &TargetProcess, directory: &Path) -> Result<(), Fail
     Ok(())
 }
 
-/// The path in the directory of what the process knows under an absolute one.
+/// Maps an absolute path of the process to a path under `directory`.
 fn inside(directory: &Path, path: &str) -> PathBuf {
     use std::path::Component;
     let parts = Path::new(path).components().filter(|part| matches!(part, Component::Normal(_)));

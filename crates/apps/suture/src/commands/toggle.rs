@@ -28,13 +28,13 @@ pub(super) fn run(args: &ToggleArgs, act: &Act, console: &Console) -> Result<Exi
             require(args, &patch, console)?;
             Direction::On
         }
-        // The way back is always open.
+        // A rollback needs no authorization.
         Switch::Off => Direction::Off,
     };
     operate::run(Goal::Toggle(direction), &patch, &args.target, &args.patience, act, console)
 }
 
-/// To switch on is to run.
+/// Authorizes enabling the patch, because that makes its code run.
 fn require(args: &ToggleArgs, patch: &PatchName, console: &Console) -> Result<(), Failure> {
     match patch {
         PatchName::File(patch) => {

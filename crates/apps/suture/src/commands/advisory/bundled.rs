@@ -1,4 +1,5 @@
-//! The advisory of a bundle: that on its case, completed with what the bundle proves and with thanks to its signers.
+//! The advisory for a bundle: its case's advisory, plus the bundle's deltas and credits for its
+//! signers.
 
 use std::path::{Path, PathBuf};
 
@@ -17,12 +18,12 @@ use suture_host::trust::statement_file::StatementFile;
 use suture_host::trust::trust_dir;
 use suture_trust::{Received, verify};
 
-use super::place::ChannelDir;
+use super::location::AdvisoryLocation;
 use super::too_many;
 use crate::args::advisory::{BundledArgs, RenderArgs};
 use crate::console::Console;
 
-/// The bundle that is named, if it is one.
+/// Reads the argument as a bundle. Returns `None` if it names something else.
 pub(super) fn patch(args: &RenderArgs) -> Result<Option<Patch>, Failure> {
     if args.case.is_file() && files::is_bundle(&args.case)? {
         return permission::read_patch(&args.case).map(Some);
@@ -55,7 +56,7 @@ pub(super) fn advisory_file(patch: &Patch, args: &RenderArgs) -> Result<PathBuf,
             .ok_or_else(|| missing("its dossier names no case"));
     };
     let id: Result<CaseId, String> = named.parse();
-    let of_case = id.map(|id| ChannelDir::Case { cases: args.place.cases.clone(), id }.file());
+    let of_case = id.map(|id| AdvisoryLocation::Case { cases: args.place.cases.clone(), id }.file());
     if let Some(file) = of_case.iter().chain([&beside]).find(|file| file.is_file()) {
         return Ok(file.clone());
     }
@@ -65,7 +66,7 @@ pub(super) fn advisory_file(patch: &Patch, args: &RenderArgs) -> Result<PathBuf,
     }))
 }
 
-/// Adds to `advisory` what `patch` proves, and who has signed for it.
+/// Adds the deltas of `patch` and credits for its signers to `advisory`.
 pub(super) fn complete(
     advisory: &mut Advisory,
     patch: &Patch,

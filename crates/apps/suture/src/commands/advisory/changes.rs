@@ -1,4 +1,4 @@
-//! What options say, written into an advisory.
+//! Applies command-line options to an advisory.
 
 use suture_advisory::Advisory;
 use suture_advisory::from_case::TooMany;
@@ -10,7 +10,7 @@ use suture_host::files;
 use super::too_many;
 use crate::args::advisory::{ChangeArgs, PatchChoice};
 
-/// Writes what is said into `advisory`.
+/// Writes the given options into `advisory`.
 pub(super) fn apply(args: &ChangeArgs, advisory: &mut Advisory) -> Result<(), Failure> {
     set(&mut advisory.title, args.title.as_ref());
     set(&mut advisory.tlp, args.tlp.as_ref());
@@ -43,19 +43,19 @@ pub(super) fn apply(args: &ChangeArgs, advisory: &mut Advisory) -> Result<(), Fa
     Ok(())
 }
 
-fn set<T: Clone>(place: &mut T, value: Option<&T>) {
+fn set<T: Clone>(field: &mut T, value: Option<&T>) {
     if let Some(value) = value {
-        *place = value.clone();
+        *field = value.clone();
     }
 }
 
-fn set_some<T: Clone>(place: &mut Option<T>, value: Option<&T>) {
+fn set_some<T: Clone>(field: &mut Option<T>, value: Option<&T>) {
     if value.is_some() {
-        *place = value.cloned();
+        *field = value.cloned();
     }
 }
 
-/// What a delta says about itself.
+/// Describes a delta file as a hot patch of the advisory.
 fn hot_patch(choice: &PatchChoice) -> Result<HotPatch, Failure> {
     let (delta, id, _) = files::read_delta(&choice.file)?;
     let odd = |why: String| {

@@ -12,15 +12,15 @@ use crate::console::Console;
 #[derive(Serialize)]
 struct Document<'a> {
     schema: u32,
-    /// Where it is.
+    /// The path of the advisory.
     file: String,
     /// Its last version; `null` if it has none.
     version: Option<String>,
-    /// In the words of CSAF: draft, interim or final.
+    /// The CSAF status: draft, interim or final.
     status: &'static str,
     /// Whether it was edited since its last version.
     edited: bool,
-    /// What it says.
+    /// Its content.
     advisory: &'a Advisory,
 }
 
@@ -50,7 +50,7 @@ fn page(file: &Path, advisory: &Advisory, look: &Look) -> String {
         number => format!("{number} {many}"),
     };
     let program = &advisory.program;
-    let said = [
+    let counts = [
         count(program.affected.len(), "affected range", "affected ranges"),
         count(program.fixed.len(), "fixed version", "fixed versions"),
         count(advisory.hot_patch.len(), "hot-patched build", "hot-patched builds"),
@@ -60,7 +60,7 @@ fn page(file: &Path, advisory: &Advisory, look: &Look) -> String {
         ("stage", format!("{}{until}", advisory.stage), Tone::Strong),
         ("version", format!("{version}, {} for readers of CSAF", csaf::status(advisory)), Tone::Plain),
         ("TLP", advisory.tlp.name().to_owned(), Tone::Plain),
-        ("says", said.join(", "), Tone::Plain),
+        ("says", counts.join(", "), Tone::Plain),
     ];
     let rows = rows.iter().map(|(name, value, tone)| vec![cell(name, Tone::Faint), cell(value, *tone)]);
     page.table(&[Column::Left, Column::Left], rows.collect());

@@ -19,14 +19,14 @@ use crate::output::{Kind, Output};
 struct Document {
     schema: u32,
     consistent: bool,
-    old: State,
-    new: State,
+    old: TreeHead,
+    new: TreeHead,
     /// Hashes of the proof, from the bottom upwards.
     proof: Vec<String>,
 }
 
 #[derive(Serialize)]
-struct State {
+struct TreeHead {
     size: u64,
     root: String,
 }
@@ -64,7 +64,7 @@ pub(super) fn run(args: &ConsistencyArgs, console: &Console) -> Result<Exit, Fai
         Output::new(path, Kind::ConsistencyProof, [Path::new(&args.old)])?
             .write(proof.to_string().as_bytes())?;
     }
-    let of = |(size, root): (u64, Hash)| State { size, root: root.to_string() };
+    let of = |(size, root): (u64, Hash)| TreeHead { size, root: root.to_string() };
     let proof = hashes.iter().map(Hash::to_string).collect();
     let document = Document { schema: 1, consistent: true, old: of(old), new: of(new), proof };
     console.answer(&document, |_| {
@@ -77,7 +77,8 @@ pub(super) fn run(args: &ConsistencyArgs, console: &Console) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
-/// A number of entries, whose root is the log's own, or a checkpoint that was kept.
+/// Resolves a tree size or a saved checkpoint to size and root hash. For a size, the root is
+/// computed from the log.
 fn state(text: &str, reader: &Reader) -> Result<(u64, Hash), Result<Failure, suture_audit_store::Error>> {
     let size = reader.size();
     let too_large = |found: u64| {

@@ -20,7 +20,7 @@ struct Document {
     origin: String,
     /// Public key, for auditors.
     vkey: String,
-    /// Acts that were pending beside the log that this one follows, and are in this one.
+    /// How many pending operations of the predecessor were added to this log.
     #[serde(skip_serializing_if = "is_zero")]
     carried: usize,
 }
@@ -33,14 +33,14 @@ pub(super) fn run(args: &InitArgs, console: &Console) -> Result<Exit, Failure> {
             .help("take a URL without `https://`, such as `example.com/suture-audit`")
     })?;
     let mut old = args.after.as_deref().map(|old| predecessor(old, args)).transpose()?;
-    // Commands are run in all kinds of directories.
+    // Store absolute paths, because later commands run in other directories.
     let key_file =
         if agents(&args.key).is_some() { Some(args.key.clone()) } else { args.key.canonicalize().ok() };
     let directory_before = args.after.as_ref().and_then(|directory| directory.canonicalize().ok());
     let settings = Settings { predecessor: directory_before, ..Settings::new(vkey.clone(), key_file) };
     let failed = |error| unusable(&args.directory, &error);
     let first = || {
-        // From here on the old log is what the new one says, for good.
+        // Close the predecessor permanently, at the state that the new log records.
         old.as_mut().map_or(Ok(()), |old| old.close(&args.origin))?;
         Ok((now()?, vec![first(args, &vkey, old.as_ref())]))
     };
@@ -66,7 +66,7 @@ fn is_zero(count: &usize) -> bool {
     *count == 0
 }
 
-/// What was pending beside the old log. If it can't be added now, the next act does that.
+/// Appends the predecessor's pending operations. If that fails, the next operation retries.
 fn carry(log: &mut Log, key: &LogKey, console: &Console) -> usize {
     match now().and_then(|now| log.settle(now, key)) {
         Ok(settled) => {
@@ -82,7 +82,7 @@ fn carry(log: &mut Log, key: &LogKey, console: &Console) -> usize {
     }
 }
 
-/// The entry that says which log this is, and which it follows: known by its root, and how many entries it has.
+/// Builds the first entry. It names this log, and the predecessor's root hash and size.
 fn first(args: &InitArgs, vkey: &VerifierKey, old: Option<&Predecessor>) -> Draft {
     let mut first = Draft {
         act: "log.init".to_owned(),
@@ -102,7 +102,7 @@ fn first(args: &InitArgs, vkey: &VerifierKey, old: Option<&Predecessor>) -> Draf
     first
 }
 
-/// The log that the new one follows. Nobody appends to it from here on.
+/// Checks the predecessor, and locks it against further entries.
 fn predecessor(directory: &Path, args: &InitArgs) -> Result<Predecessor, Failure> {
     let wrong = |why: &str, help: &str| {
         Failure::usage(format!("`{}` can't be followed by another log", directory.display()))

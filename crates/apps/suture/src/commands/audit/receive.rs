@@ -1,4 +1,4 @@
-//! `suture audit receive FILE`: what witnesses elsewhere have signed.
+//! `suture audit add-cosignature FILE`: adds the cosignatures of remote witnesses.
 
 use serde::Serialize;
 use suture_host::Failure;
@@ -23,7 +23,7 @@ pub(super) fn run(args: &ReceiveArgs, console: &Console) -> Result<Exit, Failure
     let policy = policy(&args.policy)?;
     let signed = checkpoint(&args.file)?;
     let refused = || Failure::refused(format!("`{}` is not taken into the log", args.file.display()));
-    // A forged line of a known witness would spoil the checkpoint for everybody.
+    // A forged signature under a known witness's name would invalidate the checkpoint.
     let acceptance = policy.judge_signatures(&signed).map_err(|error| refused().why(&error))?;
     if acceptance.witnesses.is_empty() {
         return Err(refused().why("it has no cosignature of a witness in the policy"));

@@ -22,7 +22,7 @@ struct Document {
     /// Entries of the log, shown or not.
     size: u64,
     entries: Vec<Numbered>,
-    /// What it does not have yet.
+    /// Operations that are not in the log yet.
     #[serde(flatten)]
     waiting: Waiting,
 }
@@ -107,14 +107,14 @@ fn outcome(entry: &Entry) -> String {
     entry.outcome.code.as_ref().map_or_else(|| result.to_owned(), |code| format!("{result}: {code}"))
 }
 
-/// The name, and the key as far as it takes to find it.
+/// The actor's name, and a prefix of the key fingerprint.
 fn who(entry: &Entry) -> String {
     const KEY_BYTES: usize = "SHA256:".len() + 12;
     let key = entry.actor.key.as_ref().and_then(|key| key.get(..KEY_BYTES));
     key.map_or_else(|| entry.actor.name.clone(), |key| format!("{} {key}", entry.actor.name))
 }
 
-/// Digests are cut: what is shown is for finding, `--json` has them whole.
+/// Lists the subjects with shortened digests. `--json` has the full digests.
 fn subjects(entry: &Entry) -> String {
     const DIGITS: usize = 12;
     let one = |subject: &Subject| {

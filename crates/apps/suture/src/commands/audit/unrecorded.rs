@@ -1,5 +1,5 @@
-//! Acts that have ended without anybody to record them: the log gets them with the next act, and whoever looks before that is told; also of
-//! what may be such an act, and can't be read.
+//! Reports operations that ended without being recorded, and pending records that can't be read.
+//! The next operation adds the readable ones to the log.
 
 use std::path::Path;
 
@@ -11,16 +11,16 @@ use suture_text::page::Page;
 
 use crate::console::Console;
 
-/// What the log does not have.
+/// Everything that is missing from the log.
 #[derive(Default, Serialize)]
 pub(super) struct Waiting {
-    /// Acts that the next one adds.
+    /// Operations that the next operation will add.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unrecorded: Vec<Unrecorded>,
-    /// What is left where acts are noted, and can't be added.
+    /// Pending records that can't be added.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unusable: Vec<Unusable>,
-    /// The log that follows this one, to which they are added.
+    /// The successor of this log, which receives the operations instead.
     #[serde(skip_serializing_if = "Option::is_none")]
     successor: Option<String>,
 }
@@ -28,10 +28,10 @@ pub(super) struct Waiting {
 #[derive(Serialize)]
 struct Unrecorded {
     act: String,
-    /// Who did it.
+    /// The actor.
     by: String,
     begun: Time,
-    /// Nothing if nobody has seen that.
+    /// `None` if the end was not observed.
     ended: Option<Time>,
 }
 
@@ -39,12 +39,13 @@ struct Unrecorded {
 struct Unusable {
     path: String,
     why: String,
-    /// Both in one sentence.
+    /// Path and reason in one sentence.
     #[serde(skip)]
     text: String,
 }
 
-/// What the log in `directory` does not have. That it can't be seen is no reason not to show the log.
+/// Collects the pending records in `directory`. An error only prints a note, so that the log is
+/// still shown.
 pub(super) fn of(directory: &Path, console: &Console) -> Waiting {
     let successor = Settings::read(directory).ok().and_then(|settings| settings.successor);
     match suture_audit_store::cut_short(directory) {
@@ -71,7 +72,7 @@ fn unusable(unusable: &suture_audit_store::Unusable) -> Unusable {
     Unusable { path, why, text: unusable.to_string() }
 }
 
-/// Says which.
+/// Adds `waiting` to the page.
 pub(super) fn show(waiting: &Waiting, page: &mut Page) {
     let next = waiting.successor.as_ref().map_or_else(String::new, |successor| format!(" of {successor}"));
     for Unrecorded { act, by, begun, .. } in &waiting.unrecorded {

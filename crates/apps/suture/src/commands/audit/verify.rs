@@ -20,7 +20,7 @@ use crate::args::audit::{LogTrustArgs, VerifyArgs};
 use crate::console::{Console, Progress};
 use crate::exit::Exit;
 
-/// What was verified; with a finding, what was not.
+/// The result of the verification. `finding` is set if it failed.
 #[derive(Serialize)]
 struct Document {
     schema: u32,
@@ -35,7 +35,7 @@ struct Document {
     /// Time of the last entry.
     last: Option<Time>,
     witnesses: Vec<WitnessLine>,
-    /// What the log does not have yet.
+    /// Operations that are not in the log yet.
     #[serde(flatten)]
     waiting: Waiting,
     /// The entry that a proof proves.
@@ -154,7 +154,7 @@ fn verify(path: &Path, policy: &Policy, since: Vec<SignedCheckpoint>) -> Result<
     export(path, BufReader::new(begin.as_slice().chain(file)), policy, since)
 }
 
-/// In one pass, with one entry at a time in memory.
+/// Verifies an export in one pass, with one entry in memory at a time.
 fn export(
     path: &Path,
     source: impl std::io::BufRead,
@@ -180,7 +180,7 @@ fn export(
     Ok(Document::of_log(&auditor.finish()?))
 }
 
-/// A proof carries its entry as extra data.
+/// Verifies an inclusion proof, which carries its entry as extra data.
 fn inclusion(path: &Path, bytes: &[u8], policy: &Policy) -> Result<Document, NotVerified> {
     let wrong = || Failure::refused(format!("`{}` proves nothing", path.display()));
     let proof = ProofFile::parse(bytes).map_err(|error| unparsed(path, &error))?;

@@ -20,7 +20,7 @@ struct Document {
     schema: u32,
     origin: String,
     size: u64,
-    /// Entries of what was signed before.
+    /// The size of the previously cosigned checkpoint.
     since: u64,
     /// Public key of the witness, for policies.
     vkey: String,
@@ -45,10 +45,10 @@ pub(super) fn run(args: &WitnessArgs, console: &Console) -> Result<Exit, Failure
             .why(&error)
             .help("give the key of this log")
     })?;
-    let since = goes_on(args, &vkey, &newest, &reader)?;
+    let since = check_consistency(args, &vkey, &newest, &reader)?;
     let now_s = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
     newest.cosign(&key, now_s).map_err(|error| Failure::unexpected("nothing was signed").why(&error))?;
-    // First what was signed is remembered, then it is given away.
+    // Save the state before the cosignature is released.
     files::write(&args.state, newest.to_string().as_bytes())?;
     match &output {
         Some(output) => output.write(newest.to_string().as_bytes())?,
@@ -68,8 +68,9 @@ pub(super) fn run(args: &WitnessArgs, console: &Console) -> Result<Exit, Failure
     Ok(Exit::Done)
 }
 
-/// Checks that `newest` goes on from what this witness has signed before, and gives the size of that.
-fn goes_on(
+/// Checks that `newest` is consistent with the last checkpoint that this witness cosigned. Returns
+/// the size of that checkpoint.
+fn check_consistency(
     args: &WitnessArgs,
     vkey: &VerifierKey,
     newest: &SignedCheckpoint,

@@ -31,7 +31,7 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
         (Some(patch), _) => Fix::Patch(patch),
         (None, version) => Fix::Version(version.as_deref().unwrap_or("candidate")),
     };
-    // A line break in a text is typed as it was shown.
+    // Refusals print line breaks and tabs escaped, and users pass them back that way.
     let accepted: Vec<String> =
         args.package.accept.iter().map(|name| name.replace("\\n", "\n").replace("\\t", "\t")).collect();
     let (origins, timeout) = (origins(&args.package)?, args.package.timeout);
@@ -83,7 +83,7 @@ fn origins(args: &PackageArgs) -> Result<Origins<'_>, Failure> {
     Ok(Origins { directory, archives: &args.archives, buildinfo: args.buildinfo.as_deref() })
 }
 
-/// What is to be patched: where its package puts it, and its content as it runs.
+/// Finds the program to patch: its path in the package, and the content that runs.
 fn program(args: &PackageArgs) -> Result<Program, Failure> {
     let file = args.installed.as_ref().map(|file| file.canonicalize().unwrap_or_else(|_| file.clone()));
     let selection = args.processes.selection();
@@ -101,7 +101,8 @@ fn program(args: &PackageArgs) -> Result<Program, Failure> {
     Ok(Program::installed(file, content))
 }
 
-/// The program of a process, or a library that it has loaded, as it runs: another file may have its name by now.
+/// Reads a process's executable or library through `/proc`, because the file at its path may have
+/// been replaced.
 fn of_process(pid: i32, library: Option<&Path>) -> Result<Program, Failure> {
     const DELETED: &str = " (deleted)";
     let failed = |why: &dyn std::fmt::Display| {
@@ -127,7 +128,7 @@ fn of_process(pid: i32, library: Option<&Path>) -> Result<Program, Failure> {
             .ok_or_else(|| failed(&"its mapped files can't be seen, which needs the rights of root"))?
     };
     let content = files::read(&link, ROLE)?;
-    // The twin is proven against the file, so the file must be what the process has in memory.
+    // The rebuild is compared with the file, so the file must match the process's memory.
     let drift = Build::parse(&content).ok().and_then(|build| process.drift(module, &build));
     if let Some(drift) = drift {
         return Err(Failure::usage(format!("process {pid} doesn't run `{}` as it was shipped", place(module).display()))

@@ -30,7 +30,7 @@ struct Document {
     /// Where it was written.
     path: Option<String>,
     bytes: Option<usize>,
-    /// What has to be answered first.
+    /// Open questions in the dossier, which block the bundle.
     gaps: Vec<Finding>,
 }
 
@@ -42,12 +42,12 @@ pub(in crate::commands) struct DeltaFile {
 }
 
 impl DeltaFile {
-    /// What is in it.
+    /// Summarizes the delta.
     pub(in crate::commands) fn facts(&self) -> Facts {
         Facts::of(&self.delta, &self.id, self.bytes.len())
     }
 
-    /// The delta, as something that is acted on.
+    /// The delta as a subject for the audit log.
     pub(in crate::commands) fn subject(&self) -> Subject {
         Subject::digest("delta", &self.id.to_string())
     }
@@ -79,7 +79,7 @@ pub(super) fn run(args: &BundleCreateArgs, act: &Act, console: &Console) -> Resu
     let documents = read_documents(&args.documents)?;
     let bytes = bundle(&deltas, &dossier, &documents)?;
     act.on(content("bundle", &bytes));
-    keep_what_is_there(&args.output, &bytes)?;
+    protect_signed_output(&args.output, &bytes)?;
     output.write(&bytes)?;
     let (id, path) = (Digest::of(&bytes).to_string(), args.output.display().to_string());
     let document = Document { schema: 1, id: Some(id), path: Some(path), bytes: Some(bytes.len()), gaps };
@@ -90,8 +90,8 @@ pub(super) fn run(args: &BundleCreateArgs, act: &Act, console: &Console) -> Resu
     Ok(Exit::Done)
 }
 
-/// What people have signed is not replaced, and no statements about one bundle come to lie beside another.
-fn keep_what_is_there(output: &Path, bytes: &[u8]) -> Result<(), Failure> {
+/// Refuses to replace a signed bundle, or to write a bundle beside statements about another.
+fn protect_signed_output(output: &Path, bytes: &[u8]) -> Result<(), Failure> {
     let taken = |path: &Path, why: &str, help: &str| {
         Err(Failure::usage(format!("`{}` is there already", path.display())).why(why).help(help))
     };
@@ -103,18 +103,18 @@ fn keep_what_is_there(output: &Path, bytes: &[u8]) -> Result<(), Failure> {
     let is_about = |envelope: &Envelope| {
         Statement::parse(&envelope.payload).is_ok_and(|statement| statement.is_about(id))
     };
-    // What is written to is where a link leads.
+    // The write follows symbolic links, so check beside the link's target too.
     let target = output.canonicalize().unwrap_or_else(|_| output.to_owned());
     for file in [output, target.as_path()] {
         for beside in [statement_file::beside(file), statement_file::summary_beside(file)] {
             let mut is_kept = true;
-            let said = StatementFile::perhaps(beside);
-            said.each(|envelope| is_kept &= envelope.is_some_and(is_about))?;
+            let statements = StatementFile::perhaps(beside);
+            statements.each(|envelope| is_kept &= envelope.is_some_and(is_about))?;
             if !is_kept {
                 let why = "not all in it is about the bundle that would be written, and what is about another would be about none \
                            that is left";
                 let help = "name another file with -o, or move bundle and statements away together";
-                return taken(said.path(), why, help);
+                return taken(statements.path(), why, help);
             }
         }
     }
@@ -151,7 +151,7 @@ fn gaps(path: &Path, text: &str, deltas: &[DeltaFile]) -> Result<Vec<Finding>, F
     Ok(lint(&dossier, Some(&facts)))
 }
 
-/// Documents under their own names.
+/// Reads the documents, which keep their file names in the bundle.
 fn read_documents(paths: &[PathBuf]) -> Result<Vec<(MemberName, Vec<u8>)>, Failure> {
     let read = |path: &PathBuf| {
         let file_name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy();
@@ -188,7 +188,7 @@ fn bundle(
     Ok(bytes)
 }
 
-/// What is written must be what others will read.
+/// Checks that `bytes` parse back to `bundle`.
 fn read_back(bundle: &Bundle<'_>, bytes: &[u8]) -> Result<(), Failure> {
     let again: Result<Bundle<'_>, BundleError> = Bundle::read(bytes);
     if again.as_ref() == Ok(bundle) {

@@ -15,7 +15,7 @@ use crate::args::BundleShowArgs;
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// What is in a bundle.
+/// The contents of a bundle.
 #[derive(Serialize)]
 struct Document<'a> {
     schema: u32,
@@ -25,7 +25,7 @@ struct Document<'a> {
     members: Vec<MemberLine<'a>>,
     deltas: Vec<DeltaLine<'a>>,
     dossier: DossierLine,
-    /// The documents of `suture inspect` of the deltas.
+    /// The output of `suture inspect` for each delta.
     #[serde(skip_serializing_if = "Option::is_none")]
     inspected: Option<Vec<suture_delta::inspect::Document<'a>>>,
 }
@@ -64,7 +64,7 @@ pub(super) fn run(args: &BundleShowArgs, console: &Console) -> Result<Exit, Fail
     Ok(Exit::Done)
 }
 
-/// `suture inspect` of a bundle: what `show` says, and what it says of each delta alone.
+/// `suture inspect` for a bundle: prints the output of `show`, then inspects each delta.
 pub(in crate::commands) fn inspect(path: &Path, bytes: &[u8], console: &Console) -> Result<Exit, Failure> {
     let (bundle, contents) = open(path, bytes)?;
     let of_deltas = contents

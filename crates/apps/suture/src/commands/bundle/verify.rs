@@ -1,9 +1,10 @@
-//! `suture bundle verify FILE`: what can be checked without knowing anyone, and then what those who are believed have said.
+//! `suture bundle verify FILE`: checks the structure of a bundle, then its statements and the
+//! policy.
 //!
-//! A check is a row of the answer. The last two, who said what about the bundle and whether the policy would let it run, are
-//! of `said`, and are not checked where there is nobody to believe.
+//! Each check is a row of the answer. The last two are in `trust_checks`, and are skipped without a
+//! trust root.
 
-mod said;
+mod trust_checks;
 
 use serde::Serialize;
 use suture_authorization::Gaps;
@@ -28,21 +29,21 @@ struct Document {
     checks: Vec<Check>,
 }
 
-/// One thing that was looked at.
+/// The result of one check.
 #[derive(Serialize)]
 #[expect(clippy::struct_field_names, reason = "these are keys of a document")]
 struct Check {
     check: &'static str,
-    state: State,
+    state: CheckState,
     what: String,
-    /// What it rests on, a sentence each.
+    /// Supporting details, one sentence each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     details: Vec<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-enum State {
+enum CheckState {
     Pass,
     Fail,
     NotChecked,
@@ -51,7 +52,7 @@ enum State {
 pub(super) fn run(args: &BundleVerifyArgs, console: &Console) -> Result<Exit, Failure> {
     let bytes = files::read_bundle(&args.file)?;
     let (bundle, contents) = open(&args.file, &bytes)?;
-    let pass = |check, what| Check::new(check, State::Pass, what);
+    let pass = |check, what| Check::new(check, CheckState::Pass, what);
     let members = bundle.members().len();
     let mut checks = vec![
         pass("container", "in its one spelling, nothing hidden".to_owned()),
@@ -59,27 +60,27 @@ pub(super) fn run(args: &BundleVerifyArgs, console: &Console) -> Result<Exit, Fa
         pass("deltas", format!("{} can be used", counted(contents.deltas.len(), "delta"))),
         dossier(&contents),
     ];
-    checks.extend(said::checks(args, &bytes)?);
-    let ok = checks.iter().all(|check| check.state != State::Fail);
+    checks.extend(trust_checks::checks(args, &bytes)?);
+    let ok = checks.iter().all(|check| check.state != CheckState::Fail);
     let document = Document { schema: 1, id: Digest::of(&bytes), ok, checks };
     console.answer(&document, |look| text(&document, look))?;
     Ok(if ok { Exit::Done } else { Exit::PolicyRefused })
 }
 
 impl Check {
-    fn new(check: &'static str, state: State, what: impl Into<String>) -> Self {
+    fn new(check: &'static str, state: CheckState, what: impl Into<String>) -> Self {
         Self { check, state, what: what.into(), details: Vec::new() }
     }
 }
 
 fn dossier(contents: &Contents<'_>) -> Check {
     match dossier_fault(contents) {
-        None => Check::new("dossier", State::Pass, "complete, and about these deltas"),
-        Some(fault) => Check::new("dossier", State::Fail, fault.trim_start_matches("its dossier has ")),
+        None => Check::new("dossier", CheckState::Pass, "complete, and about these deltas"),
+        Some(fault) => Check::new("dossier", CheckState::Fail, fault.trim_start_matches("its dossier has ")),
     }
 }
 
-/// What is wrong with the dossier of a bundle, or open in it.
+/// Describes the parse error or the open questions of a bundle's dossier, if it has any.
 pub(super) fn dossier_fault(contents: &Contents<'_>) -> Option<String> {
     let dossier = match Dossier::parse(contents.dossier) {
         Ok(dossier) => dossier,
@@ -94,9 +95,9 @@ fn text(document: &Document, look: &Look) -> String {
     page.heading(&format!("bundle {}", document.id));
     let rows = document.checks.iter().map(|check| {
         let (word, tone) = match check.state {
-            State::Pass => ("pass", Tone::Good),
-            State::Fail => ("FAIL", Tone::Bad),
-            State::NotChecked => ("not checked", Tone::Warn),
+            CheckState::Pass => ("pass", Tone::Good),
+            CheckState::Fail => ("FAIL", Tone::Bad),
+            CheckState::NotChecked => ("not checked", Tone::Warn),
         };
         vec![
             (check.check.to_owned(), Tone::Plain),

@@ -1,4 +1,4 @@
-//! What options and prompts say, written into a case, and what the timeline says of it.
+//! Applies options and prompted answers to a case, and describes the changes for the timeline.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +11,12 @@ use suture_host::Failure;
 
 use crate::args::case::ChangeArgs;
 
-/// Days are counted from detection: one that is to come would put off every one of them.
-pub(super) fn not_to_come(detected: Moment, now: Moment) -> Result<Moment, String> {
+/// Rejects a detection time in the future, which would postpone every due date.
+pub(super) fn reject_future(detected: Moment, now: Moment) -> Result<Moment, String> {
     if detected <= now { Ok(detected) } else { Err(format!("{detected} is still to come: it is {now}")) }
 }
 
-/// Of two answers to one question neither is the one that was meant.
+/// Refuses two different answers to the same question.
 fn refuse_contradictions(args: &ChangeArgs) -> Result<(), Failure> {
     let refused = |question: &str| {
         Failure::usage(format!("`{question}` is answered twice, and not in the same way"))
@@ -30,7 +30,7 @@ fn refuse_contradictions(args: &ChangeArgs) -> Result<(), Failure> {
     twice(&roles).map_or(Ok(()), |role| Err(refused(&format!("--role {}", role.name()))))
 }
 
-/// The first that has two values.
+/// Returns the first key that has two different values.
 fn twice<K: Copy + PartialEq, V: PartialEq>(pairs: &[(K, V)]) -> Option<K> {
     let differs = |(at, (key, value)): (usize, &(K, V))| {
         pairs[..at].iter().any(|(other, was)| other == key && was != value).then_some(*key)
@@ -38,7 +38,7 @@ fn twice<K: Copy + PartialEq, V: PartialEq>(pairs: &[(K, V)]) -> Option<K> {
     pairs.iter().enumerate().find_map(differs)
 }
 
-/// What was changed so far, one phrase each.
+/// The changes so far, one phrase each.
 #[derive(Debug, Default)]
 pub(in crate::commands) struct Changes {
     phrases: Vec<String>,
@@ -46,16 +46,16 @@ pub(in crate::commands) struct Changes {
 }
 
 impl Changes {
-    /// Remembers what was done.
+    /// Adds the description of a change.
     pub(in crate::commands) fn note(&mut self, phrase: String) {
         self.phrases.push(phrase);
     }
 
-    /// Writes what is said into `case`, at `now`.
+    /// Writes the given options into `case`.
     pub(super) fn apply(&mut self, args: &ChangeArgs, case: &mut Case, now: Moment) -> Result<(), Failure> {
         refuse_contradictions(args)?;
         if let Some(detected) = args.detected {
-            not_to_come(detected, now).map_err(|why| {
+            reject_future(detected, now).map_err(|why| {
                 Failure::usage("a time of detection can't be taken")
                     .why(&why)
                     .help("set the time, or the clock, right")
@@ -99,7 +99,7 @@ impl Changes {
         Ok(())
     }
 
-    /// The act for the timeline. The digest of the case is filled in when it is written.
+    /// Builds the timeline entry. The digest of the case is filled in when it is written.
     pub(in crate::commands) fn into_entry(
         self,
         act: &str,
@@ -135,34 +135,34 @@ impl Changes {
         }
     }
 
-    fn set<T: Clone + PartialEq>(&mut self, place: &mut T, value: Option<&T>, what: &str) {
-        if let Some(value) = value.filter(|value| *value != place) {
-            *place = value.clone();
+    fn set<T: Clone + PartialEq>(&mut self, field: &mut T, value: Option<&T>, what: &str) {
+        if let Some(value) = value.filter(|value| *value != field) {
+            *field = value.clone();
             self.note(format!("set the {what}"));
         }
     }
 
-    fn set_some<T: Clone + PartialEq>(&mut self, place: &mut Option<T>, value: Option<&T>, what: &str) {
-        if let Some(value) = value.filter(|value| place.as_ref() != Some(*value)) {
-            *place = Some(value.clone());
+    fn set_some<T: Clone + PartialEq>(&mut self, field: &mut Option<T>, value: Option<&T>, what: &str) {
+        if let Some(value) = value.filter(|value| field.as_ref() != Some(*value)) {
+            *field = Some(value.clone());
             self.note(format!("set the {what}"));
         }
     }
 
     fn add<T: Clone + PartialEq + std::fmt::Display, const MAX: usize>(
         &mut self,
-        place: &mut List<T, MAX>,
+        field: &mut List<T, MAX>,
         values: &[T],
         what: &str,
     ) -> Result<(), Failure> {
-        let mut items = place.to_vec();
+        let mut items = field.to_vec();
         for value in values {
             if !items.contains(value) {
                 items.push(value.clone());
                 self.note(format!("added the {what} {value}"));
             }
         }
-        *place = List::new(items)
+        *field = List::new(items)
             .map_err(|why| Failure::usage(format!("too many of one kind: {what}")).why(&why))?;
         Ok(())
     }

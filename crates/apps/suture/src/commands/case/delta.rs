@@ -1,4 +1,4 @@
-//! What the analysis says, as the case keeps it: the facts of a delta, or why there is none.
+//! Converts the analysis of a fix for the case record: the facts of a delta, or why there is none.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use suture_host::files;
 /// Longest document of an analysis, in bytes.
 const ANALYSIS_BYTES_MAX: u64 = 64 << 20;
 
-/// What is read of the document of `diff` and `build`.
+/// The relevant fields of the JSON output of `diff` and `build`.
 #[derive(Deserialize)]
 struct Analysis {
     verdict: Verdict,
@@ -35,7 +35,8 @@ pub(super) fn refusal(path: &Path) -> Result<FullUpdate, Failure> {
     Ok(FullUpdate { reasons: List::first_of(analysis.reasons.iter().map(|reason| Line::fitting(reason))) })
 }
 
-/// The facts of `delta`. Paths of the strictest class come first, so that the limit never drops what decides.
+/// Summarizes `delta`. Paths of the strictest class come first, so that truncation never drops the
+/// deciding one.
 pub(super) fn summary(delta: &Delta, id: &DeltaId, bytes: usize) -> Result<DeltaSummary, Failure> {
     let report = &delta.meta.report;
     let touches = suture_authorization::touches(delta);

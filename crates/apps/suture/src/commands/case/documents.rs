@@ -12,38 +12,38 @@ use super::page;
 use super::store::Stored;
 use crate::console::{self, Console};
 
-/// What `new`, `classify` and `show` print.
+/// The output of `new`, `classify` and `show`.
 #[derive(Serialize)]
 pub(super) struct Document<'a> {
     schema: u32,
     /// Where its files are.
     directory: String,
-    /// What the case says.
+    /// The content of `case.toml`.
     case: &'a Case,
-    /// What follows by the tables.
+    /// The result of the decision tables.
     classification: &'a Classification,
-    /// What follows by the rules.
+    /// The route that the policy chooses.
     route: RouteDocument<'a>,
-    /// Whether `case.toml` is not what the last act left behind.
+    /// Whether `case.toml` has changed since the last timeline entry.
     edited_by_hand: bool,
-    /// Who had which role after each act that changed one, oldest first.
+    /// The role assignments after each change to them, oldest first.
     owners: Vec<Owners<'a>>,
-    /// What was done, oldest first.
+    /// The timeline entries, oldest first.
     timeline: &'a [Act],
 }
 
-/// Which way it goes.
+/// The route decision.
 #[derive(Serialize)]
 struct RouteDocument<'a> {
     #[serde(flatten)]
     decision: &'a RouteDecision,
-    /// What nobody has said of what the rules ask for, and is taken for so.
+    /// Facts that the rules need and that had to be assumed.
     assumed: &'a [String],
-    /// Whose rules they are.
+    /// The source of the rules.
     rules_of: &'a str,
 }
 
-/// Who had which role from a moment on.
+/// The role assignments from one point in time on.
 #[derive(Serialize)]
 struct Owners<'a> {
     since: String,
@@ -79,7 +79,7 @@ pub(super) fn answer(stored: &Stored, judge: &Judge, console: &Console) -> Resul
     console.answer(&document, |look| page::case(stored, &classification, &routed, look))
 }
 
-/// Prints a document that has a format of its own, for people as for scripts.
+/// Prints a document in an external JSON format, with or without `--json`.
 pub(super) fn print(document: &impl Serialize) -> Result<(), Failure> {
     let text = serde_json::to_string_pretty(document)
         .map_err(|error| Failure::unexpected("the answer can't be written as JSON").why(&error))?;

@@ -1,4 +1,4 @@
-//! What follows from a case: by the decision tables how urgent it is, and by the rules which way it goes.
+//! Evaluates a case: its urgency by the decision tables, and its route by the policy.
 
 use jiff::Timestamp;
 use suture_authorization::{Routed, Rules, route_of};
@@ -17,12 +17,13 @@ pub(super) struct Judge {
 }
 
 impl Judge {
-    /// The tables that are built in, and the rules that hold here.
+    /// Loads the built-in tables and the applicable rules.
     pub(super) fn new(args: &RulesArgs) -> Result<Self, Failure> {
         Ok(Self { tables: super::tables()?, rules: trust_dir::rules_or_default(args.trust.as_deref())? })
     }
 
-    /// What the tables say. Commands take no detection that is to come, but the file may be edited by hand.
+    /// Applies the decision tables. Notes a detection time in the future, which commands reject but
+    /// a manual edit can introduce.
     pub(super) fn classify(&self, case: &Case) -> Classification {
         let mut found = suture_case::classify(case, &self.tables);
         let detected = case.detected;
@@ -32,7 +33,7 @@ impl Judge {
         found
     }
 
-    /// What the rules say.
+    /// Decides the route by the rules.
     pub(super) fn route(&self, case: &Case) -> Result<Routed, Failure> {
         let rules = Rules { pack: &self.rules.pack, principals: &self.rules.people };
         route_of(case, &self.classify(case), rules, Timestamp::now())
@@ -44,7 +45,7 @@ impl Judge {
         Ok(self.route(case)?.decision.route.map_or("open to none", Route::word))
     }
 
-    /// The question for the route, as a text.
+    /// The facts that decide the route, as TOML for `suture policy route --facts`.
     pub(super) fn question(&self, case: &Case) -> Result<String, Failure> {
         let routed = self.route(case)?;
         example::route_question(&routed.facts, &self.rules.people)

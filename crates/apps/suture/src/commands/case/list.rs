@@ -31,11 +31,11 @@ struct CaseLine {
     title: Line,
     program: Line,
     due: Option<Day>,
-    /// Whether all answers are there that the due day depends on.
+    /// Whether all questions that the due date depends on are answered.
     decided: bool,
     rating: Option<Rating>,
     class: Option<Class>,
-    /// By the rules; `null` if they leave none open.
+    /// The route that the policy chooses; `null` if it allows none.
     route: Option<Route>,
     missing: Vec<Role>,
 }

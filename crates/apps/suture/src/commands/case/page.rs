@@ -1,4 +1,4 @@
-//! A case as people read it: what counts first, then why, then what was done.
+//! Formats a case for the terminal: the conclusions, then the reasons, then the timeline.
 
 use suture_authorization::Routed;
 use suture_case::consensus::Verdict;
@@ -104,12 +104,12 @@ fn route_in_words(decision: &RouteDecision) -> String {
     format!("{}, {by}{when}", route.word())
 }
 
-/// The rules that led to the route, those against the ways before it, and what they had to assume.
+/// Shows the rules for the chosen route, those against preferred routes, and the assumed facts.
 fn route(page: &mut Page, routed: &Routed) {
     page.heading("route");
     for verdict in &routed.decision.routes {
         let is_chosen = routed.decision.route == Some(verdict.route);
-        // What is behind the one that is taken was not needed.
+        // Routes that rank after the chosen one played no part.
         if !is_chosen && routed.decision.route.is_some_and(|chosen| chosen < verdict.route) {
             continue;
         }
@@ -209,7 +209,7 @@ fn effects(case: &Case, class: &Verdict) -> Vec<Row> {
     rows
 }
 
-/// A text of several lines on one.
+/// Joins the lines of a text.
 fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -1,5 +1,5 @@
-//! Questions on a terminal. Each answer is checked at once; an empty one leaves the question open. Nothing is written
-//! while questions are being asked.
+//! Questions on a terminal. Each answer is checked at once; an empty one leaves the question open.
+//! Nothing is written while questions are being asked.
 
 use std::io::{self, BufRead as _, Write as _};
 
@@ -11,13 +11,13 @@ use suture_case::values::Prose;
 use suture_case::{Case, Classification};
 use suture_host::Failure;
 
-use super::changes::not_to_come;
+use super::changes::reject_future;
 use crate::args::case::{AnswerChoice, AxisChoice, ChangeArgs, ClassChoice, RoleChoice};
 
 /// Longest answer that is read, in bytes.
 const ANSWER_BYTES_MAX: u64 = 64 << 10;
 
-/// Asks for what a new case needs and is not given.
+/// Prompts for the fields of a new case that no option has set.
 pub(super) fn for_new(asked: &mut ChangeArgs) -> Result<(), Failure> {
     while asked.title.is_none() {
         asked.title = ask("What is it about, in one line?", "", str::parse)?;
@@ -34,7 +34,7 @@ pub(super) fn for_new(asked: &mut ChangeArgs) -> Result<(), Failure> {
     }
     if asked.detected.is_none() {
         let now = super::now()?;
-        let found = |text: &str| not_to_come(text.parse()?, now);
+        let found = |text: &str| reject_future(text.parse()?, now);
         asked.detected = ask("When was it found, such as 2026-10-30T17:00:00Z?", "now", found)?;
     }
     if asked.toggle.is_none() && !asked.no_toggle {
@@ -44,7 +44,7 @@ pub(super) fn for_new(asked: &mut ChangeArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Asks for what is open in a case.
+/// Prompts for the open questions of a case.
 pub(super) fn for_open(case: &Case, found: &Classification, asked: &mut ChangeArgs) -> Result<(), Failure> {
     for step in &found.steps {
         match step.kind {
@@ -91,7 +91,7 @@ fn class() -> Result<Option<ClassChoice>, Failure> {
     Ok(Some(ClassChoice { class, reason: reason()? }))
 }
 
-/// A reason is never left out.
+/// Prompts until a reason is given.
 fn reason() -> Result<Prose, Failure> {
     loop {
         if let Some(reason) = ask("Why?", "", str::parse)? {
@@ -100,7 +100,8 @@ fn reason() -> Result<Prose, Failure> {
     }
 }
 
-/// Asks until the answer can be read. Nothing, if it is empty: then it stays as `otherwise` says.
+/// Prompts until the answer parses. Returns `None` for an empty answer, whose meaning is shown as
+/// `otherwise`.
 fn ask<T>(
     question: &str,
     otherwise: &str,

@@ -1,8 +1,9 @@
 //! Cases on disk: `DIR/ID/case.toml` and `DIR/ID/timeline.jsonl`.
 //!
-//! A new case is made beside its place and moved there as a whole. A change replaces the case first and the timeline
-//! after it, each as a whole; killed in between, the timeline lacks the last act, which shows as an edit by hand, and nothing is
-//! lost. Two who change the same case at the same time do so one after the other: the directory is locked.
+//! A new case is written to a temporary directory and renamed into place. A change replaces the
+//! case and then the timeline, each atomically. A crash in between leaves the timeline without its
+//! last entry: the change is kept, and shows as a manual edit. A lock on the directory serializes
+//! concurrent changes.
 
 use std::fs::{self, File};
 use std::io::ErrorKind;
@@ -23,7 +24,7 @@ use super::unusable;
 /// The file that makes a directory a case.
 pub(in crate::commands) const CASE: &str = "case.toml";
 const TIMELINE: &str = "timeline.jsonl";
-/// What a directory is called while it is being made; `list` passes over it.
+/// The prefix of a case directory under construction. `list` skips it.
 const UNFINISHED: &str = ".new-";
 
 /// The directory of all cases.
@@ -37,19 +38,19 @@ pub(in crate::commands) struct Stored {
     pub(in crate::commands) case: Case,
     pub(in crate::commands) timeline: Timeline,
     text: String,
-    /// SHA-256 of `case.toml` as it is on disk, whose text may be encoded in another way.
+    /// SHA-256 of the bytes of `case.toml`, whose encoding may differ from `text`.
     digest: Digest,
-    /// Kept while the case may be changed.
+    /// The directory lock, held while the case may be changed.
     lock: Option<File>,
 }
 
 impl Stored {
-    /// Whether `case.toml` is not what the last act left behind.
+    /// Whether `case.toml` has changed since the last timeline entry.
     pub(in crate::commands) fn is_edited_by_hand(&self) -> bool {
         self.timeline.acts().last().is_none_or(|act| act.case != self.digest)
     }
 
-    /// Writes down a change to `case`.
+    /// Saves `case`, and appends `entry` to the timeline.
     pub(in crate::commands) fn change(
         self,
         case: &Case,
@@ -58,7 +59,7 @@ impl Stored {
     ) -> Result<Self, Failure> {
         let (case_path, timeline_path) = (self.directory.join(CASE), self.directory.join(TIMELINE));
         let text = case.edit(&self.text).map_err(|error| unusable(&case_path, &error))?;
-        // Read back before it is written: a file that can't be read again must not replace one that can.
+        // Parse before writing: an unreadable file must not replace a readable one.
         if Case::parse(&text).as_ref() != Ok(case) {
             return Err(Failure::unexpected(format!("`{}` can't be edited", case_path.display()))
                 .why("the edited text does not say what it should; nothing was changed")
@@ -75,7 +76,7 @@ impl Stored {
         Ok(Self { directory: self.directory, case: case.clone(), timeline, text, digest, lock: self.lock })
     }
 
-    /// The case as a log may show it that others read: under embargo it has no name.
+    /// The case as a subject for the audit log. Others read the log, so an embargoed id is omitted.
     pub(in crate::commands) fn subject(&self) -> Subject {
         let now = jiff::Timestamp::now().as_second();
         let is_secret = self.case.embargo_until.is_some_and(|until| until.unix_s() > now);
@@ -83,13 +84,14 @@ impl Stored {
         Subject { id, ..Subject::digest("case", self.digest.as_str()) }
     }
 
-    /// The last act of its timeline, as a log may show it: that says who did it, and is bound to all before it.
+    /// The digest of the last timeline entry, for the audit log. That entry names its author, and
+    /// is chained to all earlier ones.
     pub(in crate::commands) fn last_act(&self) -> Option<Subject> {
         let last = self.timeline.text().lines().next_back();
         last.map(|line| act::content("timeline", line.as_bytes()))
     }
 
-    /// The time of the last act.
+    /// The time of the last timeline entry.
     pub(in crate::commands) fn changed_at(&self) -> Moment {
         self.timeline.acts().last().map_or(self.case.opened, |act| act.at)
     }
@@ -100,7 +102,7 @@ impl<'a> Store<'a> {
         Self { directory }
     }
 
-    /// The ids of all cases, and of what looks like one, ascending.
+    /// The ids of all directories with a `case.toml`, in ascending order.
     pub(in crate::commands) fn ids(&self) -> Result<Vec<CaseId>, Failure> {
         let unreadable = |error: std::io::Error| {
             Failure::usage(format!("the cases in `{}` can't be listed", self.directory.display()))
@@ -133,7 +135,7 @@ impl<'a> Store<'a> {
         self.read(id, None)
     }
 
-    /// Reads a case that is to be changed, and keeps others from changing it.
+    /// Locks and reads a case.
     pub(in crate::commands) fn open_to_change(&self, id: &CaseId) -> Result<Stored, Failure> {
         let directory = self.path(id);
         if !directory.join(CASE).exists() {
@@ -146,7 +148,7 @@ impl<'a> Store<'a> {
         self.read(id, Some(lock))
     }
 
-    /// Writes a new case, as a whole or not at all.
+    /// Writes a new case atomically.
     pub(in crate::commands) fn create(
         &self,
         case: &Case,
@@ -174,12 +176,12 @@ impl<'a> Store<'a> {
             .map_err(|error| unwritable(&error))?;
         files::write(&unfinished.path().join(CASE), text.as_bytes())?;
         files::write(&unfinished.path().join(TIMELINE), timeline.text().as_bytes())?;
-        // Fails if somebody else was faster: a directory with something in it is not replaced.
+        // Fails if another process was faster: `rename` does not replace a non-empty directory.
         fs::rename(unfinished.path(), &target).map_err(|error| match error.kind() {
             ErrorKind::DirectoryNotEmpty | ErrorKind::AlreadyExists => self.existing(&case.id),
             _ => unwritable(&error),
         })?;
-        // It has moved away, and there is nothing left to remove.
+        // The directory was renamed, so there is nothing to clean up.
         let _ = unfinished.keep();
         sync(self.directory);
         Ok(Stored { directory: target, case: case.clone(), timeline, text, digest, lock: None })
@@ -210,7 +212,7 @@ impl<'a> Store<'a> {
     }
 }
 
-/// Makes names in a directory outlive a power cut, where the file system can do that.
+/// Syncs a directory so that its entries survive a power cut, if the file system supports that.
 fn sync(directory: &Path) {
     let _ = File::open(directory).and_then(|directory| directory.sync_all());
 }

@@ -1,4 +1,4 @@
-//! `suture channel add` and `reveal`: what a channel contains.
+//! `suture channel add` and `reveal`: stage content for the next publication.
 
 use std::path::Path;
 
@@ -31,26 +31,26 @@ struct Document {
 }
 
 pub(super) fn add(args: &AddArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let place = ChannelDir::new(&args.directory);
-    record::channel(act, &place);
+    let channel_dir = ChannelDir::new(&args.directory);
+    record::channel(act, &channel_dir);
     act.flag("embargo", args.embargo_until.is_some());
     act.flag("early", args.early);
     let added = match (&args.bundle, &args.policy) {
-        (Some(bundle), _) => add_bundle(args, &place, bundle, act)?,
-        (None, Some(policy)) => suture_channel::add_policy(&place, policy).map_err(|error| {
+        (Some(bundle), _) => add_bundle(args, &channel_dir, bundle, act)?,
+        (None, Some(policy)) => suture_channel::add_policy(&channel_dir, policy).map_err(|error| {
             failure(format!("`{}` was not put into the channel", policy.display()), &error)
         })?,
         (None, None) => return Err(Failure::usage("there is nothing to put into the channel")),
     };
     let Added { names, replaced } = added;
-    record::waiting(act, &place, &names, &replaced);
+    record::waiting(act, &channel_dir, &names, &replaced);
     answer(
         console,
         &Document { schema: 1, added: names, removed: replaced, embargo_until: args.embargo_until },
     )
 }
 
-fn add_bundle(args: &AddArgs, place: &ChannelDir, bundle: &Path, act: &Act) -> Result<Added, Failure> {
+fn add_bundle(args: &AddArgs, channel_dir: &ChannelDir, bundle: &Path, act: &Act) -> Result<Added, Failure> {
     let name = bundle.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let content = files::read_bundle(bundle)?;
     if !suture_bundle::begins_like_a_bundle(&content) {
@@ -69,9 +69,9 @@ fn add_bundle(args: &AddArgs, place: &ChannelDir, bundle: &Path, act: &Act) -> R
     let embargo = args.embargo_until.zip(recipients.as_ref());
     let embargo = embargo.map(|(until, recipients)| Embargo { until, recipients, early: args.early });
     let trust = trust_dir::find(args.trust.as_deref()).map(|found| trust_dir::read(&found)).transpose()?;
-    let place = &place.clone().believing(trust.map(|authority| authority.root));
+    let channel_dir = &channel_dir.clone().believing(trust.map(|authority| authority.root));
     if args.forget_unverifiable {
-        let dropped = suture_channel::forget_unverifiable(place, &content).map_err(|error| {
+        let dropped = suture_channel::forget_unverifiable(channel_dir, &content).map_err(|error| {
             failure(format!("nothing about `{}` was forgotten", bundle.display()), &error)
         })?;
         act.count("dropped", dropped.len());
@@ -80,7 +80,7 @@ fn add_bundle(args: &AddArgs, place: &ChannelDir, bundle: &Path, act: &Act) -> R
             Subject { id: None, digest, ..Subject::id("dropped", "") }
         }));
     }
-    suture_channel::add_bundle(place, &name, &content, statements.as_deref(), embargo.as_ref())
+    suture_channel::add_bundle(channel_dir, &name, &content, statements.as_deref(), embargo.as_ref())
         .map_err(|error| failure(format!("`{}` was not put into the channel", bundle.display()), &error))
 }
 
@@ -98,13 +98,13 @@ fn recipients(args: &AddArgs) -> Result<Option<Recipients>, Failure> {
 }
 
 pub(super) fn reveal(args: &RevealArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let place = ChannelDir::new(&args.directory);
-    record::channel(act, &place);
+    let channel_dir = ChannelDir::new(&args.directory);
+    record::channel(act, &channel_dir);
     act.flag("early", args.early);
-    let revealed = suture_channel::reveal(&place, &args.name, args.early, Timestamp::now())
+    let revealed = suture_channel::reveal(&channel_dir, &args.name, args.early, Timestamp::now())
         .map_err(|error| failure(format!("`{}` was not revealed", args.name), &error))?;
     let removed = vec![format!("sealed.{}", revealed.opaque)];
-    record::waiting(act, &place, &revealed.names, &removed);
+    record::waiting(act, &channel_dir, &revealed.names, &removed);
     answer(console, &Document { schema: 1, added: revealed.names, removed, embargo_until: None })
 }
 

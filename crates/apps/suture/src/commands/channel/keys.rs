@@ -13,21 +13,21 @@ use super::failure;
 use crate::args::channel::{RoleKeyArgs, SigningArgs};
 
 /// The private keys to sign with.
-pub(super) struct Signers(Vec<TracerThread>);
+pub(super) struct Signers(Vec<TrackedSigner>);
 
-/// One of them, as a channel wants it.
-struct TracerThread {
+/// Adapts a private key to [`RoleSigner`], and tracks whether it was used.
+struct TrackedSigner {
     signer: BoxedSigner,
     has_signed: Cell<bool>,
 }
 
 impl Signers {
-    /// Those that are named to sign.
+    /// Loads the keys of `--key` and `--agent`.
     pub(super) fn read(args: &SigningArgs) -> Result<Self, Failure> {
         Self::of(&args.key, args)
     }
 
-    /// Those of root that are private keys, and those that are named to sign.
+    /// Like [`Self::read`], and adds each `--root-key` that is a private key.
     pub(super) fn with_root(roles: &RoleKeyArgs, args: &SigningArgs) -> Result<Self, Failure> {
         let mut files = Vec::new();
         for path in &roles.root_key {
@@ -44,22 +44,22 @@ impl Signers {
         let source = named.unwrap_or_else(signer::passphrase_source);
         let files = files.iter().map(|path| signer::from_file(path, &source));
         let agents = args.agent.iter().map(|asked| signer::from_agent(asked));
-        let hand = |signer| TracerThread { signer, has_signed: Cell::new(false) };
-        files.chain(agents).map(|signer| signer.map(hand)).collect::<Result<_, _>>().map(Self)
+        let tracked = |signer| TrackedSigner { signer, has_signed: Cell::new(false) };
+        files.chain(agents).map(|signer| signer.map(tracked)).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Fingerprints of those that have signed something.
+    /// The fingerprints of the keys that were used.
     pub(super) fn that_signed(&self) -> impl Iterator<Item = String> {
-        let signed = self.0.iter().filter(|hand| hand.has_signed.get());
-        signed.map(|hand| hand.signer.public_key().id().to_string())
+        let signed = self.0.iter().filter(|tracked| tracked.has_signed.get());
+        signed.map(|tracked| tracked.signer.public_key().id().to_string())
     }
 
     pub(super) fn as_dyn(&self) -> Vec<&dyn RoleSigner> {
-        self.0.iter().map(|hand| -> &dyn RoleSigner { hand }).collect()
+        self.0.iter().map(|tracked| -> &dyn RoleSigner { tracked }).collect()
     }
 }
 
-impl RoleSigner for TracerThread {
+impl RoleSigner for TrackedSigner {
     fn public(&self) -> PublicKey {
         PublicKey::from_bytes(*self.signer.public_key().as_bytes())
     }
@@ -71,12 +71,12 @@ impl RoleSigner for TracerThread {
     }
 }
 
-/// The time of what is signed.
+/// The signing time: `--at`, or else now.
 pub(super) fn time(args: &SigningArgs) -> Timestamp {
     args.at.unwrap_or_else(Timestamp::now)
 }
 
-/// The keys that are named for roles, as far as any are.
+/// The keys and threshold of each role for which keys were given.
 pub(super) fn roles(args: &RoleKeyArgs) -> Result<Vec<(Role, Keys)>, Failure> {
     let majority = args.root_key.len() as u64 / 2 + 1;
     let rows = [

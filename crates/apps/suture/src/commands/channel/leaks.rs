@@ -1,7 +1,8 @@
-//! Nothing that becomes public gives away what is under embargo.
+//! Searches a pending publication for traces of embargoed bundles.
 //!
-//! A channel keeps what is under embargo in the clear, beside what it shows, until the embargo is over; that is where the secrets come
-//! from, so that nobody has to remember to name them, whether the bundle is still in the channel or not.
+//! A channel keeps a private plaintext copy of each embargoed bundle until the embargo ends, even
+//! if the bundle is removed. The search terms come from these copies, so nobody has to remember to
+//! list them.
 
 use suture_advisory::leak::{Closed, Finding, Findings, Secrets, Watch};
 use suture_authorization::Patch;
@@ -10,44 +11,44 @@ use suture_channel::{Bundle, ChannelError, News};
 use suture_host::Failure;
 
 use super::failure;
-use super::gate::{self, Gate};
-use crate::commands::leak_check::place_of;
+use super::publish_checks::{self, PublishChecks};
+use crate::commands::leak_check::location_of;
 use crate::commands::secrets;
 
-/// So many findings are named in a refusal.
+/// The most findings listed in a refusal.
 const FINDINGS_SHOWN_MAX: usize = 5;
 
-impl Gate<'_> {
-    /// Looks for every secret in everything that is new.
-    pub(super) fn refuse_leaks(&self, news: &News<'_>) -> Result<(), Failure> {
+impl PublishChecks<'_> {
+    /// Searches all new files for all secrets.
+    pub(super) fn refuse_leaks(&self, pending: &News<'_>) -> Result<(), Failure> {
         let unread = |error: ChannelError| failure("nothing was published", &error);
         let mut secrets = self.secrets()?;
-        for bundle in news.embargoes().map_err(unread)? {
+        for bundle in pending.embargoes().map_err(unread)? {
             let bundle = bundle.map_err(unread)?;
-            let patch = gate::read(&bundle)?;
+            let patch = publish_checks::read(&bundle)?;
             if self.secret_until(&patch, &bundle)?.is_some_and(|until| until > self.moment()) {
                 self.secrets_of(&patch, &bundle, &mut secrets)?;
             } else {
-                news.is_over(&bundle);
+                pending.is_over(&bundle);
             }
         }
         let watch = Watch::new(&secrets).map_err(|why| {
             Failure::usage("nothing was published").why(&why).help("let some of the embargoes end first")
         })?;
         let mut found = Findings::default();
-        for target in news.names {
+        for target in pending.names {
             let is_sealed = matches!(Kind::parse(target), Ok(Kind::Sealed(_)));
-            let content = if is_sealed { Vec::new() } else { news.content(target).map_err(unread)? };
+            let content = if is_sealed { Vec::new() } else { pending.content(target).map_err(unread)? };
             watch.look(target, &content, &mut found);
         }
         match found.closed.first() {
-            _ if found.count > 0 => Err(leaking(&found, news)),
-            Some(closed) if !watch.is_empty() => Err(not_seen(closed)),
+            _ if found.count > 0 => Err(leaking(&found, pending)),
+            Some(closed) if !watch.is_empty() => Err(unsearchable(closed)),
             _ => Ok(()),
         }
     }
 
-    /// What was named on the command line.
+    /// The secrets and allowed terms from the command line.
     fn secrets(&self) -> Result<Secrets, Failure> {
         let known = self.args.known.iter().map(ToString::to_string).collect();
         let mut secrets = Secrets { known, ..Secrets::default() };
@@ -57,7 +58,7 @@ impl Gate<'_> {
         Ok(secrets)
     }
 
-    /// What a bundle under embargo says, and its case.
+    /// Adds the secrets of an embargoed bundle and of its case.
     fn secrets_of(&self, patch: &Patch, bundle: &Bundle, secrets: &mut Secrets) -> Result<(), Failure> {
         secrets.more.push(bundle.name.clone());
         secrets.titles.extend(patch.title.clone());
@@ -71,27 +72,27 @@ impl Gate<'_> {
     }
 }
 
-/// While something is under embargo, nothing is published that nobody can look into.
-fn not_seen(closed: &Closed) -> Failure {
+/// The refusal for a file that can't be searched while an embargo holds.
+fn unsearchable(closed: &Closed) -> Failure {
     Failure::refused("a new file in the channel can't be searched for traces of bundles under embargo")
         .with_code("closed")
-        .why(&format!("{}: {}", place_of(closed), closed.kind))
+        .why(&format!("{}: {}", location_of(closed), closed.kind))
         .help("take it out and add it again unpacked or as text, or wait for the end of the embargo; nothing was published")
 }
 
-fn leaking(found: &Findings, news: &News<'_>) -> Failure {
-    let place = |finding: &Finding| match finding.line {
+fn leaking(found: &Findings, pending: &News<'_>) -> Failure {
+    let location = |finding: &Finding| match finding.line {
         0 => format!("{} (its name)", finding.file),
         line => format!("{}:{line}", finding.file),
     };
     let shown = found.findings.iter().take(FINDINGS_SHOWN_MAX);
     let mut lines: Vec<String> = shown
-        .map(|finding| format!("{}: `{}` {}", place(finding), finding.term, finding.why.words()))
+        .map(|finding| format!("{}: `{}` {}", location(finding), finding.term, finding.why.words()))
         .collect();
     if found.count > lines.len() {
         lines.push(format!("and {} more", found.count - lines.len()));
     }
-    lines.extend(held_back(found, news).map(|bundle| {
+    lines.extend(held_back(found, pending).map(|bundle| {
         format!("`{bundle}` is public, and until this is settled nodes are not told what was said about it, such as a refusal")
     }));
     Failure::refused("the new files in the channel reveal a bundle under embargo")
@@ -102,10 +103,10 @@ fn leaking(found: &Findings, news: &News<'_>) -> Failure {
         )
 }
 
-/// A public bundle about which something new was said that waits for this.
-fn held_back<'a>(found: &'a Findings, news: &News<'_>) -> Option<&'a str> {
+/// Finds a public bundle whose new statements are blocked by a finding.
+fn held_back<'a>(found: &'a Findings, pending: &News<'_>) -> Option<&'a str> {
     let targets = found.findings.iter().filter_map(|finding| finding.file.strip_suffix(STATEMENTS));
     targets
-        .filter(|target| !news.names.iter().any(|name| name == target))
+        .filter(|target| !pending.names.iter().any(|name| name == target))
         .find_map(|target| target.strip_prefix("bundle."))
 }

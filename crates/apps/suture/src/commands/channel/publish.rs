@@ -6,8 +6,8 @@ use suture_channel::{ChannelDir, ChannelError, News, Role, Scope};
 use suture_host::Failure;
 use suture_host::audit::Act;
 
-use super::gate::Gate;
 use super::keys::{self, Signers};
+use super::publish_checks::PublishChecks;
 use super::{failure, record};
 use crate::args::channel::{PublishArgs, RefreshArgs};
 use crate::console::Console;
@@ -21,7 +21,7 @@ struct Document {
     added: Vec<String>,
     /// Names that are gone.
     removed: Vec<String>,
-    /// What could not be done once it was public, and what to do about it.
+    /// Cleanup steps that failed after the publication, with advice.
     left: Vec<String>,
 }
 
@@ -34,10 +34,10 @@ struct RoleDocument {
 
 /// Why nothing was published.
 enum Stop {
-    /// It can't be.
+    /// The channel operation failed.
     Channel(ChannelError),
-    /// It must not be.
-    Gate(Failure),
+    /// A publish check refused.
+    PublishChecks(Failure),
 }
 
 impl From<ChannelError> for Stop {
@@ -50,20 +50,20 @@ impl Stop {
     fn into_failure(self) -> Failure {
         match self {
             Self::Channel(error) => failure("nothing was published", &error),
-            Self::Gate(failure) => failure,
+            Self::PublishChecks(failure) => failure,
         }
     }
 }
 
 pub(super) fn publish(args: &PublishArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let signers = Signers::read(&args.signing)?;
-    let gate = Gate::open(&args.gate, &signers.as_dyn(), console)?;
-    let agreed = |news: &News<'_>| gate.check(news).map_err(Stop::Gate);
-    let place = ChannelDir::new(&args.directory).believing(gate.root());
-    run(&place, Scope::Content, &signers, keys::time(&args.signing), agreed, act, console)
+    let publish_checks = PublishChecks::open(&args.gate, &signers.as_dyn(), console)?;
+    let check = |pending: &News<'_>| publish_checks.check(pending).map_err(Stop::PublishChecks);
+    let channel_dir = ChannelDir::new(&args.directory).believing(publish_checks.root());
+    run(&channel_dir, Scope::Content, &signers, keys::time(&args.signing), check, act, console)
 }
 
-/// Nothing that was not public before becomes so.
+/// Renews signatures. No new content becomes public, so the publish checks are skipped.
 pub(super) fn refresh(args: &RefreshArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let signers = Signers::read(&args.signing)?;
     run(
@@ -78,24 +78,24 @@ pub(super) fn refresh(args: &RefreshArgs, act: &Act, console: &Console) -> Resul
 }
 
 fn run(
-    place: &ChannelDir,
+    channel_dir: &ChannelDir,
     scope: Scope,
     signers: &Signers,
     now: Timestamp,
-    agreed: impl FnOnce(&News<'_>) -> Result<(), Stop>,
+    check: impl FnOnce(&News<'_>) -> Result<(), Stop>,
     act: &Act,
     console: &Console,
 ) -> Result<Exit, Failure> {
-    record::channel(act, place);
-    let published = suture_channel::publish_if(place, scope, &signers.as_dyn(), now, agreed);
+    record::channel(act, channel_dir);
+    let published = suture_channel::publish_if(channel_dir, scope, &signers.as_dyn(), now, check);
     record::keys(act, signers);
     if let Err(Stop::Channel(ChannelError::HalfPublished { root, .. })) = &published {
         record::root(act, root);
     }
     let published = published.map_err(Stop::into_failure)?;
-    record::channel(act, place);
-    record::newest(act, place);
-    record::published(act, place, &published.added, &published.removed);
+    record::channel(act, channel_dir);
+    record::newest(act, channel_dir);
+    record::published(act, channel_dir, &published.added, &published.removed);
     if !published.left.is_empty() {
         act.ends("unfinished");
     }

@@ -1,4 +1,4 @@
-//! `suture channel remove`: what is to be in a channel no more.
+//! `suture channel remove`: removes a bundle or an unpublished trust policy.
 
 use jiff::Timestamp;
 use serde::Serialize;
@@ -15,15 +15,15 @@ use crate::exit::Exit;
 #[derive(Serialize)]
 struct Document {
     schema: u32,
-    /// Names in the channel of what was taken out.
+    /// The names of the removed targets.
     removed: Vec<String>,
-    /// Those of them under which something is public until the next publication.
+    /// The removed targets that stay public until the next publication.
     public_until_published: Vec<String>,
-    /// Those whose file is served although it is no longer listed, since it was public once.
+    /// The removed targets that are no longer listed, but still served from an earlier publication.
     served: Vec<String>,
-    /// Embargoes that hold all the same.
+    /// Embargoes that still hold.
     held: Vec<HeldDocument>,
-    /// Names in the channel of those that ended.
+    /// The target names of the embargoes that ended.
     ended: Vec<String>,
 }
 
@@ -35,13 +35,13 @@ struct HeldDocument {
 }
 
 pub(super) fn run(args: &RemoveArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let place = ChannelDir::new(&args.directory);
-    record::channel(act, &place);
+    let channel_dir = ChannelDir::new(&args.directory);
+    record::channel(act, &channel_dir);
     act.flag("early", args.early);
     let taken = match &args.name {
-        Some(name) => suture_channel::remove(&place, name, args.early)
+        Some(name) => suture_channel::remove(&channel_dir, name, args.early)
             .map_err(|error| failure(format!("`{}` was not taken out", name.escape_debug()), &error))?,
-        None => suture_channel::remove_policy(&place)
+        None => suture_channel::remove_policy(&channel_dir)
             .map(|files| Taken { files, ..Taken::default() })
             .map_err(|error| failure("the trust policy was not taken out", &error))?,
     };

@@ -1,4 +1,4 @@
-//! `suture channel init` and `rotate`: whose keys count.
+//! `suture channel init` and `rotate`: set and replace the keys of the roles.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::exit::Exit;
 #[derive(Serialize)]
 struct Document {
     schema: u32,
-    /// Version of the root that waits; 0 if none does.
+    /// Version of the pending root; 0 if there is none.
     root: u64,
     /// Whether it has all its signatures.
     complete: bool,
@@ -38,29 +38,29 @@ pub(super) fn init(args: &InitArgs, act: &Act, console: &Console) -> Result<Exit
     }
     let founding = Founding { lifetimes, keys: keys::roles(&args.roles)?.into_iter().collect() };
     let signers = Signers::with_root(&args.roles, &args.signing)?;
-    let place = ChannelDir::new(&args.directory);
-    let state = suture_channel::init(&place, &founding, &signers.as_dyn(), keys::time(&args.signing));
+    let channel_dir = ChannelDir::new(&args.directory);
+    let state = suture_channel::init(&channel_dir, &founding, &signers.as_dyn(), keys::time(&args.signing));
     record::keys(act, &signers);
     let state = state
         .map_err(|error| failure(format!("no channel was made in `{}`", args.directory.display()), &error))?;
-    record::pending_root(act, &place);
-    answer(console, state, &place)
+    record::pending_root(act, &channel_dir);
+    answer(console, state, &channel_dir)
 }
 
 pub(super) fn rotate(args: &RotateArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let named: BTreeMap<_, _> = keys::roles(&args.roles)?.into_iter().collect();
     let signers = Signers::with_root(&args.roles, &args.signing)?;
-    let place = ChannelDir::new(&args.directory);
+    let channel_dir = ChannelDir::new(&args.directory);
     let rotation = Rotation { keys: named, renew: args.renew };
-    record::channel(act, &place);
-    let state = suture_channel::rotate(&place, &rotation, &signers.as_dyn(), keys::time(&args.signing));
+    record::channel(act, &channel_dir);
+    let state = suture_channel::rotate(&channel_dir, &rotation, &signers.as_dyn(), keys::time(&args.signing));
     record::keys(act, &signers);
     let state = state.map_err(|error| failure("no key was changed", &error))?;
-    record::pending_root(act, &place);
-    answer(console, state, &place)
+    record::pending_root(act, &channel_dir);
+    answer(console, state, &channel_dir)
 }
 
-fn answer(console: &Console, state: RootState, place: &ChannelDir) -> Result<Exit, Failure> {
+fn answer(console: &Console, state: RootState, channel_dir: &ChannelDir) -> Result<Exit, Failure> {
     let complete = state.is_complete();
     let missing = state.missing.into_iter().filter(|(count, _)| *count > 0);
     let document = Document {
@@ -69,16 +69,17 @@ fn answer(console: &Console, state: RootState, place: &ChannelDir) -> Result<Exi
         complete,
         missing: missing.map(|(count, of)| Missing { count, of }).collect(),
     };
-    console.answer(&document, |_| text(&document, place))?;
+    console.answer(&document, |_| text(&document, channel_dir))?;
     Ok(Exit::Done)
 }
 
-fn text(document: &Document, place: &ChannelDir) -> String {
+fn text(document: &Document, channel_dir: &ChannelDir) -> String {
     if document.root == 0 {
         return "the patch team's keys change with the next `suture channel publish`, which targets must sign\n"
             .to_owned();
     }
-    let mut text = format!("version {} of root waits in {}\n", document.root, place.pending_root().display());
+    let mut text =
+        format!("version {} of root waits in {}\n", document.root, channel_dir.pending_root().display());
     for missing in &document.missing {
         let what = if missing.count == 1 { "signature is" } else { "signatures are" };
         let line = format!("  {} more {what} needed, by: {}\n", missing.count, missing.of.join(", "));

@@ -17,11 +17,11 @@ use suture_channel::limits::ROOT_LEN_MAX;
 struct Document {
     schema: u32,
     roles: Vec<RoleDocument>,
-    /// Version of the root that waits, and whether it has all its signatures; `null` if none does.
+    /// The pending root; `null` if there is none.
     pending_root: Option<Pending>,
     targets: Vec<TargetDocument>,
     embargo: Vec<EmbargoDocument>,
-    /// Of what under embargo nobody here can say what it is.
+    /// Encrypted targets whose embargo record is missing or unusable.
     unknown: Vec<UnknownDocument>,
 }
 
@@ -46,7 +46,7 @@ struct Pending {
 #[derive(Serialize)]
 struct TargetDocument {
     name: String,
-    /// `public`, `new` with the next publication, or `goes` with it.
+    /// `public`, or `new` or `goes` if the next publication adds or removes it.
     state: &'static str,
     length: Option<u64>,
     sha256: Option<String>,
@@ -54,20 +54,20 @@ struct TargetDocument {
 
 #[derive(Serialize)]
 struct EmbargoDocument {
-    /// The name that the world sees.
+    /// The random public name.
     opaque: String,
     name: String,
     until: Timestamp,
     /// Whether the disclosure time has come.
     due: bool,
     recipients: usize,
-    /// Whether the next publication contains it; what was taken out stays secret all the same.
+    /// Whether the next publication contains it. A removed bundle stays under embargo.
     in_channel: bool,
 }
 
 #[derive(Serialize)]
 struct UnknownDocument {
-    /// The name that the world sees.
+    /// The random public name.
     opaque: String,
     why: String,
 }
@@ -153,7 +153,7 @@ fn text(document: &Document, unpublished: &str, look: &Look) -> String {
     }
     for embargo in &document.embargo {
         let until = format!("until {}{}", embargo.until, if embargo.due { ", which is over" } else { "" });
-        let place = if embargo.in_channel {
+        let location = if embargo.in_channel {
             format!("for {}", embargo.recipients)
         } else {
             "which was taken out".to_owned()
@@ -161,7 +161,7 @@ fn text(document: &Document, unpublished: &str, look: &Look) -> String {
         rows.push(vec![
             cell("embargo".to_owned(), Tone::Plain),
             cell(embargo.name.clone(), Tone::Strong),
-            cell(format!("{until}; sealed.{}, {place}", embargo.opaque), Tone::Faint),
+            cell(format!("{until}; sealed.{}, {location}", embargo.opaque), Tone::Faint),
         ]);
     }
     for unknown in &document.unknown {

@@ -15,7 +15,7 @@ pub(in crate::commands) struct Record {
     /// The two builds.
     #[serde(flatten)]
     pub(in crate::commands) builds: Provenance,
-    /// What was decided about their comparison: [`crate::args::ComparisonArgs::choices`].
+    /// The comparison options: [`crate::args::ComparisonArgs::choices`].
     #[serde(default)]
     pub(in crate::commands) choices: Vec<String>,
     /// SHA-256 of the file of critical marks; empty if there is none.
@@ -48,7 +48,7 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<BTreeMap<String, Origin>, Failur
 }
 
 impl Record {
-    /// The same in the words of a dossier.
+    /// Converts the record to the dossier's form.
     pub(in crate::commands) fn origin(self) -> Origin {
         let Self { builds, choices, critical_sha256 } = self;
         Origin {

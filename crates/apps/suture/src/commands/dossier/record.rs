@@ -1,4 +1,4 @@
-//! What a dossier takes from the record of its case.
+//! Extracts the facts for a dossier from its case record.
 
 use std::path::Path;
 

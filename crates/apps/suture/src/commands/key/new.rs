@@ -1,4 +1,4 @@
-//! `suture key new`: a key for somebody.
+//! `suture key new`: generates a signing key.
 
 use std::io::ErrorKind;
 
@@ -20,7 +20,7 @@ use crate::exit::Exit;
 struct Document {
     schema: u32,
     id: String,
-    /// The line of the public key, as it stands in a trust root.
+    /// The public key, in the form used in a trust root.
     public: String,
     file: String,
     public_file: String,
@@ -89,7 +89,7 @@ fn text(document: &Document, look: &Look) -> String {
     page.finish()
 }
 
-/// What makes the key trusted, for a year from today on.
+/// The `root.toml` entry that trusts the key for a year from today.
 fn table(public: &str) -> [String; 4] {
     let today = jiff::Zoned::now().with_time_zone(jiff::tz::TimeZone::UTC);
     let end = today.checked_add(1.year()).unwrap_or_else(|_| today.clone());

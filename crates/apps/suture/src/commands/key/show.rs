@@ -1,4 +1,4 @@
-//! `suture key show`: the name of a key, and whether a trust root believes it.
+//! `suture key show`: prints a key's fingerprint, and whether a trust root accepts it.
 
 use std::path::Path;
 
@@ -27,7 +27,7 @@ struct Key {
     kind: &'static str,
     comment: String,
     public: String,
-    /// What the trust root says; `null` if none was asked.
+    /// The key's status in the trust root; `null` if none was given.
     trust: Option<Trust>,
 }
 
@@ -125,7 +125,7 @@ fn text(document: &Document, look: &Look) -> String {
     page.finish()
 }
 
-/// What the trust root says, as one sentence.
+/// Describes the key's status in one sentence.
 fn judged(trust: &Trust) -> String {
     let (Some(principal), Some(team)) = (&trust.principal, &trust.team) else {
         return "unknown to the trust root".to_owned();

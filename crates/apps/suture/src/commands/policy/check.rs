@@ -1,4 +1,4 @@
-//! `suture policy check BUNDLE`: the question of `apply`, asked without touching anything.
+//! `suture policy check BUNDLE`: authorizes a patch as `apply` does, without applying it.
 
 use jiff::Timestamp;
 use suture_authorization::Use;
@@ -28,7 +28,7 @@ pub(super) fn run(args: &PolicyCheckArgs, act: &Act, console: &Console) -> Resul
     act.flag("dark", args.dark);
     freshness::require(&directory, &args.file)?;
     let case = permission::case_of(&patch, terms(&args.trust).case)?;
-    // A key that can't sign is told before the question is asked.
+    // Report an unusable key before the policy is evaluated.
     let key = summary::signer(args, &authority)?;
     let wanted = Use::Run { dark: args.dark };
     let statements = StatementFile::of(&args.file, args.statements.as_deref());
@@ -42,6 +42,6 @@ pub(super) fn run(args: &PolicyCheckArgs, act: &Act, console: &Console) -> Resul
         .with_rejected(&authorization.verified.rejected)
         .with_left_out(authorization.left_out)
         .with_absent(statements.absent());
-    let strangers = authority.pack.unknown_names(&authority.principals(Timestamp::now()));
-    decision::answer(&about, &authorization.decision, &strangers, console)
+    let unknown_names = authority.pack.unknown_names(&authority.principals(Timestamp::now()));
+    decision::answer(&about, &authorization.decision, &unknown_names, console)
 }

@@ -1,7 +1,6 @@
-//! How a decision is shown: a table of what is asked, what is there, what is missing and who could give it.
+//! Prints a policy decision: a table of the requirements, who has met them, and who could.
 //!
-//! A function of plain values: `policy try` calls it with what a file says, `policy check` and `apply` with what they
-//! find in a bundle.
+//! It takes plain values, which `policy eval` reads from a file and `policy check` from a bundle.
 
 use std::str::FromStr as _;
 
@@ -23,28 +22,28 @@ use crate::exit::Exit;
 /// Most people that a cell of the table names.
 const PEOPLE_SHOWN_MAX: usize = 6;
 
-/// So much of a digest is shown.
+/// How many hex digits of a digest are shown.
 const DIGEST_DIGITS: usize = 12;
 
-/// What a decision is about, in words.
+/// The context that is printed with a decision.
 pub(super) struct About<'a> {
     /// `run`, `activate` or `publish`.
     action: &'static str,
     /// Such as `run it on cache-1`.
     what: String,
-    /// Of the patch.
+    /// The digest of the patch.
     digest: &'a str,
-    /// What led to the consensus class that was computed.
+    /// The reasons for the computed consensus class.
     because: Vec<String>,
-    /// Statements that were not even put to the rules, and why.
+    /// Statements rejected before the rules were evaluated, with the reason.
     rejected: Vec<String>,
-    /// Lines of strangers that were too many to be looked at.
+    /// How many lines by untrusted signers were skipped because there were too many.
     left_out: usize,
-    /// That there is no file of statements.
+    /// A note if the statements file is missing.
     absent: Option<String>,
-    /// Refusals that stand.
+    /// The refusals in force.
     refusals: &'a [Standing],
-    /// What was signed of it.
+    /// The signed verification summary.
     summary: Option<Signed>,
 }
 
@@ -54,25 +53,25 @@ struct Document<'a> {
     allowed: bool,
     action: &'a str,
     digest: &'a str,
-    /// The consensus class that counts.
+    /// The effective consensus class.
     class: Class,
-    /// What led to the class that was computed, one sentence each.
+    /// The reasons for the computed class, one sentence each.
     class_because: &'a [String],
-    /// What is asked: one entry for each rule, those that stop it first.
+    /// One requirement for each rule, blocking ones first.
     requirements: Vec<Line<'a>>,
-    /// Every rule that spoke, those that forbid first.
+    /// Every rule that matched, forbidding ones first.
     rules: &'a [Spoken],
-    /// Refusals that stand, and whether who refused can withdraw them.
+    /// The refusals in force, and whether their signers can withdraw them.
     refusals: &'a [Standing],
-    /// Whose refusals stand.
+    /// The signers of those refusals.
     refused_by: Vec<&'a str>,
     /// Statements that do not count by the rules.
     set_aside: Vec<Aside<'a>>,
-    /// Statements that are not genuine, or not of somebody in the trust root who may say it, and why.
+    /// Statements with a bad signature or an unauthorized signer, with the reason.
     rejected: &'a [String],
-    /// Lines of strangers that were too many to be looked at.
+    /// How many lines by untrusted signers were skipped because there were too many.
     left_out: usize,
-    /// That there is no file of statements.
+    /// A note if the statements file is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     absent: Option<&'a str>,
     /// Rules that could not be evaluated; each denies.
@@ -93,7 +92,7 @@ struct Line<'a> {
     statement: Option<Kind>,
     there: Vec<&'a str>,
     could: Vec<&'a str>,
-    /// Until when what is owed has to be there.
+    /// The deadline for a deferred statement.
     until: Option<String>,
 }
 
@@ -106,7 +105,7 @@ struct Aside<'a> {
 }
 
 impl<'a> About<'a> {
-    /// What is to happen with the patch that has this digest.
+    /// Describes the request `ask` for the patch with this digest.
     pub(super) fn new(ask: &RequestKind, digest: &'a str) -> Self {
         let what = match ask {
             RequestKind::Run { node, switch: Switch::On } => format!("run on {}", node.name),
@@ -129,12 +128,12 @@ impl<'a> About<'a> {
         }
     }
 
-    /// The same with what led to the consensus class that was computed.
+    /// Adds the reasons for the computed consensus class.
     pub(super) fn with_class_because(self, because: Vec<String>) -> Self {
         Self { because, ..self }
     }
 
-    /// The same with the statements that were not even put to the rules.
+    /// Adds the statements that were rejected before the rules were evaluated.
     pub(super) fn with_rejected(self, rejected: &[Rejected]) -> Self {
         let line = |rejected: &Rejected| {
             let by = rejected.principal.as_deref().unwrap_or("somebody");
@@ -144,22 +143,22 @@ impl<'a> About<'a> {
         Self { rejected: rejected.iter().map(line).collect(), ..self }
     }
 
-    /// The same with how many lines of strangers were left out.
+    /// Adds the number of skipped lines by untrusted signers.
     pub(super) fn with_left_out(self, left_out: usize) -> Self {
         Self { left_out, ..self }
     }
 
-    /// The same with that there is no file of statements, if so.
+    /// Adds the note that the statements file is missing.
     pub(super) fn with_absent(self, absent: Option<String>) -> Self {
         Self { absent, ..self }
     }
 
-    /// The same with the refusals that stand.
+    /// Adds the refusals in force.
     pub(super) fn with_refusals(self, refusals: &'a [Standing]) -> Self {
         Self { refusals, ..self }
     }
 
-    /// The same with the summary that was signed.
+    /// Adds the signed verification summary.
     pub(super) fn with_summary(self, summary: Option<Signed>) -> Self {
         Self { summary, ..self }
     }
@@ -169,14 +168,16 @@ impl<'a> About<'a> {
 pub(super) fn answer(
     about: &About<'_>,
     decision: &Decision,
-    strangers: &[UnknownName],
+    unknown_names: &[UnknownName],
     console: &Console,
 ) -> Result<Exit, Failure> {
-    console.answer(&document(about, decision, strangers), |look| text(about, decision, strangers, look))?;
+    console.answer(&document(about, decision, unknown_names), |look| {
+        text(about, decision, unknown_names, look)
+    })?;
     Ok(if decision.allowed { Exit::Done } else { Exit::PolicyRefused })
 }
 
-fn document<'a>(about: &'a About<'_>, decision: &'a Decision, strangers: &[UnknownName]) -> Document<'a> {
+fn document<'a>(about: &'a About<'_>, decision: &'a Decision, unknown_names: &[UnknownName]) -> Document<'a> {
     Document {
         schema: 1,
         allowed: decision.allowed,
@@ -193,7 +194,7 @@ fn document<'a>(about: &'a About<'_>, decision: &'a Decision, strangers: &[Unkno
         left_out: about.left_out,
         absent: about.absent.as_deref(),
         failed: &decision.failed,
-        strangers: strangers.iter().map(stranger).collect(),
+        strangers: unknown_names.iter().map(unknown_name).collect(),
         summary: about.summary.as_ref(),
     }
 }
@@ -218,11 +219,11 @@ fn aside(aside: &SetAside) -> Aside<'_> {
     Aside { by: &aside.by, kind: aside.kind, at: aside.at.to_string(), why: aside.why.to_string() }
 }
 
-fn stranger(stranger: &UnknownName) -> String {
-    format!("{}::\"{}\"", stranger.what, stranger.name)
+fn unknown_name(unknown_name: &UnknownName) -> String {
+    format!("{}::\"{}\"", unknown_name.what, unknown_name.name)
 }
 
-fn text(about: &About<'_>, decision: &Decision, strangers: &[UnknownName], look: &Look) -> String {
+fn text(about: &About<'_>, decision: &Decision, unknown_names: &[UnknownName], look: &Look) -> String {
     let mut page = Page::new(*look);
     let verdict = if decision.allowed { "may" } else { "may not" };
     let digest: String = about.digest.chars().take(DIGEST_DIGITS).collect();
@@ -275,11 +276,11 @@ fn text(about: &About<'_>, decision: &Decision, strangers: &[UnknownName], look:
         );
         page.prose(0, "note:", Tone::Warn, &words);
     }
-    // A role that there is, and that nobody has yet, is no slip of the pen.
-    let slips = strangers
+    // A valid role that nobody holds yet is not a typo.
+    let typos = unknown_names
         .iter()
-        .filter(|stranger| stranger.what != "Role" || Role::from_str(&stranger.name).is_err());
-    let names: Vec<_> = slips.map(stranger).collect();
+        .filter(|unknown_name| unknown_name.what != "Role" || Role::from_str(&unknown_name.name).is_err());
+    let names: Vec<_> = typos.map(unknown_name).collect();
     if !names.is_empty() {
         page.gap();
         let words = format!("rules name {}, which the trust root does not have", names.join(", "));

@@ -16,9 +16,9 @@ struct Document<'a> {
     passed: usize,
     failed: usize,
     cases: Vec<Case<'a>>,
-    /// Rules that no case makes speak.
+    /// Rules that match in no example.
     never_spoke: &'a [String],
-    /// Rules with conditions that no case about them lets be silent.
+    /// Conditional rules that match in every example that they apply to.
     never_silent: &'a [String],
 }
 

@@ -15,7 +15,7 @@ const FILES_MAX: usize = 1_000;
 
 /// A pack and where it comes from.
 pub(super) struct Loaded {
-    /// For people.
+    /// The name used in messages.
     pub(super) name: String,
     pub(super) pack: Pack,
 }
@@ -72,7 +72,7 @@ fn unusable(what: &str, error: &suture_policy::PackError) -> Failure {
     Failure::usage(format!("{what} can't be used")).why(error).help(error.help.clone())
 }
 
-/// Name and text of each file with this ending, by name.
+/// Reads the name and text of each file with this extension, sorted by name.
 fn read_all(directory: &Path, ending: &str) -> Result<Vec<(String, String)>, Failure> {
     let failure = || {
         Failure::usage(format!("the directory `{}` can't be read", directory.display())).help(

@@ -1,4 +1,5 @@
-//! How a route is shown: which, by when, with whom, and what was said of the others.
+//! Prints a route decision: the route, its due date, the roles to fill, and the rules for each
+//! route.
 
 use serde::Serialize;
 use suture_host::Failure;
@@ -13,7 +14,7 @@ struct Document<'a> {
     schema: u32,
     #[serde(flatten)]
     decision: &'a RouteDecision,
-    /// What nobody has said of what the rules ask for, and is taken for so.
+    /// Facts that the rules need and that had to be assumed.
     assumed: &'a [String],
 }
 

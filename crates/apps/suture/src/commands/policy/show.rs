@@ -13,23 +13,23 @@ use crate::exit::Exit;
 #[derive(Serialize)]
 struct Document<'a> {
     schema: u32,
-    rules: Vec<Entry<'a>>,
+    rules: Vec<RuleDocument<'a>>,
 }
 
 #[derive(Serialize)]
-struct Entry<'a> {
+struct RuleDocument<'a> {
     id: &'a str,
     /// `permit` or `forbid`.
     effect: &'static str,
     says: &'a str,
-    /// What is missing when it forbids.
+    /// The requirement that is unmet when the rule forbids.
     needs: Option<&'a str>,
-    /// The statement that would silence it.
+    /// The statement that would meet the requirement.
     cure: Option<&'static str>,
     /// How soon after its opening a case is due.
     within_s: Option<i64>,
     roles: &'a [String],
-    /// What it is about; empty for everything.
+    /// The actions that it applies to; empty for all.
     actions: &'a [String],
     file: &'a str,
     line: usize,
@@ -54,8 +54,8 @@ pub(super) fn run(args: &PolicyShowArgs, console: &Console) -> Result<Exit, Fail
     Ok(Exit::Done)
 }
 
-fn entry(rule: &Rule) -> Entry<'_> {
-    Entry {
+fn entry(rule: &Rule) -> RuleDocument<'_> {
+    RuleDocument {
         id: &rule.id,
         effect: effect(rule),
         says: &rule.says,

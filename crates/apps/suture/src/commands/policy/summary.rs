@@ -1,7 +1,8 @@
-//! "This bundle passed", signed so that it can be published before anything about the fix is.
+//! Signs a verification summary ("this bundle passed") that can be published while the fix is
+//! secret.
 //!
-//! All that goes into it is digests, a time, and two URIs that say nothing of the bundle. Its file is one of its own, since the
-//! statements beside the bundle are not for everybody yet.
+//! It contains only digests, a time, and two URIs that reveal nothing about the bundle. It has its
+//! own file, because the bundle's other statements are not public yet.
 
 use jiff::Timestamp;
 use serde::Serialize;
@@ -27,7 +28,7 @@ pub(super) struct Signed {
     policy: String,
 }
 
-/// The key that signs. One whose word would not count here is refused: it would be published in vain.
+/// Loads the signing key. Refuses a key that the trust root does not allow to sign summaries.
 pub(super) fn signer(args: &PolicyCheckArgs, authority: &Authority) -> Result<Option<BoxedSigner>, Failure> {
     let signer = signer::named(args.signer.key.as_deref(), args.signer.agent.as_deref())?;
     if signer.is_some() && !args.summary {
@@ -71,7 +72,7 @@ pub(super) fn sign(
         .map_err(|error| {
             Failure::usage("no summary can be made").why(&error).help("give another --verifier")
         })?;
-    // What the bundle's file is called may tell what is in it.
+    // Omit the bundle's file name, which may reveal the fix.
     let subject = Subject { name: String::new(), digest: patch.digest };
     let statement = Statement { subjects: vec![subject], predicate: Predicate::Passed(summary) };
     let envelope = sign::sign(&statement, signer)?;
@@ -82,7 +83,7 @@ pub(super) fn sign(
     Ok(Signed { file: file.display().to_string(), id, key, verifier, policy })
 }
 
-/// A scheme, a colon, and something behind it without spaces (RFC 3986).
+/// Whether `text` is a scheme, a colon, and a non-empty rest without spaces (RFC 3986).
 fn is_uri(text: &str) -> bool {
     let Some((scheme, rest)) = text.split_once(':') else { return false };
     let is_scheme = scheme.starts_with(|c: char| c.is_ascii_alphabetic())

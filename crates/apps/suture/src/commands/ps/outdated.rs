@@ -1,4 +1,4 @@
-//! `suture ps --outdated`: what runs although there is something newer.
+//! `suture ps --outdated`: finds running code for which a newer package version exists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -11,7 +11,7 @@ use suture_host::operation::applied::PatchState;
 
 use super::Process;
 
-/// What the kernel writes behind the path of a file that is no longer there by that name.
+/// The suffix that the kernel adds to the path of a removed or replaced file.
 const DELETED: &str = " (deleted)";
 
 /// A program or a library of which there is a newer version.
@@ -21,20 +21,20 @@ pub(super) struct Outdated {
     package: String,
     /// The version that is on disk.
     version: String,
-    /// Whether the process still runs what was there before that.
+    /// Whether the process runs another build than the one on disk.
     replaced: bool,
     /// The version that an upgrade would install.
     waiting: Option<String>,
     /// Whether that is a security update.
     pub(super) security: bool,
-    /// The patches that are on in this file's code.
+    /// The enabled patches for this file.
     patches: Vec<String>,
     #[serde(skip)]
     is_program: bool,
 }
 
 impl Outdated {
-    /// What is newer, and what can be done without a restart.
+    /// Describes the update, and how to apply it without a restart.
     pub(super) fn text(&self, pid: i32) -> String {
         let Self { path, package, version, .. } = self;
         let what = match &self.waiting {
@@ -78,7 +78,7 @@ pub(super) fn mark(processes: &mut [Process]) -> Result<(), Failure> {
                 waiting: known.waiting.as_ref().map(|waiting| waiting.version.clone()),
                 security: known.waiting.as_ref().is_some_and(|waiting| waiting.is_security),
                 patches: patches.collect(),
-                // It comes first.
+                // The executable is listed first.
                 is_program: index == 0,
             };
             Some(outdated).filter(|outdated| replaced || outdated.waiting.is_some())
@@ -88,8 +88,8 @@ pub(super) fn mark(processes: &mut [Process]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Whether a process runs the packages of this system. A container has packages of its own. A daemon
-/// that has locked itself into a directory, as haproxy and postfix do, has not.
+/// Whether a process runs this system's packages. A container has its own. A chrooted daemon, such
+/// as haproxy or postfix, runs the system's.
 fn is_of_system(pid: i32) -> bool {
     let identity = |path: &Path| fs::metadata(path).map(|file| (file.dev(), file.ino())).ok();
     let root = PathBuf::from(format!("/proc/{pid}/root"));

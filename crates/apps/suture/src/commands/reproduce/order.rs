@@ -1,4 +1,4 @@
-//! What has to be built: the records in the dossier, each build once, with its fix.
+//! Plans the rebuilds from the dossier's build records: each distinct build once, with its fix.
 
 use std::path::{Path, PathBuf};
 
@@ -11,13 +11,13 @@ use suture_text::page::clean;
 use crate::args::ReproduceArgs;
 use crate::commands::dossier;
 
-/// One pair of builds, and the deltas that come of it.
+/// One pair of builds, and the deltas made from it.
 pub(super) struct Order<'a> {
-    /// The record of the first of the deltas; what decides the builds is the same in that of each.
+    /// The build record of the first delta. The others have the same build inputs.
     pub(super) origin: Origin,
     /// The fix.
     pub(super) patch: Vec<u8>,
-    /// What is made of the two builds, each by its own record.
+    /// The deltas to make from the two builds, each with its own record.
     pub(super) deltas: Vec<(&'a BundledDelta, Origin)>,
 }
 
@@ -116,7 +116,8 @@ impl<'p> Fixes<'p> {
         })
     }
 
-    /// Whoever names another fix than the one that is used would believe that it was.
+    /// Refuses a `--patch` that no build uses. The user would wrongly believe that this fix was
+    /// verified.
     fn check_used(&self, orders: &[Order<'_>]) -> Result<(), Failure> {
         let is_used = |digest: &String| orders.iter().any(|order| order.origin.patch_sha256 == *digest);
         match self.0.iter().find(|(_, digest, _)| !is_used(digest)) {

@@ -1,4 +1,4 @@
-//! Whether a delta came out the same, and if not, what differs: what a reviewer needs to find out why.
+//! Compares a rebuilt delta with the bundled one, and lists the differences for a reviewer.
 
 use serde::Serialize;
 use suture_bundle::{BundledDelta, PartDifference, parts};
@@ -6,20 +6,20 @@ use suture_delta::report::{Readers, Report};
 use suture_diff::compare::Comparison;
 use suture_dossier::Origin;
 
-/// What became of one delta.
+/// The result for one delta.
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct Outcome {
     /// Its name in the bundle.
     pub(super) name: String,
     pub(super) id: String,
-    pub(super) state: State,
-    /// SHA-256 of what came out; `null` if nothing that can be hot did.
+    pub(super) state: Reproduction,
+    /// SHA-256 of the rebuilt delta; `null` if the rebuild gave no hot patch.
     pub(super) rebuilt: Option<String>,
-    /// What is not as it was recorded.
+    /// The differences from the build record.
     pub(super) differences: Vec<Difference>,
-    /// Functions and objects that are not as they are in the bundle.
+    /// Functions and objects that differ from the bundled delta.
     pub(super) parts: Vec<PartDifference>,
-    /// Where to look, one sentence; empty if it is the same.
+    /// The likely cause in one sentence; empty if the delta is identical.
     pub(super) conclusion: &'static str,
     /// Whether the build without the fix is the one that the delta is for.
     #[serde(skip)]
@@ -29,7 +29,7 @@ pub(super) struct Outcome {
 /// How a delta came out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum State {
+pub(super) enum Reproduction {
     /// Byte for byte.
     Same,
     /// Not the same.
@@ -38,7 +38,7 @@ pub(super) enum State {
     AnotherBuild,
 }
 
-/// One thing that is not as it was recorded.
+/// One difference from the build record.
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct Difference {
     pub(super) what: String,
@@ -46,13 +46,13 @@ pub(super) struct Difference {
     pub(super) here: String,
 }
 
-/// What there is to compare a delta with.
+/// The result of a rebuild.
 pub(super) struct Found<'a> {
     pub(super) origin: &'a Origin,
-    /// Of the builds without and with the fix.
+    /// The build-ids without and with the fix.
     pub(super) build_ids: &'a (String, String),
     pub(super) comparison: &'a Comparison,
-    /// Of the delta, if there is one.
+    /// The id of the rebuilt delta, if there is one.
     pub(super) id: Option<String>,
 }
 
@@ -72,7 +72,7 @@ impl Outcome {
         Self {
             name: delta.name.to_string(),
             id: delta.facts.id.clone(),
-            state: if is_same { State::Same } else { State::Different },
+            state: if is_same { Reproduction::Same } else { Reproduction::Different },
             fits: found.build_ids.0 == delta.facts.old_build_id,
             parts: if is_same { Vec::new() } else { parts(Some(&delta.delta), rebuilt) },
             rebuilt: found.id,
@@ -91,7 +91,7 @@ fn difference(what: &str, recorded: &str, here: &str) -> Option<Difference> {
     })
 }
 
-/// What went into the builds. Variables and the command are those that were recorded.
+/// Compares the build inputs. Environment and command can't differ: they come from the record.
 fn inputs(recorded: &Origin, here: &Origin) -> Vec<Difference> {
     let mut found = vec![difference("source tree", &recorded.source_sha256, &here.source_sha256)];
     if !recorded.directory.is_empty() {
@@ -117,7 +117,7 @@ fn tools(recorded: &Origin, here: &Origin) -> Vec<Option<Difference>> {
     names.into_iter().map(row).collect()
 }
 
-/// What came out of them.
+/// Compares the build outputs.
 fn builds(delta: &BundledDelta, recorded: &Origin, found: &Found<'_>) -> Vec<Difference> {
     let facts = &delta.facts;
     let ours = format!("suture {}", env!("CARGO_PKG_VERSION"));
@@ -134,7 +134,7 @@ fn builds(delta: &BundledDelta, recorded: &Origin, found: &Found<'_>) -> Vec<Dif
     rows.into_iter().flatten().collect()
 }
 
-/// What the report in the delta says of critical code, on which its consensus class rests.
+/// Compares the reports on critical code, which determine the consensus class.
 fn reports(recorded: &Report, here: &Report) -> Vec<Difference> {
     let unmatched = |report: &Report| -> Vec<String> {
         report.unmatched.iter().map(|lost| format!("{} ({})", lost.pattern, lost.mark)).collect()
@@ -163,7 +163,7 @@ fn reports(recorded: &Report, here: &Report) -> Vec<Difference> {
     rows.into_iter().flatten().collect()
 }
 
-/// The first thing that differs is where to look, since all that follows may follow from it.
+/// Names the earliest difference as the likely cause, since it may explain all later ones.
 fn conclude(recorded: &Origin, here: &Origin) -> &'static str {
     if recorded.source_sha256 != here.source_sha256 {
         "the source tree is another one: check out the revision that the dossier names, with nothing else in it"

@@ -1,10 +1,10 @@
-//! The answer for people.
+//! The text output of `suture reproduce`.
 
 use suture_bundle::{Change, PartDifference};
 use suture_text::page::{Cell, Column, INDENT, Look, Page, Tone, clean, listed};
 
 use super::Document;
-use super::outcome::{Outcome, State};
+use super::outcome::{Outcome, Reproduction};
 
 /// Most functions and objects that are named.
 const PARTS_SHOWN_MAX: usize = 12;
@@ -17,7 +17,7 @@ pub(super) fn text(document: &Document, look: &Look) -> String {
         vec![(word.to_owned(), tone), (clean(&outcome.name), Tone::Plain)]
     });
     page.table(&[Column::Left, Column::Name], rows.collect());
-    for outcome in document.deltas.iter().filter(|outcome| outcome.state != State::AnotherBuild) {
+    for outcome in document.deltas.iter().filter(|outcome| outcome.state != Reproduction::AnotherBuild) {
         differences(outcome, &mut page);
     }
     page.gap();
@@ -25,11 +25,11 @@ pub(super) fn text(document: &Document, look: &Look) -> String {
     page.finish()
 }
 
-fn word(state: State) -> (&'static str, Tone) {
+fn word(state: Reproduction) -> (&'static str, Tone) {
     match state {
-        State::Same => ("same", Tone::Good),
-        State::Different => ("DIFFERENT", Tone::Bad),
-        State::AnotherBuild => ("for another build", Tone::Faint),
+        Reproduction::Same => ("same", Tone::Good),
+        Reproduction::Different => ("DIFFERENT", Tone::Bad),
+        Reproduction::AnotherBuild => ("for another build", Tone::Faint),
     }
 }
 

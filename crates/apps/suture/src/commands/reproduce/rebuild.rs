@@ -1,4 +1,4 @@
-//! Building once more, as the record says, and comparing as the author has.
+//! Repeats the recorded builds, and compares them with the author's options.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -22,14 +22,14 @@ use crate::commands::comparison::{self, BuildFile, PROJECT_FILE};
 use crate::commands::dossier::Record;
 use crate::console::{Console, Progress};
 
-/// What came of an order.
+/// The result of one [`Order`].
 pub(super) struct Built {
-    /// Where our two builds come from, in the words of a dossier; the choices are those of the record.
+    /// The provenance of the local builds, with the comparison options of the original record.
     pub(super) origin: Origin,
     pub(super) outcomes: Vec<Outcome>,
 }
 
-/// Makes both builds of `order`, and each of its deltas out of them; what they may stand on is in `bundled`.
+/// Makes both builds of `order`, and each of its deltas. Base patches may come from `bundled`.
 pub(super) fn rebuild(
     order: &Order<'_>,
     args: &ReproduceArgs,
@@ -37,7 +37,7 @@ pub(super) fn rebuild(
     console: &Console,
 ) -> Result<Built, Failure> {
     let Order { origin: recorded, deltas, .. } = order;
-    // What is missing for the comparison is told before anybody waits for two builds.
+    // Report missing inputs of the comparison before the two slow builds.
     let options = deltas.iter().map(|(delta, recorded)| options(delta, recorded, args, bundled));
     let options = options.collect::<Result<Vec<_>, _>>()?;
     console.note(&format!("running `{}` twice, as the dossier says", clean(&recorded.command)));
@@ -90,7 +90,7 @@ fn build_id(content: &[u8]) -> String {
     id.unwrap_or_default()
 }
 
-/// What the author said of the comparison.
+/// Restores the author's comparison options.
 fn options(
     delta: &BundledDelta,
     recorded: &Origin,
@@ -104,10 +104,10 @@ fn options(
     })?;
     let file = BuildFile { path: Path::new(&recorded.artifact), content: &[] };
     let options = comparison::options(&file, &file, &choices, marks(recorded, args)?)?;
-    Ok(Options { below: below(delta, args, bundled)?, ..options })
+    Ok(Options { below: base_patches(delta, args, bundled)?, ..options })
 }
 
-/// The critical marks that the author's comparison went by, and no others.
+/// Reads the critical marks, and checks that they are those that the author used.
 fn marks(recorded: &Origin, args: &ReproduceArgs) -> Result<Marks, Failure> {
     if recorded.critical_sha256.is_empty() {
         return Ok(Marks::default());
@@ -126,8 +126,8 @@ fn marks(recorded: &Origin, args: &ReproduceArgs) -> Result<Marks, Failure> {
     Err(Failure::refused(what).why(&format!("{expected}, and this has {digest}")).help(help))
 }
 
-/// The patches that the delta stands on, as it names them.
-fn below(
+/// Finds the base patches that the delta names.
+fn base_patches(
     delta: &BundledDelta,
     args: &ReproduceArgs,
     bundled: &[BundledDelta],

@@ -1,4 +1,4 @@
-//! The `reproduced` statement: from what and how it was built here, and what came out the same.
+//! Signs the `reproduced` statement: the local build definition, and the identical deltas.
 
 use jiff::Timestamp;
 use serde::Serialize;
@@ -7,7 +7,7 @@ use suture_host::Failure;
 use suture_host::trust::statement_file;
 use suture_trust::{Digest, KeyId, Kind, Role, Signer, Statement, Subject};
 
-use super::outcome::{Outcome, State};
+use super::outcome::{Outcome, Reproduction};
 use super::rebuild::Built;
 use crate::args::ReproduceArgs;
 use crate::commands::sign;
@@ -23,7 +23,7 @@ pub(super) struct Signed {
     pub(super) statements: String,
 }
 
-/// Whether somebody in this role can say it.
+/// Refuses a role that can't sign `reproduced`.
 pub(super) fn check_role(role: Role) -> Result<(), Failure> {
     if Kind::Reproduced.roles().contains(&role) {
         return Ok(());
@@ -33,7 +33,7 @@ pub(super) fn check_role(role: Role) -> Result<(), Failure> {
         .help("give --role builder or --role reviewer"))
 }
 
-/// Signs what came out the same, and adds it to the file of statements.
+/// Signs a statement for each build with identical deltas, and appends it to the statements file.
 pub(super) fn sign(
     args: &ReproduceArgs,
     bundle: &[u8],
@@ -44,7 +44,7 @@ pub(super) fn sign(
     let subject = Subject { name: name.unwrap_or_default(), digest: Digest::of(bundle) };
     let now = Timestamp::now();
     let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
-    let is_same = |outcome: &&Outcome| outcome.state == State::Same;
+    let is_same = |outcome: &&Outcome| outcome.state == Reproduction::Same;
     let mut envelopes = Vec::new();
     for built in built.iter().filter(|built| built.outcomes.iter().any(|outcome| is_same(&outcome))) {
         let same = built.outcomes.iter().filter(is_same);
@@ -62,11 +62,11 @@ pub(super) fn sign(
     }
     let path = args.statements.clone().unwrap_or_else(|| statement_file::beside(&args.file));
     statement_file::append(&path, &envelopes)?;
-    let told = envelopes.iter().map(|envelope| Signed {
+    let entries = envelopes.iter().map(|envelope| Signed {
         role: args.role,
         key: signer.public_key().id(),
         id: Digest::of(&envelope.payload),
         statements: path.display().to_string(),
     });
-    Ok(told.collect())
+    Ok(entries.collect())
 }

@@ -1,4 +1,4 @@
-//! What a bundle says of how it was built, as SLSA provenance: a predicate for each build that the dossier has a record of.
+//! Converts the build records in a bundle's dossier to SLSA provenance predicates.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use suture_host::Failure;
 
 use crate::commands::{bundle, dossier};
 
-/// The predicates. Deltas that come of one build are told by one.
+/// Returns one predicate for each build, covering all deltas made from it.
 pub(super) fn of_bundle(path: &Path, bytes: &[u8]) -> Result<Vec<Map<String, Value>>, Failure> {
     if !begins_like_a_bundle(bytes) {
         return Err(Failure::usage("`built` needs --predicate")
@@ -35,7 +35,7 @@ pub(super) fn of_bundle(path: &Path, bytes: &[u8]) -> Result<Vec<Map<String, Val
     Ok(builds.into_iter().map(|(definition, origin, made)| provenance(definition, origin, &made)).collect())
 }
 
-/// The subject of the statement is the bundle; what the build has made on the way to it are by-products.
+/// Builds one predicate. The statement's subject is the bundle, so the deltas are by-products.
 fn provenance(definition: Map<String, Value>, origin: &Origin, made: &[Value]) -> Map<String, Value> {
     Map::from_iter([
         ("buildDefinition".to_owned(), Value::Object(definition)),

@@ -1,4 +1,4 @@
-//! Which refusals are withdrawn: those of the key that signs, or the one that is named, if it is not somebody else's.
+//! Selects the refusals that `suture sign --withdraw` withdraws.
 
 use suture_host::Failure;
 use suture_host::trust::statement_file::{self, StatementFile};
@@ -7,7 +7,7 @@ use suture_trust::{Digest, Envelope, Predicate, PublicKey, Statement, Subject};
 
 use crate::args::Withdraw;
 
-/// The refusals to withdraw: the one that is named, or all of this key that stand.
+/// Returns the named refusal, or else all refusals by `key` that are in force.
 pub(super) fn refusals(
     withdraw: Option<Withdraw>,
     subject: &Subject,
@@ -65,8 +65,8 @@ fn nothing(named: Option<Digest>, file: &StatementFile, key: &PublicKey) -> Fail
     Failure::usage("there is nothing to withdraw").why(&why).help(help)
 }
 
-/// Refuses to withdraw what only others have refused, by the trust root of this machine. Where there is none nobody can say whose
-/// another key is.
+/// Refuses to withdraw another principal's refusal. Without a trust root the owners of keys are
+/// unknown, and the check is skipped.
 fn refuse_others(refusals: &[Envelope], key: &PublicKey) -> Result<(), Failure> {
     let Some(directory) = trust_dir::find(None) else { return Ok(()) };
     let root = statement_file::read_root(&directory)?;

@@ -1,11 +1,11 @@
-//! One row for each signature, from what was verified or from what is only claimed.
+//! The rows of `suture statements`: one for each signature, verified or not.
 
 use jiff::Timestamp;
 use serde::Serialize;
 use suture_text::page::{Cell, Tone};
 use suture_trust::{Accepted, Digest, Envelope, KeyId, Kind, Lines, Predicate, Rejected, Role, Statement};
 
-/// What one signature says.
+/// One signature and its statement.
 #[derive(Serialize)]
 pub(super) struct Row {
     /// Line in the file of statements.
@@ -14,10 +14,10 @@ pub(super) struct Row {
     id: Digest,
     kind: Option<Kind>,
     role: Option<Role>,
-    /// Who it is by the trust root.
+    /// The signer according to the trust root.
     principal: Option<String>,
     team: Option<String>,
-    /// The key; only claimed where nothing was verified or the signature is not good.
+    /// The signing key. It is only a claim unless the signature was verified.
     key: Option<KeyId>,
     signed_on: Option<Timestamp>,
     words: String,
@@ -30,7 +30,7 @@ pub(super) struct Row {
     pub(super) reason: Option<String>,
 }
 
-/// What was verified, in the order of the file.
+/// Builds the rows from a verification, in file order.
 pub(super) fn judged(verified: &suture_trust::Verified, lines: &Lines) -> Vec<Row> {
     let accepted = verified.accepted.iter().filter_map(|accepted| {
         let (line, _) = lines.envelopes.get(accepted.index)?;
@@ -45,7 +45,7 @@ pub(super) fn judged(verified: &suture_trust::Verified, lines: &Lines) -> Vec<Ro
     rows
 }
 
-/// What the file says, believed or not.
+/// Builds the rows without verification.
 pub(super) fn claimed(lines: &Lines) -> Vec<Row> {
     let row = |(line, envelope): &(usize, Envelope)| {
         let statement = Statement::parse(&envelope.payload);
@@ -81,7 +81,8 @@ fn counts(line: usize, accepted: &Accepted) -> Row {
     row
 }
 
-/// Of a statement whose signature is not good nothing is shown: anybody may have written it.
+/// The row of a rejected statement. Without a valid signature its content is hidden, because
+/// anybody may have written it.
 fn does_not_count(line: usize, envelope: &Envelope, rejected: &Rejected) -> Row {
     let mut row = empty(line, envelope);
     row.key.clone_from(&rejected.key);

@@ -1,8 +1,9 @@
-//! Around every command: if it is an act of the audit log, that is opened before it does anything, and told how it ended before it answers.
+//! Records commands in the audit log. The log is opened before a command runs, and gets the outcome
+//! before the answer is printed.
 //!
-//! Every command has its row here, so that none can be added without saying whether it is recorded. No act is what only reads, and
-//! what only makes files out of files that the caller has (`diff`, `build`): such a file is in the log once something is
-//! done with it. What is done with the log itself is in the log itself.
+//! The matches here are exhaustive, so every new command must state whether it is recorded.
+//! Read-only commands are not. Neither are `diff` and `build`, which only derive files: those
+//! appear in the log when they are used. The `audit` commands leave their traces in the log itself.
 
 use suture_host::Failure;
 use suture_host::audit::Act;
@@ -15,16 +16,18 @@ use crate::args::{BundleCommand, Command, DossierCommand, KeyCommand, PolicyComm
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// Runs `command`, and records it if it is an act and there is a log. An act that can't be recorded is not begun, but for the way back; one
-/// whose entry can't be written answers what it would have, and fails.
+/// Runs `command`, and records it if it is audited and a log is configured.
+///
+/// An operation that can't be recorded does not start, unless it is a rollback. If the entry can't
+/// be written afterwards, the command prints its answer and then fails.
 pub(crate) fn recorded(
     command: &Command,
     console: &Console,
     run: impl FnOnce(&Act) -> Result<Exit, Failure>,
 ) -> Result<Exit, Failure> {
-    let act = match act(command) {
+    let act = match operation_name(command) {
         None => Act::unrecorded(),
-        Some(name) => Act::begin(name, is_the_way_back(command), &|text| console.note(text))?,
+        Some(name) => Act::begin(name, is_rollback(command), &|text| console.note(text))?,
     };
     if !act.is_recorded() {
         return run(&act);
@@ -42,8 +45,8 @@ pub(crate) fn recorded(
     }
 }
 
-/// The name of the act, if `command` is one.
-fn act(command: &Command) -> Option<&'static str> {
+/// The operation's name in the audit log, or `None` if `command` is not recorded.
+fn operation_name(command: &Command) -> Option<&'static str> {
     match command {
         Command::Apply(_) => Some("process.apply"),
         Command::Toggle(_) => Some("process.toggle"),
@@ -52,7 +55,7 @@ fn act(command: &Command) -> Option<&'static str> {
         Command::Dossier(args) => dossier(&args.command),
         Command::Bundle(args) => bundle(&args.command),
         Command::Reproduce(_) => Some("bundle.reproduce"),
-        // Named more closely after the statement.
+        // The command appends the kind of statement to this name.
         Command::Sign(_) => Some("sign"),
         Command::Policy(args) => policy(&args.command),
         Command::Advisory(args) => advisory(&args.command),
@@ -67,15 +70,15 @@ fn act(command: &Command) -> Option<&'static str> {
         | Command::Inspect(_)
         | Command::Ps(_)
         | Command::Doctor(_)
-        // Each of its operations is an act of its own.
+        // The agent records each of its operations separately.
         | Command::Agent(_)
         | Command::Completions(_)
         | Command::ManPages(_) => None,
     }
 }
 
-/// Whether it takes a patch back: nothing may keep that from being done, and so no log either.
-fn is_the_way_back(command: &Command) -> bool {
+/// Whether `command` is a rollback. Nothing may block a rollback, not even a broken audit log.
+fn is_rollback(command: &Command) -> bool {
     match command {
         Command::Revert(_) => true,
         Command::Toggle(args) => args.switch == Switch::Off,

@@ -1,4 +1,4 @@
-//! What a command line says, as statements about a file.
+//! Builds the predicates of statements from the options of `suture sign`.
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -19,12 +19,12 @@ use super::withdrawal::refusals;
 use crate::args::SignArgs;
 use crate::commands::advisory_salt;
 
-/// Everything that is said, before it is known about what.
-pub(super) struct Speech<'a> {
+/// The content of a statement, before it is bound to a file.
+pub(super) struct PredicateBuilder<'a> {
     args: &'a SignArgs,
     kind: Kind,
     now: Timestamp,
-    /// For kinds that others write; nothing where the file that is signed says it itself.
+    /// The fields from `--predicate`, if it was given.
     fields: Option<Map<String, Value>>,
     commitment: Option<(Digest, Salt)>,
 }
@@ -36,8 +36,8 @@ struct Salt {
     is_new: bool,
 }
 
-impl<'a> Speech<'a> {
-    /// Reads what `args` name.
+impl<'a> PredicateBuilder<'a> {
+    /// Checks that the options fit `kind`, and reads the files that they name.
     pub(super) fn prepare(args: &'a SignArgs, kind: Kind, now: Timestamp) -> Result<Self, Failure> {
         let is_written = matches!(kind, Kind::Built | Kind::Reproduced | Kind::Rehearsed | Kind::Passed);
         let belongs = |option: &str, given: bool, wanted: bool, help: &str| match (given, wanted) {
@@ -46,7 +46,7 @@ impl<'a> Speech<'a> {
             (false, true) => Err(Failure::usage(format!("`{kind}` needs {option}")).help(help)),
             _ => Ok(()),
         };
-        // A bundle says itself how it was built.
+        // `built` can take its predicate from the bundle's dossier.
         if kind != Kind::Built {
             let help = "`suture help statement-format` has examples";
             belongs("--predicate", args.predicate.is_some(), is_written, help)?;
@@ -68,7 +68,7 @@ impl<'a> Speech<'a> {
         Ok(Self { args, kind, now, fields, commitment })
     }
 
-    /// What is said about `target`, by `key`.
+    /// Builds the statements about `target` that `key` will sign.
     pub(super) fn about(&self, target: &Target, key: &PublicKey) -> Result<Vec<Statement>, Failure> {
         let subject = &target.subject;
         let (signed_on, role) = (self.now, self.args.role);
@@ -104,8 +104,9 @@ impl<'a> Speech<'a> {
         Ok(predicates.into_iter().map(statement).collect())
     }
 
-    /// Writes the salt of a commitment down, so that it is there before what can't be checked without it.
-    pub(super) fn keep_salt(&self) -> Result<Option<String>, Failure> {
+    /// Saves the salt of a commitment. It must be on disk before the statement, which can't be
+    /// checked without it.
+    pub(super) fn save_salt(&self) -> Result<Option<String>, Failure> {
         let Some((_, salt)) = &self.commitment else { return Ok(None) };
         if salt.is_new {
             let mut options = File::options();
@@ -121,7 +122,7 @@ impl<'a> Speech<'a> {
         Ok(Some(salt.path.display().to_string()))
     }
 
-    /// What the file with the predicate says, or else the target itself.
+    /// Builds statements from `--predicate`, or else from the target's own provenance.
     fn written(&self, target: &Target) -> Result<Vec<Statement>, Failure> {
         let fields = self.fields.as_ref().map_or(target.own.as_slice(), std::slice::from_ref);
         fields.iter().map(|fields| self.predicate(&target.subject, fields.clone())).collect()
@@ -149,7 +150,7 @@ fn read_fields(path: &Path) -> Result<Map<String, Value>, Failure> {
     })
 }
 
-/// The commitment to an advisory. One that was committed to before keeps its salt.
+/// Computes the commitment to an advisory. An existing salt is reused.
 fn read_advisory(path: &Path) -> Result<(Digest, Salt), Failure> {
     let text = files::read(path, "the advisory")?;
     let salt_path = advisory_salt::beside(path);

@@ -1,11 +1,12 @@
-//! What has to be agreed to before something becomes public: the policy permits each bundle that is new, none of them is
-//! under embargo and in the authorize, and nothing that is new gives away what is under embargo.
+//! The checks before a publication. The policy must permit each new bundle. No embargoed bundle may
+//! be unencrypted, and no new file may leak one (see `leaks`).
 //!
-//! The last two hold without a trust root too, and whatever its rules say. What is under embargo is in the record of a
-//! case: where a bundle names one that is not at hand nobody knows, and nothing is published unless that is said.
+//! The last two checks apply whatever the rules say, even without a trust root. Embargoes are read
+//! from case records. If a bundle's case record is missing, nothing is published unless
+//! `--without-case` names it.
 //!
-//! An embargo that was declared for a bundle holds as well, whatever has become of the bundle in the channel since; where both are
-//! known the later time counts. `leaks` looks through what is new.
+//! An embargo declared for a bundle also holds, even after the bundle is replaced or removed. If
+//! both case and bundle have one, the later time counts.
 
 use std::path::Path;
 
@@ -21,29 +22,29 @@ use suture_policy::{CaseFacts, Moment, RequirementState};
 use suture_trust::{KeyId, Lines, Received, TrustRoot, read_lines_for, verify};
 
 use super::failure;
-use crate::args::channel::GateArgs;
+use crate::args::channel::PublishCheckArgs;
 use crate::commands::case;
 use crate::commands::case::store::CASE;
 use crate::console::Console;
 
-/// So many people are named who could give what is missing.
+/// The most people listed who could sign a missing statement.
 const PEOPLE_SHOWN_MAX: usize = 8;
 
-/// The one who asks.
-pub(super) struct Gate<'a> {
-    pub(super) args: &'a GateArgs,
-    /// The rules; without them only embargoes hold.
+/// The context for checking one publication.
+pub(super) struct PublishChecks<'a> {
+    pub(super) args: &'a PublishCheckArgs,
+    /// The trust root and rules. Without them only embargoes are enforced.
     authority: Option<Authority>,
-    /// Everybody in the trust root whose key is at hand.
+    /// The principals in the trust root that own one of the signing keys.
     publishers: Vec<String>,
     now: Timestamp,
     console: &'a Console,
 }
 
-impl<'a> Gate<'a> {
-    /// Reads the rules, and finds out who publishes: those whose keys are given.
+impl<'a> PublishChecks<'a> {
+    /// Reads the rules, and identifies the publishers by their signing keys.
     pub(super) fn open(
-        args: &'a GateArgs,
+        args: &'a PublishCheckArgs,
         signers: &[&dyn RoleSigner],
         console: &'a Console,
     ) -> Result<Self, Failure> {
@@ -57,46 +58,47 @@ impl<'a> Gate<'a> {
         Ok(Self { args, authority, publishers, now, console })
     }
 
-    /// Whom this machine believes.
+    /// The trust root of this machine.
     pub(super) fn root(&self) -> Option<TrustRoot> {
         self.authority.as_ref().map(|authority| authority.root.clone())
     }
 
-    /// Whether this may become public.
-    pub(super) fn check(&self, news: &News<'_>) -> Result<(), Failure> {
-        self.refuse_unknown(news)?;
+    /// Runs all checks on a pending publication.
+    pub(super) fn check(&self, pending: &News<'_>) -> Result<(), Failure> {
+        self.refuse_unknown(pending)?;
         if self.authority.is_none() {
             self.console
                 .note("nothing was verified: this machine has no trust root (--trust, SUTURE_TRUST_DIR)");
         }
         let unread = |error: ChannelError| failure("nothing was published", &error);
-        for bundle in news.bundles().map_err(unread)? {
-            self.agree(news, &bundle.map_err(unread)?)?;
+        for bundle in pending.bundles().map_err(unread)? {
+            self.check_bundle(pending, &bundle.map_err(unread)?)?;
         }
-        self.refuse_leaks(news)
+        self.refuse_leaks(pending)
     }
 
-    /// As long as nobody can say what is under embargo nobody can say what gives it away. Nodes have to be told of refusals all
-    /// the same, and what is taken out tells nothing.
-    fn refuse_unknown(&self, news: &News<'_>) -> Result<(), Failure> {
+    /// Refuses to publish while an embargo record is unusable, because leaks can't be detected
+    /// then. Refusals of public bundles still pass, since nodes need them. So do removals, which
+    /// reveal nothing.
+    fn refuse_unknown(&self, pending: &News<'_>) -> Result<(), Failure> {
         let unread = |error: ChannelError| failure("nothing was published", &error);
-        let Some(unknown) = news.unknown().map_err(unread)? else { return Ok(()) };
+        let Some(unknown) = pending.unknown().map_err(unread)? else { return Ok(()) };
         let is_statements =
             |target: &String| target.starts_with("bundle.") && target.ends_with(name::STATEMENTS);
-        if !news.names.iter().all(is_statements) {
+        if !pending.names.iter().all(is_statements) {
             return Err(unread(unknown.error()));
         }
-        for bundle in news.bundles().map_err(unread)? {
+        for bundle in pending.bundles().map_err(unread)? {
             let bundle = bundle.map_err(unread)?;
-            if !bundle.is_public || !self.is_refused(news, &read(&bundle)?, &bundle)? {
+            if !bundle.is_public || !self.is_refused(pending, &read(&bundle)?, &bundle)? {
                 return Err(unread(unknown.error()));
             }
         }
         Ok(())
     }
 
-    /// Whether a bundle may become public, or what has been said about one that is.
-    fn agree(&self, news: &News<'_>, bundle: &Bundle) -> Result<(), Failure> {
+    /// Checks a new bundle, or new statements about a public one.
+    fn check_bundle(&self, pending: &News<'_>, bundle: &Bundle) -> Result<(), Failure> {
         let patch = read(bundle)?;
         let lines = match &self.authority {
             Some(authority) => lines(bundle, &authority.root)?,
@@ -104,10 +106,10 @@ impl<'a> Gate<'a> {
         };
         if bundle.is_public {
             match &self.authority {
-                // All that is new was said by somebody, and nobody here is asked who may.
+                // Only statements are new, and there is no policy to check them against.
                 None => return Ok(()),
-                Some(_) if self.is_refused(news, &patch, bundle)? => {
-                    // To ask would keep from the nodes that they must not run it.
+                Some(_) if self.is_refused(pending, &patch, bundle)? => {
+                    // The policy would deny it, and nodes would never learn of the refusal.
                     self.console.note(&format!(
                         "`{}` is public and refused: nodes are told so, and the policy is not asked",
                         bundle.name
@@ -125,10 +127,10 @@ impl<'a> Gate<'a> {
         if bundle.is_public { Ok(()) } else { self.refuse_early(bundle, case.as_ref()) }
     }
 
-    /// Whether somebody who may has refused it, and has not taken that back: by whom this machine believes, or the nodes do. A
-    /// refusal of theirs that only others can read stops nodes as well.
-    fn is_refused(&self, news: &News<'_>, patch: &Patch, bundle: &Bundle) -> Result<bool, Failure> {
-        let public = news.public_root().map_err(|error| failure("nothing was published", &error))?;
+    /// Whether a refusal is in force under this machine's trust root or the published one. An
+    /// unverifiable statement by a known principal counts too, because it also stops nodes.
+    fn is_refused(&self, pending: &News<'_>, patch: &Patch, bundle: &Bundle) -> Result<bool, Failure> {
+        let public = pending.public_root().map_err(|error| failure("nothing was published", &error))?;
         for root in self.root().into_iter().chain(public) {
             let lines = lines(bundle, &root)?;
             let received: Vec<Received<'_>> = lines
@@ -145,7 +147,7 @@ impl<'a> Gate<'a> {
         Ok(false)
     }
 
-    /// Asks the rules about one bundle, as each of those who could be publishing it.
+    /// Evaluates the policy for each publisher. One permitted publisher is enough.
     fn ask(
         &self,
         authority: &Authority,
@@ -156,7 +158,7 @@ impl<'a> Gate<'a> {
     ) -> Result<(), Failure> {
         let mut refused = None;
         for by in &self.publishers {
-            // What would be public is looked through by itself, whatever the rules say.
+            // Leaks are checked separately, whatever the rules say.
             let wanted = Use::Publish { by: by.clone(), encrypted: bundle.embargo_until.is_some(), leaks: 0 };
             let asked = authorize(authority, patch, lines, &wanted, case, self.now);
             let authorization = asked.map_err(|error| {
@@ -171,7 +173,7 @@ impl<'a> Gate<'a> {
         Err(not_permitted(bundle, refused.as_ref().map(|(by, authorization)| (by.as_str(), authorization))))
     }
 
-    /// An embargo of the case holds for a bundle that somebody has added in the authorize, and so does one of the bundle.
+    /// Refuses an unencrypted bundle while it or its case is under embargo.
     fn refuse_early(&self, bundle: &Bundle, case: Option<&CaseFacts>) -> Result<(), Failure> {
         let of_case = case.and_then(|case| case.embargo);
         let until = of_case.max(declared(bundle)).filter(|until| *until > self.moment());
@@ -193,8 +195,8 @@ impl<'a> Gate<'a> {
             .help(format!("{help}; nothing was published")))
     }
 
-    /// Until when a bundle under embargo is secret: for as long as the record of its case says, if that is longer. A disclosure that was
-    /// postponed is one in the case.
+    /// The end of a bundle's embargo, or of its case's if that is later. A postponed disclosure is
+    /// recorded in the case.
     pub(super) fn secret_until(&self, patch: &Patch, bundle: &Bundle) -> Result<Option<Moment>, Failure> {
         let of_case = match self.case_of(patch, bundle)? {
             Some(id) => case::for_rules(&self.args.cases, &id)?.embargo,
@@ -203,7 +205,7 @@ impl<'a> Gate<'a> {
         Ok(of_case.max(declared(bundle)))
     }
 
-    /// What is known of the case of a bundle, with the embargo of the bundle if that is longer.
+    /// The facts about a bundle's case, with the bundle's embargo if that ends later.
     fn facts(&self, patch: &Patch, bundle: &Bundle) -> Result<Option<CaseFacts>, Failure> {
         let Some(id) = self.case_of(patch, bundle)? else {
             if let Some(named) = &patch.case {
@@ -220,7 +222,8 @@ impl<'a> Gate<'a> {
         Ok(Some(facts))
     }
 
-    /// The case that a bundle names, if its record is at hand; where it is not, that must have been said.
+    /// The case that a bundle names. A missing record is an error unless `--without-case` allows
+    /// it.
     pub(super) fn case_of(&self, patch: &Patch, bundle: &Bundle) -> Result<Option<CaseId>, Failure> {
         let Some(named) = &patch.case else { return Ok(None) };
         let id =
@@ -246,7 +249,7 @@ fn declared(bundle: &Bundle) -> Option<Moment> {
     until.map(|until| Moment::nearest(until.as_second()))
 }
 
-/// Reads a bundle, which is known by where it is in the channel's directory.
+/// Parses a bundle. Errors name its path in the channel directory.
 pub(super) fn read(bundle: &Bundle) -> Result<Patch, Failure> {
     let is_sealed = matches!(name::Kind::parse(&bundle.target), Ok(name::Kind::Sealed(_)));
     let directory = if is_sealed { "embargo" } else { "content" };
@@ -254,7 +257,7 @@ pub(super) fn read(bundle: &Bundle) -> Result<Patch, Failure> {
     Patch::read(&bundle.content).map_err(|error| permission::unusable(&path, &error))
 }
 
-/// Whose key it is, if that can sign now.
+/// The principal that owns `key`, if the key is valid at `now`.
 fn owner(authority: &Authority, key: &PublicKey, now: Timestamp) -> Option<String> {
     let (principal, key) = authority.root.key(&KeyId::from(key.fingerprint()))?;
     key.holds(now).then(|| principal.name.clone())
@@ -281,7 +284,8 @@ fn not_permitted(bundle: &Bundle, refused: Option<(&str, &Authorization)>) -> Fa
     }
 }
 
-/// What stands in the way of publishing it, and who could give it. To run it is another question, which `policy check` asks.
+/// Lists the unmet requirements for publishing, and who could meet them. `policy check` can't show
+/// these, because it evaluates running.
 fn lacking(authorization: &Authorization) -> Vec<String> {
     let mut lines = permission::missing(authorization);
     let missing = authorization.decision.requirements.iter();

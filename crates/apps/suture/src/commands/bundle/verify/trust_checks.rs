@@ -1,6 +1,7 @@
-//! The rows about people: which statements count, and whether the rules would let the bundle run here.
+//! The checks that need a trust root: which statements count, and whether the policy lets the
+//! bundle run here.
 //!
-//! The question is that of `suture apply` and `suture policy check`, asked by the same function.
+//! They use the same authorization function as `suture apply` and `suture policy check`.
 
 use jiff::Timestamp;
 use suture_authorization::{Authorization, AuthorizeError, Patch, Use, authorize};
@@ -12,13 +13,13 @@ use suture_host::trust::trust_dir;
 use suture_text::page::{clean, counted};
 use suture_trust::{Accepted, Lines, Received, Rejected, Verified, verify};
 
-use super::{Check, State};
+use super::{Check, CheckState};
 use crate::args::BundleVerifyArgs;
 use crate::commands::terms;
 
-/// Both rows.
+/// Runs the `statements` and `policy` checks.
 pub(super) fn checks(args: &BundleVerifyArgs, bytes: &[u8]) -> Result<Vec<Check>, Failure> {
-    let not_checked = |check, what: &str| Check::new(check, State::NotChecked, what);
+    let not_checked = |check, what: &str| Check::new(check, CheckState::NotChecked, what);
     let file = StatementFile::of(&args.file, args.statements.as_deref());
     file.must_be_there()?;
     let Some(directory) = trust_dir::find(args.trust.trust.as_deref()) else {
@@ -31,7 +32,7 @@ pub(super) fn checks(args: &BundleVerifyArgs, bytes: &[u8]) -> Result<Vec<Check>
         Ok(patch) => patch,
         Err(error) => {
             let what = "not asked about a bundle with such a dossier";
-            let policy = Check::new("policy", State::Fail, format!("it can't be asked: {error}"));
+            let policy = Check::new("policy", CheckState::Fail, format!("it can't be asked: {error}"));
             return Ok(vec![not_checked("statements", what), policy]);
         }
     };
@@ -49,30 +50,30 @@ pub(super) fn checks(args: &BundleVerifyArgs, bytes: &[u8]) -> Result<Vec<Check>
             let stops = verified.refusals().next().is_some() || verified.unverifiable().next().is_some();
             (
                 stops || !lines.unread.is_empty(),
-                Check::new("policy", State::Fail, format!("not asked: {gaps}")),
+                Check::new("policy", CheckState::Fail, format!("not asked: {gaps}")),
             )
         }
         Err(AuthorizeError::Doubtful(_)) => {
             let what = "not asked: a line that is damaged may be a refusal";
-            (true, Check::new("policy", State::Fail, what))
+            (true, Check::new("policy", CheckState::Fail, what))
         }
         Err(AuthorizeError::PolicyRequest(why)) => return Err(permission::unanswerable(&why)),
     };
     let policy = match freshness::staleness(&directory, &args.file)? {
-        Some(doubt) => Check::new("policy", State::Fail, doubt.why),
+        Some(stale) => Check::new("policy", CheckState::Fail, stale.why),
         None => policy,
     };
     Ok(vec![statements(&file, &verified, &lines, stops), policy])
 }
 
-/// What does not count is told, and is no failure: whether the others are enough is what the policy says. What `stops` is a
-/// refusal, or what may be one.
+/// Lists the statements. Rejected ones don't fail this check: the policy decides whether the rest
+/// suffice. It fails if `stops` is set, for a refusal or a line that may be one.
 fn statements(file: &StatementFile, verified: &Verified, lines: &Lines, stops: bool) -> Check {
     let (count, others) = (verified.accepted.len(), verified.rejected.len() + lines.unread.len());
     if count + others + lines.left_out == 0 {
         let absent = file.absent().map(|absent| format!(": {}", clean(&absent))).unwrap_or_default();
         let what = format!("nobody has said anything about it{absent}");
-        return Check::new("statements", State::NotChecked, what);
+        return Check::new("statements", CheckState::NotChecked, what);
     }
     let mut what = vec![format!("{count} {}", if count == 1 { "counts" } else { "count" })];
     if others > 0 {
@@ -86,13 +87,13 @@ fn statements(file: &StatementFile, verified: &Verified, lines: &Lines, stops: b
     }
     let line = |index: usize| lines.envelopes.get(index).map_or(0, |(line, _)| *line);
     let accepted = verified.accepted.iter().map(|accepted| counts(line(accepted.index), accepted));
-    let rejected = verified.rejected.iter().map(|rejected| does_not(line(rejected.index), rejected));
+    let rejected = verified.rejected.iter().map(|rejected| does_not_count(line(rejected.index), rejected));
     let unread =
         lines.unread.iter().map(|unread| (unread.line, format!("is no statement: {}", clean(&unread.why))));
     let mut rows: Vec<(usize, String)> = accepted.chain(rejected).chain(unread).collect();
     rows.sort();
-    let state = if stops { State::Fail } else { State::Pass };
-    let details = rows.into_iter().map(|(line, told)| format!("line {line}: {told}")).collect();
+    let state = if stops { CheckState::Fail } else { CheckState::Pass };
+    let details = rows.into_iter().map(|(line, text)| format!("line {line}: {text}")).collect();
     Check { details, ..Check::new("statements", state, what.join(", ")) }
 }
 
@@ -110,8 +111,9 @@ fn counts(line: usize, accepted: &Accepted) -> (usize, String) {
     (line, format!("{kind}, by {who} as {}{withdrawn}", accepted.role))
 }
 
-/// Of a statement whose signature is not good nothing is told but that: anybody may have written it.
-fn does_not(line: usize, rejected: &Rejected) -> (usize, String) {
+/// Describes a rejected statement. Without a valid signature its content is hidden, because anybody
+/// may have written it.
+fn does_not_count(line: usize, rejected: &Rejected) -> (usize, String) {
     let what = match (rejected.kind, &rejected.principal) {
         (Some(kind), Some(who)) => format!("{kind}, by {}, ", clean(who)),
         (None, Some(who)) => format!("by {}, ", clean(who)),
@@ -125,14 +127,14 @@ fn policy(authorization: &Authorization, node: &str) -> Check {
     if !authorization.decision.allowed {
         let details = permission::missing(authorization);
         let what = format!("it may not run on {node}");
-        return Check { details, ..Check::new("policy", State::Fail, what) };
+        return Check { details, ..Check::new("policy", CheckState::Fail, what) };
     }
     let details = permission::owed(authorization);
     let what = match details.len() {
         0 => format!("it may run on {node}"),
         count => format!("it may run on {node}, and {} owed", are(count)),
     };
-    Check { details, ..Check::new("policy", State::Pass, what) }
+    Check { details, ..Check::new("policy", CheckState::Pass, what) }
 }
 
 /// `1 statement is`, `2 statements are`.

@@ -1,4 +1,4 @@
-//! Where an advisory is: `advisory.toml` in the directory of its case, or a copy of it anywhere.
+//! Finds, reads and writes an advisory: `advisory.toml` in its case directory, or a copy elsewhere.
 
 use std::path::{Path, PathBuf};
 
@@ -13,16 +13,16 @@ use crate::commands::case::store::{Store, Stored};
 const ADVISORY: &str = "advisory.toml";
 const CASE: &str = "case.toml";
 
-/// What a command line names.
-pub(in crate::commands) enum ChannelDir {
-    /// The directory of a case: that of all cases, and its id.
+/// The location of an advisory, as given on the command line.
+pub(in crate::commands) enum AdvisoryLocation {
+    /// In the case `id` under the directory `cases`.
     Case { cases: PathBuf, id: CaseId },
     /// A file.
     File(PathBuf),
 }
 
-impl ChannelDir {
-    /// A file, the directory of a case, or the id of one in `cases`.
+impl AdvisoryLocation {
+    /// Resolves `named` as a file, a case directory, or the id of a case in `cases`.
     pub(in crate::commands) fn find(named: &Path, cases: &Path) -> Result<Self, Failure> {
         if named.is_file() {
             return Ok(Self::File(named.to_owned()));
@@ -36,7 +36,7 @@ impl ChannelDir {
             let path = named.canonicalize().map_err(|error| wrong(&error.to_string()))?;
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
             let id = name.parse().map_err(|why: String| wrong(&why))?;
-            // As it was named where that can be, so that messages name it so too.
+            // Keep the path as it was typed if possible, so that messages show it that way.
             let parent = named.parent().filter(|_| named.file_name().is_some_and(|last| last == name));
             let cases = match parent {
                 Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
@@ -57,7 +57,7 @@ impl ChannelDir {
         }
     }
 
-    /// The case, kept from others while it may be changed.
+    /// Opens and locks the case.
     pub(super) fn open_case(&self) -> Result<Stored, Failure> {
         match self {
             Self::Case { cases, id } => Store::at(cases).open_to_change(id),
@@ -67,7 +67,7 @@ impl ChannelDir {
     }
 }
 
-/// The text of an advisory, and what it says.
+/// Reads an advisory. Returns its text and the parsed value.
 pub(in crate::commands) fn read(path: &Path) -> Result<(String, Advisory), Failure> {
     if !path.exists() {
         return Err(Failure::usage(format!("there is no advisory `{}`", path.display()))
@@ -82,7 +82,8 @@ pub(in crate::commands) fn read(path: &Path) -> Result<(String, Advisory), Failu
     Ok((text, advisory))
 }
 
-/// Writes an advisory, and gives its text. Comments of the text that was there stay, unless it would then say something else.
+/// Writes an advisory, and returns its text. Comments in `old` are kept if the edited text still
+/// parses to `advisory`.
 pub(super) fn write(path: &Path, old: Option<&str>, advisory: &Advisory) -> Result<String, Failure> {
     let odd = |why: String| {
         Failure::unexpected(format!("`{}` can't be written", path.display()))
@@ -92,9 +93,9 @@ pub(super) fn write(path: &Path, old: Option<&str>, advisory: &Advisory) -> Resu
     let fresh = advisory.to_text().map_err(|error| odd(error.to_string()))?;
     let edited = old.and_then(|old| suture_case::write::edited(old, &fresh).ok());
     let text = edited.filter(|text| Advisory::parse(text).as_ref() == Ok(advisory)).unwrap_or(fresh);
-    // Read back before it is written: a file that can't be read again must not replace one that can.
+    // Parse before writing: an unreadable file must not replace a readable one.
     match Advisory::parse(&text) {
-        Ok(said) if said == *advisory => files::write(path, text.as_bytes()).map(|()| text),
+        Ok(parsed) if parsed == *advisory => files::write(path, text.as_bytes()).map(|()| text),
         Ok(_) => Err(odd("the text does not say what it should; nothing was changed".to_owned())),
         Err(error) => Err(Failure::usage(format!("`{}` would not be right", path.display()))
             .why(&error)
