@@ -12,7 +12,7 @@ use thiserror::Error;
 #[serde(try_from = "String", into = "String")]
 pub struct Digest([u8; 32]);
 
-/// A text that is no digest.
+/// A text that is not a valid digest.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("`{0}` is no SHA-256 digest: 64 lower-case hex digits are expected")]
 pub struct DigestError(String);

@@ -8,42 +8,42 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::keys::{KeyId, SignError, Signer};
-use crate::text::{check_name, told};
+use crate::text::{check_name, error_line};
 
 /// Type of a payload that is an in-toto statement (in-toto attestation framework, `envelope.md`).
 pub const IN_TOTO: &str = "application/vnd.in-toto+json";
 /// Longest envelope that is read, in bytes.
 pub const ENVELOPE_LEN_MAX: usize = 1 << 20;
-/// Most signatures of one envelope.
+/// Maximum number of signatures of one envelope.
 const SIGNATURES_MAX: usize = 16;
 
 /// A signed payload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Envelope {
-    /// What the payload is.
+    /// The media type of the payload.
     pub payload_type: String,
     /// The payload.
     pub payload: Vec<u8>,
-    /// Who signed.
+    /// The signatures over type and payload.
     pub signatures: Vec<EnvelopeSignature>,
 }
 
 /// One signature.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EnvelopeSignature {
-    /// The key that is said to have signed: a hint, nothing more.
+    /// An unauthenticated hint at the signing key.
     pub key: KeyId,
     /// The signature over [`Envelope::pae`].
     pub signature: Vec<u8>,
 }
 
-/// Why a line is no envelope.
+/// Why a line is not a valid envelope.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("line {line} is no DSSE envelope: {why}")]
 pub struct EnvelopeError {
-    /// Counted from 1.
+    /// Line number, from 1.
     pub line: usize,
-    /// What was expected.
+    /// Description of the problem.
     pub why: String,
 }
 
@@ -74,7 +74,8 @@ impl Envelope {
         Ok(Self { payload_type: payload_type.to_owned(), payload, signatures })
     }
 
-    /// What is signed: the pre-authentication encoding (DSSE `protocol.md`, "Signature Definition").
+    /// Returns the signed bytes: the pre-authentication encoding (DSSE `protocol.md`, "Signature
+    /// Definition").
     pub fn pae(&self) -> Vec<u8> {
         pae(&self.payload_type, &self.payload)
     }
@@ -96,10 +97,10 @@ impl Envelope {
         serde_json::to_string(&wire).expect("strings are JSON")
     }
 
-    /// Reads one envelope; `line` is where it stands, for the error.
+    /// Parses one envelope. `line` is the line number to report in an error.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The input is invalid.
     pub fn parse(line: usize, json: &[u8]) -> Result<Self, EnvelopeError> {
         read(json).map_err(|why| EnvelopeError { line, why })
     }
@@ -110,7 +111,7 @@ fn read(json: &[u8]) -> Result<Envelope, String> {
     if json.len() > ENVELOPE_LEN_MAX {
         return Err(format!("it is {} bytes long, at most {ENVELOPE_LEN_MAX} are read", json.len()));
     }
-    let wire: Wire = serde_json::from_slice(json).map_err(|error| told(&error))?;
+    let wire: Wire = serde_json::from_slice(json).map_err(|error| error_line(&error))?;
     check_name("payloadType", &wire.payload_type)?;
     if wire.signatures.is_empty() {
         return Err("nobody has signed it".to_owned());

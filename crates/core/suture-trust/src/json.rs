@@ -1,14 +1,15 @@
 //! JSON that can be understood in one way only.
 //!
-//! `serde_json` lets the last of two equal keys win, other parsers the first: a statement with both would say
-//! different things to different readers, under one signature.
+//! `serde_json` lets the last of two equal keys win, other parsers the first: a statement with both
+//! would say different things to different readers, under one signature.
 
 use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
-/// The value of `bytes`; equal keys in an object are an error. Depth is limited by `serde_json` (128).
+/// The value of `bytes`; equal keys in an object are an error. Depth is limited by `serde_json`
+/// (128).
 pub(crate) fn read(bytes: &[u8]) -> Result<Value, serde_json::Error> {
     serde_json::from_slice(bytes).map(|Unambiguous(value)| value)
 }

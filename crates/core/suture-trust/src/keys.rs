@@ -1,7 +1,7 @@
-//! Public keys and what makes signatures.
+//! Public keys and the signer interface.
 //!
-//! Ed25519 (RFC 8032) only: one algorithm, no negotiation. Keys are written as OpenSSH writes them, and are named
-//! by OpenSSH's fingerprint, so that `ssh-keygen -lf` shows the same name.
+//! Ed25519 (RFC 8032) only: one algorithm, no negotiation. Keys are written as OpenSSH writes them,
+//! and are named by OpenSSH's fingerprint, so that `ssh-keygen -lf` shows the same name.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use ssh_key::{HashAlg, public::KeyData};
 use thiserror::Error;
 
-use crate::text::told;
+use crate::text::error_line;
 
 /// Longest line that is read as a public key, in bytes.
 const LINE_LEN_MAX: usize = 4096;
@@ -37,13 +37,13 @@ pub struct PublicKey {
 #[serde(transparent)]
 pub struct KeyId(String);
 
-/// Why a text is no public key that can be used.
+/// Why a text is not a valid public key that can be used.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeyError {
-    /// Of no form that is known.
+    /// The format is unknown.
     #[error("it is no OpenSSH public key (`ssh-ed25519 AAAA… name`): {0}")]
     Malformed(String),
-    /// Of another algorithm.
+    /// The algorithm is not Ed25519.
     #[error("it is a key of type {0}; only ssh-ed25519 is accepted")]
     WrongType(String),
     /// A point of small order or none at all: anything could be made to verify.
@@ -61,7 +61,7 @@ pub struct SignError {
     pub why: String,
 }
 
-/// What can sign: a key in memory, an agent.
+/// A source of signatures, such as a key in memory or an SSH agent.
 pub trait Signer {
     /// The public half.
     fn public_key(&self) -> &PublicKey;
@@ -74,7 +74,7 @@ pub trait Signer {
 }
 
 impl PublicKey {
-    /// The key with these 32 bytes. Of the comment is kept what can stand on one line.
+    /// Creates a key from 32 bytes. Truncates the comment and strips its control characters.
     ///
     /// # Errors
     /// [`KeyError::Weak`].
@@ -92,19 +92,19 @@ impl PublicKey {
         self.key.as_bytes()
     }
 
-    /// What people call it.
+    /// Returns the key's comment.
     pub fn comment(&self) -> &str {
         &self.comment
     }
 
-    /// Its name.
+    /// Returns the key's fingerprint.
     pub fn id(&self) -> KeyId {
         let data = KeyData::Ed25519(ssh_key::public::Ed25519PublicKey(*self.as_bytes()));
         KeyId(data.fingerprint(HashAlg::Sha256).to_string())
     }
 
-    /// Whether `signature` is this key's over `message`, by the strict rules (RFC 8032 §5.1.7, no cofactor, no
-    /// point of small order), so that all verifiers agree.
+    /// Whether `signature` is this key's over `message`, by the strict rules (RFC 8032 §5.1.7, no
+    /// cofactor, no point of small order), so that all verifiers agree.
     pub fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
         Signature::from_slice(signature)
             .is_ok_and(|signature| self.key.verify_strict(message, &signature).is_ok())
@@ -124,12 +124,13 @@ impl FromStr for PublicKey {
         }
         let algorithm = text.split_whitespace().next().unwrap_or_default();
         if algorithm.starts_with("ssh-") && algorithm != ALGORITHM || algorithm.starts_with("ecdsa-") {
-            return Err(KeyError::WrongType(told(&algorithm)));
+            return Err(KeyError::WrongType(error_line(&algorithm)));
         }
-        let key = ssh_key::PublicKey::from_openssh(text.trim()).map_err(|error| malformed(&told(&error)))?;
+        let key =
+            ssh_key::PublicKey::from_openssh(text.trim()).map_err(|error| malformed(&error_line(&error)))?;
         match key.key_data() {
             KeyData::Ed25519(bytes) => Self::from_bytes(&bytes.0, key.comment()),
-            other => Err(KeyError::WrongType(told(&other.algorithm()))),
+            other => Err(KeyError::WrongType(error_line(&other.algorithm()))),
         }
     }
 }
@@ -170,7 +171,7 @@ impl KeyId {
         &self.0
     }
 
-    /// Whether it is written as names of keys are written here; other tools have other ways.
+    /// Whether this is an OpenSSH SHA-256 fingerprint. Other tools use other key ids.
     pub(crate) fn is_fingerprint(&self) -> bool {
         let digest = self.0.strip_prefix("SHA256:").map(|digest| STANDARD_NO_PAD.decode(digest));
         digest.is_some_and(|digest| digest.is_ok_and(|digest| digest.len() == DIGEST_LEN))

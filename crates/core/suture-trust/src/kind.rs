@@ -1,17 +1,17 @@
-//! What can be said about a bundle, and in which role.
+//! Statement kinds and the roles that may sign them.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// What a principal is trusted to be.
+/// A role that the trust root grants to a principal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
     /// Turns a source fix into a delta.
     Author,
-    /// Builds, or builds again, and tells from what.
+    /// Builds or rebuilds the patch and records the inputs.
     Builder,
     /// Reads the delta, and is of another team than its author.
     Reviewer,
@@ -21,13 +21,13 @@ pub enum Role {
     Commander,
     /// Runs the nodes.
     Operator,
-    /// Rehearses the patch and tells the result.
+    /// Rehearses the patch and reports the result.
     Rehearser,
     /// Cosigns the log; says nothing about bundles.
     Witness,
 }
 
-/// What is said.
+/// The kind of statement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
@@ -51,15 +51,15 @@ pub enum Kind {
     Passed,
     /// "This is the digest of an advisory that will follow."
     Committed,
-    /// "The consensus class that its author declares is right, though a laxer one than the computed."
+    /// "The declared consensus class is right, although it is laxer than the computed one."
     Laxer,
-    /// "There is an emergency: what may follow later may follow later."
+    /// "There is an emergency: deferrable requirements may be met later."
     Emergency,
 }
 
-/// The predicate type of what Suture defines itself begins so.
+/// Prefix of Suture's own predicate types.
 const OWN: &str = "urn:suture:statement:";
-/// The predicate types of others. Versions stand in the last part of the path.
+/// Third-party predicate types. The last path segment is the version.
 const BUILT: &str = "https://slsa.dev/provenance/v1";
 const REHEARSED: &str = "https://in-toto.io/attestation/test-result/v0.1";
 const PASSED: &str = "https://slsa.dev/verification_summary/v1";
@@ -91,7 +91,7 @@ impl Role {
         }
     }
 
-    /// What somebody in this role says if nothing else is asked for; a witness says nothing about bundles.
+    /// Returns the role's default statement kind. A witness has none.
     pub fn says(self) -> Option<Kind> {
         match self {
             Self::Author => Some(Kind::Authored),
@@ -139,7 +139,7 @@ impl Kind {
         }
     }
 
-    /// The `predicateType` under which it travels.
+    /// Returns the `predicateType` of this kind.
     pub fn predicate_type(self) -> String {
         match self {
             Self::Built => BUILT.to_owned(),
@@ -149,7 +149,7 @@ impl Kind {
         }
     }
 
-    /// Who may say it at all. Whose word is asked for is a question for the policy, which may be stricter.
+    /// Returns the roles that may sign this kind. The policy may be stricter.
     pub fn roles(self) -> &'static [Role] {
         const ANY: [Role; 7] = [
             Role::Author,
@@ -173,7 +173,7 @@ impl Kind {
         }
     }
 
-    /// The kind that travels under `predicate_type`.
+    /// Returns the kind that `predicate_type` identifies.
     pub(crate) fn of(predicate_type: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.predicate_type() == predicate_type)
     }
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_role_may_say_what_it_says_by_itself() {
+    fn a_role_may_sign_its_default_kind() {
         for role in Role::ALL {
             assert_eq!(role.as_str().parse(), Ok(role));
             assert!(role.says().is_none_or(|kind| kind.roles().contains(&role)), "{role}");

@@ -1,4 +1,4 @@
-//! Who said what about a bundle, and is it genuine?
+//! Signs and verifies statements about a bundle.
 //!
 //! ```text
 //!  FILE.intoto.jsonl ─► envelope ─┐
@@ -6,14 +6,16 @@
 //!  digest of the bundle ──────────┘        │ signature, then statement,       accepted: principal, team, role
 //!                                          │ subject, time, key, role         rejected: a typed reason
 //!                                          └ settle: duplicates, refusals
-//!  said now ──► Statement ─► Envelope::sign(Signer) ─► one more line
+//!  predicate ─► Statement ─► Envelope::sign(Signer) ─► one more line
 //! ```
 //!
-//! Pure: bytes and the time come in as values, signatures are made by a [`Signer`] that lives elsewhere. What is
-//! accepted is genuine and from somebody who may say it; whether it is *enough* is a question for the policy.
+//! The crate does no I/O: callers supply bytes, the time and a [`Signer`]. An accepted statement is
+//! authentic, and its signer has a suitable role. The policy decides whether the statements
+//! suffice.
 //!
-//! Specifications: DSSE 1.0.2, in-toto Statement v1, SLSA provenance v1 and verification summary v1, in-toto
-//! test-result v0.1, RFC 8032. Formats: `docs/reference/formats/statements.md`, `docs/reference/formats/trust-root.md`.
+//! Specifications: DSSE 1.0.2, in-toto Statement v1, SLSA provenance v1 and verification summary
+//! v1, in-toto test-result v0.1, RFC 8032. Formats: `docs/reference/formats/statements.md`,
+//! `docs/reference/formats/trust-root.md`.
 #![forbid(unsafe_code)]
 
 mod commitment;
@@ -23,6 +25,7 @@ mod json;
 mod keys;
 mod kind;
 mod predicate;
+mod predicate_fields;
 mod refusal_probe;
 mod rejection;
 mod root;
@@ -41,10 +44,11 @@ pub use envelope::{ENVELOPE_LEN_MAX, Envelope, EnvelopeError, EnvelopeSignature,
 pub use keys::{KeyError, KeyId, PublicKey, SignError, Signer};
 pub use kind::{Kind, Role};
 pub use predicate::{
-    Acceptance, Commitment, Emergency, Outcome, Predicate, PredicateError, Product, Provenance, Refusal,
-    Reproduction, Said, Sha256Only, TestResult, Withdrawal,
+    Acceptance, Commitment, Emergency, Outcome, Predicate, Product, Provenance, Refusal, Reproduction, Said,
+    Sha256Only, TestResult, Withdrawal,
 };
-pub use rejection::Reason;
+pub use predicate_fields::PredicateError;
+pub use rejection::{Reason, SKEW_MAX};
 pub use root::{Principal, Revocation, RootError, RootKey, TrustRoot};
 pub use statement::{Statement, StatementError, Subject};
 pub use statement_lines::{
@@ -52,4 +56,4 @@ pub use statement_lines::{
     read_lines_for_any,
 };
 pub use summary::{Summary, Verdict};
-pub use verify::{Accepted, Received, Rejected, SKEW_MAX, Verified, is_untrusted, verify};
+pub use verify::{Accepted, Received, Rejected, Verified, is_untrusted, verify};

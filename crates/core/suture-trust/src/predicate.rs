@@ -1,27 +1,28 @@
-//! What a statement says, as a value: Suture's own predicates, and those of SLSA and in-toto.
+//! Statement predicates: Suture's own, and those of SLSA and in-toto.
 //!
-//! Own predicates are closed: a field that is not known makes the statement unusable, because it might be a
-//! condition. Those of others follow in-toto's parsing rules: unknown fields are kept and ignored. Only the own
-//! ones have to tell when and in which role they were signed; into the others Suture writes `suture_signedOn`, a
-//! name of the form that SLSA asks of extensions.
+//! An unknown field invalidates one of Suture's predicates, because it might be a condition.
+//! Third-party predicates follow in-toto's parsing rules: unknown fields are kept and ignored.
+//!
+//! Only Suture's predicates must give the signing time and role. Suture adds `suture_signedOn` to
+//! the others, named as SLSA requires of extensions.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use thiserror::Error;
 
 use crate::digest::Digest;
 use crate::kind::{Kind, Role};
+use crate::predicate_fields::{PredicateError, view};
 use crate::summary::Summary;
-use crate::text::{check_name, check_text, told};
+use crate::text::{check_name, check_text, error_line};
 use crate::unset::set;
 
-/// Most tests that a result names, and most products of a build.
+/// Maximum number of tests in a result, and of products in a build.
 const NAMES_MAX: usize = 10_000;
-/// When a statement of somebody else's type was signed.
+/// Extension field for the signing time of a third-party predicate.
 const SIGNED_ON: &str = "suture_signedOn";
 
-/// What is said.
+/// The claim that a statement makes.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Predicate {
     /// [`Kind::Authored`].
@@ -50,20 +51,15 @@ pub enum Predicate {
     Emergency(Emergency),
 }
 
-/// Why a predicate can't be used: the field and what is wrong with it.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{0}")]
-pub struct PredicateError(pub(crate) String);
-
-/// A sentence that needs no more words.
+/// A predicate with only a time, a role and an optional comment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Said {
-    /// When, by the signer's clock.
+    /// The signing time, by the signer's clock.
     pub signed_on: Timestamp,
-    /// In which of the signer's roles.
+    /// The role in which it was signed.
     pub role: Role,
-    /// More words.
+    /// An optional comment.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub comment: String,
 }
@@ -72,23 +68,23 @@ pub struct Said {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Refusal {
-    /// When, by the signer's clock.
+    /// The signing time, by the signer's clock.
     pub signed_on: Timestamp,
-    /// In which of the signer's roles.
+    /// The role in which it was signed.
     pub role: Role,
-    /// Why; there is no refusal without a reason.
+    /// The reason, which must not be empty.
     pub reason: String,
 }
 
-/// "The consensus class that its author declares is right, though a laxer one than the computed."
+/// "The declared consensus class is right, although it is laxer than the computed one."
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Acceptance {
-    /// When, by the signer's clock.
+    /// The signing time, by the signer's clock.
     pub signed_on: Timestamp,
-    /// In which of the signer's roles.
+    /// The role in which it was signed.
     pub role: Role,
-    /// Why; nothing is made laxer without a reason.
+    /// The reason, which must not be empty.
     pub reason: String,
 }
 
@@ -96,13 +92,13 @@ pub struct Acceptance {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Emergency {
-    /// When it began: when this was said, by the signer's clock.
+    /// The signing time, by the signer's clock. The emergency starts then.
     pub signed_on: Timestamp,
-    /// In which of the signer's roles.
+    /// The role in which it was signed.
     pub role: Role,
-    /// When everything that was left out has to be there.
+    /// The deadline for all deferred requirements.
     pub ends: Timestamp,
-    /// What has happened.
+    /// The reason, which must not be empty.
     pub reason: String,
 }
 
@@ -110,13 +106,13 @@ pub struct Emergency {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Withdrawal {
-    /// When, by the signer's clock.
+    /// The signing time, by the signer's clock.
     pub signed_on: Timestamp,
-    /// In which of the signer's roles.
+    /// The role in which it was signed.
     pub role: Role,
     /// The refusal: SHA-256 of its statement, so that it is this one and no later one.
     pub refusal: Digest,
-    /// More words.
+    /// An optional comment.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub comment: String,
 }
@@ -125,9 +121,9 @@ pub struct Withdrawal {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Commitment {
-    /// When, by the signer's clock.
+    /// The signing time, by the signer's clock.
     pub signed_on: Timestamp,
-    /// In which of the signer's roles.
+    /// The role in which it was signed.
     pub role: Role,
     /// See [`crate::commit`].
     pub commitment: Digest,
@@ -137,13 +133,13 @@ pub struct Commitment {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Reproduction {
-    /// When, by the signer's clock.
+    /// The signing time, by the signer's clock.
     pub signed_on: Timestamp,
-    /// In which of the signer's roles.
+    /// The role in which it was signed.
     pub role: Role,
     /// From what and how: SLSA's `buildDefinition`.
     pub build_definition: Map<String, Value>,
-    /// What came out the same.
+    /// The artifacts that were reproduced identically.
     pub products: Vec<Product>,
 }
 
@@ -153,7 +149,7 @@ pub struct Reproduction {
 pub struct Product {
     /// Its name in the bundle.
     pub name: String,
-    /// What it is.
+    /// Its digest.
     pub digest: Sha256Only,
 }
 
@@ -171,7 +167,7 @@ pub struct Provenance {
     fields: Map<String, Value>,
     /// How it was built, a URI.
     pub build_type: String,
-    /// Who built it, a URI.
+    /// URI of the builder.
     pub builder: String,
     /// When it was signed, or else when the build had ended.
     pub signed_on: Option<Timestamp>,
@@ -229,7 +225,7 @@ impl Predicate {
         Ok(predicate)
     }
 
-    /// What kind it is.
+    /// Returns the statement kind.
     pub fn kind(&self) -> Kind {
         match self {
             Self::Authored(_) => Kind::Authored,
@@ -263,7 +259,7 @@ impl Predicate {
         }
     }
 
-    /// In which role it was signed; the types of others don't say.
+    /// Returns the signer's role. Third-party predicates have none.
     pub fn role(&self) -> Option<Role> {
         match self {
             Self::Authored(said) | Self::Reviewed(said) | Self::Approved(said) => Some(said.role),
@@ -277,7 +273,7 @@ impl Predicate {
         }
     }
 
-    /// The signer's own words; empty if there are none.
+    /// Returns the comment or reason, which may be empty.
     pub fn words(&self) -> &str {
         match self {
             Self::Authored(said) | Self::Reviewed(said) | Self::Approved(said) => &said.comment,
@@ -310,7 +306,7 @@ impl Predicate {
         value.expect("names and values of these types are all JSON")
     }
 
-    /// What the types don't say by themselves.
+    /// Checks the constraints that the types do not enforce.
     fn check(&self) -> Result<(), String> {
         check_text("comment", self.words())?;
         match self {
@@ -425,7 +421,7 @@ impl TestResult {
     }
 }
 
-/// Writes down when a predicate of somebody else's type is signed; own types have a field for it.
+/// Adds the signing time to a third-party predicate. Suture's own have a field for it.
 pub(crate) fn date(kind: Kind, fields: &mut Map<String, Value>, now: Timestamp) {
     let has_time = kind == Kind::Passed && set(fields).contains_key("timeVerified");
     if matches!(kind, Kind::Built | Kind::Rehearsed | Kind::Passed) && !has_time {
@@ -434,11 +430,7 @@ pub(crate) fn date(kind: Kind, fields: &mut Map<String, Value>, now: Timestamp) 
 }
 
 fn own<T: for<'de> Deserialize<'de>>(fields: Map<String, Value>) -> Result<T, PredicateError> {
-    T::deserialize(Value::Object(fields)).map_err(|error| PredicateError(told(&error)))
-}
-
-pub(crate) fn view<T: for<'de> Deserialize<'de>>(fields: &Map<String, Value>) -> Result<T, PredicateError> {
-    T::deserialize(Value::Object(set(fields))).map_err(|error| PredicateError(told(&error)))
+    T::deserialize(Value::Object(fields)).map_err(|error| PredicateError(error_line(&error)))
 }
 
 fn check_count(what: &str, count: usize) -> Result<(), String> {

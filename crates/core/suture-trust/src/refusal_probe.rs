@@ -1,8 +1,8 @@
-//! What can be seen of a statement that can't be read: whether it may be a refusal.
+//! Checks whether an unparsable statement may be a refusal.
 //!
-//! Readers differ in which of two equal keys they believe, in how much they read and in what they know; a refusal must not
-//! pass for nothing because this one can't read it. So both of two equal keys are looked at here, and what is not told counts as
-//! the worst that it may be. Nothing is accepted on what is seen here.
+//! Parsers differ in duplicate-key handling, size limits and known types. A refusal must not be
+//! ignored just because this parser rejects it. The probe therefore reads all duplicate keys and
+//! assumes the worst about missing fields. Its result never causes a statement to be accepted.
 
 use std::fmt;
 
@@ -10,38 +10,38 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use crate::digest::Digest;
 
-/// What every type of a refusal has in it, in whatever version and spelling.
+/// A substring of every refusal's predicate type, in any version.
 const REFUSAL: &str = "refus";
 
-/// What is seen.
+/// The result of probing a payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Glimpse {
-    /// Whether it says that it is a refusal; nothing if it does not say what it is.
-    says_refusal: Option<bool>,
-    /// Whether it says of everything that it is about what that is, and none of it is the bundle.
+pub(crate) struct Probe {
+    /// Whether the predicate type is a refusal. `None` if the type is missing or not a string.
+    declares_refusal: Option<bool>,
+    /// Whether every subject has a digest, and none is the bundle's.
     is_about_others: bool,
 }
 
-impl Glimpse {
+impl Probe {
     /// Whether nothing in it rules out that it is a refusal of the bundle.
     pub(crate) fn may_refuse(self) -> bool {
-        self.says_refusal != Some(false) && !self.is_about_others
+        self.declares_refusal != Some(false) && !self.is_about_others
     }
 
-    /// Whether it says that it is one.
+    /// Whether it declares itself a refusal and may concern the bundle.
     pub(crate) fn reads_as_refusal(self) -> bool {
-        self.says_refusal == Some(true) && !self.is_about_others
+        self.declares_refusal == Some(true) && !self.is_about_others
     }
 }
 
-/// Looks at the payload of an envelope, in view of a bundle.
-pub(crate) fn look(payload: &[u8], bundle: Digest) -> Glimpse {
-    let Ok(seen) = serde_json::from_slice::<Seen>(payload) else {
-        return Glimpse { says_refusal: None, is_about_others: false };
+/// Probes the payload of an envelope for a refusal of `bundle`.
+pub(crate) fn probe(payload: &[u8], bundle: Digest) -> Probe {
+    let Ok(seen) = serde_json::from_slice::<LenientJson>(payload) else {
+        return Probe { declares_refusal: None, is_about_others: false };
     };
     let types = seen.all("predicateType");
     let texts: Vec<String> = types.iter().filter_map(|seen| seen.text()).map(str::to_lowercase).collect();
-    let says_refusal = if texts.iter().any(|text| text.contains(REFUSAL)) {
+    let declares_refusal = if texts.iter().any(|text| text.contains(REFUSAL)) {
         Some(true)
     } else if texts.is_empty() || texts.len() < types.len() {
         None
@@ -49,30 +49,30 @@ pub(crate) fn look(payload: &[u8], bundle: Digest) -> Glimpse {
         Some(false)
     };
     let is_about_others = match seen.all("subject")[..] {
-        [Seen::List(subjects)] if !subjects.is_empty() => {
+        [LenientJson::List(subjects)] if !subjects.is_empty() => {
             subjects.iter().all(|subject| is_another(subject, bundle))
         }
         _ => false,
     };
-    Glimpse { says_refusal, is_about_others }
+    Probe { declares_refusal, is_about_others }
 }
 
 /// Whether a subject has one digest, and that of something else.
-fn is_another(subject: &Seen, bundle: Digest) -> bool {
+fn is_another(subject: &LenientJson, bundle: Digest) -> bool {
     let [digests] = subject.all("digest")[..] else { return false };
-    let [Seen::Text(digest)] = digests.all("sha256")[..] else { return false };
+    let [LenientJson::Text(digest)] = digests.all("sha256")[..] else { return false };
     digest.parse::<Digest>().is_ok_and(|digest| digest != bundle)
 }
 
-/// JSON with all of its keys, those that stand twice too.
-enum Seen {
+/// A JSON value that keeps duplicate keys.
+enum LenientJson {
     Text(String),
     List(Vec<Self>),
     Object(Vec<(String, Self)>),
     Other,
 }
 
-impl Seen {
+impl LenientJson {
     fn all(&self, key: &str) -> Vec<&Self> {
         let Self::Object(entries) = self else { return Vec::new() };
         entries.iter().filter(|(name, _)| name == key).map(|(_, value)| value).collect()
@@ -83,7 +83,7 @@ impl Seen {
     }
 }
 
-impl<'de> Deserialize<'de> for Seen {
+impl<'de> Deserialize<'de> for LenientJson {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(Any)
     }
@@ -92,50 +92,50 @@ impl<'de> Deserialize<'de> for Seen {
 struct Any;
 
 impl<'de> Visitor<'de> for Any {
-    type Value = Seen;
+    type Value = LenientJson;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("JSON")
     }
 
-    fn visit_unit<E>(self) -> Result<Seen, E> {
-        Ok(Seen::Other)
+    fn visit_unit<E>(self) -> Result<LenientJson, E> {
+        Ok(LenientJson::Other)
     }
 
-    fn visit_bool<E>(self, _: bool) -> Result<Seen, E> {
-        Ok(Seen::Other)
+    fn visit_bool<E>(self, _: bool) -> Result<LenientJson, E> {
+        Ok(LenientJson::Other)
     }
 
-    fn visit_u64<E>(self, _: u64) -> Result<Seen, E> {
-        Ok(Seen::Other)
+    fn visit_u64<E>(self, _: u64) -> Result<LenientJson, E> {
+        Ok(LenientJson::Other)
     }
 
-    fn visit_i64<E>(self, _: i64) -> Result<Seen, E> {
-        Ok(Seen::Other)
+    fn visit_i64<E>(self, _: i64) -> Result<LenientJson, E> {
+        Ok(LenientJson::Other)
     }
 
-    fn visit_f64<E>(self, _: f64) -> Result<Seen, E> {
-        Ok(Seen::Other)
+    fn visit_f64<E>(self, _: f64) -> Result<LenientJson, E> {
+        Ok(LenientJson::Other)
     }
 
-    fn visit_str<E>(self, text: &str) -> Result<Seen, E> {
-        Ok(Seen::Text(text.to_owned()))
+    fn visit_str<E>(self, text: &str) -> Result<LenientJson, E> {
+        Ok(LenientJson::Text(text.to_owned()))
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Seen, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<LenientJson, A::Error> {
         let mut list = Vec::new();
         while let Some(item) = items.next_element()? {
             list.push(item);
         }
-        Ok(Seen::List(list))
+        Ok(LenientJson::List(list))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Seen, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<LenientJson, A::Error> {
         let mut list = Vec::new();
         while let Some(entry) = entries.next_entry()? {
             list.push(entry);
         }
-        Ok(Seen::Object(list))
+        Ok(LenientJson::Object(list))
     }
 }
 
@@ -147,13 +147,13 @@ mod tests {
         let bundle = Digest::of(b"the bundle");
         let other = Digest::of(b"another");
         let json = json.replace("BUNDLE", &bundle.to_string()).replace("OTHER", &other.to_string());
-        let glimpse = look(json.as_bytes(), bundle);
+        let glimpse = probe(json.as_bytes(), bundle);
         (glimpse.may_refuse(), glimpse.reads_as_refusal())
     }
 
-    /// What may be one, and what says that it is one.
+    /// Distinguishes possible refusals from declared ones.
     #[test]
-    fn what_does_not_say_that_it_is_none_may_be_a_refusal() {
+    fn an_ambiguous_payload_may_be_a_refusal() {
         let rows = [
             ("no JSON", (true, false)),
             ("{}", (true, false)),

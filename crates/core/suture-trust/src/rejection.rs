@@ -1,4 +1,6 @@
-//! Why a statement does not count: one variant for each check, from which every place prints.
+//! Reasons for rejecting a statement, one variant per check.
+
+use std::time::Duration;
 
 use jiff::Timestamp;
 use thiserror::Error;
@@ -6,47 +8,49 @@ use thiserror::Error;
 use crate::digest::Digest;
 use crate::kind::{Kind, Role};
 use crate::statement::StatementError;
-use crate::verify::SKEW_MAX;
+
+/// How much later than now a statement may say that it was signed: clocks differ.
+pub const SKEW_MAX: Duration = Duration::from_mins(5);
 
 /// Why a signature, or the statement under it, is not accepted.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Reason {
-    /// The envelope has something else in it.
+    /// The payload is not an in-toto statement.
     #[error("it is a `{0}`, no in-toto statement")]
     NotAStatement(String),
     /// A signature of another algorithm.
     #[error("its signature has {len} bytes, one of Ed25519 has 64: the key is of a wrong type")]
     WrongKeyType {
-        /// What it has.
+        /// The signature length in bytes.
         len: usize,
     },
     /// No key of the trust root has signed.
     #[error("no key of the trust root has signed it")]
     UnknownKey,
-    /// It names no key, and there is too much to try.
+    /// The signature names no known key, and trying all keys would exceed the work limit.
     #[error("it names no key of the trust root, and there are too many to try all")]
     TooMuchToTry,
     /// The key that it names has not signed this.
     #[error("the signature does not fit: it was changed after it was signed, or another key has signed")]
     BadSignature,
-    /// What is signed can't be read.
+    /// The signed payload cannot be parsed.
     #[error("{0}")]
     Statement(StatementError),
     /// It is about something else.
     #[error("it is about something else: sha256 {}", shown(subjects))]
     AnotherSubject {
-        /// What it is about.
+        /// The digests of its subjects.
         subjects: Vec<Digest>,
     },
     /// It says that it was signed later than it can have been.
     #[error("it says that it was signed at {signed_on}, which is later than {proven} by more than {} minutes", SKEW_MAX.as_secs() / 60)]
     FromTheFuture {
-        /// What it says.
+        /// The claimed signing time.
         signed_on: Timestamp,
-        /// When it was there.
+        /// The time at which it is known to have existed.
         proven: Timestamp,
     },
-    /// The key did not hold yet.
+    /// The key was not yet valid.
     #[error("its key holds from {valid_from} on, and it was signed at {signed_on}")]
     KeyNotYetValid {
         /// From the trust root.
@@ -54,38 +58,38 @@ pub enum Reason {
         /// When it was signed.
         signed_on: Timestamp,
     },
-    /// The key no longer held.
+    /// The key has expired.
     #[error("its key has expired: it held until {valid_until}")]
     KeyExpired {
         /// From the trust root.
         valid_until: Timestamp,
     },
-    /// The key must not be believed.
+    /// The key is revoked.
     #[error("its key is revoked since {at}: {why}")]
     KeyRevoked {
         /// Since when.
         at: Timestamp,
-        /// What happened.
+        /// The reason for the revocation.
         why: String,
     },
-    /// Its signer may not say that.
+    /// The signer lacks the required role.
     #[error("its signer is no {}, which is who can have {kind} it", any_of(needed))]
     RoleNotHeld {
-        /// What was said.
+        /// The kind of statement.
         kind: Kind,
-        /// Who may say it.
+        /// The roles that may sign it.
         needed: Vec<Role>,
     },
-    /// The same signer has said the same once already.
+    /// The same signer has already signed an identical statement.
     #[error("its signer has said the same before, word for word; it counts once")]
     Duplicate,
     /// It withdraws the refusal of another.
     #[error("it withdraws a refusal of {by}: only its signer can")]
     NotTheirRefusal {
-        /// Who refused.
+        /// The signer of the refusal.
         by: String,
     },
-    /// It withdraws what is not there.
+    /// It withdraws an unknown refusal.
     #[error("it withdraws a refusal that is not here: sha256 {refusal}")]
     NoSuchRefusal {
         /// The one that it names.
@@ -94,7 +98,7 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// A word for scripts; it stays.
+    /// Returns a stable code for scripts.
     pub fn code(&self) -> &'static str {
         match self {
             Self::NotAStatement(_) => "not-a-statement",

@@ -1,8 +1,7 @@
-//! The trust root: who there is, of which team, with which keys, in which roles.
+//! The trust root: principals with their teams, keys and roles.
 //!
-//! `root.toml` is written by people and read by the machine that has to decide; its format is
-//! `docs/reference/formats/trust-root.md`. Every key has a beginning and an end, so that no key is trusted because somebody
-//! forgot it.
+//! `docs/reference/formats/trust-root.md` describes `root.toml`. Every key has a validity period,
+//! so a forgotten key does not stay trusted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,11 +13,11 @@ use crate::kind::Role;
 
 mod read;
 
-/// Whom to believe.
+/// The trusted principals and their keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrustRoot {
     principals: Vec<Principal>,
-    /// Place of each key: its principal's and its own.
+    /// Maps a key id to the index of its principal and its index among that principal's keys.
     keys: BTreeMap<KeyId, (usize, usize)>,
 }
 
@@ -27,33 +26,33 @@ pub struct TrustRoot {
 pub struct Principal {
     /// Unique in the root.
     pub name: String,
-    /// Who is of the same team is not independent.
+    /// The team. Members of one team are not independent of each other.
     pub team: String,
-    /// What it is trusted to be.
+    /// The granted roles.
     pub roles: BTreeSet<Role>,
     /// Its keys, old ones too.
     pub keys: Vec<RootKey>,
 }
 
-/// A key and when it holds.
+/// A key and its validity period.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RootKey {
     /// The key.
     pub key: PublicKey,
-    /// From when on.
+    /// Start of validity, inclusive.
     pub valid_from: Timestamp,
-    /// Until when, that moment not included.
+    /// End of validity, exclusive.
     pub valid_until: Timestamp,
-    /// If it must not be believed any more.
+    /// The revocation, if any.
     pub revoked: Option<Revocation>,
 }
 
-/// Why a key must not be believed, and since when.
+/// Why a key must not be trusted, and since when.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Revocation {
     /// The earliest moment at which somebody else may have had it.
     pub at: Timestamp,
-    /// What happened.
+    /// The reason for the revocation.
     pub reason: String,
 }
 
@@ -65,19 +64,19 @@ pub struct RootError {
     pub line: usize,
     /// Column, from 1, in characters.
     pub column: usize,
-    /// What is wrong.
+    /// Description of the problem.
     pub what: String,
 }
 
 impl Principal {
-    /// Whether a key of theirs holds at `now`, so that what they sign then counts.
+    /// Whether the principal has a valid key at `now`.
     pub fn can_sign(&self, now: Timestamp) -> bool {
         self.keys.iter().any(|key| key.holds(now))
     }
 }
 
 impl RootKey {
-    /// Whether what it signs at `now` counts: it holds, and is not revoked.
+    /// Whether the key is within its validity period and not revoked at `now`.
     pub fn holds(&self, now: Timestamp) -> bool {
         let is_revoked = self.revoked.as_ref().is_some_and(|revoked| revoked.at <= now);
         self.valid_from <= now && now < self.valid_until && !is_revoked
@@ -87,9 +86,9 @@ impl RootKey {
 impl TrustRoot {
     /// Longest `root.toml` that is read, in bytes.
     pub const TEXT_LEN_MAX: usize = 4 << 20;
-    /// Most principals.
+    /// Maximum number of principals.
     pub const PRINCIPALS_MAX: usize = 1024;
-    /// Most keys, of all principals together.
+    /// Maximum number of keys, of all principals together.
     pub const KEYS_MAX: usize = 4096;
 
     /// Reads a `root.toml`.
@@ -105,7 +104,7 @@ impl TrustRoot {
         &self.principals
     }
 
-    /// Who has this name.
+    /// Looks up a principal by name.
     pub fn principal(&self, name: &str) -> Option<&Principal> {
         self.principals.iter().find(|principal| principal.name == name)
     }

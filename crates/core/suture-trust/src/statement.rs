@@ -10,33 +10,34 @@ use thiserror::Error;
 use crate::digest::Digest;
 use crate::json;
 use crate::kind::Kind;
-use crate::predicate::{self, Predicate, PredicateError, Sha256Only};
-use crate::text::{check_name, told};
+use crate::predicate::{self, Predicate, Sha256Only};
+use crate::predicate_fields::PredicateError;
+use crate::text::{check_name, error_line};
 
 /// `_type` of a statement (in-toto attestation framework, `statement.md`).
 const TYPE: &str = "https://in-toto.io/Statement/v1";
-/// Most things that one statement is about.
+/// Maximum number of things that one statement is about.
 const SUBJECTS_MAX: usize = 256;
 
 /// A statement, not yet signed or no longer in its envelope.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Statement {
-    /// What it is about. Whoever signs says it of each.
+    /// The subjects. The predicate applies to each.
     pub subjects: Vec<Subject>,
-    /// What it says.
+    /// The claim that a statement makes.
     pub predicate: Predicate,
 }
 
 /// Something that a statement is about.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subject {
-    /// What it is called; says nothing about what it is.
+    /// An informational name.
     pub name: String,
-    /// What it is. Subjects are matched by this alone.
+    /// The digest, which alone identifies the subject.
     pub digest: Digest,
 }
 
-/// Why bytes are no statement that can be used.
+/// Why bytes are not a valid statement that can be used.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum StatementError {
     /// No JSON, or not of the form of a statement.
@@ -45,18 +46,18 @@ pub enum StatementError {
     /// Another version of the statement or of a known predicate.
     #[error("`{found}` is a version that is not known; `{known}` is")]
     UnknownVersion {
-        /// What it says it is.
+        /// The type URI in the statement.
         found: String,
-        /// What can be read.
+        /// The supported type URI.
         known: String,
     },
-    /// Something else is said.
+    /// The predicate type is unknown.
     #[error("what a `{0}` says is not known")]
     UnknownPredicate(String),
     /// A known predicate with a field that is wrong.
     #[error("what it says ({kind}) can't be used: {why}")]
     BadPredicate {
-        /// Which.
+        /// The kind of statement.
         kind: Kind,
         /// The field, and what is wrong with it.
         why: PredicateError,
@@ -64,7 +65,8 @@ pub enum StatementError {
 }
 
 impl StatementError {
-    /// Whether its layout is one that nobody here knows, so that nothing can be seen of it either.
+    /// Whether the in-toto statement version is unknown, so that even probing its fields is
+    /// unreliable.
     pub(crate) fn is_of_another_layout(&self) -> bool {
         matches!(self, Self::UnknownVersion { known, .. } if known == TYPE)
     }
@@ -121,14 +123,15 @@ impl Statement {
         Ok(Self { subjects, predicate })
     }
 
-    /// Reads the payload of an envelope whose type is [`crate::IN_TOTO`]. Its length was limited with the envelope's.
+    /// Reads the payload of an envelope whose type is [`crate::IN_TOTO`]. Its length was limited
+    /// with the envelope's.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The input is invalid.
     pub fn parse(payload: &[u8]) -> Result<Self, StatementError> {
         let malformed = |why: String| StatementError::Malformed(why);
-        let value = json::read(payload).map_err(|error| malformed(told(&error)))?;
-        let wire = Wire::deserialize(value).map_err(|error| malformed(told(&error)))?;
+        let value = json::read(payload).map_err(|error| malformed(error_line(&error)))?;
+        let wire = Wire::deserialize(value).map_err(|error| malformed(error_line(&error)))?;
         check_name("_type", &wire.schema).map_err(malformed)?;
         check_name("predicateType", &wire.predicate_type).map_err(malformed)?;
         if wire.schema != TYPE {
@@ -144,7 +147,7 @@ impl Statement {
         Ok(Self { subjects, predicate })
     }
 
-    /// What is signed: the same bytes for the same statement.
+    /// Serializes the statement deterministically for signing.
     ///
     /// # Panics
     /// Never: names and values of a statement are all JSON.
@@ -162,7 +165,7 @@ impl Statement {
         serde_json::to_vec(&written).expect("a statement is JSON")
     }
 
-    /// What kind of statement it is.
+    /// Returns the statement kind.
     pub fn kind(&self) -> Kind {
         self.predicate.kind()
     }

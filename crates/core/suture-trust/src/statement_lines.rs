@@ -1,20 +1,24 @@
-//! Files of statements: one envelope on each line (`.intoto.jsonl`, in-toto attestation framework, `bundle.md`).
+//! Files of statements: one envelope on each line (`.intoto.jsonl`, in-toto attestation framework,
+//! `bundle.md`).
 //!
-//! Anybody may add a line to such a file, and nobody's lines may use up the room of a refusal. So what is decided on is bounded
-//! by what people of the trust root have signed, or may have signed: lines that name other keys are kept while they are few,
-//! and else left out by their names alone. The file itself may grow further than a decision reads: where it is too long to decide
-//! on, nothing runs, and a refusal still has its place.
+//! Anyone may append to such a file, and those lines must not crowd out a refusal. Lines that may
+//! come from the trust root therefore have their own limit. Lines that name other keys are kept
+//! while they are few, and otherwise dropped by key id alone.
+//!
+//! The write limit exceeds the read limit. A file that is too long to read authorizes nothing, and
+//! still has room for a refusal.
 
 use thiserror::Error;
 
 use crate::envelope::{ENVELOPE_LEN_MAX, Envelope, EnvelopeError};
 use crate::root::TrustRoot;
 
-/// Longest file of statements of which anything is decided, in bytes.
+/// Maximum size of a statement file that is read for a decision, in bytes.
 pub const FILE_LEN_MAX: usize = 62 << 20;
 /// Longest file that signing makes, in bytes.
 pub const WRITTEN_LEN_MAX: usize = 64 << 20;
-/// Most lines that are kept: of those that people of the trust root may have signed, and once more of strangers.
+/// Maximum number of lines kept. It applies separately to possibly trusted and to untrusted
+/// signers.
 pub const ENVELOPES_MAX: usize = 1024;
 
 const _: () = assert!(WRITTEN_LEN_MAX - FILE_LEN_MAX >= ENVELOPE_LEN_MAX + 2);
@@ -24,10 +28,10 @@ const _: () = assert!(WRITTEN_LEN_MAX - FILE_LEN_MAX >= ENVELOPE_LEN_MAX + 2);
 pub struct Lines {
     /// The envelopes with their lines, counted from 1.
     pub envelopes: Vec<(usize, Envelope)>,
-    /// Lines that are none. in-toto (`bundle.md`) wants them ignored; here they may have been refusals, and whoever asks whether
-    /// a patch may run has to know.
+    /// Lines that are not envelopes. in-toto (`bundle.md`) ignores them, but authorization needs
+    /// them because they may be damaged refusals.
     pub unread: Vec<EnvelopeError>,
-    /// Lines that name none but keys that the trust root does not know, where they are so many that they were left out.
+    /// Number of lines dropped because too many named only keys outside the trust root.
     pub left_out: usize,
 }
 
@@ -42,7 +46,7 @@ pub enum TooMuch {
     Statements,
 }
 
-/// The lines of a file with their numbers, one after the other; empty ones are none.
+/// Parses each non-empty line and yields it with its line number.
 pub fn lines(bytes: &[u8]) -> impl Iterator<Item = (usize, Result<Envelope, EnvelopeError>)> {
     let lines = (1..).zip(bytes.split(|byte| *byte == b'\n'));
     let lines = lines.filter(|(_, json)| !json.trim_ascii().is_empty());
@@ -57,20 +61,21 @@ pub fn read_lines(bytes: &[u8]) -> Result<Lines, TooMuch> {
     read(bytes, |_| false)
 }
 
-/// Reads what is to be judged by `root`.
+/// Reads a file for verification against `root`.
 ///
 /// # Errors
-/// A limit is passed, by lines of which some may count.
+/// The file is too long or has too many possibly trusted lines.
 pub fn read_lines_for(bytes: &[u8], root: &TrustRoot) -> Result<Lines, TooMuch> {
-    read(bytes, |envelope| names_strangers(root, envelope))
+    read(bytes, |envelope| names_only_unknown_keys(root, envelope))
 }
 
-/// Reads what is to be judged by any of `roots`; if there are none, by nobody, and all lines may count.
+/// Reads a file for verification against any of `roots`. Without roots, every line is possibly
+/// trusted.
 ///
 /// # Errors
-/// A limit is passed, by lines of which some may count.
+/// The file is too long or has too many possibly trusted lines.
 pub fn read_lines_for_any(bytes: &[u8], roots: &[TrustRoot]) -> Result<Lines, TooMuch> {
-    let is_untrusted = |envelope: &Envelope| roots.iter().all(|root| names_strangers(root, envelope));
+    let is_untrusted = |envelope: &Envelope| roots.iter().all(|root| names_only_unknown_keys(root, envelope));
     read(bytes, |envelope| !roots.is_empty() && is_untrusted(envelope))
 }
 
@@ -79,10 +84,10 @@ fn read(bytes: &[u8], is_untrusted: impl Fn(&Envelope) -> bool) -> Result<Lines,
         return Err(TooMuch::Bytes(bytes.len()));
     }
     let mut read = Lines::default();
-    let (mut strangers, mut others) = (0, 0);
+    let (mut untrusted, mut others) = (0, 0);
     for (line, envelope) in lines(bytes) {
         let is_untrusted = envelope.as_ref().is_ok_and(&is_untrusted);
-        let count = if is_untrusted { &mut strangers } else { &mut others };
+        let count = if is_untrusted { &mut untrusted } else { &mut others };
         *count += 1;
         match envelope {
             _ if *count > ENVELOPES_MAX => {}
@@ -93,16 +98,16 @@ fn read(bytes: &[u8], is_untrusted: impl Fn(&Envelope) -> bool) -> Result<Lines,
     if others > ENVELOPES_MAX {
         return Err(TooMuch::Statements);
     }
-    if strangers > ENVELOPES_MAX {
+    if untrusted > ENVELOPES_MAX {
         // All or none, so that the order of the lines makes no difference.
         read.envelopes.retain(|(_, envelope)| !is_untrusted(envelope));
-        read.left_out = strangers;
+        read.left_out = untrusted;
     }
     Ok(read)
 }
 
-/// Whether each of its signatures names a key, in the way in which keys are named here, that is not in `root`.
-fn names_strangers(root: &TrustRoot, envelope: &Envelope) -> bool {
+/// Whether every signature names an OpenSSH fingerprint that is not in `root`.
+fn names_only_unknown_keys(root: &TrustRoot, envelope: &Envelope) -> bool {
     envelope
         .signatures
         .iter()
@@ -128,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_envelope_is_told_with_its_line() {
+    fn an_invalid_envelope_is_reported_with_its_line() {
         let cases = [
             ("{}", "payloadType"),
             (r#"{"payloadType":"t","payload":"*","signatures":[{"sig":""}]}"#, "`payload` is no base64"),
@@ -136,8 +141,8 @@ mod tests {
             (r#"{"payloadType":"t","payload":"","signatures":[{"sig":"*"}]}"#, "`sig` is no base64"),
         ];
         for (json, why) in cases {
-            let told = read_lines(format!("\n{json}\n").as_bytes()).unwrap().unread[0].to_string();
-            assert!(told.contains("line 2") && told.contains(why), "{told}");
+            let error_line = read_lines(format!("\n{json}\n").as_bytes()).unwrap().unread[0].to_string();
+            assert!(error_line.contains("line 2") && error_line.contains(why), "{error_line}");
         }
     }
 }

@@ -1,33 +1,29 @@
 //! A verification summary: "this bundle passed", and nothing about the fix in it.
 //!
-//! Follows SLSA's Verification Summary Attestation v1. The inputs are digests alone; neither names nor predicates of
-//! the statements behind it are told.
+//! Follows SLSA's Verification Summary Attestation v1. It lists input statements by digest and
+//! reveals neither their names nor their predicates.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use crate::digest::Digest;
-use crate::predicate::{PredicateError, view};
+use crate::predicate_fields::{PredicateError, view};
 use crate::text::check_name;
-use crate::verify::Verified;
 
-/// Most inputs that a summary names.
+/// Maximum number of inputs that a summary names.
 const INPUTS_MAX: usize = 10_000;
-/// What is claimed of a bundle that passed. SLSA keeps names with `SLSA_` for its own levels, which speak of
-/// provenance alone.
-const LEVEL: &str = "SUTURE_POLICY";
 
 /// A SLSA verification summary v1, as it was received.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Summary {
     fields: Map<String, Value>,
     time_verified: Option<Timestamp>,
-    /// Who verified, a URI.
+    /// URI of the verifier.
     pub verifier: String,
-    /// By which policy, a URI.
+    /// URI of the policy.
     pub policy: String,
-    /// With what result.
+    /// The result.
     pub verdict: Verdict,
     /// The statements that were looked at, if all of them have a SHA-256.
     pub inputs: Vec<Digest>,
@@ -73,36 +69,6 @@ struct Resource {
 }
 
 impl Summary {
-    /// The summary of a verification: `verifier` and `policy` are URIs, `policy_digest` is what the rules were.
-    ///
-    /// # Errors
-    /// A URI is too long or has control characters.
-    pub fn of(
-        bundle: Digest,
-        found: &Verified,
-        verdict: Verdict,
-        verifier: &str,
-        (policy, policy_digest): (&str, Digest),
-        now: Timestamp,
-    ) -> Result<Self, PredicateError> {
-        let mut inputs: Vec<Digest> = found.accepted.iter().map(|accepted| accepted.id).collect();
-        inputs.sort_unstable();
-        inputs.dedup();
-        let inputs: Vec<Value> =
-            inputs.iter().map(|digest| json!({ "digest": { "sha256": digest } })).collect();
-        let fields = json!({
-            "verifier": { "id": verifier },
-            "timeVerified": now,
-            "resourceUri": format!("urn:suture:bundle:{bundle}"),
-            "policy": { "uri": policy, "digest": { "sha256": policy_digest } },
-            "inputAttestations": inputs,
-            "verificationResult": verdict,
-            "verifiedLevels": [if verdict == Verdict::Passed { LEVEL } else { "FAILED" }],
-        });
-        let Value::Object(fields) = fields else { unreachable!("it is written as an object") };
-        Self::read(fields)
-    }
-
     /// Reads SLSA's fields.
     ///
     /// # Errors

@@ -9,23 +9,23 @@ pub(crate) const TEXT_LEN_MAX: usize = 4096;
 /// Longest name, URI or type, in bytes.
 pub(crate) const NAME_LEN_MAX: usize = 1024;
 
-/// Whether `text` is short enough and free of what moves cursors; line ends (CR LF too) and tabs are text.
+/// Checks length and rejects control characters, except line ends (including CR LF) and tabs.
 pub(crate) fn check_text(field: &str, text: &str) -> Result<(), String> {
     let text = with_line_feeds(text);
     check(field, &text, TEXT_LEN_MAX, |c| c.is_control() && c != '\n' && c != '\t')
 }
 
-/// The same for what stands on one line.
+/// Checks the length of a single-line value and rejects all control characters.
 pub(crate) fn check_name(field: &str, text: &str) -> Result<(), String> {
     check(field, text, NAME_LEN_MAX, char::is_control)
 }
 
-/// What a parser says about foreign text, which it may quote: on one line, of bounded length.
-pub(crate) fn told(error: &impl fmt::Display) -> String {
-    const TOLD_MAX: usize = 300;
-    let told = error.to_string();
+/// Formats an error as one bounded, escaped line, because it may quote untrusted input.
+pub(crate) fn error_line(error: &impl fmt::Display) -> String {
+    const CHARS_MAX: usize = 300;
+    let message = error.to_string();
     let mut line = String::new();
-    for c in told.trim_end().chars().take(TOLD_MAX) {
+    for c in message.trim_end().chars().take(CHARS_MAX) {
         if c.is_control() { line.extend(c.escape_default()) } else { line.push(c) }
     }
     line

@@ -1,7 +1,7 @@
-//! Fields of SLSA and in-toto that say nothing: one that is `null`, and a time that is empty, are not set.
+//! Treats `null` fields and empty times of SLSA and in-toto predicates as unset.
 //!
-//! <https://slsa.dev/spec/v1.0/provenance#parsing-rules>: unset, null and empty mean the same. What was received is kept and
-//! signed as it is; only what is looked at goes through here.
+//! <https://slsa.dev/spec/v1.0/provenance#parsing-rules>: unset, null and empty mean the same. Only
+//! the parsed view is filtered. The original fields are kept and signed unchanged.
 
 use serde_json::{Map, Value};
 

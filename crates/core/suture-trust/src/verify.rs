@@ -1,12 +1,10 @@
-//! Which statements about a bundle count.
+//! Verifies the statements about a bundle.
 //!
-//! Each check is a function of its own in `checks`, in the order of the DSSE specification (`protocol.md`, "Signing
-//! and verification"): nothing inside an envelope is read before its signature is known to be good. What is left is
-//! settled in `settle`, where statements meet each other.
+//! `checks` has one function per check, in the order of the DSSE specification (`protocol.md`,
+//! "Signing and verification"). A statement is parsed only after its signature verifies. `settle`
+//! then resolves duplicates and withdrawals.
 //!
 //! The result does not depend on the order of what was received (in-toto, `bundle.md`).
-
-use std::time::Duration;
 
 use jiff::Timestamp;
 
@@ -23,23 +21,21 @@ use crate::statement::Statement;
 mod checks;
 mod search;
 mod settle;
+mod summarize;
 
 use search::Search;
-
-/// How much later than now a statement may say that it was signed: clocks differ.
-pub const SKEW_MAX: Duration = Duration::from_mins(5);
 
 /// An envelope, and since when it is known to exist.
 #[derive(Debug, Clone, Copy)]
 pub struct Received<'a> {
     /// The envelope.
     pub envelope: &'a Envelope,
-    /// When a log whose witnesses are trusted has had it, proven; without such a proof it may have been made a
-    /// moment ago, whatever it says itself.
+    /// The time at which a log with trusted witnesses provably contained it. Without that proof, it
+    /// is treated as new, whatever date it claims.
     pub known_since: Option<Timestamp>,
 }
 
-/// What counts and what does not.
+/// The accepted and rejected statements.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Verified {
     /// Genuine, about this bundle, and from somebody who may say it.
@@ -51,19 +47,19 @@ pub struct Verified {
 /// A statement that counts.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Accepted {
-    /// Which of those received.
+    /// Index into the received envelopes.
     pub index: usize,
     /// SHA-256 of the signed statement; a withdrawal names a refusal by it.
     pub id: Digest,
-    /// Who said it.
+    /// The signer's name.
     pub principal: String,
     /// The team of its signer.
     pub team: String,
-    /// In which role.
+    /// The role in which it was signed.
     pub role: Role,
     /// The key.
     pub key: KeyId,
-    /// What was said.
+    /// The statement.
     pub statement: Statement,
     /// Whether it is a refusal that its signer has withdrawn.
     pub is_withdrawn: bool,
@@ -72,17 +68,18 @@ pub struct Accepted {
 /// A signature that does not count.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rejected {
-    /// Which of those received.
+    /// Index into the received envelopes.
     pub index: usize,
-    /// The key; only said, not proven, where the reason is about the signature.
+    /// The key id. It is unauthenticated if the signature itself was rejected.
     pub key: Option<KeyId>,
     /// Whose key it is, if that is proven.
     pub principal: Option<String>,
-    /// What was said, if its signature is good and it could be read.
+    /// The statement kind, if the signature verified and the payload parsed.
     pub kind: Option<Kind>,
     /// Why not.
     pub reason: Reason,
-    /// Whether it may be a refusal of the bundle by somebody in the root: one that was damaged, or that only others can read.
+    /// Whether it may be a refusal of the bundle by somebody in the root: one that was damaged, or
+    /// that only others can read.
     pub may_be_refusal: bool,
 }
 
@@ -92,12 +89,13 @@ impl Verified {
         self.of(Kind::Refused).filter(|accepted| !accepted.is_withdrawn)
     }
 
-    /// What counts of one kind. The same principal may be there more than once: count principals or teams.
+    /// Returns the accepted statements of one kind. A principal may appear more than once, so count
+    /// principals or teams.
     pub fn of(&self, kind: Kind) -> impl Iterator<Item = &Accepted> {
         self.accepted.iter().filter(move |accepted| accepted.statement.kind() == kind)
     }
 
-    /// What may be a refusal of somebody in the root, and can't be judged: nobody can tell then that there is none.
+    /// Returns the unverifiable signatures that may be refusals by a trusted principal.
     pub fn unverifiable(&self) -> impl Iterator<Item = &Rejected> {
         // Under another signature of the same envelope it may have been read after all.
         let is_read = |index: usize| {
@@ -117,7 +115,7 @@ impl Verified {
 }
 
 impl Rejected {
-    /// Whether nobody in `root` has signed it: then it says nothing, neither for a bundle nor against it.
+    /// Whether nobody in `root` signed it. It then counts neither for nor against a bundle.
     pub fn is_untrusted(&self, root: &TrustRoot) -> bool {
         match &self.reason {
             Reason::UnknownKey => true,
@@ -132,11 +130,11 @@ impl Rejected {
     }
 }
 
-/// Whether no key in `root` has signed an envelope, and none is said to have: such a line decides nothing. All keys are tried,
-/// however long that takes.
+/// Whether the envelope neither names nor is signed by a key in `root`. Tries all keys, without a
+/// work limit.
 ///
-/// A line that was damaged and names no key is one as well. To stop a patch for it would let everybody stop every patch with a
-/// line of their own; what `suture sign` writes always names its key, and is found.
+/// A damaged line that names no key is also untrusted. Otherwise anyone could block any patch by
+/// adding a line. `suture sign` always names its key, so its lines are recognized.
 pub fn is_untrusted(root: &TrustRoot, envelope: &Envelope) -> bool {
     let pae = envelope.pae();
     envelope.signatures.iter().all(|signature| {
@@ -145,16 +143,16 @@ pub fn is_untrusted(root: &TrustRoot, envelope: &Envelope) -> bool {
     })
 }
 
-/// Judges what was received about the bundle with the digest `bundle`, by the rules of `root`, at the time `now`.
+/// Verifies the envelopes for the digest `bundle` against `root` at the time `now`.
 pub fn verify(root: &TrustRoot, bundle: Digest, received: &[Received<'_>], now: Timestamp) -> Verified {
     let mut verified = Verified::default();
-    let question = Question { root, bundle, now, search: Search::plan(root, received) };
+    let context = Verifier { root, bundle, now, search: Search::plan(root, received) };
     for (index, received) in received.iter().enumerate() {
         if received.envelope.payload_type != IN_TOTO {
             let reason = checks::foreign_payload(root, received.envelope);
             let may_be_refusal = reason == Reason::BadSignature
                 || checks::is_signed_by_name(root, received.envelope)
-                    && refusal_probe::look(&received.envelope.payload, bundle).reads_as_refusal();
+                    && refusal_probe::probe(&received.envelope.payload, bundle).reads_as_refusal();
             verified.rejected.push(Rejected {
                 index,
                 key: None,
@@ -168,7 +166,7 @@ pub fn verify(root: &TrustRoot, bundle: Digest, received: &[Received<'_>], now: 
         // The same for every signature of an envelope.
         let pae = received.envelope.pae();
         for signature in &received.envelope.signatures {
-            match question.judge(index, *received, &pae, signature) {
+            match context.judge(index, *received, &pae, signature) {
                 Ok(accepted) => verified.accepted.push(accepted),
                 Err(rejected) => verified.rejected.push(*rejected),
             }
@@ -179,15 +177,15 @@ pub fn verify(root: &TrustRoot, bundle: Digest, received: &[Received<'_>], now: 
     verified
 }
 
-/// What is asked of every statement.
-struct Question<'a> {
+/// The inputs shared by the checks of all statements.
+struct Verifier<'a> {
     root: &'a TrustRoot,
     bundle: Digest,
     now: Timestamp,
     search: Search,
 }
 
-impl Question<'_> {
+impl Verifier<'_> {
     fn judge(
         &self,
         index: usize,
@@ -241,15 +239,15 @@ impl Question<'_> {
         })
     }
 
-    /// What none of the keys in the root has signed is no refusal, whoever has written it. What one has signed may be one if it can't
-    /// be read, and so may what says that it is one where there was too much to try.
+    /// Whether a rejected signature may hide a trusted principal's refusal. That includes damaged
+    /// or unparsable statements of trusted keys, and declared refusals beyond the key search limit.
     fn may_be_refusal(&self, rejected: &Rejected, reason: &Reason, payload: &[u8]) -> bool {
         match reason {
             Reason::BadSignature => true,
             Reason::WrongKeyType { .. } => rejected.names_key_of(self.root),
-            Reason::TooMuchToTry => refusal_probe::look(payload, self.bundle).reads_as_refusal(),
+            Reason::TooMuchToTry => refusal_probe::probe(payload, self.bundle).reads_as_refusal(),
             Reason::Statement(error) => {
-                error.is_of_another_layout() || refusal_probe::look(payload, self.bundle).may_refuse()
+                error.is_of_another_layout() || refusal_probe::probe(payload, self.bundle).may_refuse()
             }
             _ => false,
         }

@@ -1,4 +1,4 @@
-//! `root.toml` as a value, or one error with its place.
+//! Parses `root.toml` and reports the first error with its position.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -11,7 +11,7 @@ use toml::Spanned;
 use super::{Principal, Revocation, RootError, RootKey, TrustRoot};
 use crate::keys::PublicKey;
 use crate::kind::Role;
-use crate::text::{check_text, told};
+use crate::text::{check_text, error_line};
 
 /// The only version of the format.
 const SCHEMA: u32 = 1;
@@ -52,17 +52,17 @@ struct WireRevocation {
     reason: Spanned<String>,
 }
 
-/// What is wrong, and the part of the text that is.
+/// The byte range and message of an error.
 type Fault = (Range<usize>, String);
 
 pub(super) fn root(text: &str) -> Result<TrustRoot, RootError> {
     if text.len() > TrustRoot::TEXT_LEN_MAX {
-        return Err(placed(text, 0, format!("it is longer than {} MiB", TrustRoot::TEXT_LEN_MAX >> 20)));
+        return Err(error_at(text, 0, format!("it is longer than {} MiB", TrustRoot::TEXT_LEN_MAX >> 20)));
     }
     let wire: WireRoot = toml::from_str(text).map_err(|error| {
-        placed(text, error.span().unwrap_or_default().start, told(&mistake(error.message())))
+        error_at(text, error.span().unwrap_or_default().start, error_line(&mistake(error.message())))
     })?;
-    collect(wire).map_err(|(span, what)| placed(text, span.start, what))
+    collect(wire).map_err(|(span, what)| error_at(text, span.start, what))
 }
 
 fn collect(wire: WireRoot) -> Result<TrustRoot, Fault> {
@@ -102,7 +102,8 @@ fn collect(wire: WireRoot) -> Result<TrustRoot, Fault> {
     Ok(root)
 }
 
-/// Names stand in policies, logs and tables: no spaces, nothing that looks like something else.
+/// Validates a name. Names appear in policies, logs and tables, so spaces and confusable characters
+/// are rejected.
 fn name(name: &Spanned<String>) -> Result<String, Fault> {
     let text = name.get_ref();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-' | '@' | '+');
@@ -139,7 +140,7 @@ fn time(wire: &Spanned<WrittenTime>) -> Result<Timestamp, Fault> {
     })
 }
 
-fn placed(text: &str, offset: usize, what: String) -> RootError {
+fn error_at(text: &str, offset: usize, what: String) -> RootError {
     let before = text.get(..offset).unwrap_or(text);
     let line_start = before.rfind('\n').map_or(0, |at| at + 1);
     let column = before.get(line_start..).map_or(0, |line| line.chars().count()) + 1;

@@ -2,16 +2,16 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::SKEW_MAX;
 use super::search::Search;
 use crate::digest::Digest;
 use crate::envelope::{Envelope, EnvelopeSignature};
 use crate::kind::Role;
-use crate::rejection::Reason;
+use crate::rejection::{Reason, SKEW_MAX};
 use crate::root::{Principal, RootKey, TrustRoot};
 use crate::statement::Statement;
 
-/// The payload is something else; or the type of a statement was damaged, and then the signature no longer fits.
+/// The payload is something else; or the type of a statement was damaged, and then the signature no
+/// longer fits.
 pub(super) fn foreign_payload(root: &TrustRoot, envelope: &Envelope) -> Reason {
     let pae = envelope.pae();
     let is_damaged = envelope.signatures.iter().any(|signature| {
@@ -36,8 +36,9 @@ pub(super) fn form(signature: &EnvelopeSignature) -> Result<(), Reason> {
     }
 }
 
-/// Who signed. DSSE calls the name of the key an unauthenticated hint, and other tools name keys in other ways: a known
-/// name is taken at its word and then has to verify, any other makes every key be tried, while that is not too much.
+/// Finds the signer. In DSSE the key id is an unauthenticated hint, and other tools format it
+/// differently. A known id must verify with its key. For other ids, all keys are tried within the
+/// work limit.
 pub(super) fn signer<'r>(
     root: &'r TrustRoot,
     search: &Search,
@@ -65,7 +66,7 @@ pub(super) fn subject(statement: &Statement, bundle: Digest) -> Result<(), Reaso
     Err(Reason::AnotherSubject { subjects })
 }
 
-/// A statement that is there can't have been signed later.
+/// Rejects a signing time after `proven`, allowing for clock skew.
 pub(super) fn clock(statement: &Statement, proven: Timestamp) -> Result<(), Reason> {
     match statement.predicate.signed_on() {
         Some(signed_on) if later(signed_on, proven) => Err(Reason::FromTheFuture { signed_on, proven }),
@@ -73,8 +74,8 @@ pub(super) fn clock(statement: &Statement, proven: Timestamp) -> Result<(), Reas
     }
 }
 
-/// The key holds at the time at which it says it was signed, and, because whoever has an old key can write an old date,
-/// also at the time at which it is proven to have been there.
+/// Checks that the key was valid at the claimed signing time and unexpired at `proven`. The holder
+/// of an expired key could backdate a statement.
 pub(super) fn key_in_force(key: &RootKey, statement: &Statement, proven: Timestamp) -> Result<(), Reason> {
     let signed_on = statement.predicate.signed_on().unwrap_or(proven);
     if signed_on < key.valid_from {
@@ -86,8 +87,8 @@ pub(super) fn key_in_force(key: &RootKey, statement: &Statement, proven: Timesta
     Ok(())
 }
 
-/// What is proven to have been there before anybody else can have had the key stays good; the date that a statement
-/// bears proves nothing.
+/// Accepts a revoked key only if the statement provably predates the revocation. The claimed date
+/// is no proof.
 pub(super) fn key_not_revoked(key: &RootKey, proven: Timestamp) -> Result<(), Reason> {
     match &key.revoked {
         Some(revoked) if proven >= revoked.at => {
@@ -97,7 +98,7 @@ pub(super) fn key_not_revoked(key: &RootKey, proven: Timestamp) -> Result<(), Re
     }
 }
 
-/// The role in which it was said, which the signer has and in which it may be said.
+/// Returns the signing role, which the signer must hold and the statement kind must allow.
 pub(super) fn role(principal: &Principal, statement: &Statement) -> Result<Role, Reason> {
     let kind = statement.kind();
     let allowed = kind.roles();
@@ -113,9 +114,11 @@ pub(super) fn role(principal: &Principal, statement: &Statement) -> Result<Role,
     role.ok_or_else(|| Reason::RoleNotHeld { kind, needed: needed() })
 }
 
-/// A refusal asks for nothing but that its signer is in the trust root, and no mere witness. What has become of the key or of the
-/// signer's roles since, or what a clock says, is no reason to run what they have refused: else whoever changes the trust root
-/// lifts refusals without knowing it. A stolen key can stop a patch, and its owner can lift that with another.
+/// Accepts a refusal from any principal in the trust root who is more than a witness.
+///
+/// Key validity, role changes and clocks are ignored. Otherwise an edit of the trust root could
+/// lift refusals by accident. A stolen key can block a patch, and its owner can withdraw that
+/// refusal with another key.
 pub(super) fn refuser(principal: &Principal, statement: &Statement) -> Result<Role, Reason> {
     role(principal, statement).or_else(|reason| {
         let held = |role: &&Role| principal.roles.contains(role);

@@ -1,31 +1,31 @@
-//! How far all keys are tried for signatures that name none of them: a hint may be missing, or be in the words of another tool.
+//! Limits the key search for signatures whose key id is missing or unknown.
 //!
-//! There is a limit to the work, and it must not matter in which order things come, nor may a stranger with long lines keep
-//! short ones from being tried. So it is decided once for all: signatures that cost little are tried before those that cost
-//! much, and last of all those that name a key as keys are named here, which the root does not know.
+//! The result must not depend on input order, and long untrusted lines must not starve short ones.
+//! The search is therefore planned up front, cheapest signatures first. Signatures that name an
+//! unknown OpenSSH fingerprint come last.
 
 use super::Received;
 use crate::envelope::{EnvelopeSignature, IN_TOTO};
 use crate::root::TrustRoot;
 
-/// What one signature costs, as so many bytes of a message that are hashed.
+/// The cost of one signature check, in equivalent bytes hashed.
 const SIGNATURE_COST: usize = 25_000;
-/// Most that is spent in search of keys that are not named: about a second.
+/// The total budget of the search: about one second.
 const SEARCH_COST_MAX: usize = 20_000 * SIGNATURE_COST;
 
-/// What is tried.
+/// Selects the signatures for which all keys are tried.
 #[derive(Debug)]
 pub(super) struct Search {
-    /// Most that one signature may cost which names no key.
+    /// Maximum cost of a signature without a fingerprint.
     cost_max: usize,
-    /// Whether those are tried as well that name a stranger's.
-    strangers_too: bool,
+    /// Whether signatures with an unknown fingerprint are tried too.
+    tries_untrusted: bool,
 }
 
 impl Search {
-    /// Decides for all that was received.
+    /// Plans the search over all received envelopes.
     pub(super) fn plan(root: &TrustRoot, received: &[Received<'_>]) -> Self {
-        let (mut strangers, mut unnamed) = (0_usize, Vec::new());
+        let (mut untrusted, mut unnamed) = (0_usize, Vec::new());
         for envelope in received.iter().map(|received| received.envelope) {
             if envelope.payload_type != IN_TOTO {
                 continue;
@@ -35,7 +35,7 @@ impl Search {
             for signature in unknown {
                 let cost = cost(root, pae_len);
                 if signature.key.is_fingerprint() {
-                    strangers = strangers.saturating_add(cost);
+                    untrusted = untrusted.saturating_add(cost);
                 } else {
                     unnamed.push(cost);
                 }
@@ -43,21 +43,21 @@ impl Search {
         }
         unnamed.sort_unstable();
         let (mut spent, mut cost_max) = (0_usize, 0);
-        // What costs the same is tried together or not at all.
+        // Signatures of equal cost are tried together or not at all.
         for same in unnamed.chunk_by(|one, other| one == other) {
             let more = same.iter().copied().fold(spent, usize::saturating_add);
             if more > SEARCH_COST_MAX {
-                return Self { cost_max, strangers_too: false };
+                return Self { cost_max, tries_untrusted: false };
             }
             (spent, cost_max) = (more, same[0]);
         }
-        Self { cost_max, strangers_too: spent.saturating_add(strangers) <= SEARCH_COST_MAX }
+        Self { cost_max, tries_untrusted: spent.saturating_add(untrusted) <= SEARCH_COST_MAX }
     }
 
     /// Whether all keys are tried for this signature, which names none of the root.
     pub(super) fn tries(&self, root: &TrustRoot, pae: &[u8], signature: &EnvelopeSignature) -> bool {
         if signature.key.is_fingerprint() {
-            self.strangers_too
+            self.tries_untrusted
         } else {
             cost(root, pae.len()) <= self.cost_max
         }

@@ -1,4 +1,4 @@
-//! Where statements meet: the same said twice, refusals and their withdrawals.
+//! Checks across statements: duplicates, refusals and withdrawals.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,8 @@ use crate::digest::Digest;
 use crate::predicate::Predicate;
 use crate::rejection::Reason;
 
-/// The same statement of the same principal counts once, however often and with whichever of its keys it is signed.
+/// The same statement of the same principal counts once, however often and with whichever of its
+/// keys it is signed.
 pub(super) fn duplicates(verified: &mut Verified) {
     let mut seen = BTreeSet::new();
     keep(verified, |accepted| {
@@ -16,7 +17,8 @@ pub(super) fn duplicates(verified: &mut Verified) {
     });
 }
 
-/// A refusal is lifted by its own signer, and by naming it: an older withdrawal does not lift a later refusal.
+/// A refusal is lifted by its own signer, and by naming it: an older withdrawal does not lift a
+/// later refusal.
 pub(super) fn withdrawals(verified: &mut Verified) {
     let mut refusals: BTreeMap<Digest, BTreeSet<String>> = BTreeMap::new();
     for accepted in &verified.accepted {
@@ -41,7 +43,7 @@ pub(super) fn withdrawals(verified: &mut Verified) {
     }
 }
 
-/// Moves what `judge` is against to the rejected.
+/// Moves the statements for which `judge` fails to the rejected list.
 fn keep(verified: &mut Verified, mut judge: impl FnMut(&Accepted) -> Result<(), Reason>) {
     for accepted in std::mem::take(&mut verified.accepted) {
         match judge(&accepted) {

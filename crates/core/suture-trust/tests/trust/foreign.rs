@@ -94,7 +94,7 @@ fn a_reproduction_names_what_came_out_the_same() {
     assert!(reproduced(json!([])).unwrap_err().to_string().contains("nothing came out the same"));
 }
 
-/// The summary of a bundle under embargo tells digests and the verdict, and nothing of what was said.
+/// The summary of an embargoed bundle reveals only digests and the verdict.
 #[test]
 fn a_summary_hides_the_fix() {
     let verified = verify(&[sign(&approved(Role::Approver, MAY), CAROL)]);

@@ -1,8 +1,8 @@
-//! What counts and what does not: one test for each check, and what holds for any input.
+//! Verification tests: one per check, plus property tests.
 
 mod fixture;
 mod foreign;
-mod hostile;
+mod malformed_input;
 mod properties;
 mod refusals;
 mod rejections;

@@ -1,4 +1,4 @@
-//! What holds for whatever is said by whomever in whichever order.
+//! Properties that hold for any statements, signers and order.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +25,7 @@ fn envelopes() -> impl Strategy<Value = Vec<Envelope>> {
         .prop_map(|said| said.iter().map(|(statement, key)| sign(statement, *key)).collect())
 }
 
-/// What was found, without the places where it was found.
+/// Returns the results without their indices.
 fn findings(verified: &Verified) -> (BTreeSet<String>, Vec<String>) {
     let accepted = verified
         .accepted
@@ -55,9 +55,10 @@ proptest! {
         prop_assert_eq!(verified.accepted.len() + verified.rejected.len(), envelopes.len());
     }
 
-    /// Taking an envelope away never makes another one count that did not, but for withdrawals, which need theirs.
+    /// Taking an envelope away never makes another one count that did not, but for withdrawals,
+    /// which need theirs.
     #[test]
-    fn less_is_never_more(envelopes in envelopes(), out in any::<prop::sample::Index>()) {
+    fn removing_an_envelope_accepts_nothing_new(envelopes in envelopes(), out in any::<prop::sample::Index>()) {
         prop_assume!(!envelopes.is_empty());
         let mut fewer = envelopes.clone();
         fewer.remove(out.index(envelopes.len()));

@@ -28,7 +28,7 @@ fn its_signer_withdraws_it() {
 }
 
 #[test]
-fn nobody_else_does() {
+fn only_the_signer_can_withdraw() {
     let refusal = refused(Role::Reviewer, MAY);
     let withdrawal = withdrawn(Role::Commander, LATER, &refusal);
     let verified = verify(&[sign(&refusal, BOB), sign(&withdrawal, CAROL)]);
@@ -64,7 +64,7 @@ fn both_signers_of_one_refusal_have_to_withdraw() {
     assert_eq!((verified.refusals().count(), verified.rejected.len()), (0, 0));
 }
 
-/// What has become of the key since is no reason to run what its owner has refused; to withdraw takes a key that holds.
+/// A refusal outlives its key. A withdrawal needs a valid key.
 #[test]
 fn expired_and_revoked_keys() {
     for (key, code) in [(DAVE_EXPIRED, "key-expired"), (ERIN_REVOKED, "key-revoked")] {
@@ -79,7 +79,7 @@ fn expired_and_revoked_keys() {
     }
 }
 
-/// Whatever the owners of the trust root change but that the signer, or the key, is in it.
+/// A refusal survives any edit of the trust root that keeps its signer and key.
 #[test]
 fn it_stands_while_its_signer_is_in_the_root() {
     let envelope = sign(&refused(Role::Reviewer, MAY), BOB);
@@ -113,7 +113,7 @@ fn the_clock_lifts_nothing() {
 
 /// A refusal that its signer has written in a way in which nobody here can read it.
 #[test]
-fn what_can_not_be_read_may_be_one() {
+fn an_unparsable_statement_may_be_a_refusal() {
     let json = |statement: &suture_trust::Statement| String::from_utf8(statement.to_json()).unwrap();
     let (refusal, review) = (json(&refused(Role::Reviewer, MAY)), json(&approved(Role::Operator, MAY)));
     let subject = |json: &str, with: &str| json.replace("\"subject\":[{", &format!("\"subject\":[{with},{{"));
@@ -148,7 +148,7 @@ fn what_can_not_be_read_may_be_one() {
         );
         assert_eq!(verify(&[sign(STRANGER)]).unverifiable().count(), 0, "{what}, by a stranger");
     }
-    // Of another type than in-toto gives it, with the name of the key.
+    // The payload type is not in-toto's, and the key is named.
     for (payload, is_doubtful) in [(&refusal, true), (&review, false), (&about(&refusal), false)] {
         let sign = |key| {
             let payload = payload.clone().into_bytes();

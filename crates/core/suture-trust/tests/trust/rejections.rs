@@ -42,7 +42,8 @@ fn a_revoked_key() {
     assert_eq!(verified.rejected[0].principal.as_deref(), Some("erin"));
 }
 
-/// Whoever has stolen a key writes any date; only a log can tell that a statement is older than the theft.
+/// Anyone who has stolen a key writes any date; only a log can tell that a statement is older than
+/// the theft.
 #[test]
 fn a_revoked_key_with_an_old_date() {
     let envelope = sign(&approved(Role::Approver, "2030-02-01T00:00:00Z"), ERIN_REVOKED);
@@ -198,7 +199,8 @@ fn an_unknown_version_of_a_predicate() {
     }
 }
 
-/// Keys are tried for signatures that name none of them, within a limit that does not depend on their order.
+/// Keys are tried for signatures that name none of them, within a limit that does not depend on
+/// their order.
 #[test]
 fn too_much_to_try() {
     let mut unnamed = sign(&approved(Role::Approver, MAY), CAROL);

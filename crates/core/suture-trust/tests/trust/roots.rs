@@ -15,7 +15,7 @@ fn people_and_keys_are_found() {
 }
 
 #[test]
-fn what_is_wrong_is_told_with_its_place() {
+fn errors_give_their_position() {
     let text = root_text();
     let rsa = "ssh-rsa AAAAB3NzaC1yc2EAAAADAQABAAAAgQC7 eve";
     let key = |number| MemoryKey::new(number).public_key().to_string();

@@ -1,4 +1,5 @@
-//! Mutated and invented input: an error or a value, never a panic, never more memory than the input is long.
+//! Mutated and invented input: an error or a value, never a panic, never more memory than the input
+//! is long.
 
 use proptest::prelude::*;
 use suture_trust::{
@@ -46,7 +47,7 @@ proptest! {
         if let Ok(lines) = read_lines(&bytes) {
             let envelopes: Vec<_> = lines.envelopes.into_iter().map(|(_, envelope)| envelope).collect();
             let verified = verify(&envelopes);
-            // Whatever still counts was signed just so.
+            // Every accepted statement is unmodified.
             let genuine = verify(&read_lines(&file()).unwrap().envelopes.into_iter().map(|(_, e)| e).collect::<Vec<_>>());
             for found in &verified.accepted {
                 prop_assert!(genuine.accepted.iter().any(|accepted| accepted.id == found.id));
@@ -86,7 +87,7 @@ proptest! {
     }
 }
 
-/// What an error quotes can't act on a terminal.
+/// Errors contain no terminal control characters.
 #[test]
 fn errors_can_be_shown() {
     let odd = "\u{1b}[2J";
@@ -126,9 +127,9 @@ fn text(said: &[Envelope]) -> String {
     said.iter().map(|envelope| envelope.to_json() + "\n").collect()
 }
 
-/// A refusal among more strangers than are kept, wherever it stands.
+/// A refusal survives at any position among too many untrusted lines.
 #[test]
-fn strangers_take_nobody_s_room() {
+fn untrusted_lines_do_not_crowd_out_a_refusal() {
     let root = root();
     let refusal = sign(&refused(Role::Reviewer, MAY), BOB);
     let strangers = vec![sign(&approved(Role::Approver, MAY), STRANGER); ENVELOPES_MAX];
@@ -141,7 +142,7 @@ fn strangers_take_nobody_s_room() {
         let lines = read_lines_for(text(&said).as_bytes(), &root).unwrap();
         assert_eq!((&lines.envelopes[..], lines.left_out), (&[(at + 1, refusal.clone())][..], more.len()));
     }
-    // What others name in other ways may be of somebody in the root, and so counts.
+    // A key id in another format may belong to a trusted principal, so it counts.
     let mut unnamed = strangers[0].clone();
     unnamed.signatures[0].key = String::new().into();
     let unnamed = text(&vec![unnamed; ENVELOPES_MAX + 1]);
@@ -159,7 +160,7 @@ fn long_lines(payload: &str, count: usize) -> Vec<Envelope> {
     vec![long; count]
 }
 
-/// Whoever writes long lines keeps no short one from being tried, and stops nothing unless they write refusals.
+/// Long lines do not starve short ones, and block nothing unless they are refusals.
 #[test]
 fn long_lines_keep_nothing_out() {
     let mut refusal = sign(&refused(Role::Reviewer, MAY), BOB);
@@ -181,9 +182,9 @@ fn long_lines_keep_nothing_out() {
     assert_eq!(verify(&said).unverifiable().count(), 11 * 16);
 }
 
-/// Of strangers who say who they are nobody's key is looked for where there is too much to try, and it is no doubt.
+/// Beyond the work limit, an unknown fingerprint is untrusted rather than unverifiable.
 #[test]
-fn a_stranger_s_name_is_taken_where_there_is_too_much_to_try() {
+fn unknown_fingerprints_are_untrusted_beyond_the_work_limit() {
     let mut said = long_lines(&"x".repeat(700_000), 11);
     let stranger = MemoryKey::new(STRANGER).public_key().id();
     said.iter_mut()
@@ -195,9 +196,9 @@ fn a_stranger_s_name_is_taken_where_there_is_too_much_to_try() {
     assert!(verified.rejected.iter().all(|rejected| rejected.reason == Reason::UnknownKey));
 }
 
-/// What may be dropped: what no key of the root has signed, whatever name it bears.
+/// Only lines that no trusted key signed may be dropped.
 #[test]
-fn who_is_a_stranger() {
+fn untrusted_signers_are_recognized() {
     let root = root();
     let renamed = |key: u8, name: &str| {
         let mut envelope = sign(&refused(Role::Reviewer, MAY), key);
