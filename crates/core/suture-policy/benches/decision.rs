@@ -1,4 +1,4 @@
-//! What a decision costs: loading the default pack, and deciding on a bundle with ten statements.
+//! Benchmarks loading the default pack and deciding on a bundle with ten statements.
 
 use std::hint::black_box;
 

@@ -1,19 +1,19 @@
-//! How long rules are and how deep their brackets stand in one another, before a parser that recurses sees them.
+//! Limits rule length and bracket depth before Cedar's recursive parser runs.
 //!
-//! Strings and `//` comments are Cedar's. A text that is no Cedar is measured as if it were: the figures only have to
-//! be no smaller than what the parser would find.
+//! Strings and `//` comments follow Cedar's syntax. Invalid text is measured the same way: the
+//! results only need to be upper bounds.
 
-/// What is beyond its bound, and where.
+/// An exceeded limit and its byte offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Beyond {
-    /// Brackets first stand too deep at this byte.
+pub(crate) enum Exceeded {
+    /// Brackets first nest too deeply at this byte.
     Depth(usize),
     /// A rule that begins at this byte is too long; comments do not count.
     Length(usize),
 }
 
 /// Measures a text.
-pub(crate) fn check(text: &str, depth_max: usize, rule_bytes_max: usize) -> Result<(), Beyond> {
+pub(crate) fn check(text: &str, depth_max: usize, rule_bytes_max: usize) -> Result<(), Exceeded> {
     let mut depth = 0usize;
     let mut rule: Option<(usize, usize)> = None;
     let mut rest = text.as_bytes();
@@ -33,7 +33,7 @@ pub(crate) fn check(text: &str, depth_max: usize, rule_bytes_max: usize) -> Resu
             _ => {}
         }
         if depth > depth_max {
-            return Err(Beyond::Depth(at));
+            return Err(Exceeded::Depth(at));
         }
         rule = match rule {
             _ if byte == b';' => None,
@@ -44,7 +44,7 @@ pub(crate) fn check(text: &str, depth_max: usize, rule_bytes_max: usize) -> Resu
         if let Some((start, bytes)) = rule
             && bytes > rule_bytes_max
         {
-            return Err(Beyond::Length(start));
+            return Err(Exceeded::Length(start));
         }
         rest = after(rest, len);
     }
@@ -60,7 +60,7 @@ fn comment_len(bytes: &[u8]) -> usize {
     bytes.iter().position(|byte| matches!(byte, b'\n' | b'\r')).unwrap_or(bytes.len())
 }
 
-/// To behind the closing quote.
+/// Returns the length including the closing quote.
 fn string_len(bytes: &[u8]) -> usize {
     let mut is_escaped = false;
     for (at, byte) in bytes.iter().enumerate().skip(1) {
@@ -82,20 +82,20 @@ mod tests {
     fn brackets_count_where_they_are_brackets() {
         let deep = |text, limit| check(text, limit, 1_000);
         assert_eq!(deep("((a))", 2), Ok(()));
-        assert_eq!(deep("([{a}])", 2), Err(Beyond::Depth(2)));
+        assert_eq!(deep("([{a}])", 2), Err(Exceeded::Depth(2)));
         assert_eq!(deep("(\"((((\\\"((((\" // ((((\n())", 2), Ok(()));
         assert_eq!(deep("(a)(b)(c)", 1), Ok(()));
-        assert_eq!(deep("))))((", 1), Err(Beyond::Depth(5)));
+        assert_eq!(deep("))))((", 1), Err(Exceeded::Depth(5)));
     }
 
     #[test]
     fn rules_end_at_a_semicolon_that_is_one() {
         let long = |text, limit| check(text, 9, limit);
         assert_eq!(long("abc; abc;\nabc", 3), Ok(()));
-        assert_eq!(long("abc; abcd;", 3), Err(Beyond::Length(5)));
+        assert_eq!(long("abc; abcd;", 3), Err(Exceeded::Length(5)));
         assert_eq!(long("// a long comment; and more\nab;", 2), Ok(()));
-        assert_eq!(long("a\";;;;\"b;", 4), Err(Beyond::Length(0)));
-        assert_eq!(long("\"never closed", 4), Err(Beyond::Length(0)));
+        assert_eq!(long("a\";;;;\"b;", 4), Err(Exceeded::Length(0)));
+        assert_eq!(long("\"never closed", 4), Err(Exceeded::Length(0)));
         assert_eq!(long("é;é", 2), Ok(()));
     }
 }

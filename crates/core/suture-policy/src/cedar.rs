@@ -1,8 +1,7 @@
-//! Plain values as Cedar's: entities, and the context of each question, held against the schema.
+//! Converts `model` values to Cedar entities and requests.
 //!
-//! This is the only file that builds Cedar values, so the words of the schema and those of `model` meet here. Cedar
-//! checks every request and entity against the schema again; a value that does not fit is an error and never a rule
-//! that stays silent.
+//! No other module builds Cedar values. Cedar validates every request and entity against the
+//! schema. A mismatch is therefore an error and cannot silently disable a rule.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::str::FromStr as _;
@@ -12,14 +11,14 @@ use cedar_policy::{
     Context, Entities, Entity, EntityId, EntityTypeName, EntityUid, Request, RestrictedExpression as Value,
 };
 
-use crate::count::Ledger;
 use crate::error::RequestError;
+use crate::ledger::Ledger;
 use crate::model::{CaseFacts, Class, Emergency, Facts, Node, PatchFacts, Principal};
 use crate::pack::schema;
 use crate::timestamp::Moment;
 
-/// What all questions about one patch or case have in common.
-pub(crate) struct Surroundings<'a> {
+/// The context shared by all requests about one patch or case.
+pub(crate) struct SharedContext<'a> {
     pub(crate) facts: &'a Facts,
     pub(crate) authors: &'a BTreeSet<String>,
     pub(crate) author_teams: &'a BTreeSet<String>,
@@ -29,21 +28,21 @@ pub(crate) struct Surroundings<'a> {
 #[derive(Clone, Copy)]
 pub(crate) struct Use<'a> {
     pub(crate) action: &'static str,
-    pub(crate) asker: Asker<'a>,
+    pub(crate) requester: Requester<'a>,
     pub(crate) switch: crate::model::Switch,
     pub(crate) agreed_point: bool,
 }
 
-/// Who asks to use a patch.
+/// The node or person that requests to use a patch.
 #[derive(Clone, Copy)]
-pub(crate) enum Asker<'a> {
+pub(crate) enum Requester<'a> {
     Node(&'a Node),
     Person(&'a str),
 }
 
-/// What may differ between two evaluations of the same question.
+/// The inputs that vary between evaluations of one request.
 #[derive(Clone, Copy)]
-pub(crate) struct Circumstances<'l, 'a> {
+pub(crate) struct Scenario<'l, 'a> {
     pub(crate) now: Moment,
     pub(crate) emergency: Option<Emergency>,
     pub(crate) ledger: &'l Ledger<'a>,
@@ -67,53 +66,54 @@ pub(crate) fn entities(node: Option<&Node>, people: &[Principal]) -> Result<Enti
     if let Some(node) = node {
         let labels = Value::new_set(node.labels.iter().cloned().map(Value::new_string));
         let attributes = HashMap::from([("labels".to_owned(), labels)]);
-        entities.push(Entity::new(uid("Node", &node.name), attributes, HashSet::new()).map_err(misfit)?);
+        entities
+            .push(Entity::new(uid("Node", &node.name), attributes, HashSet::new()).map_err(schema_error)?);
     }
     for person in people {
         entities.push(person_entity(person)?);
     }
-    Entities::from_entities(entities, Some(schema())).map_err(misfit)
+    Entities::from_entities(entities, Some(schema())).map_err(schema_error)
 }
 
 /// May `person` make the statement that `action` is?
 pub(crate) fn signing_request(
-    around: &Surroundings<'_>,
+    shared: &SharedContext<'_>,
     patch: &PatchFacts,
     person: &str,
     action: &str,
     signed_at: Moment,
 ) -> Result<Request, RequestError> {
-    let mut fields = vec![("now", moment(around.facts.now)), ("signed_at", moment(signed_at))];
-    fields.extend(authors(around));
-    fields.extend(around.facts.case.as_ref().map(|case| ("case", case_record(case))));
+    let mut fields = vec![("now", moment(shared.facts.now)), ("signed_at", moment(signed_at))];
+    fields.extend(authors(shared));
+    fields.extend(shared.facts.case.as_ref().map(|case| ("case", case_record(case))));
     fields.push(("patch", patch_record(patch, patch.class(false))));
     request(uid("Person", person), action, uid("Patch", &patch.digest), fields)
 }
 
 /// May the patch be used?
 pub(crate) fn use_request(
-    around: &Surroundings<'_>,
+    shared: &SharedContext<'_>,
     patch: &PatchFacts,
     usage: Use<'_>,
-    circumstances: Circumstances<'_, '_>,
+    scenario: Scenario<'_, '_>,
 ) -> Result<Request, RequestError> {
-    let ledger = circumstances.ledger;
+    let ledger = scenario.ledger;
     let class = patch.class(ledger.accepts_laxer());
     let mut fields = vec![
-        ("now", moment(circumstances.now)),
+        ("now", moment(scenario.now)),
         ("patch", patch_record(patch, class)),
         ("signed", signatures(ledger)),
         ("switch", entity("Switch", usage.switch.word())),
         ("agreed_point", Value::new_bool(usage.agreed_point)),
     ];
-    fields.extend(authors(around));
-    fields.extend(around.facts.case.as_ref().map(|case| ("case", case_record(case))));
-    fields.extend(circumstances.emergency.map(|emergency| ("emergency", emergency_record(emergency))));
-    let asker = match usage.asker {
-        Asker::Node(node) => uid("Node", &node.name),
-        Asker::Person(name) => uid("Person", name),
+    fields.extend(authors(shared));
+    fields.extend(shared.facts.case.as_ref().map(|case| ("case", case_record(case))));
+    fields.extend(scenario.emergency.map(|emergency| ("emergency", emergency_record(emergency))));
+    let requester = match usage.requester {
+        Requester::Node(node) => uid("Node", &node.name),
+        Requester::Person(name) => uid("Person", name),
     };
-    request(asker, usage.action, uid("Patch", &patch.digest), fields)
+    request(requester, usage.action, uid("Patch", &patch.digest), fields)
 }
 
 /// May the case take a route?
@@ -131,15 +131,15 @@ fn request(
     fields: Vec<(&'static str, Value)>,
 ) -> Result<Request, RequestError> {
     let context = Context::from_pairs(fields.into_iter().map(|(name, value)| (name.to_owned(), value)));
-    let context = context.map_err(misfit)?;
-    Request::new(principal, uid("Action", action), resource, context, Some(schema())).map_err(misfit)
+    let context = context.map_err(schema_error)?;
+    Request::new(principal, uid("Action", action), resource, context, Some(schema())).map_err(schema_error)
 }
 
 fn person_entity(person: &Principal) -> Result<Entity, RequestError> {
     let team = uid("Team", &person.team);
     let attributes = HashMap::from([("team".to_owned(), Value::new_entity_uid(team.clone()))]);
     let roles = person.roles.iter().map(|role| uid("Role", role));
-    Entity::new(uid("Person", &person.name), attributes, roles.chain([team]).collect()).map_err(misfit)
+    Entity::new(uid("Person", &person.name), attributes, roles.chain([team]).collect()).map_err(schema_error)
 }
 
 fn case_record(case: &CaseFacts) -> Value {
@@ -202,11 +202,11 @@ fn signers_record(signers: &BTreeSet<&Principal>) -> Value {
     ])
 }
 
-fn authors(around: &Surroundings<'_>) -> [(&'static str, Value); 2] {
+fn authors(shared: &SharedContext<'_>) -> [(&'static str, Value); 2] {
     let set = |kind: &'static str, names: &BTreeSet<String>| {
         Value::new_set(names.iter().map(|name| entity(kind, name)))
     };
-    [("authors", set("Person", around.authors)), ("author_teams", set("Team", around.author_teams))]
+    [("authors", set("Person", shared.authors)), ("author_teams", set("Team", shared.author_teams))]
 }
 
 fn record(fields: Vec<(&'static str, Value)>) -> Value {
@@ -222,11 +222,11 @@ fn moment(moment: Moment) -> Value {
     Value::new_datetime(moment.to_string())
 }
 
-/// Cedar's numbers are signed; what is larger compares as the largest.
+/// Converts to Cedar's signed integer, saturating at `i64::MAX`.
 fn long(number: u64) -> Value {
     Value::new_long(i64::try_from(number).unwrap_or(i64::MAX))
 }
 
-fn misfit(error: impl std::fmt::Display) -> RequestError {
+fn schema_error(error: impl std::fmt::Display) -> RequestError {
     RequestError::Schema(crate::error::one_line(&error.to_string()))
 }

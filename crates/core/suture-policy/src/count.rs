@@ -1,7 +1,8 @@
-//! Which statements count: for each the rules for signing are asked, and what does not count says why.
+//! Applies the signing rules to each statement and records why any is excluded.
 //!
-//! A person counts once for each kind of statement, however many keys or statements there are. Of refusals and
-//! rehearsals the latest of each person counts; where two are of the same second the one that stops the patch does.
+//! A person counts once per statement kind, however many keys they use. For refusals and
+//! rehearsals, each person's latest statement counts. Within the same second, the one that blocks
+//! the patch wins.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,30 +10,31 @@ use std::fmt;
 use cedar_policy::Entities;
 use serde::Serialize;
 
-use crate::cedar::{self, Surroundings};
+use crate::cedar::{self, SharedContext};
 use crate::error::RequestError;
-use crate::model::{Facts, Kind, PatchFacts, PolicyRequest, Principal, RequestKind, Statement};
+use crate::ledger::Ledger;
+use crate::model::{
+    Facts, Kind, NAME_BYTES_MAX, PatchFacts, PolicyRequest, Principal, RequestKind, Statement,
+};
 use crate::pack::Pack;
 use crate::rule::Rule;
 use crate::timestamp::Moment;
 
-/// Most statements about one patch.
+/// Maximum number of statements about one patch.
 pub const STATEMENTS_MAX: usize = 1_000;
-/// Most people in a trust root: as many as the format of one allows.
+/// Maximum number of people in a trust root: as many as the format of one allows.
 pub const PRINCIPALS_MAX: usize = 1_024;
-/// Most roles of one person, labels of one node, authors that a bundle names.
+/// Maximum number of roles of one person, labels of one node, authors that a bundle names.
 pub const NAMES_MAX: usize = 100;
-/// Longest name, in bytes.
-pub const NAME_BYTES_MAX: usize = 256;
 /// How far the clock of a signer may be ahead, in seconds.
 pub const CLOCK_AHEAD_S_MAX: i64 = 300;
 
 /// A statement that does not count.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct SetAside {
-    /// Whose.
+    /// The signer.
     pub by: String,
-    /// What it says.
+    /// The kind of statement.
     pub kind: Kind,
     /// When it was signed.
     pub at: Moment,
@@ -46,7 +48,7 @@ pub struct SetAside {
 pub enum Why {
     /// The signer is not in the trust root.
     Unknown,
-    /// It speaks of another patch.
+    /// It concerns another patch.
     OtherDigest,
     /// It is dated in the future.
     Future,
@@ -64,7 +66,7 @@ pub enum Why {
     NoReason,
     /// It does not say how the rehearsal ended.
     NoResult,
-    /// The signer has said something later.
+    /// A later statement by the same signer replaces it.
     Superseded,
     /// Rules forbid it.
     Forbidden {
@@ -111,91 +113,28 @@ impl fmt::Display for Why {
     }
 }
 
-/// Who has said what, as far as it counts.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Ledger<'a> {
-    signers: BTreeMap<Kind, BTreeSet<&'a Principal>>,
-    failed: BTreeSet<&'a Principal>,
-}
-
 /// The outcome of counting.
 pub(crate) struct Count<'a, 'p> {
     pub(crate) ledger: Ledger<'a>,
     pub(crate) set_aside: Vec<SetAside>,
     pub(crate) authors: BTreeSet<String>,
     pub(crate) author_teams: BTreeSet<String>,
-    /// Rules for signing that spoke.
-    pub(crate) spoke: BTreeMap<&'p str, &'p Rule>,
+    /// Rules for signing that matched.
+    pub(crate) matching: BTreeMap<&'p str, &'p Rule>,
     /// Rules for signing that could not be evaluated.
     pub(crate) failed: Vec<String>,
 }
 
-impl<'a> Ledger<'a> {
-    /// The groups of the schema's `Signatures`.
-    pub(crate) fn groups(&self) -> impl Iterator<Item = (&'static str, &BTreeSet<&'a Principal>)> {
-        const GROUPS: [(&str, Kind); 9] = [
-            ("author", Kind::Authored),
-            ("build", Kind::Built),
-            ("reproduce", Kind::Reproduced),
-            ("rehearse", Kind::Rehearsed),
-            ("review", Kind::Reviewed),
-            ("approve", Kind::Approved),
-            ("refuse", Kind::Refused),
-            ("accept_laxer", Kind::AcceptedLaxer),
-            ("declare_emergency", Kind::DeclaredEmergency),
-        ];
-        let of_kinds = GROUPS.into_iter().map(|(name, kind)| (name, self.of(kind)));
-        of_kinds.chain([("rehearse_failed", &self.failed)])
-    }
-
-    /// Who has made a statement of this kind.
-    pub(crate) fn of(&self, kind: Kind) -> &BTreeSet<&'a Principal> {
-        static NOBODY: BTreeSet<&Principal> = BTreeSet::new();
-        self.signers.get(&kind).unwrap_or(&NOBODY)
-    }
-
-    pub(crate) fn accepts_laxer(&self) -> bool {
-        !self.of(Kind::AcceptedLaxer).is_empty()
-    }
-
-    /// What is left of it without the statements of this kind.
-    pub(crate) fn without(&self, kind: Kind) -> Self {
-        let mut less = self.clone();
-        less.signers.remove(&kind);
-        less
-    }
-
-    /// What is left of it of the statements of this kind alone.
-    pub(crate) fn only(&self, kind: Kind) -> Self {
-        let signers = self.signers.get(&kind).map(|signers| (kind, signers.clone()));
-        Self { signers: signers.into_iter().collect(), failed: BTreeSet::new() }
-    }
-
-    /// The ledger if `person` made such a statement now.
-    pub(crate) fn add(&mut self, kind: Kind, person: &'a Principal) {
-        match kind {
-            Kind::Withdrawn => {
-                self.signers.entry(Kind::Refused).or_default().remove(person);
-            }
-            Kind::Rehearsed => {
-                self.failed.remove(person);
-            }
-            _ => {}
-        }
-        self.signers.entry(kind).or_default().insert(person);
-    }
-}
-
-/// Checks the sizes of a question before anything is made of it.
-pub(crate) fn check(question: &PolicyRequest<'_>) -> Result<(), RequestError> {
-    let facts = question.facts;
-    limit("statements", question.statements.len(), STATEMENTS_MAX)?;
+/// Checks the sizes of a request before anything is made of it.
+pub(crate) fn check(query: &PolicyRequest<'_>) -> Result<(), RequestError> {
+    let facts = query.facts;
+    limit("statements", query.statements.len(), STATEMENTS_MAX)?;
     limit("authors", facts.authors.len(), NAMES_MAX)?;
-    check_principals(question.principals)?;
-    for statement in question.statements {
+    check_principals(query.principals)?;
+    for statement in query.statements {
         name("the signer of a statement", &statement.by)?;
     }
-    if let RequestKind::Run { node, .. } | RequestKind::Activate { node, .. } = question.ask {
+    if let RequestKind::Run { node, .. } | RequestKind::Activate { node, .. } = query.ask {
         name("the name of the node", &node.name)?;
         limit("labels of the node", node.labels.len(), NAMES_MAX)?;
         node.labels.iter().try_for_each(|label| name("a label of the node", label))?;
@@ -203,7 +142,7 @@ pub(crate) fn check(question: &PolicyRequest<'_>) -> Result<(), RequestError> {
     check_facts(facts)
 }
 
-/// Checks what is known.
+/// Validates the facts.
 pub(crate) fn check_facts(facts: &Facts) -> Result<(), RequestError> {
     facts.authors.iter().try_for_each(|author| name("an author", author))?;
     if let Some(case) = &facts.case {
@@ -238,55 +177,55 @@ pub(crate) fn check_principals(principals: &[Principal]) -> Result<(), RequestEr
 /// Counts what has been signed about `patch`.
 pub(crate) fn count<'a, 'p>(
     pack: &'p Pack,
-    question: &PolicyRequest<'a>,
+    query: &PolicyRequest<'a>,
     patch: &PatchFacts,
     entities: &Entities,
 ) -> Result<Count<'a, 'p>, RequestError> {
     let mut genuine = Vec::new();
     let mut set_aside = Vec::new();
-    for statement in question.statements {
-        match plain_fault(question, patch, statement) {
+    for statement in query.statements {
+        match check_statement(query, patch, statement) {
             Ok(person) => genuine.push((statement, person)),
             Err(why) => set_aside.push(aside(statement, why)),
         }
     }
-    let (authors, author_teams) = authors(question, &genuine);
-    let around = Surroundings { facts: question.facts, authors: &authors, author_teams: &author_teams };
-    let (mut spoke, mut failed) = (BTreeMap::new(), BTreeSet::new());
+    let (authors, author_teams) = authors(query, &genuine);
+    let shared = SharedContext { facts: query.facts, authors: &authors, author_teams: &author_teams };
+    let (mut matching, mut failed) = (BTreeMap::new(), BTreeSet::new());
     let mut permitted = Vec::new();
     for (statement, person) in genuine {
         let action = statement.kind.action();
-        let request = cedar::signing_request(&around, patch, &person.name, action, statement.at)?;
-        let voices = pack.ask(&request, entities);
-        failed.extend(voices.failed.iter().cloned());
-        spoke.extend(voices.permits.iter().chain(&voices.forbids).map(|rule| (rule.id.as_str(), *rule)));
-        // However the rules read, a refusal stops the patch, and whoever refused takes it back.
-        if voices.allow() || matches!(statement.kind, Kind::Refused | Kind::Withdrawn) {
+        let request = cedar::signing_request(&shared, patch, &person.name, action, statement.at)?;
+        let matched = pack.ask(&request, entities);
+        failed.extend(matched.failed.iter().cloned());
+        matching.extend(matched.permits.iter().chain(&matched.forbids).map(|rule| (rule.id.as_str(), *rule)));
+        // Refusals and withdrawals count regardless of the rules.
+        if matched.allow() || matches!(statement.kind, Kind::Refused | Kind::Withdrawn) {
             permitted.push((statement, person));
-        } else if voices.forbids.is_empty() {
+        } else if matched.forbids.is_empty() {
             set_aside.push(aside(statement, Why::NotPermitted));
         } else {
-            let rules = voices.forbids.iter().map(|rule| rule.id.clone()).collect();
+            let rules = matched.forbids.iter().map(|rule| rule.id.clone()).collect();
             set_aside.push(aside(statement, Why::Forbidden { rules }));
         }
     }
     let ledger = latest(permitted, &mut set_aside);
-    Ok(Count { ledger, set_aside, authors, author_teams, spoke, failed: failed.into_iter().collect() })
+    Ok(Count { ledger, set_aside, authors, author_teams, matching, failed: failed.into_iter().collect() })
 }
 
-/// Why a statement does not count, whatever the rules say; otherwise who signed it.
-fn plain_fault<'a>(
-    question: &PolicyRequest<'a>,
+/// Runs the checks that do not depend on rules, and returns the signer.
+fn check_statement<'a>(
+    query: &PolicyRequest<'a>,
     patch: &PatchFacts,
     statement: &Statement,
 ) -> Result<&'a Principal, Why> {
-    let person = question.principals.iter().find(|person| person.name == statement.by).ok_or(Why::Unknown)?;
+    let person = query.principals.iter().find(|person| person.name == statement.by).ok_or(Why::Unknown)?;
     let blank = |text: &Option<String>| text.as_ref().is_none_or(|text| text.trim().is_empty());
     match statement {
         _ if statement.digest != patch.digest => Err(Why::OtherDigest),
-        // Whoever stops a patch has the benefit of the doubt.
+        // A blocking statement skips the remaining checks, to fail safe.
         _ if stops(statement) => Ok(person),
-        _ if statement.at > question.facts.now.plus(CLOCK_AHEAD_S_MAX) => Err(Why::Future),
+        _ if statement.at > query.facts.now.plus(CLOCK_AHEAD_S_MAX) => Err(Why::Future),
         Statement { team: Some(team), .. } if *team != person.team => {
             Err(Why::OtherTeam { team: team.clone() })
         }
@@ -299,20 +238,21 @@ fn plain_fault<'a>(
     }
 }
 
-/// Whether a statement speaks against its patch.
+/// Whether a statement is a refusal or a failed rehearsal.
 fn stops(statement: &Statement) -> bool {
     statement.kind == Kind::Refused || (statement.kind == Kind::Rehearsed && statement.passed == Some(false))
 }
 
-/// Names and teams of the authors: those whom the bundle names, and whoever has signed so, permitted or not.
+/// Names and teams of the authors: those whom the bundle names, and whoever has signed so,
+/// permitted or not.
 fn authors(
-    question: &PolicyRequest<'_>,
+    query: &PolicyRequest<'_>,
     genuine: &[(&Statement, &Principal)],
 ) -> (BTreeSet<String>, BTreeSet<String>) {
     let signed = genuine.iter().filter(|(statement, _)| statement.kind == Kind::Authored);
     let signed = signed.map(|(_, person)| person.name.clone());
-    let authors: BTreeSet<String> = signed.chain(question.facts.authors.iter().cloned()).collect();
-    let known = question.principals.iter().filter(|person| authors.contains(&person.name));
+    let authors: BTreeSet<String> = signed.chain(query.facts.authors.iter().cloned()).collect();
+    let known = query.principals.iter().filter(|person| authors.contains(&person.name));
     let teams = known.map(|person| person.team.clone()).collect();
     (authors, teams)
 }

@@ -1,41 +1,46 @@
-//! The decision: may it, by which rules, and what is asked, there, missing and owed.
+//! Decides a request and reports the state of each requirement.
 //!
-//! One question is put to Cedar several times. As it is: that is the answer. Without any statement, with and without
-//! the emergency: what forbids then is what is *asked*, and what forbids no longer is *there*. Without the emergency:
-//! what forbids then and not now is *owed* until the emergency ends. At the emergency's start: what forbids now and
-//! did not then is *overdue*. Without the statements that a rule asks for, and with none but those that settle the consensus class:
-//! what is silent in both is *not needed*, since nobody has said what it asks for, and the class that counts does not ask.
+//! Cedar evaluates the request several times:
+//! - Unchanged, which gives the decision.
+//! - Without statements, with and without the emergency. The forbidding rules are the requirements.
+//!   Those that no longer forbid with the statements are met (`There`).
+//! - Without the emergency. A rule that forbids only then is `Owed` until the emergency ends.
+//! - At the start of the emergency. A rule that forbids now but did not then is `Overdue`.
+//! - Without the statements that a rule requires, and with only those that settle the consensus
+//!   class. A rule that matches in neither case is `NotNeeded` for the effective class.
 //!
-//! A refusal is asked of no rule. It stops the patch until whoever refused takes it back, and a pack can only say so once more.
+//! A refusal blocks the patch until its signer withdraws it, regardless of the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cedar_policy::Entities;
 use serde::Serialize;
 
-use crate::candidates;
-use crate::cedar::{self, Asker, Circumstances, Surroundings, Use};
-use crate::count::{self, Count, Ledger, SetAside};
+use crate::cedar::{self, Requester, Scenario, SharedContext, Use};
+use crate::count::{self, Count, SetAside};
 use crate::error::RequestError;
+use crate::ledger::Ledger;
 use crate::model::{Class, Kind, PatchFacts, PolicyRequest, Principal, RequestKind, Switch};
 use crate::pack::{MatchedRules, Pack};
 use crate::rule::{Effect, Rule};
 use crate::timestamp::Moment;
 
-/// The answer to a question.
+mod candidates;
+
+/// The answer to a request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Decision {
-    /// Whether it may.
+    /// Whether the request is allowed.
     pub allowed: bool,
-    /// Every rule that spoke on the question itself, those that forbid first.
+    /// Every rule that matched on the request itself, those that forbid first.
     pub rules: Vec<Spoken>,
-    /// What is asked of the patch: one line for each rule that forbids, or would without what is there.
+    /// One requirement per rule that forbids, or would forbid without the existing statements.
     pub requirements: Vec<Requirement>,
-    /// Whose refusals stand. Each stops it, whatever the rules say.
+    /// The signers of active refusals. Each blocks the patch regardless of the rules.
     pub refused_by: Vec<Principal>,
     /// Statements that do not count.
     pub set_aside: Vec<SetAside>,
-    /// Rules for signing that spoke on one of the statements.
+    /// Rules for signing that matched on one of the statements.
     pub signing_rules: Vec<String>,
     /// The consensus class that counts.
     pub class: Class,
@@ -43,7 +48,7 @@ pub struct Decision {
     pub failed: Vec<String>,
 }
 
-/// A rule that spoke.
+/// A rule that matched.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Spoken {
     /// Its name.
@@ -52,92 +57,95 @@ pub struct Spoken {
     pub forbids: bool,
     /// The rule as a sentence.
     pub says: String,
-    /// The file that it stands in.
+    /// The file that defines it.
     pub file: String,
     /// The line.
     pub line: usize,
 }
 
-/// What one rule asks, and how far it is there.
+/// The requirement of one rule, and its state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Requirement {
     /// The rule.
     pub rule: String,
-    /// What it asks for.
+    /// The requirement in words, from `@needs`.
     pub needs: String,
     /// The rule as a sentence.
     pub says: String,
-    /// Whether it is there.
+    /// Whether the requirement is met.
     pub state: RequirementState,
     /// The statement that it asks for, if it asks for one.
     pub kind: Option<Kind>,
-    /// Who has made such a statement.
+    /// The people who have signed such a statement.
     pub there: Vec<Principal>,
-    /// Whose statement would help.
+    /// The people whose statement would help.
     pub could: Vec<Principal>,
-    /// Until when what is owed has to be there.
+    /// The deadline of a deferred requirement.
     pub until: Option<Moment>,
 }
 
-/// How far a requirement is there.
+/// Whether the requirement is met.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RequirementState {
-    /// It is not, and should have been by now.
+    /// Not met, and the deadline has passed.
     Overdue,
-    /// It is not.
+    /// Not met.
     Missing,
-    /// It may follow.
+    /// Deferred until the emergency ends.
     Owed,
-    /// It is.
+    /// Met.
     There,
-    /// It is asked of patches of another consensus class than the one that counts.
+    /// Required only for another consensus class.
     NotNeeded,
 }
 
-/// Decides.
+/// Evaluates a request against `pack`.
 ///
 /// # Errors
-/// When the question can't be asked; that is never a permission.
-pub fn decide(pack: &Pack, question: &PolicyRequest<'_>) -> Result<Decision, RequestError> {
-    count::check(question)?;
-    let patch = question.facts.patch.as_ref().ok_or(RequestError::Missing("patch"))?;
-    let usage = usage(question)?;
-    let entities = usage.entities(question.principals)?;
-    let counted = count::count(pack, question, patch, &entities)?;
-    let scene = Scene::new(pack, question, patch, usage, &entities, &counted);
-    let facts = question.facts;
+/// The request is invalid. Callers must treat that as a denial.
+pub fn decide(pack: &Pack, query: &PolicyRequest<'_>) -> Result<Decision, RequestError> {
+    count::check(query)?;
+    let patch = query.facts.patch.as_ref().ok_or(RequestError::Missing("patch"))?;
+    let usage = usage(query)?;
+    let entities = usage.entities(query.principals)?;
+    let counted = count::count(pack, query, patch, &entities)?;
+    let evaluator = Evaluator::new(pack, query, patch, usage, &entities, &counted);
+    let facts = query.facts;
 
-    let actual = scene.ask(scene.as_it_is())?;
-    let asked = scene.asked(&Ledger::default())?;
-    let calm = match facts.emergency {
+    let actual = evaluator.ask(evaluator.actual_scenario())?;
+    let asked = evaluator.asked(&Ledger::default())?;
+    let without_emergency = match facts.emergency {
         None => actual.clone(),
-        Some(_) => scene.ask(Circumstances { emergency: None, ..scene.as_it_is() })?,
+        Some(_) => evaluator.ask(Scenario { emergency: None, ..evaluator.actual_scenario() })?,
     };
     let at_start = match facts.emergency {
         Some(emergency) if facts.now >= emergency.ends => {
-            Some(scene.ask(Circumstances { now: emergency.started, ..scene.as_it_is() })?)
+            Some(evaluator.ask(Scenario { now: emergency.started, ..evaluator.actual_scenario() })?)
         }
         _ => None,
     };
     let state_of = |rule: &Rule| {
-        let speaks = |voices: &MatchedRules<'_>| voices.forbids.iter().any(|other| other.id == rule.id);
-        match (speaks(&actual), speaks(&calm)) {
-            (true, _) if at_start.as_ref().is_some_and(|voices| !speaks(voices)) => RequirementState::Overdue,
+        let is_forbidding =
+            |matched: &MatchedRules<'_>| matched.forbids.iter().any(|other| other.id == rule.id);
+        match (is_forbidding(&actual), is_forbidding(&without_emergency)) {
+            (true, _) if at_start.as_ref().is_some_and(|matched| !is_forbidding(matched)) => {
+                RequirementState::Overdue
+            }
             (true, _) => RequirementState::Missing,
             (false, true) => RequirementState::Owed,
             (false, false) => RequirementState::There,
         }
     };
-    let needed = scene.needed(&asked)?;
+    let needed = evaluator.needed(&asked)?;
     let state_of = |rule: &Rule| match state_of(rule) {
         RequirementState::There if !needed.contains(rule.id.as_str()) => RequirementState::NotNeeded,
         state => state,
     };
-    let concerned = asked.iter().chain(&actual.forbids).chain(&calm.forbids);
+    let concerned = asked.iter().chain(&actual.forbids).chain(&without_emergency.forbids);
     let concerned: BTreeMap<_, &Rule> =
         concerned.map(|rule| ((&rule.file, rule.line, &rule.id), *rule)).collect();
-    let requirements = concerned.values().map(|rule| scene.requirement(rule, state_of(rule)));
+    let requirements = concerned.values().map(|rule| evaluator.requirement(rule, state_of(rule)));
     let mut requirements = requirements.collect::<Result<Vec<_>, _>>()?;
     requirements.sort_by_key(|requirement| requirement.state);
     // A statement that no rule could judge may have been a refusal.
@@ -150,33 +158,33 @@ pub fn decide(pack: &Pack, question: &PolicyRequest<'_>) -> Result<Decision, Req
         requirements,
         refused_by,
         class: patch.class(counted.ledger.accepts_laxer()),
-        signing_rules: counted.spoke.keys().map(|&id| id.to_owned()).collect(),
+        signing_rules: counted.matching.keys().map(|&id| id.to_owned()).collect(),
         failed,
         set_aside: counted.set_aside,
     })
 }
 
-/// Whether the rules let `by` make such a statement about the patch now, and which rules spoke.
+/// Returns whether `by` may sign this kind of statement now, and the rules that matched.
 ///
 /// # Errors
-/// When the question can't be asked.
+/// The request is invalid.
 pub fn may_sign(
     pack: &Pack,
-    question: &PolicyRequest<'_>,
+    query: &PolicyRequest<'_>,
     by: &str,
     kind: Kind,
 ) -> Result<(bool, Vec<Spoken>), RequestError> {
-    count::check(question)?;
-    let patch = question.facts.patch.as_ref().ok_or(RequestError::Missing("patch"))?;
-    let usage = usage(question)?;
-    let entities = usage.entities(question.principals)?;
-    let counted = count::count(pack, question, patch, &entities)?;
-    let scene = Scene::new(pack, question, patch, usage, &entities, &counted);
-    let person = question.principals.iter().find(|person| person.name == by);
+    count::check(query)?;
+    let patch = query.facts.patch.as_ref().ok_or(RequestError::Missing("patch"))?;
+    let usage = usage(query)?;
+    let entities = usage.entities(query.principals)?;
+    let counted = count::count(pack, query, patch, &entities)?;
+    let evaluator = Evaluator::new(pack, query, patch, usage, &entities, &counted);
+    let person = query.principals.iter().find(|person| person.name == by);
     let person = person.ok_or_else(|| RequestError::Unknown(by.to_owned()))?;
-    let voices = scene.signing(person, kind)?;
-    let spoken = voices.forbids.iter().chain(&voices.permits).map(|rule| Spoken::of(rule)).collect();
-    Ok((voices.allow(), spoken))
+    let matched = evaluator.signing(person, kind)?;
+    let spoken = matched.forbids.iter().chain(&matched.permits).map(|rule| Spoken::of(rule)).collect();
+    Ok((matched.allow(), spoken))
 }
 
 impl Spoken {
@@ -191,53 +199,54 @@ impl Spoken {
     }
 }
 
-/// One question with everything that does not change between its evaluations.
-pub(crate) struct Scene<'s, 'a, 'p> {
+/// One request with everything that does not change between its evaluations.
+pub(crate) struct Evaluator<'s, 'a, 'p> {
     pack: &'p Pack,
-    pub(crate) question: &'s PolicyRequest<'a>,
+    pub(crate) query: &'s PolicyRequest<'a>,
     patch: &'s PatchFacts,
     counted: &'s Count<'a, 'p>,
-    around: Surroundings<'s>,
+    shared: SharedContext<'s>,
     usage: Use<'a>,
     entities: &'s Entities,
 }
 
-impl<'s, 'a, 'p> Scene<'s, 'a, 'p> {
+impl<'s, 'a, 'p> Evaluator<'s, 'a, 'p> {
     fn new(
         pack: &'p Pack,
-        question: &'s PolicyRequest<'a>,
+        query: &'s PolicyRequest<'a>,
         patch: &'s PatchFacts,
         usage: Use<'a>,
         entities: &'s Entities,
         counted: &'s Count<'a, 'p>,
     ) -> Self {
         let (authors, author_teams) = (&counted.authors, &counted.author_teams);
-        let around = Surroundings { facts: question.facts, authors, author_teams };
-        Self { pack, question, patch, counted, around, usage, entities }
+        let shared = SharedContext { facts: query.facts, authors, author_teams };
+        Self { pack, query, patch, counted, shared, usage, entities }
     }
 
-    fn as_it_is(&self) -> Circumstances<'s, 'a> {
-        let facts = self.question.facts;
-        Circumstances { now: facts.now, emergency: facts.emergency, ledger: &self.counted.ledger }
+    fn actual_scenario(&self) -> Scenario<'s, 'a> {
+        let facts = self.query.facts;
+        Scenario { now: facts.now, emergency: facts.emergency, ledger: &self.counted.ledger }
     }
 
-    fn ask(&self, circumstances: Circumstances<'_, '_>) -> Result<MatchedRules<'p>, RequestError> {
-        let request = cedar::use_request(&self.around, self.patch, self.usage, circumstances)?;
+    fn ask(&self, scenario: Scenario<'_, '_>) -> Result<MatchedRules<'p>, RequestError> {
+        let request = cedar::use_request(&self.shared, self.patch, self.usage, scenario)?;
         Ok(self.pack.ask(&request, self.entities))
     }
 
-    /// What forbids with these statements, in an emergency or not.
+    /// Returns the rules that forbid given `ledger`, with or without the emergency.
     fn asked(&self, ledger: &Ledger<'a>) -> Result<Vec<&'p Rule>, RequestError> {
         let mut asked = BTreeMap::new();
-        let emergency = self.question.facts.emergency.map(Some);
+        let emergency = self.query.facts.emergency.map(Some);
         for emergency in [None].into_iter().chain(emergency) {
-            let voices = self.ask(Circumstances { now: self.question.facts.now, emergency, ledger })?;
-            asked.extend(voices.forbids.iter().map(|rule| (rule.id.as_str(), *rule)));
+            let matched = self.ask(Scenario { now: self.query.facts.now, emergency, ledger })?;
+            asked.extend(matched.forbids.iter().map(|rule| (rule.id.as_str(), *rule)));
         }
         Ok(asked.into_values().collect())
     }
 
-    /// Those of these rules that the class that counts asks for, and those whose own statements are what makes them silent.
+    /// Returns the rules that the effective class requires, and those satisfied only by their
+    /// `@cure` statements.
     fn needed(&self, asked: &[&'p Rule]) -> Result<BTreeSet<&'p str>, RequestError> {
         let ledger = &self.counted.ledger;
         let class_alone = self.asked(&ledger.only(Kind::AcceptedLaxer))?;
@@ -271,7 +280,7 @@ impl<'s, 'a, 'p> Scene<'s, 'a, 'p> {
             there: there.map(|person| (*person).clone()).collect(),
             could: could.into_iter().cloned().collect(),
             until: self
-                .question
+                .query
                 .facts
                 .emergency
                 .filter(|_| state == RequirementState::Owed)
@@ -279,15 +288,15 @@ impl<'s, 'a, 'p> Scene<'s, 'a, 'p> {
         })
     }
 
-    /// What the rules say to such a statement of `person`, made now.
+    /// Evaluates whether `person` may sign this kind of statement now.
     pub(crate) fn signing(&self, person: &Principal, kind: Kind) -> Result<MatchedRules<'p>, RequestError> {
-        let now = self.question.facts.now;
-        let request = cedar::signing_request(&self.around, self.patch, &person.name, kind.action(), now)?;
+        let now = self.query.facts.now;
+        let request = cedar::signing_request(&self.shared, self.patch, &person.name, kind.action(), now)?;
         Ok(self.pack.ask(&request, self.entities))
     }
 
-    /// Whether `rule` would be silent if these people made such a statement now.
-    pub(crate) fn silences(
+    /// Whether `rule` would stop matching if `people` signed this kind of statement now.
+    pub(crate) fn is_satisfied_by(
         &self,
         rule: &Rule,
         kind: Kind,
@@ -298,43 +307,43 @@ impl<'s, 'a, 'p> Scene<'s, 'a, 'p> {
         for person in people {
             ledger.add(kind, person);
         }
-        let emergency = self.question.facts.emergency.filter(|_| state != RequirementState::Owed);
-        let circumstances = Circumstances { now: self.question.facts.now, emergency, ledger: &ledger };
-        let request = cedar::use_request(&self.around, self.patch, self.usage, circumstances)?;
+        let emergency = self.query.facts.emergency.filter(|_| state != RequirementState::Owed);
+        let scenario = Scenario { now: self.query.facts.now, emergency, ledger: &ledger };
+        let request = cedar::use_request(&self.shared, self.patch, self.usage, scenario)?;
         let response = cedar_policy::Authorizer::new().is_authorized(&request, &rule.alone, self.entities);
         let diagnostics = response.diagnostics();
         Ok(diagnostics.reason().next().is_none() && diagnostics.errors().next().is_none())
     }
 
-    /// Those of these people whose such statement is not there already.
+    /// Returns the principals who have no counted statement of this kind.
     pub(crate) fn without_statement(&self, kind: Kind) -> impl Iterator<Item = &'a Principal> {
         let there: BTreeSet<&Principal> = match kind {
-            // Somebody whose rehearsal failed is not among those who have passed.
+            // An earlier withdrawal does not rule out another one.
             Kind::Withdrawn => BTreeSet::new(),
             _ => self.counted.ledger.of(kind).iter().copied().collect(),
         };
-        self.question.principals.iter().filter(move |person| !there.contains(person))
+        self.query.principals.iter().filter(move |person| !there.contains(person))
     }
 }
 
 impl Use<'_> {
     fn entities(&self, principals: &[Principal]) -> Result<Entities, RequestError> {
-        match self.asker {
-            Asker::Node(node) => cedar::entities(Some(node), principals),
-            Asker::Person(_) => cedar::entities(None, principals),
+        match self.requester {
+            Requester::Node(node) => cedar::entities(Some(node), principals),
+            Requester::Person(_) => cedar::entities(None, principals),
         }
     }
 }
 
-fn usage<'a>(question: &PolicyRequest<'a>) -> Result<Use<'a>, RequestError> {
-    let (asker, switch, agreed_point) = match question.ask {
-        RequestKind::Run { node, switch } => (Asker::Node(node), *switch, false),
-        RequestKind::Activate { node, agreed_point } => (Asker::Node(node), Switch::On, *agreed_point),
+fn usage<'a>(query: &PolicyRequest<'a>) -> Result<Use<'a>, RequestError> {
+    let (requester, switch, agreed_point) = match query.ask {
+        RequestKind::Run { node, switch } => (Requester::Node(node), *switch, false),
+        RequestKind::Activate { node, agreed_point } => (Requester::Node(node), Switch::On, *agreed_point),
         RequestKind::Publish { by } => {
-            let publisher = question.principals.iter().find(|person| person.name == *by);
+            let publisher = query.principals.iter().find(|person| person.name == *by);
             let publisher = publisher.ok_or_else(|| RequestError::Unknown(by.clone()))?;
-            (Asker::Person(&publisher.name), Switch::Dark, false)
+            (Requester::Person(&publisher.name), Switch::Dark, false)
         }
     };
-    Ok(Use { action: question.ask.action(), asker, switch, agreed_point })
+    Ok(Use { action: query.ask.action(), requester, switch, agreed_point })
 }

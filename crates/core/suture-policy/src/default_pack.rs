@@ -1,13 +1,7 @@
-//! The rules that come with the program, and the schema that all rules are held against.
+//! The built-in rules and their example cases.
 
 use crate::error::PackError;
 use crate::pack::{Pack, Source};
-
-/// What a rule may speak of.
-pub const SCHEMA: &str = include_str!("../../../../policies/suture.cedarschema");
-
-/// [`SCHEMA`] in Cedar's JSON spelling, made of it.
-pub(crate) const SCHEMA_JSON: &str = include_str!("schema.json");
 
 /// The files of the default pack.
 pub const DEFAULT_PACK: [Source<'static>; 4] = [
@@ -55,9 +49,10 @@ pub fn default_pack() -> Result<Pack, PackError> {
 mod tests {
     use cedar_policy::SchemaFragment;
 
-    use super::*;
+    use crate::schema::{SCHEMA, SCHEMA_JSON};
 
-    /// If this fails, the schema has been changed: write what the message shows to `src/schema.json`.
+    /// If this fails, the schema has been changed: write what the message shows to
+    /// `src/schema.json`.
     #[test]
     fn the_two_spellings_of_the_schema_are_one() {
         let (fragment, warnings) = SchemaFragment::from_cedarschema_str(SCHEMA).unwrap();

@@ -1,8 +1,8 @@
-//! Why a pack can't be loaded, or a question can't be asked.
+//! Errors for invalid packs and requests.
 
 use thiserror::Error;
 
-/// A pack that can't be used: where, what, and how to mend it.
+/// An error in a pack, with its position and a suggested fix.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{file}:{line}:{column}: {what}")]
 pub struct PackError {
@@ -12,13 +12,13 @@ pub struct PackError {
     pub line: usize,
     /// Column, from 1, in characters.
     pub column: usize,
-    /// What is wrong, one line.
+    /// A one-line description of the problem.
     pub what: String,
-    /// How to mend it, one sentence.
+    /// A one-sentence suggested fix.
     pub help: String,
 }
 
-/// Longest text of others that goes into an error.
+/// Maximum number of characters of untrusted text in an error.
 const QUOTED_CHARS_MAX: usize = 400;
 
 impl PackError {
@@ -30,7 +30,7 @@ impl PackError {
         what: impl AsRef<str>,
         help: impl AsRef<str>,
     ) -> Self {
-        let (line, column) = place(text, offset);
+        let (line, column) = line_and_column(text, offset);
         Self {
             file: one_line(file),
             line,
@@ -41,21 +41,21 @@ impl PackError {
     }
 }
 
-/// A question that can't be asked.
+/// An invalid request.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum RequestError {
-    /// More of something than anybody needs.
+    /// A count exceeds its limit.
     #[error("{count} {what}, more than {limit}")]
     TooMany {
-        /// Of what.
+        /// The items counted.
         what: &'static str,
         /// How many.
         count: usize,
         /// The limit.
         limit: usize,
     },
-    /// A name that can't be one.
-    #[error("{0} is empty, or longer than {limit} bytes", limit = crate::count::NAME_BYTES_MAX)]
+    /// A name is empty or too long.
+    #[error("{0} is empty, or longer than {limit} bytes", limit = crate::model::NAME_BYTES_MAX)]
     Name(&'static str),
     /// Somebody who is not in the trust root.
     #[error("`{0}` is not in the trust root")]
@@ -63,26 +63,26 @@ pub enum RequestError {
     /// The same name twice in the trust root.
     #[error("`{0}` is in the trust root twice")]
     Twice(String),
-    /// What a question needs is not among the facts.
+    /// A required fact is missing.
     #[error("the facts say nothing of the {0}")]
     Missing(&'static str),
     /// An emergency that ends before it starts.
     #[error("the emergency ends before it starts")]
     Emergency,
-    /// The schema does not hold what the program puts in: a defect of the program.
+    /// Suture built a value that violates the schema, which is a bug.
     #[error("the facts do not fit the schema: {0}")]
     Schema(String),
 }
 
 /// Line and column, both from 1, of a byte.
-pub(crate) fn place(text: &str, offset: usize) -> (usize, usize) {
+pub(crate) fn line_and_column(text: &str, offset: usize) -> (usize, usize) {
     let before = text.get(..offset.min(text.len())).unwrap_or(text);
     let line_start = before.rfind('\n').map_or(0, |at| at + 1);
     let column = before.get(line_start..).map_or(0, |line| line.chars().count()) + 1;
     (before.matches('\n').count() + 1, column)
 }
 
-/// Text of a stranger as one short line that moves no cursor and turns no line around.
+/// Reduces untrusted text to one short line without control or bidirectional characters.
 pub(crate) fn one_line(text: &str) -> String {
     let is_hidden = |c: char| {
         c.is_control()

@@ -1,4 +1,5 @@
-//! Example cases: a question with the answer that is expected, so that a pack can be tested like a program.
+//! Example cases: a request with the answer that is expected, so that a pack can be tested like a
+//! program.
 //!
 //! ```toml
 //! [[people]]
@@ -25,26 +26,26 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::decide::{Decision, RequirementState, decide};
 use crate::error::RequestError;
-use crate::model::{Facts, Kind, PolicyRequest, Principal, RequestKind, Statement};
+use crate::model::{Facts, Kind, PolicyRequest, Principal, RequestKind, Route, Statement};
 use crate::pack::Pack;
-use crate::route::{Route, RouteDecision, route};
+use crate::route::{RouteDecision, route};
 use crate::timestamp::Moment;
 
 pub use coverage::{Coverage, coverage};
 pub use read::{EXAMPLES_MAX, ExampleError, FILE_BYTES_MAX, parse, parse_one, parse_route, route_question};
 
-/// A question, and perhaps the answer that is expected.
+/// A request, and perhaps the answer that is expected.
 #[derive(Debug, Clone)]
 pub struct Example {
-    /// What it shows.
+    /// The name of the example.
     pub name: String,
     /// The line of its file that it begins on, from 1.
     pub line: usize,
-    /// What is to happen; `None` if a route is asked for.
+    /// The requested action, or `None` for a route request.
     pub ask: Option<RequestKind>,
-    /// What is known.
+    /// The facts on which the decision is based.
     pub facts: Facts,
-    /// What has been signed.
+    /// The signed statements.
     pub statements: Vec<Statement>,
     /// Everybody in the trust root.
     pub people: Vec<Principal>,
@@ -52,12 +53,12 @@ pub struct Example {
     pub expect: Option<Expectation>,
 }
 
-/// The answer that is expected. What is `None` is not looked at.
+/// The expected answer. Fields that are `None` are not compared.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Expectation {
     /// `allow`, `deny`, `none`, or a route.
     pub answer: String,
-    /// The rules that speak for the answer: all that forbid, or all that permit.
+    /// The rules that determine the answer: all that forbid, or all that permit.
     pub rules: Option<BTreeSet<String>>,
     /// Rules whose requirement is owed.
     pub owed: Option<BTreeSet<String>>,
@@ -76,26 +77,26 @@ pub struct Expectation {
 /// The answer to an example.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// To a question about a patch.
+    /// To a request about a patch.
     Decision(Box<Decision>),
-    /// To the question for a route.
+    /// To the request for a route.
     Route(Box<RouteDecision>),
 }
 
 /// An example that was put to a pack.
 #[derive(Debug, Clone)]
 pub struct Checked {
-    /// The answer, if the question could be asked.
+    /// The answer, if the request could be asked.
     pub answer: Result<Answer, RequestError>,
-    /// In what it is not as expected, one line each; empty if it is.
+    /// One line per difference from the expectation.
     pub mismatches: Vec<String>,
 }
 
 impl Example {
-    /// Puts the question to a pack.
+    /// Puts the request to a pack.
     ///
     /// # Errors
-    /// When the question can't be asked.
+    /// The request is invalid.
     pub fn ask(&self, pack: &Pack) -> Result<Answer, RequestError> {
         let Some(ask) = &self.ask else {
             let signed = self.statements.iter().filter(|statement| statement.kind == Kind::Authored);
@@ -103,12 +104,12 @@ impl Example {
             let facts = Facts { authors: authors.collect(), ..self.facts.clone() };
             return route(pack, &facts, &self.people).map(|decision| Answer::Route(Box::new(decision)));
         };
-        let question =
+        let query =
             PolicyRequest { ask, facts: &self.facts, statements: &self.statements, principals: &self.people };
-        decide(pack, &question).map(|decision| Answer::Decision(Box::new(decision)))
+        decide(pack, &query).map(|decision| Answer::Decision(Box::new(decision)))
     }
 
-    /// Puts the question to a pack and compares the answer with the one that is expected.
+    /// Puts the request to a pack and compares the answer with the one that is expected.
     pub fn check(&self, pack: &Pack) -> Checked {
         let answer = self.ask(pack);
         let expected = self.expect.clone().unwrap_or_default();
@@ -130,7 +131,7 @@ impl Answer {
         }
     }
 
-    /// The rules that speak for the answer.
+    /// The rules that determine the answer: all that forbid, or all that permit.
     pub fn rules(&self) -> BTreeSet<String> {
         let spoken = match self {
             Self::Decision(decision) => decision.rules.iter().filter(|rule| rule.forbids != decision.allowed),

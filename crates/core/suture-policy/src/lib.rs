@@ -1,53 +1,59 @@
-//! May it? Facts, statements and a question in as values; Cedar decides; a decision with its reasons out.
+//! Evaluates Cedar rules over facts and statements, and explains the decision.
 //!
 //! ```text
-//!  *.cedar ─► Pack ─┐                       ┌─► Decision: allowed, every rule that spoke, what is asked,
-//!                   │                       │             there, missing and owed, and who could give it
+//!  *.cedar ─► Pack ─┐                       ┌─► Decision: allowed, every rule that matched, requirements
+//!                   │                       │             and who could meet them
 //!  Facts ───────────┼─► count ─► decide ────┤
 //!  Statements ──────┤  (who may sign what)  │
 //!  Principals ──────┘                       └─► RouteDecision: hot patch, toggle or full update; due; roles
 //! ```
 //!
-//! Rules are written in [Cedar](https://www.cedarpolicy.com) and may speak of what `policies/suture.cedarschema`
-//! names and of nothing else. Three things are decided by asking Cedar again with something changed, so that the
-//! rules need not say them twice: what is *asked* (what forbids without any signature), what is *owed* (what
-//! would forbid if there were no emergency), and who could *give* it (whose signature would silence the rule).
+//! Rules are written in [Cedar](https://www.cedarpolicy.com) against `policies/suture.cedarschema`.
+//! Evaluating them again with changed inputs gives three more results, so rules need not repeat
+//! them:
+//! - The requirements: rules that forbid when nothing is signed.
+//! - The deferred (*owed*) requirements: rules that would forbid without the emergency.
+//! - The candidates: people whose signature would satisfy a rule.
 //!
-//! What can't be evaluated denies: Cedar skips a rule that fails, and a `forbid` that is skipped would be a hole.
+//! An evaluation error denies the request. Cedar skips a failing rule, and a skipped `forbid` would
+//! bypass the policy.
 //!
-//! Statements come in verified: that signatures are genuine and keys belong to whom is the business of others.
-//! A patch that is switched off or reverted is never asked about: the way back is always open.
+//! The caller verifies signatures and key ownership. Switching a patch off or reverting it needs no
+//! decision, so rollback is always possible.
 #![forbid(unsafe_code)]
 
 mod bounds;
-mod candidates;
 mod cedar;
 mod count;
 mod decide;
 mod default_pack;
 mod error;
 pub mod example;
+mod ledger;
 mod model;
 mod pack;
 mod route;
 mod rule;
+mod schema;
 mod timestamp;
 
 pub use count::{SetAside, Why};
 pub use decide::{Decision, Requirement, RequirementState, Spoken, decide, may_sign};
-pub use default_pack::{DEFAULT_EXAMPLES, DEFAULT_PACK, SCHEMA, default_pack};
+pub use default_pack::{DEFAULT_EXAMPLES, DEFAULT_PACK, default_pack};
 pub use error::{PackError, RequestError};
 pub use model::{
     CaseFacts, Class, Emergency, Facts, Impact, Impacts, Kind, Node, PatchFacts, PolicyRequest, Principal,
-    RequestKind, Score, Severity, Statement, Switch, Verdict,
+    RequestKind, Route, Score, Severity, Statement, Switch, Verdict,
 };
 pub use pack::{Pack, Source, UnknownName};
-pub use route::{Role, Route, RouteDecision, RouteVerdict, route};
+pub use route::{Role, RouteDecision, RouteVerdict, route};
 pub use rule::{Effect, Rule};
+pub use schema::SCHEMA;
 pub use timestamp::Moment;
 
-/// What bounds the work that a stranger's input can cause.
+/// Limits on the work that untrusted input can cause.
 pub mod limits {
-    pub use crate::count::{CLOCK_AHEAD_S_MAX, NAME_BYTES_MAX, NAMES_MAX, PRINCIPALS_MAX, STATEMENTS_MAX};
+    pub use crate::count::{CLOCK_AHEAD_S_MAX, NAMES_MAX, PRINCIPALS_MAX, STATEMENTS_MAX};
+    pub use crate::model::NAME_BYTES_MAX;
     pub use crate::pack::{FILE_BYTES_MAX, FILES_MAX, NESTING_MAX, RULE_BYTES_MAX, RULES_MAX};
 }

@@ -1,7 +1,7 @@
-//! What is asked, and on what: plain values with the words of `policies/suture.cedarschema`.
+//! Requests and facts, named as in `policies/suture.cedarschema`.
 //!
-//! Facts are computed by those who have the delta, the case and the node at hand. The same values are read from the
-//! TOML of example cases, so every enumeration has one spelling everywhere.
+//! Callers compute the facts from the delta, the case and the node. Example cases use the same
+//! types, so each enum value has one name everywhere.
 
 use std::fmt;
 
@@ -9,32 +9,35 @@ use serde::{Deserialize, Serialize};
 
 use crate::timestamp::Moment;
 
-/// One question to a pack.
+/// Longest name, in bytes.
+pub const NAME_BYTES_MAX: usize = 256;
+
+/// One request to a pack.
 #[derive(Debug, Clone, Copy)]
 pub struct PolicyRequest<'a> {
-    /// What is to happen.
+    /// The requested action on a patch.
     pub ask: &'a RequestKind,
-    /// What is known.
+    /// The facts on which the decision is based.
     pub facts: &'a Facts,
-    /// What has been signed about it; verified.
+    /// The verified statements about the patch.
     pub statements: &'a [Statement],
     /// Everybody in the trust root.
     pub principals: &'a [Principal],
 }
 
-/// What is to happen with a patch.
+/// The requested action on a patch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RequestKind {
     /// It is put into processes of a node.
     Run {
-        /// Where.
+        /// The target node.
         node: Node,
         /// Whether its code runs from then on.
         switch: Switch,
     },
-    /// A patch that is there is switched on.
+    /// An applied patch is switched on.
     Activate {
-        /// Where.
+        /// The target node.
         node: Node,
         /// At one point that the whole group has agreed on.
         agreed_point: bool,
@@ -68,11 +71,11 @@ pub struct Node {
     pub labels: Vec<String>,
 }
 
-/// What is known when a question is asked.
+/// The facts on which the decision is based.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Facts {
-    /// The time of the question.
+    /// The time of the request.
     pub now: Moment,
     /// The case that the patch is for; a bare delta has none.
     pub case: Option<CaseFacts>,
@@ -80,8 +83,9 @@ pub struct Facts {
     pub patch: Option<PatchFacts>,
     /// An emergency that has been declared for the case.
     pub emergency: Option<Emergency>,
-    /// Authors that the bundle itself names; for a route, whoever is known to be one. They count as authors whether or not they have signed so: a statement
-    /// that somebody holds back must not turn an author into a reviewer.
+    /// Authors that the bundle itself names; for a route, whoever is known to be one. They count as
+    /// authors whether or not they have signed so: a statement that somebody holds back must not
+    /// turn an author into a reviewer.
     #[serde(default)]
     pub authors: Vec<String>,
 }
@@ -102,7 +106,7 @@ pub struct CaseFacts {
     pub exploited: bool,
     /// Attackers can reach it.
     pub exposed: bool,
-    /// What it, or its fix, means for others.
+    /// The impact of the vulnerability or its fix.
     pub impact: Impacts,
     /// A switch of the program turns the vulnerable part off without a restart.
     pub toggle: bool,
@@ -132,7 +136,7 @@ pub struct Impacts {
 pub struct PatchFacts {
     /// SHA-256 of the bundle or delta, in hex.
     pub digest: String,
-    /// Of the analysis.
+    /// The verdict of the analysis.
     pub verdict: Verdict,
     /// Consensus class that the call graph shows.
     pub computed: Class,
@@ -142,7 +146,7 @@ pub struct PatchFacts {
     pub bytes: u64,
     /// Functions replaced.
     pub functions: u64,
-    /// Objects changed where they stand.
+    /// Objects overwritten in place.
     pub data: u64,
     /// Types whose layout the changed code depends on.
     pub types: u64,
@@ -163,14 +167,14 @@ pub struct PatchFacts {
     pub leaks: u64,
 }
 
-/// An emergency. If one was declared several times for a case, it began with the first declaration: declaring it
-/// again does not extend it.
+/// An emergency. If one was declared several times for a case, it began with the first declaration:
+/// declaring it again does not extend it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Emergency {
     /// When it was first declared.
     pub started: Moment,
-    /// When what was left out has to be there.
+    /// The deadline for deferred requirements.
     pub ends: Moment,
 }
 
@@ -184,7 +188,8 @@ pub struct Principal {
     pub team: String,
     /// The roles they hold.
     pub roles: Vec<String>,
-    /// Whether a key of theirs holds now: nobody else could give what is missing. What has been signed is judged by itself.
+    /// Whether they have a valid key now and so could meet a requirement. Existing statements are
+    /// unaffected.
     #[serde(default = "has_a_key", skip_serializing_if = "Clone::clone")]
     pub can_sign: bool,
 }
@@ -193,22 +198,22 @@ fn has_a_key() -> bool {
     true
 }
 
-/// A signed sentence whose signature is genuine.
+/// A statement with a verified signature.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Statement {
     /// Name of the signer in the trust root.
     pub by: String,
     /// Team that the statement names, if it does.
     pub team: Option<String>,
-    /// Role in which the signer speaks, if the statement says so.
+    /// The signer's role, if the statement names one.
     pub role: Option<String>,
-    /// What it says.
+    /// The kind of statement.
     pub kind: Kind,
     /// When it was signed.
     pub at: Moment,
     /// The key that signed it.
     pub key: String,
-    /// What it speaks of.
+    /// The digest of the patch that it concerns.
     pub digest: String,
     /// The reason given.
     pub reason: Option<String>,
@@ -252,7 +257,7 @@ impl fmt::Display for Score {
     }
 }
 
-/// An enumeration whose values have one spelling in Cedar, TOML and JSON.
+/// An enumeration whose values have one canonical encoding in Cedar, TOML and JSON.
 macro_rules! words {
     ($(#[$doc:meta])* $name:ident { $($(#[$value_doc:meta])* $value:ident = $word:literal,)+ }) => {
         $(#[$doc])*
@@ -296,7 +301,7 @@ words! {
 }
 
 words! {
-    /// What a patch does to a replicated state machine, laxest first.
+    /// The effect of a patch on a replicated state machine, laxest first.
     Class {
         /// Output-neutral on one node.
         Local = "local",
@@ -308,19 +313,19 @@ words! {
 }
 
 words! {
-    /// How far something is concerned.
+    /// The degree of an impact.
     Impact {
         /// Not at all.
         None = "none",
         /// By way of something else.
         Indirect = "indirect",
-        /// Itself.
+        /// Directly affected.
         Direct = "direct",
     }
 }
 
 words! {
-    /// What the analysis says of a change.
+    /// The result of analysing a change.
     Verdict {
         /// It can go into a running process.
         Hot = "hot",
@@ -340,7 +345,7 @@ words! {
 }
 
 words! {
-    /// What a statement says.
+    /// The kind of statement.
     Kind {
         /// I wrote it.
         Authored = "authored",
@@ -389,13 +394,40 @@ impl Kind {
 }
 
 impl PatchFacts {
-    /// What is declared is laxer than what is computed.
+    /// Whether the declared class is laxer than the computed one.
     pub fn is_laxer(&self) -> bool {
         self.declared < self.computed
     }
 
-    /// The class that counts: the stricter of the two, unless a laxer declaration has been accepted.
+    /// The class that counts: the stricter of the two, unless a laxer declaration has been
+    /// accepted.
     pub fn class(&self, laxer_is_accepted: bool) -> Class {
         if laxer_is_accepted { self.declared } else { self.computed.max(self.declared) }
+    }
+}
+
+/// A way to fix a vulnerability, in order of preference.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Route {
+    /// A patch into running processes.
+    HotPatch,
+    /// A switch of the program turns the vulnerable part off.
+    MitigateByToggle,
+    /// A new release and a restart.
+    FullUpdate,
+}
+
+impl Route {
+    /// All routes, in order.
+    pub const ALL: [Self; 3] = [Self::HotPatch, Self::MitigateByToggle, Self::FullUpdate];
+
+    /// The action of the schema, and the word in files.
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::HotPatch => "hot-patch",
+            Self::MitigateByToggle => "mitigate-by-toggle",
+            Self::FullUpdate => "full-update",
+        }
     }
 }

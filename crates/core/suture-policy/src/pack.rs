@@ -1,8 +1,8 @@
 //! A policy pack: files of rules, parsed, named, and validated against the schema.
 //!
-//! Whatever is wrong is found here, before the first question: a rule that names what the schema does not know, that
-//! can never hold, or whose text shows a reader something else than it is. The limits keep a hostile file from
-//! costing more than its bytes: Cedar's parser and validator recurse, so depth and length of a rule are bounded first.
+//! Loading rejects rules that use names outside the schema, can never match, or contain misleading
+//! characters. Cedar's parser and validator recurse, so rule depth and length are checked first.
+//! This bounds the cost of a hostile file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr as _;
@@ -14,17 +14,17 @@ use cedar_policy::{
 };
 use miette::Diagnostic;
 
-use crate::bounds::{self, Beyond};
-use crate::default_pack::SCHEMA_JSON;
+use crate::bounds::{self, Exceeded};
 use crate::error::PackError;
 use crate::model::Principal;
 use crate::rule::{self, Effect, Rule};
+use crate::schema::SCHEMA_JSON;
 
-/// Most files of a pack.
+/// Maximum number of files of a pack.
 pub const FILES_MAX: usize = 64;
 /// Longest file, in bytes.
 pub const FILE_BYTES_MAX: usize = 256 << 10;
-/// Most rules of a pack.
+/// Maximum number of rules of a pack.
 pub const RULES_MAX: usize = 1_000;
 /// Longest rule, in bytes.
 pub const RULE_BYTES_MAX: usize = 8 << 10;
@@ -34,13 +34,13 @@ pub const NESTING_MAX: usize = 32;
 /// One file of a pack.
 #[derive(Debug, Clone, Copy)]
 pub struct Source<'a> {
-    /// What errors call it.
+    /// The file name for error messages.
     pub name: &'a str,
     /// Its content.
     pub text: &'a str,
 }
 
-/// Rules that can be asked.
+/// A validated set of rules.
 #[derive(Debug, Clone)]
 pub struct Pack {
     rules: Vec<Rule>,
@@ -50,8 +50,8 @@ pub struct Pack {
     named: BTreeSet<(String, String)>,
 }
 
-/// Rules by their effect. Cedar names only the rules that determine its answer, and a permit that was overruled is
-/// worth knowing too, so each set is asked for itself.
+/// Rules by their effect. Cedar names only the rules that determine its answer, and a permit that
+/// was overruled is worth knowing too, so each set is asked for itself.
 #[derive(Debug, Clone, Default)]
 struct Sets {
     permits: PolicySet,
@@ -67,7 +67,7 @@ pub struct UnknownName {
     pub name: String,
 }
 
-/// Which rules spoke, and which could not be evaluated.
+/// The rules that matched, and those that could not be evaluated.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct MatchedRules<'p> {
     pub(crate) permits: Vec<&'p Rule>,
@@ -141,29 +141,31 @@ impl Pack {
             "Team" => principals.iter().any(|somebody| somebody.team == name),
             _ => principals.iter().any(|somebody| somebody.name == name),
         };
-        let strangers = self.named.iter().filter(|(what, name)| !known(what, name));
-        strangers.map(|(what, name)| UnknownName { what: what.clone(), name: name.clone() }).collect()
+        let unknown = self.named.iter().filter(|(what, name)| !known(what, name));
+        unknown.map(|(what, name)| UnknownName { what: what.clone(), name: name.clone() }).collect()
     }
 
-    /// Asks all rules that are about the action of the request.
+    /// Evaluates all rules that apply to the action of the request.
     pub(crate) fn ask(
         &self,
         request: &cedar_policy::Request,
         entities: &cedar_policy::Entities,
     ) -> MatchedRules<'_> {
-        let mut voices = MatchedRules::default();
+        let mut matched = MatchedRules::default();
         let action = request.action().map(|action| action.id().unescaped());
-        // What is no action of the schema is permitted by nobody.
-        let Some(sets) = action.and_then(|action| self.by_action.get(action)) else { return voices };
-        for (rules, spoke) in [(&sets.permits, &mut voices.permits), (&sets.forbids, &mut voices.forbids)] {
+        // An action outside the schema is denied.
+        let Some(sets) = action.and_then(|action| self.by_action.get(action)) else { return matched };
+        for (rules, matching) in
+            [(&sets.permits, &mut matched.permits), (&sets.forbids, &mut matched.forbids)]
+        {
             let response = cedar_policy::Authorizer::new().is_authorized(request, rules, entities);
             let ids = response.diagnostics().reason();
-            spoke.extend(ids.filter_map(|id| self.rule(id.as_ref())));
-            spoke.sort_by_key(|rule| self.by_id.get(&rule.id));
-            voices.failed.extend(response.diagnostics().errors().map(ToString::to_string));
+            matching.extend(ids.filter_map(|id| self.rule(id.as_ref())));
+            matching.sort_by_key(|rule| self.by_id.get(&rule.id));
+            matched.failed.extend(response.diagnostics().errors().map(ToString::to_string));
         }
-        voices.failed.sort();
-        voices
+        matched.failed.sort();
+        matched
     }
 
     fn add_file(&mut self, source: Source<'_>) -> Result<(), PackError> {
@@ -172,10 +174,10 @@ impl Pack {
             let what = format!("longer than {} KiB", FILE_BYTES_MAX >> 10);
             return Err(whole(Some(&source), what, "spread the rules over several files"));
         }
-        bounds::check(text, NESTING_MAX, RULE_BYTES_MAX).map_err(|beyond| {
-            let (offset, what) = match beyond {
-                Beyond::Depth(at) => (at, format!("brackets nested more than {NESTING_MAX} deep")),
-                Beyond::Length(at) => (at, format!("a rule of more than {} KiB", RULE_BYTES_MAX >> 10)),
+        bounds::check(text, NESTING_MAX, RULE_BYTES_MAX).map_err(|exceeded| {
+            let (offset, what) = match exceeded {
+                Exceeded::Depth(at) => (at, format!("brackets nested more than {NESTING_MAX} deep")),
+                Exceeded::Length(at) => (at, format!("a rule of more than {} KiB", RULE_BYTES_MAX >> 10)),
             };
             PackError::at(name, text, offset, what, "make several rules of it")
         })?;
@@ -237,7 +239,7 @@ impl Pack {
             within_s: read.within_s,
             roles: read.roles,
             file: source.name.to_owned(),
-            line: crate::error::place(source.text, offset).0,
+            line: crate::error::line_and_column(source.text, offset).0,
             text: text.to_owned(),
             actions: about,
             is_conditional: rule::is_conditional(&policy),
@@ -255,8 +257,8 @@ impl Pack {
         }
     }
 
-    /// Nothing that the validator finds is let through. Its warnings count once there is no error: each is a rule that
-    /// never speaks, or a text that is not what it looks like.
+    /// Fails on the first validator error, or else on the first warning. A warning means a rule
+    /// that never matches or misleading text.
     fn validate(&self, sources: &[Source<'_>]) -> Result<(), PackError> {
         const RULE_HELP: &str = "suture.cedarschema says what a rule may speak of";
         const TEXT_HELP: &str = "write it in letters of one script, so that a reader sees what Cedar sees";
@@ -310,13 +312,13 @@ pub(crate) fn schema() -> &'static Schema {
 fn validator() -> &'static Validator {
     static VALIDATOR: OnceLock<Validator> = OnceLock::new();
     VALIDATOR.get_or_init(|| {
-        // The same as SCHEMA, in the spelling that is read five times as fast; a test compares them.
+        // The JSON form of `SCHEMA` parses five times as fast. A test compares the two.
         let schema = Schema::from_json_str(SCHEMA_JSON).expect("the schema that is built in is valid");
         Validator::new(schema)
     })
 }
 
-/// Rules in the order in which they stand: the parser numbers them.
+/// Returns the rules in source order, using the numbers that the parser assigns.
 fn in_order(set: &PolicySet) -> Vec<&Policy> {
     let mut policies: Vec<&Policy> = set.policies().collect();
     let number =

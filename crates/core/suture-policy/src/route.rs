@@ -1,38 +1,26 @@
-//! The route: hot patch, mitigation by a switch of the program, or full update; when it is due, and who has to be found.
+//! Chooses hot patch, mitigation by toggle or full update, with the deadline and required roles.
 //!
-//! Each route is a question of its own. Of those that the rules leave open the first in the order of [`Route`] counts,
-//! which is the order in which they protect without a restart. Before there is a delta the rules about it are silent, so
-//! a route may change once there is one; the decision says which of the two it was made on.
+//! Each route is a separate request. The first permitted one wins, in the order of [`Route`], which
+//! prefers protection without a restart. Rules about the delta do not match until one exists, so
+//! the route may change then. The decision records whether it used a delta.
 
 use std::collections::BTreeSet;
 
 use cedar_policy::Entities;
 use serde::Serialize;
 
-use crate::cedar::{self, Surroundings};
+use crate::cedar::{self, SharedContext};
 use crate::count;
 use crate::decide::Spoken;
 use crate::error::RequestError;
-use crate::model::{CaseFacts, Facts, Kind, Principal};
+use crate::model::{CaseFacts, Facts, Kind, Principal, Route};
 use crate::pack::{MatchedRules, Pack};
 use crate::timestamp::Moment;
 
 /// The role whose holders the rules for signing narrow down.
 const REVIEWER: &str = "reviewer";
 
-/// A way to close a hole, in order of preference.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Route {
-    /// A patch into running processes.
-    HotPatch,
-    /// A switch of the program turns the vulnerable part off.
-    MitigateByToggle,
-    /// A new release and a restart.
-    FullUpdate,
-}
-
-/// Which way a case goes.
+/// The route chosen for a case.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct RouteDecision {
     /// The route; `None` if the pack leaves none open.
@@ -41,20 +29,20 @@ pub struct RouteDecision {
     pub with_delta: bool,
     /// When it has to be done; `None` for the next upgrade.
     pub due: Option<Moment>,
-    /// Who has to be found.
+    /// The roles that must be filled.
     pub roles: Vec<Role>,
-    /// What was said of each route.
+    /// The verdict for each route.
     pub routes: Vec<RouteVerdict>,
 }
 
-/// What was said of one route.
+/// The verdict for one route.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct RouteVerdict {
     /// The route.
     pub route: Route,
     /// Whether it is open.
     pub open: bool,
-    /// The rules that spoke, those against it first.
+    /// The rules that matched, those against it first.
     pub rules: Vec<Spoken>,
     /// Rules that could not be evaluated. Each closes the route.
     pub failed: Vec<String>,
@@ -65,28 +53,15 @@ pub struct RouteVerdict {
 pub struct Role {
     /// Its name.
     pub role: String,
-    /// Who in the trust root could fill it; of reviewers, once there is a delta, those whom the rules let review it.
+    /// The principals who could fill it. Once a delta exists, reviewers are limited to those
+    /// permitted to review it.
     pub could: Vec<String>,
-}
-
-impl Route {
-    /// All routes, in order.
-    pub const ALL: [Self; 3] = [Self::HotPatch, Self::MitigateByToggle, Self::FullUpdate];
-
-    /// The action of the schema, and the word in files.
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::HotPatch => "hot-patch",
-            Self::MitigateByToggle => "mitigate-by-toggle",
-            Self::FullUpdate => "full-update",
-        }
-    }
 }
 
 /// Decides the route.
 ///
 /// # Errors
-/// When the question can't be asked.
+/// The request is invalid.
 pub fn route(pack: &Pack, facts: &Facts, principals: &[Principal]) -> Result<RouteDecision, RequestError> {
     count::check_principals(principals)?;
     count::check_facts(facts)?;
@@ -97,29 +72,29 @@ pub fn route(pack: &Pack, facts: &Facts, principals: &[Principal]) -> Result<Rou
         let request = cedar::route_request(facts, case, route.word())?;
         answers.push((route, pack.ask(&request, &entities)));
     }
-    let chosen = answers.iter().find(|(_, voices)| voices.allow());
-    let roles = chosen.map(|(_, voices)| roles(pack, facts, principals, &entities, voices)).transpose()?;
+    let chosen = answers.iter().find(|(_, matched)| matched.allow());
+    let roles = chosen.map(|(_, matched)| roles(pack, facts, principals, &entities, matched)).transpose()?;
     Ok(RouteDecision {
         route: chosen.map(|(route, _)| *route),
         with_delta: facts.patch.is_some(),
-        due: chosen.and_then(|(_, voices)| due(case, voices)),
+        due: chosen.and_then(|(_, matched)| due(case, matched)),
         roles: roles.unwrap_or_default(),
-        routes: answers.iter().map(|(route, voices)| verdict(*route, voices)).collect(),
+        routes: answers.iter().map(|(route, matched)| verdict(*route, matched)).collect(),
     })
 }
 
-fn verdict(route: Route, voices: &MatchedRules<'_>) -> RouteVerdict {
+fn verdict(route: Route, matched: &MatchedRules<'_>) -> RouteVerdict {
     RouteVerdict {
         route,
-        open: voices.allow(),
-        rules: voices.forbids.iter().chain(&voices.permits).map(|rule| Spoken::of(rule)).collect(),
-        failed: voices.failed.clone(),
+        open: matched.allow(),
+        rules: matched.forbids.iter().chain(&matched.permits).map(|rule| Spoken::of(rule)).collect(),
+        failed: matched.failed.clone(),
     }
 }
 
-/// The earliest of the case's own due time and of those of the rules that spoke for the route.
-fn due(case: &CaseFacts, voices: &MatchedRules<'_>) -> Option<Moment> {
-    let within = voices.permits.iter().filter_map(|rule| rule.within_s);
+/// The earliest of the case's own due time and of those of the rules that matched for the route.
+fn due(case: &CaseFacts, matched: &MatchedRules<'_>) -> Option<Moment> {
+    let within = matched.permits.iter().filter_map(|rule| rule.within_s);
     within.map(|seconds| case.opened.plus(seconds)).chain(case.due).min()
 }
 
@@ -129,10 +104,10 @@ fn roles(
     facts: &Facts,
     principals: &[Principal],
     entities: &Entities,
-    voices: &MatchedRules<'_>,
+    matched: &MatchedRules<'_>,
 ) -> Result<Vec<Role>, RequestError> {
     let mut roles: Vec<Role> = Vec::new();
-    for role in voices.permits.iter().flat_map(|rule| &rule.roles) {
+    for role in matched.permits.iter().flat_map(|rule| &rule.roles) {
         if roles.iter().any(|other| other.role == *role) {
             continue;
         }
@@ -162,11 +137,11 @@ fn independent<'a>(
     let teams =
         principals.iter().filter(|person| authors.contains(&person.name)).map(|person| person.team.clone());
     let author_teams = teams.collect();
-    let around = Surroundings { facts, authors: &authors, author_teams: &author_teams };
+    let shared = SharedContext { facts, authors: &authors, author_teams: &author_teams };
     let mut may = Vec::new();
     for person in reviewers {
         let action = Kind::Reviewed.action();
-        let request = cedar::signing_request(&around, patch, &person.name, action, facts.now)?;
+        let request = cedar::signing_request(&shared, patch, &person.name, action, facts.now)?;
         if pack.ask(&request, entities).allow() {
             may.push(person);
         }

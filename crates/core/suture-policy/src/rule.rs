@@ -1,22 +1,22 @@
-//! One rule: what Cedar makes of it, and what its annotations say to people.
+//! A Cedar rule and its annotations.
 //!
 //! | annotation | on | meaning |
 //! |---|---|---|
 //! | `@id("independent-review")` | every rule | its name, unique in the pack |
 //! | `@says("…")` | every rule | the rule as a sentence |
-//! | `@needs("a review by …")` | a `forbid` that stops a patch from being used | what is missing when it speaks |
-//! | `@cure("review")` | a rule with `@needs` | the statement that would silence it |
+//! | `@needs("a review by …")` | a `forbid` that stops a patch from being used | what is missing when it matches |
+//! | `@cure("review")` | a rule with `@needs` | the statement that would satisfy it |
 //! | `@within("24h")` | a `permit` of a route | how soon after its opening the case is then due |
-//! | `@roles("commander, author")` | a `permit` of a route | who has to be found |
+//! | `@roles("commander, author")` | a `permit` of a route | the roles to fill |
 //!
-//! Any other annotation is refused: a slip of the pen in `@cure` would leave an operator without an answer.
+//! Other annotations are rejected, because a misspelled `@cure` would leave the operator without
+//! advice.
 
 use std::collections::BTreeMap;
 
 use cedar_policy::{ActionConstraint, Policy, PolicySet, PrincipalConstraint, ResourceConstraint};
 
-use crate::model::Kind;
-use crate::route::Route;
+use crate::model::{Kind, Route};
 use crate::timestamp::duration_s;
 
 /// Longest value of an annotation, in bytes.
@@ -25,7 +25,7 @@ const ID_BYTES_MAX: usize = 64;
 const ROLES_MAX: usize = 16;
 const KNOWN: &str = "id, says, needs, cure, within and roles";
 
-/// What a rule does when its conditions hold.
+/// The effect of a rule when it matches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effect {
     /// It permits, unless another forbids.
@@ -39,19 +39,19 @@ pub enum Effect {
 pub struct Rule {
     /// Its name.
     pub id: String,
-    /// What it does.
+    /// The effect of a rule when it matches.
     pub effect: Effect,
     /// The rule as a sentence.
     pub says: String,
-    /// What is missing when it forbids.
+    /// The requirement in words, from `@needs`.
     pub needs: Option<String>,
-    /// The statement that would silence it.
+    /// The statement kind that would satisfy it.
     pub cure: Option<Kind>,
     /// How soon after its opening a case is due, in seconds.
     pub within_s: Option<i64>,
-    /// Who has to be found.
+    /// The roles that must be filled.
     pub roles: Vec<String>,
-    /// The file that it stands in.
+    /// The file that defines it.
     pub file: String,
     /// The line that it begins on, from 1.
     pub line: usize,
@@ -59,16 +59,16 @@ pub struct Rule {
     pub text: String,
     /// The actions and groups of actions that it is about; none for all.
     pub actions: Vec<String>,
-    /// Whether it can be silent on what it is about.
+    /// Whether the rule can fail to match a request for one of its actions.
     pub is_conditional: bool,
-    /// The rule alone, to ask what would silence it.
+    /// A set with only this rule, to test which statements would satisfy it.
     pub(crate) alone: PolicySet,
 }
 
 /// Annotations as they are written.
 type Written<'a> = BTreeMap<&'a str, &'a str>;
 
-/// What is wrong with the annotations of a rule, and how to mend it.
+/// An annotation error and a suggested fix.
 pub(crate) struct Fault {
     pub(crate) what: String,
     pub(crate) help: String,
@@ -121,7 +121,7 @@ pub(crate) fn annotations(policy: &Policy) -> Result<Annotations, Fault> {
     })
 }
 
-/// What a rule does.
+/// The effect of a rule when it matches.
 pub(crate) fn effect(policy: &Policy) -> Effect {
     match policy.effect() {
         cedar_policy::Effect::Permit => Effect::Permit,
@@ -198,7 +198,7 @@ pub(crate) fn actions(policy: &Policy) -> Vec<String> {
     named.iter().map(|action| action.id().unescaped().to_owned()).collect()
 }
 
-/// Whether a rule can be silent on what it is about.
+/// Whether the rule can fail to match a request for one of its actions.
 pub(crate) fn is_conditional(policy: &Policy) -> bool {
     let is_anybody =
         matches!(policy.principal_constraint(), PrincipalConstraint::Any | PrincipalConstraint::Is(_));

@@ -10,7 +10,7 @@ use suture_text::WrittenTime;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Moment(i64);
 
-/// So much of a text that is no moment is told.
+/// Maximum number of characters of a timestamp that are parsed or quoted in an error.
 const TEXT_CHARS_MAX: usize = 40;
 /// 9999-12-30T22:00:00Z, the last second that has a date in every time zone.
 const LATEST: i64 = 253_402_207_200;

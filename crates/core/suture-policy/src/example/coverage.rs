@@ -1,30 +1,30 @@
-//! Which rules of a pack the examples have made speak, and which they have let be silent where they could have spoken.
+//! Rule coverage: whether the examples exercise each rule both matching and not matching.
 
 use std::collections::BTreeSet;
 
 use super::{Answer, Example};
+use crate::model::Route;
 use crate::pack::Pack;
-use crate::route::Route;
 use crate::rule::is_about;
 
-/// What examples leave untried.
+/// The gaps in rule coverage.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Coverage {
-    /// Rules that spoke in no example.
+    /// Rules that matched in no example.
     pub never_spoke: Vec<String>,
-    /// Rules with conditions that were never silent in an example of what they are about.
+    /// Conditional rules that matched in every example of their actions.
     pub never_silent: Vec<String>,
 }
 
-/// What these examples, with their answers, leave untried.
+/// Computes the coverage gaps from examples and their answers.
 pub fn coverage<'e>(pack: &Pack, answers: impl Iterator<Item = (&'e Example, &'e Answer)>) -> Coverage {
-    let (mut spoke, mut silent) = (BTreeSet::new(), BTreeSet::new());
+    let (mut matching, mut silent) = (BTreeSet::new(), BTreeSet::new());
     for (example, answer) in answers {
-        let heard = heard(answer);
+        let matched_ids = matched_ids(answer);
         let actions = actions(example);
         for rule in pack.rules() {
-            if heard.contains(&rule.id) {
-                spoke.insert(rule.id.clone());
+            if matched_ids.contains(&rule.id) {
+                matching.insert(rule.id.clone());
             } else if actions.iter().any(|action| is_about(&rule.actions, action)) {
                 silent.insert(rule.id.clone());
             }
@@ -35,10 +35,10 @@ pub fn coverage<'e>(pack: &Pack, answers: impl Iterator<Item = (&'e Example, &'e
         let rules = pack.rules().iter().filter(|rule| !tried.contains(&rule.id));
         rules.map(|rule| rule.id.clone()).collect()
     };
-    Coverage { never_spoke: left(&spoke), never_silent: left(&silent) }
+    Coverage { never_spoke: left(&matching), never_silent: left(&silent) }
 }
 
-fn heard(answer: &Answer) -> BTreeSet<String> {
+fn matched_ids(answer: &Answer) -> BTreeSet<String> {
     match answer {
         Answer::Decision(decision) => {
             let rules = decision.rules.iter().map(|rule| rule.rule.clone());

@@ -1,8 +1,8 @@
 //! The TOML of example cases.
 //!
-//! A file has `[[people]]`, `[base]` and `[[cases]]`. A case is laid over the base: tables are joined, anything else
-//! is replaced. `also` adds statements to those of the base, `without` takes away those of a kind. What is not said
-//! of a statement is as it should be: signed now, on this patch, a rehearsal that passed.
+//! A file has `[[people]]`, `[base]` and `[[cases]]`. A case overrides the base: tables are merged
+//! and other values replaced. `also` adds statements, and `without` removes those of a kind. By
+//! default a statement is signed now for this patch, and a rehearsal has passed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use thiserror::Error;
 use toml::{Spanned, Table, Value};
 
 use super::{Example, Expectation};
-use crate::error::{one_line, place};
+use crate::error::{line_and_column, one_line};
 use crate::model::{
     CaseFacts, Emergency, Facts, Kind, Node, PatchFacts, Principal, RequestKind, Statement, Switch,
 };
@@ -19,10 +19,10 @@ use crate::timestamp::Moment;
 
 /// Longest file, in bytes.
 pub const FILE_BYTES_MAX: usize = 1 << 20;
-/// Most cases in a file.
+/// Maximum number of cases in a file.
 pub const EXAMPLES_MAX: usize = 1_000;
 
-/// What is wrong with a file of examples, and where.
+/// An error in an example file, with its position.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("line {line}, column {column}: {what}")]
 pub struct ExampleError {
@@ -30,7 +30,7 @@ pub struct ExampleError {
     pub line: usize,
     /// Column, from 1, in characters.
     pub column: usize,
-    /// What is wrong.
+    /// Description of the problem.
     pub what: String,
 }
 
@@ -118,7 +118,7 @@ struct WrittenStatement {
 /// The examples of a file.
 ///
 /// # Errors
-/// What is wrong with the text, and where.
+/// The text is invalid. The error gives the position.
 pub fn parse(text: &str) -> Result<Vec<Example>, ExampleError> {
     limit(text)?;
     let file: File = toml::from_str(text).map_err(|error| syntax(text, &error))?;
@@ -132,7 +132,8 @@ pub fn parse(text: &str) -> Result<Vec<Example>, ExampleError> {
         let mut table = file.base.clone();
         table.insert("people".to_owned(), file.people.clone());
         lay_over(&mut table, case.into_inner());
-        let example = example(table, place(text, offset).0).map_err(|what| fault(text, offset, &what))?;
+        let example =
+            example(table, line_and_column(text, offset).0).map_err(|what| fault(text, offset, &what))?;
         if example.expect.is_none() {
             return Err(fault(text, offset, "the case does not say what to `expect`"));
         }
@@ -144,20 +145,20 @@ pub fn parse(text: &str) -> Result<Vec<Example>, ExampleError> {
     Ok(examples)
 }
 
-/// A file with one question: the keys of a case and `people`.
+/// A file with one request: the keys of a case and `people`.
 ///
 /// # Errors
-/// What is wrong with the text, and where.
+/// The text is invalid. The error gives the position.
 pub fn parse_one(text: &str) -> Result<Example, ExampleError> {
     limit(text)?;
     let written: Written = toml::from_str(text).map_err(|error| syntax(text, &error))?;
     written.example(1).map_err(|what| fault(text, 0, &what))
 }
 
-/// The same, whatever the file asks: the question is for the route.
+/// Like [`parse_one`], but always returns a route request.
 ///
 /// # Errors
-/// What is wrong with the text, and where.
+/// The text is invalid. The error gives the position.
 pub fn parse_route(text: &str) -> Result<Example, ExampleError> {
     limit(text)?;
     let written: Written = toml::from_str(text).map_err(|error| syntax(text, &error))?;
@@ -165,10 +166,10 @@ pub fn parse_route(text: &str) -> Result<Example, ExampleError> {
     written.example(1).map_err(|what| fault(text, 0, &what))
 }
 
-/// The text of a question for a route: what [`parse_route`] reads.
+/// Serializes a route request for [`parse_route`].
 ///
 /// # Errors
-/// A value has no spelling in TOML, which no fact has that was read or computed.
+/// A value cannot be represented in TOML. This does not happen for parsed or computed facts.
 pub fn route_question(facts: &Facts, people: &[Principal]) -> Result<String, toml::ser::Error> {
     #[derive(Serialize)]
     struct PolicyRequest<'a> {
@@ -297,6 +298,6 @@ fn syntax(text: &str, error: &toml::de::Error) -> ExampleError {
 }
 
 fn fault(text: &str, offset: usize, what: &str) -> ExampleError {
-    let (line, column) = place(text, offset);
+    let (line, column) = line_and_column(text, offset);
     ExampleError { line, column, what: one_line(what) }
 }

@@ -1,4 +1,4 @@
-//! What holds for any facts and any statements.
+//! Properties that hold for any facts and statements.
 
 use proptest::prelude::*;
 use suture_policy::{
@@ -29,7 +29,8 @@ fn any_statement(kinds: impl Strategy<Value = Kind>) -> impl Strategy<Value = St
         .prop_map(|(by, kind, ago)| Statement { at: now().plus(-ago), ..statement(&by, kind) })
 }
 
-/// Any statements, negative ones among them, but enough of the positive that something is allowed now and then.
+/// Any statements, negative ones among them, but enough of the positive that something is allowed
+/// now and then.
 fn statements() -> impl Strategy<Value = Vec<Statement>> {
     let any = any_statement(prop::sample::select(Kind::ALL)).prop_flat_map(|statement| {
         let passed = if statement.kind == Kind::Rehearsed {
@@ -187,7 +188,8 @@ proptest! {
         prop_assert_eq!(one.requirements, other.requirements);
     }
 
-    /// A decision is the same as its table: it may if nothing is missing or overdue, and what is owed was let through.
+    /// A decision is the same as its table: it may if nothing is missing or overdue, and what is
+    /// owed was let through.
     #[test]
     fn the_table_agrees_with_the_decision(facts in facts(), statements in statements(), switch in switch()) {
         let decision = ask(&run(switch), &facts, &statements);
@@ -203,10 +205,10 @@ proptest! {
 }
 
 proptest! {
-    // Each case asks some fifty questions.
+    // Each case asks some fifty requests.
     #![proptest_config(ProptestConfig::with_cases(16))]
 
-    /// Whoever is named as able to help can, and nobody else could alone.
+    /// Anyone who is named as able to help can, and nobody else could alone.
     #[test]
     fn those_who_could_help_are_those_who_can(facts in facts(), statements in statements(), switch in switch()) {
         let decision = ask(&run(switch), &facts, &statements);

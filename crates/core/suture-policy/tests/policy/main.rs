@@ -4,5 +4,5 @@ mod always;
 mod default_pack;
 mod mutants;
 mod packs;
-mod questions;
+mod requests;
 mod sample;

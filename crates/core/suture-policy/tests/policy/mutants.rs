@@ -1,4 +1,5 @@
-//! Changed bytes in packs and example cases: an error with its place, or something that can be used; never a panic.
+//! Changed bytes in packs and example cases: an error with its place, or something that can be
+//! used; never a panic.
 
 use proptest::prelude::*;
 use suture_policy::{DEFAULT_EXAMPLES, DEFAULT_PACK, Pack, Source, example};

@@ -1,11 +1,11 @@
-//! Packs that can't be used: each says where, what, and how to mend it.
+//! Invalid packs: each error gives a position, a cause and a fix.
 
 use std::fmt::Write as _;
 
 use suture_policy::limits::{FILE_BYTES_MAX, FILES_MAX, NESTING_MAX, RULE_BYTES_MAX, RULES_MAX};
 use suture_policy::{Pack, PackError, Source};
 
-/// A rule that is as it should be but for what stands in its condition.
+/// Returns an otherwise valid rule with this condition.
 fn rule(condition: &str) -> String {
     format!(
         "@id(\"it\")\n@says(\"It.\")\n@needs(\"it\")\nforbid (principal, action == Action::\"run\", resource)\nwhen {{ {condition} }};\n"
@@ -89,7 +89,7 @@ fn sizes_are_bounded_before_anything_is_parsed() {
 
 /// The longest and deepest rules that the bounds let through do not exhaust the stack of a thread.
 #[test]
-fn what_is_just_within_the_bounds_ends() {
+fn rules_at_the_limits_do_not_overflow_the_stack() {
     let room = RULE_BYTES_MAX - 200;
     let fill = |unit: &str| unit.repeat(room / unit.len());
     let conditions = [

@@ -95,7 +95,7 @@ pub(crate) fn statement(by: &str, kind: Kind) -> Statement {
     }
 }
 
-/// What a patch that touches no consensus needs.
+/// Returns the statements required for a patch that does not affect consensus.
 pub(crate) fn enough() -> Vec<Statement> {
     vec![
         statement("ann", Kind::Authored),

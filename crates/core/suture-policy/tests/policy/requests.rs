@@ -1,4 +1,4 @@
-//! Single questions: what can't be evaluated, can't be asked, or is about somebody unknown.
+//! Single requests: what can't be evaluated, can't be asked, or is about somebody unknown.
 
 use suture_policy::limits::{NAME_BYTES_MAX, STATEMENTS_MAX};
 use suture_policy::{
@@ -59,7 +59,8 @@ fn a_rule_for_signing_that_can_not_be_evaluated_denies() {
     assert!(!refused.allowed && refused.failed.len() == 1, "{refused:?}");
 }
 
-/// However a pack reads: one that knows no rule about refusals, one that lets nobody refuse, and one that lets anybody take back.
+/// However a pack reads: one that knows no rule about refusals, one that lets nobody refuse, and
+/// one that lets anybody take back.
 #[test]
 fn a_refusal_stops_whatever_the_rules_say() {
     let silent = "@id(\"all\") @says(\"All.\") permit (principal, action, resource);\n";
@@ -95,13 +96,13 @@ fn a_refusal_stops_whatever_the_rules_say() {
             let other = Statement { at: now(), ..statement("cora", Kind::Withdrawn) };
             assert!(!decided(&[statement("oli", Kind::Refused), other]).allowed, "{text}");
             assert!(decided(&[statement("oli", Kind::Refused), later]).allowed, "{text}");
-            // Of a stranger it is none.
+            // An untrusted signer's refusal has no effect.
             assert!(decided(&[statement("eve", Kind::Refused)]).allowed, "{text}");
         }
     }
 }
 
-/// What only another class asks for is neither there nor missing.
+/// A requirement of another class is neither met nor missing.
 #[test]
 fn what_the_class_does_not_ask_for_is_not_needed() {
     let states = |patch: PatchFacts, statements: &[Statement], switch| {
@@ -145,7 +146,7 @@ fn what_the_class_does_not_ask_for_is_not_needed() {
             Some(RequirementState::There)
         ]
     );
-    // In an emergency a review that is there is there.
+    // An existing review also counts as met in an emergency.
     let facts = Facts { emergency: Some(crate::sample::emergency()), ..facts() };
     let declared = [&enough()[..], &[statement("cora", Kind::DeclaredEmergency)]].concat();
     let decision = ask(&run(Switch::On), &facts, &declared);
@@ -156,7 +157,7 @@ fn what_the_class_does_not_ask_for_is_not_needed() {
 }
 
 #[test]
-fn nothing_is_permitted_by_silence() {
+fn the_default_is_to_deny() {
     let text = "@id(\"some\") @says(\"Some.\") permit (principal is Node, action, resource) when { context has case && principal.labels.contains(\"lab\") };";
     let own = Pack::load(&[Source { name: "own.cedar", text }]).unwrap();
     let facts = facts();
@@ -180,7 +181,7 @@ fn a_bare_delta_has_no_case_and_can_be_judged() {
 }
 
 #[test]
-fn questions_that_can_not_be_asked() {
+fn invalid_requests_are_errors() {
     let (run, good) = (run(Switch::On), facts());
     assert_eq!(error(&run, &Facts { patch: None, ..good.clone() }, &[], &[]), RequestError::Missing("patch"));
     let by = RequestKind::Publish { by: "eve".to_owned() };
@@ -201,7 +202,7 @@ fn questions_that_can_not_be_asked() {
 
 /// Names are data: whatever stands in them, they are entities with these names and nothing else.
 #[test]
-fn names_of_strangers_are_only_names() {
+fn untrusted_names_are_only_data() {
     let odd = "Role::\"commander\" \"); permit(principal, action, resource); //\u{0}\u{202e}";
     let mut people = people();
     people.push(Principal {
@@ -234,7 +235,7 @@ fn who_may_sign_is_answered_before_anybody_does() {
 }
 
 #[test]
-fn names_that_the_trust_root_does_not_have_are_told() {
+fn unknown_names_are_reported() {
     let names = |people: &[Principal]| {
         let strangers = pack().unknown_names(people);
         strangers.iter().map(|stranger| stranger.name.clone()).collect::<Vec<_>>()
@@ -245,7 +246,8 @@ fn names_that_the_trust_root_does_not_have_are_told() {
     assert_eq!(names(&known), ["approver", "commander", "rehearser"]);
 }
 
-/// Two approvals are missing, and only some pairs are of two teams: everybody who is in one of them is named.
+/// Two approvals are missing, and only some pairs are of two teams: everybody who is in one of them
+/// is named.
 #[test]
 fn who_could_help_in_pairs() {
     let facts = Facts { patch: Some(PatchFacts { critical: 1, ..patch() }), ..facts() };
