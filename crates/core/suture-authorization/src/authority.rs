@@ -1,4 +1,4 @@
-//! Whom and what the one who decides believes: a trust root, rules, and what this node is.
+//! The contents of a trust directory: trust root, rules and node description.
 
 use jiff::Timestamp;
 use suture_policy::{
@@ -13,7 +13,7 @@ use crate::statements;
 /// Longest `node.toml` that is read, in bytes.
 pub const NODE_BYTES_MAX: usize = 64 << 10;
 
-/// Whoever fits into a trust root can be spoken of by rules.
+/// The policy engine must accept every trust root of valid size.
 const _: () = assert!(TrustRoot::PRINCIPALS_MAX <= suture_policy::limits::PRINCIPALS_MAX);
 
 /// The files of a trust directory, read.
@@ -21,7 +21,7 @@ const _: () = assert!(TrustRoot::PRINCIPALS_MAX <= suture_policy::limits::PRINCI
 pub struct AuthorityFiles<'a> {
     /// `root.toml`.
     pub root: &'a str,
-    /// `policy/*.cedar` by name; where there are none the default pack holds.
+    /// The `policy/*.cedar` files by name. If there are none, the default pack applies.
     pub rules: &'a [Source<'a>],
     /// `node.toml`, if there is one.
     pub node: Option<&'a str>,
@@ -29,14 +29,14 @@ pub struct AuthorityFiles<'a> {
     pub host: &'a str,
 }
 
-/// Who is believed, and which rules hold.
+/// The trust root, rules and node against which patches are authorized.
 #[derive(Debug)]
 pub struct Authority {
     /// People and their keys.
     pub root: TrustRoot,
     /// The rules.
     pub pack: Pack,
-    /// What the rules are: see [`rules_digest`].
+    /// The digest of the rules: see [`rules_digest`].
     pub rules: Digest,
     /// This machine.
     pub node: Node,
@@ -60,7 +60,7 @@ impl Authority {
     /// Reads the files of a trust directory.
     ///
     /// # Errors
-    /// The first file that can't be used, with the place.
+    /// A file is invalid. The error gives the position.
     pub fn read(files: &AuthorityFiles<'_>) -> Result<Self, AuthorityError> {
         let root = TrustRoot::parse(files.root)?;
         let pack = if files.rules.is_empty() { default_pack()? } else { Pack::load(files.rules)? };
@@ -78,11 +78,11 @@ impl Authority {
         self.root.principals().iter().map(|known| principal(known, now)).collect()
     }
 
-    /// Asks the rules one question, so that what keeps them from being asked is known before somebody needs an answer. What
-    /// they would say does not matter.
+    /// Evaluates a dummy request to detect an unusable configuration early. The decision is
+    /// ignored.
     ///
     /// # Errors
-    /// They can't be asked, about any patch.
+    /// No request can be evaluated with this configuration.
     pub fn try_out(&self) -> Result<(), RequestError> {
         let now = Timestamp::UNIX_EPOCH;
         let facts = Facts {
@@ -94,12 +94,12 @@ impl Authority {
         };
         let ask = RequestKind::Run { node: self.node.clone(), switch: Switch::On };
         let principals = self.principals(now);
-        let question = PolicyRequest { ask: &ask, facts: &facts, statements: &[], principals: &principals };
-        decide(&self.pack, &question).map(drop)
+        let request = PolicyRequest { ask: &ask, facts: &facts, statements: &[], principals: &principals };
+        decide(&self.pack, &request).map(drop)
     }
 }
 
-/// A patch that there is not.
+/// Returns placeholder facts for an empty patch.
 fn no_patch() -> PatchFacts {
     PatchFacts {
         digest: Digest::of(b"").to_string(),
@@ -119,8 +119,10 @@ fn no_patch() -> PatchFacts {
     }
 }
 
-/// The digest of a policy, as `sha256sum *.cedar | sha256sum` computes it: of the digests and names of its files, a line each,
-/// ascending by name. Names and contents are those of the files, however their text is encoded.
+/// Returns the digest of a policy, as `sha256sum *.cedar | sha256sum` computes it.
+///
+/// It hashes one line per file, with digest and name, sorted by name. Contents are hashed as raw
+/// bytes, whatever their encoding.
 pub fn rules_digest<'a>(files: impl IntoIterator<Item = (&'a str, &'a [u8])>) -> Digest {
     let line = |(name, content): (&'a str, &'a [u8])| (name, format!("{}  {name}\n", Digest::of(content)));
     let mut lines: Vec<(&str, String)> = files.into_iter().map(line).collect();

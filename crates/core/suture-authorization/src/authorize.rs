@@ -1,4 +1,4 @@
-//! The question, put together and asked.
+//! Builds the policy request for a patch and evaluates it.
 
 use jiff::Timestamp;
 use suture_policy::{
@@ -7,11 +7,11 @@ use suture_policy::{
 use suture_trust::{Lines, Received, Verified, verify};
 use thiserror::Error;
 
-use crate::refusal::{Standing, standing};
-use crate::unverifiable::{UnverifiableLines, doubts};
+use crate::refusal::{Standing, active_refusals};
+use crate::unverifiable::{UnverifiableLines, unverifiable_lines};
 use crate::{Authority, Gaps, Patch, facts, statements};
 
-/// What is to happen with a patch.
+/// The intended use of a patch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Use {
     /// It is put into processes of this node; its code runs at once unless it stays dark.
@@ -19,55 +19,58 @@ pub enum Use {
         /// Whether its code stays off.
         dark: bool,
     },
-    /// A patch that is there is switched on.
+    /// An applied patch is switched on.
     Activate,
     /// It is put into the channel by somebody of the trust root.
     Publish {
-        /// Who.
+        /// The publisher's name.
         by: String,
         /// Whether only its recipients can read it there.
         encrypted: bool,
-        /// What the leak check has found.
+        /// Number of findings of the leak check.
         leaks: u64,
     },
 }
 
-/// The answer and what it rests on.
+/// The decision and its inputs.
 #[derive(Debug)]
 pub struct Authorization {
-    /// Who said what.
+    /// The accepted and rejected statements.
     pub verified: Verified,
-    /// Lines of strangers that were too many to be looked at.
+    /// Number of lines by untrusted signers that were dropped for exceeding the limit.
     pub left_out: usize,
-    /// The refusals that stand.
+    /// The active refusals.
     pub refusals: Vec<Standing>,
-    /// What the patch is.
+    /// The facts computed from the patch.
     pub facts: PatchFacts,
-    /// What they were asked.
+    /// The requested action.
     pub ask: RequestKind,
-    /// What the rules say.
+    /// The decision of the rules.
     pub decision: Decision,
 }
 
-/// Why there is no answer; that is never a permission.
+/// A failure to reach a decision. Callers must treat it as a denial.
 #[derive(Debug, Error)]
 pub enum AuthorizeError {
-    /// Among what was said there may be a refusal that can't be read.
+    /// An unreadable line may be a refusal.
     #[error("{0}")]
     Doubtful(UnverifiableLines),
-    /// Nobody has said what the patch does and how it is taken back.
+    /// The dossier is incomplete or wrong.
     #[error("{0}")]
     Incomplete(Gaps),
-    /// The rules can't be asked.
+    /// The policy request is invalid.
     #[error(transparent)]
     PolicyRequest(#[from] RequestError),
 }
 
-/// Asks the rules of `authority` whether `patch` may be used so, with what was said about it, at the time `now`. What the
-/// case is comes from who asks, never from the patch; rules that speak of a case are silent where it is not known.
+/// Decides whether `authority` permits the `wanted` use of `patch` at `now`, given the statements
+/// in `lines`.
+///
+/// The case facts come from the caller, never from the patch. Rules about a case do not match
+/// without one.
 ///
 /// # Errors
-/// When the question can't be asked.
+/// The dossier has gaps, a line may be an unreadable refusal, or the request is invalid.
 pub fn authorize(
     authority: &Authority,
     patch: &Patch,
@@ -80,7 +83,7 @@ pub fn authorize(
     let received: Vec<Received<'_>> =
         lines.envelopes.iter().map(|(_, envelope)| Received { envelope, known_since: None }).collect();
     let verified = verify(&authority.root, patch.digest, &received, now);
-    doubts(&verified, lines).map_or(Ok(()), |doubts| Err(AuthorizeError::Doubtful(doubts)))?;
+    unverifiable_lines(&verified, lines).map_or(Ok(()), |lines| Err(AuthorizeError::Doubtful(lines)))?;
     let mut patch_facts = facts::of(patch);
     if let Use::Publish { encrypted, leaks, .. } = wanted {
         patch_facts.encrypted = *encrypted;
@@ -96,10 +99,10 @@ pub fn authorize(
     let statements = statements::statements(&verified, patch, now);
     let ask = ask(authority, wanted);
     let principals = authority.principals(now);
-    let question =
+    let request =
         PolicyRequest { ask: &ask, facts: &facts, statements: &statements, principals: &principals };
-    let decision = decide(&authority.pack, &question)?;
-    let refusals = standing(&authority.root, &verified, now);
+    let decision = decide(&authority.pack, &request)?;
+    let refusals = active_refusals(&authority.root, &verified, now);
     Ok(Authorization { verified, left_out: lines.left_out, refusals, facts: patch_facts, ask, decision })
 }
 
@@ -107,7 +110,7 @@ fn ask(authority: &Authority, wanted: &Use) -> RequestKind {
     let node = authority.node.clone();
     match wanted {
         Use::Run { dark } => RequestKind::Run { node, switch: if *dark { Switch::Dark } else { Switch::On } },
-        // Nobody can have agreed on a point with one machine alone.
+        // A single machine cannot establish a group-wide activation point.
         Use::Activate => RequestKind::Activate { node, agreed_point: false },
         Use::Publish { by, .. } => RequestKind::Publish { by: by.clone() },
     }

@@ -1,8 +1,8 @@
-//! What a case is, for the rules, and which way it goes.
+//! Converts a case to policy facts and chooses its route.
 //!
-//! A case may leave open what a rule asks for. Rules have no word for "nobody has said", so each open answer is taken for
-//! the one that makes nobody feel safer than they are, and is named beside the facts: the hole is reachable, grave, and
-//! the fix touches everything. Only exploitation is not assumed: it opens ways that are closed to everything else.
+//! Rules cannot express "unknown", so missing answers take the worst value and are listed as
+//! assumptions. The vulnerability is assumed reachable and critical, and the fix to affect
+//! everything. Exploitation is never assumed, because it unlocks routes that are otherwise closed.
 
 use jiff::Timestamp;
 use suture_case::model::{Axis, DeltaSummary};
@@ -13,44 +13,44 @@ use suture_policy::{
     RouteDecision, Score, Severity, Verdict, route,
 };
 
-use crate::facts::word;
+use crate::patch::policy_class;
 use crate::statements::moment;
 
 /// The team of a case that no team has taken.
 const NO_TEAM: &str = "nobody";
-/// What stands for a digest where there is no delta.
+/// Placeholder digest for a case without a delta.
 const NO_DELTA: &str = "none";
 
-/// What a case is, as far as it is known.
+/// The policy facts of a case, and the assumptions behind them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CaseView {
-    /// For the rules.
+    /// The facts given to the rules.
     pub facts: CaseFacts,
-    /// What of it nobody has said, a sentence each.
+    /// One sentence per assumed fact.
     pub assumed: Vec<String>,
 }
 
-/// By which rules a case goes its way, and with whom.
+/// The rules and principals used to route a case.
 #[derive(Debug, Clone, Copy)]
 pub struct Rules<'a> {
     /// The rules.
     pub pack: &'a Pack,
-    /// Everybody in the trust root; nobody where there is none.
+    /// The principals of the trust root. Empty if there is no trust root.
     pub principals: &'a [Principal],
 }
 
-/// A case's way.
+/// The result of routing a case.
 #[derive(Debug, Clone)]
 pub struct Routed {
-    /// What the rules were asked.
+    /// The facts given to the rules.
     pub facts: Facts,
-    /// What of it nobody has said, a sentence each.
+    /// One sentence per assumed fact.
     pub assumed: Vec<String>,
-    /// What they say.
+    /// The decision of the rules.
     pub decision: RouteDecision,
 }
 
-/// What `case` and what follows from it are, for the rules.
+/// Converts a case and its classification to policy facts.
 pub fn view(case: &Case, found: &Classification) -> CaseView {
     let mut assumed = Vec::new();
     let (severity, score) = severity(found, &mut assumed);
@@ -90,10 +90,10 @@ pub fn view(case: &Case, found: &Classification) -> CaseView {
     CaseView { facts, assumed }
 }
 
-/// Which way `case` goes at the time `now`: with the facts of its delta, or of the refusal to make one, once it has them.
+/// Chooses the route of `case` at `now`. Uses its delta or full-update verdict, if it has one.
 ///
 /// # Errors
-/// When the rules can't be asked.
+/// The request is invalid.
 pub fn route_of(
     case: &Case,
     found: &Classification,
@@ -135,7 +135,7 @@ fn severity(found: &Classification, assumed: &mut Vec<String>) -> (Severity, Sco
     (severity, Score::of_tenths(tenths))
 }
 
-/// The team that answers for the case: that of whoever leads, else of the next in the order of responsibility.
+/// Returns the owning team: the first known team of commander, author, operator and reviewer.
 fn owner(case: &Case) -> String {
     let people = &case.people;
     let in_order = [&people.commander, &people.author, &people.operator, &people.reviewer];
@@ -146,7 +146,7 @@ fn owner(case: &Case) -> String {
 fn patch(case: &Case, found: &Classification) -> Option<PatchFacts> {
     match (&case.delta, &case.full_update) {
         (Some(delta), _) => Some(of_delta(delta, found)),
-        (None, Some(_)) => Some(PatchFacts { verdict: Verdict::FullUpdate, ..nothing(found) }),
+        (None, Some(_)) => Some(PatchFacts { verdict: Verdict::FullUpdate, ..class_only_facts(found) }),
         (None, None) => None,
     }
 }
@@ -162,16 +162,16 @@ fn of_delta(delta: &DeltaSummary, found: &Classification) -> PatchFacts {
         unmatched: delta.unmatched.len() as u64,
         layouts: delta.layouts.into(),
         hooks: delta.layouts == 0 || delta.hooks,
-        ..nothing(found)
+        ..class_only_facts(found)
     }
 }
 
 /// A patch of which only the consensus class is known.
-fn nothing(found: &Classification) -> PatchFacts {
+fn class_only_facts(found: &Classification) -> PatchFacts {
     // Without a delta it is what the author declares, or else the strictest.
-    let declared = found.class.declared.map(word);
+    let declared = found.class.declared.map(policy_class);
     let unseen = declared.unwrap_or(Class::Replicated);
-    let computed = found.class.computed.as_ref().map_or(unseen, |computed| word(computed.class));
+    let computed = found.class.computed.as_ref().map_or(unseen, |computed| policy_class(computed.class));
     PatchFacts {
         digest: NO_DELTA.to_owned(),
         verdict: Verdict::Hot,

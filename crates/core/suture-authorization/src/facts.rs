@@ -1,4 +1,4 @@
-//! What a patch is, for the rules: computed from its deltas.
+//! Computes the policy facts of a patch from its deltas.
 
 use suture_case::consensus::{self, Computed, DeltaFacts, Relation, Touch, class_of};
 use suture_case::values::Line;
@@ -6,9 +6,9 @@ use suture_delta::Delta;
 use suture_delta::report::CriticalPath;
 use suture_policy::{Class, PatchFacts, Verdict};
 
-use crate::Patch;
+use crate::patch::{Patch, policy_class};
 
-/// What a delta touches of what its project has marked, and how. What decides its class comes first.
+/// Returns how a delta touches code marked as critical, strictest class first.
 pub fn touches(delta: &Delta) -> Vec<Touch> {
     let mut touches: Vec<Touch> = delta.meta.report.critical.iter().map(touch).collect();
     touches.sort_by(|a, b| {
@@ -19,18 +19,21 @@ pub fn touches(delta: &Delta) -> Vec<Touch> {
     touches
 }
 
-/// What was not followed from a delta to the marks, a sentence each.
+/// Returns one sentence per gap in the analysis of paths from the delta to marked code.
 pub fn unseen(delta: &Delta) -> Vec<Line> {
     delta.unseen().iter().map(|sentence| Line::fitting(sentence)).collect()
 }
 
-/// The consensus class that the call graph of a delta shows; where it shows nothing, because nothing was marked when the delta was
-/// made, a pattern marked nothing or something could not be followed, the strictest.
+/// Returns the consensus class from the delta's call graph.
+///
+/// The class is the strictest if nothing was marked, a pattern matched nothing, or the analysis has
+/// gaps.
 pub fn class(delta: &Delta) -> Class {
-    word(compute(delta).class)
+    policy_class(compute(delta).class)
 }
 
-/// What led to the consensus class of a patch, one sentence each: what its strictest deltas touch, or why nobody can say that.
+/// Explains the consensus class of a patch. Each sentence names code that its strictest deltas
+/// touch, or why that is unknown.
 pub fn because(patch: &Patch) -> Vec<String> {
     let computed: Vec<Computed> = patch.deltas.iter().map(|(delta, _)| compute(delta)).collect();
     let strictest = computed.iter().map(|computed| computed.class).max();
@@ -56,18 +59,9 @@ fn compute(delta: &Delta) -> Computed {
     })
 }
 
-/// The class of several deltas together, the strictest. What the author declares is no part of it.
+/// Returns the strictest class of all deltas, ignoring the author's declaration.
 fn computed(patch: &Patch) -> Class {
     patch.deltas.iter().map(|(delta, _)| class(delta)).max().unwrap_or(Class::Replicated)
-}
-
-/// The same class in the words of rules.
-pub(crate) fn word(class: consensus::Class) -> Class {
-    match class {
-        consensus::Class::Local => Class::Local,
-        consensus::Class::Wire => Class::Wire,
-        consensus::Class::Replicated => Class::Replicated,
-    }
 }
 
 /// All deltas of a patch taken together.
@@ -79,7 +73,7 @@ pub(crate) fn of(patch: &Patch) -> PatchFacts {
     let layouts = sum(&|facts| facts.types.len());
     PatchFacts {
         digest: patch.digest.to_string(),
-        // No other delta can be read.
+        // Only hot-patchable deltas can be parsed.
         verdict: Verdict::Hot,
         computed,
         declared: patch.declared.unwrap_or(computed),

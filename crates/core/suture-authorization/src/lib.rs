@@ -1,21 +1,21 @@
-//! May this patch run here?
+//! Decides whether a patch may run on this node or be published.
 //!
 //! ```text
 //!  file (bundle or bare delta) ─► Patch ─► facts, recomputed ──────┐
-//!  FILE.intoto.jsonl ─► lines ─► suture_trust::verify ─► doubts? ──┼─► suture_policy::decide ─► Authorization
-//!  case.toml ─► CaseView ─► facts, and what nobody has said ────────┤
+//!  FILE.intoto.jsonl ─► lines ─► suture_trust::verify ─► readable? ┼─► suture_policy::decide ─► Authorization
+//!  case.toml ─► CaseView ─► facts and assumptions ─────────────────┤
 //!  root.toml, *.cedar, node.toml ─► Authority ─► people, rules ────┘
 //! ```
 //!
-//! `suture-trust` knows what is genuine, `suture-policy` what is enough; neither knows of the other. Here a patch, what was
-//! said of it and the operator's own files become one question, the same for the command line, an agent and an auditor
-//! who replays the log.
+//! `suture-trust` verifies statements, and `suture-policy` decides whether they suffice. Neither
+//! depends on the other. This crate combines a patch, its statements and the trust directory into
+//! one request. It is the same for the command line, the agent and an auditor who replays the log.
 //!
-//! What a bundle claims about its deltas is never asked: all facts about a patch come from the deltas themselves. Only
-//! the declared consensus class is the author's word, and it can only make things stricter unless it is accepted by
-//! somebody else.
+//! All patch facts are computed from the deltas, never taken from the bundle's claims. Only the
+//! declared consensus class comes from the author. It can only tighten the rules, unless someone
+//! else accepts a laxer class.
 //!
-//! Pure: bytes and the time come in as values.
+//! The crate does no I/O: callers supply bytes and the time.
 #![forbid(unsafe_code)]
 
 mod authority;

@@ -1,4 +1,4 @@
-//! What is to run: a bundle, or a delta by itself.
+//! Parses a patch file: a bundle or a bare delta.
 
 use std::str::FromStr as _;
 
@@ -16,25 +16,25 @@ use thiserror::Error;
 /// A patch that has been read.
 #[derive(Debug)]
 pub struct Patch {
-    /// SHA-256 of its file: what statements are about.
+    /// SHA-256 of its file, which is the subject of statements.
     pub digest: Digest,
     /// Length of its file, in bytes.
     pub bytes: usize,
-    /// Its deltas, each with what is in it. A bare delta is the only one.
+    /// Its deltas with their facts. A bare delta gives one element.
     pub deltas: Vec<(Delta, Facts)>,
     /// Consensus class that its author declares.
     pub declared: Option<Class>,
     /// The case that it is for.
     pub case: Option<String>,
-    /// What its dossier calls it, in a line.
+    /// The title from its dossier.
     pub title: Option<String>,
     /// Whether it is a bundle.
     pub is_bundle: bool,
-    /// What is open or wrong in its dossier; it can be taken back all the same, and is used for nothing else.
+    /// The gaps in its dossier. A patch with gaps can only be rolled back.
     pub gaps: Option<Gaps>,
 }
 
-/// What is open or wrong in the dossier of a bundle: how much of it, and the first.
+/// Missing or wrong answers in a dossier: their count and the first one.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("its dossier has {}, first {first}: {asks}", counted(*count, "gap"))]
 pub struct Gaps {
@@ -44,7 +44,7 @@ pub struct Gaps {
 }
 
 impl Gaps {
-    /// What `suture dossier lint` finds in a dossier of these deltas.
+    /// Returns the findings of `suture dossier lint` for a dossier of these deltas.
     pub fn of(dossier: &Dossier, facts: &[Facts]) -> Option<Self> {
         let found = lint(dossier, Some(facts));
         let first = found.first()?;
@@ -52,7 +52,7 @@ impl Gaps {
     }
 }
 
-/// Why a file is no patch.
+/// Why a file is not a valid patch.
 #[derive(Debug, Error)]
 pub enum PatchError {
     /// A delta that can't be used.
@@ -61,10 +61,10 @@ pub enum PatchError {
     /// A bundle that can't be used.
     #[error("{0}")]
     Bundle(BundleError),
-    /// A bundle in which something is not as it must be.
+    /// The bundle's contents are invalid.
     #[error("{0}")]
     Contents(ContentsError),
-    /// A bundle whose dossier says nothing that can be used.
+    /// The bundle's dossier is invalid.
     #[error("dossier.toml: {0}")]
     Dossier(String),
 }
@@ -73,7 +73,7 @@ impl Patch {
     /// Reads a file: a bundle or a delta.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The input is invalid.
     pub fn read(bytes: &[u8]) -> Result<Self, PatchError> {
         let digest = Digest::of(bytes);
         if begins_like_a_bundle(bytes) { bundle(digest, bytes) } else { bare(digest, bytes) }
@@ -114,9 +114,18 @@ fn bundle(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
 
 fn declared(class: &str) -> Result<Class, PatchError> {
     let known = suture_case::consensus::Class::from_str(class);
-    known.map(crate::facts::word).map_err(|_| {
+    known.map(policy_class).map_err(|_| {
         PatchError::Dossier(format!(
             "`{class}` is no consensus class; it is one of `local`, `wire` and `replicated`"
         ))
     })
+}
+
+/// Converts a consensus class to the policy's type.
+pub(crate) fn policy_class(class: suture_case::consensus::Class) -> Class {
+    match class {
+        suture_case::consensus::Class::Local => Class::Local,
+        suture_case::consensus::Class::Wire => Class::Wire,
+        suture_case::consensus::Class::Replicated => Class::Replicated,
+    }
 }

@@ -1,4 +1,4 @@
-//! Refusals that stand: whose, why, and what lifts them.
+//! Active refusals: their signers, reasons and how to withdraw them.
 
 use std::fmt;
 
@@ -9,25 +9,25 @@ use suture_trust::{Digest, Role, TrustRoot, Verified};
 /// A refusal that nobody has withdrawn.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Standing {
-    /// Who refused.
+    /// The signer.
     pub by: String,
     /// Their team.
     pub team: String,
     /// In which role.
     pub role: Role,
-    /// When, by their own words.
+    /// The claimed signing time.
     pub at: Option<Timestamp>,
-    /// Why.
+    /// The reason given.
     pub reason: String,
     /// SHA-256 of the statement, by which a withdrawal names it.
     pub statement: Digest,
-    /// Whether a key of theirs holds now, so that they can withdraw it.
+    /// Whether the signer has a valid key now and can thus withdraw it.
     pub can_withdraw: bool,
 }
 
-/// The refusals that stand, with what the trust root makes of those who refused.
-pub(crate) fn standing(root: &TrustRoot, verified: &Verified, now: Timestamp) -> Vec<Standing> {
-    let standing = verified.refusals().map(|refusal| Standing {
+/// Returns the active refusals, sorted by signer and time.
+pub(crate) fn active_refusals(root: &TrustRoot, verified: &Verified, now: Timestamp) -> Vec<Standing> {
+    let active_refusals = verified.refusals().map(|refusal| Standing {
         by: refusal.principal.clone(),
         team: refusal.team.clone(),
         role: refusal.role,
@@ -36,9 +36,9 @@ pub(crate) fn standing(root: &TrustRoot, verified: &Verified, now: Timestamp) ->
         statement: refusal.id,
         can_withdraw: root.principal(&refusal.principal).is_some_and(|person| person.can_sign(now)),
     });
-    let mut standing: Vec<Standing> = standing.collect();
-    standing.sort_by(|a, b| (&a.by, a.at, a.statement).cmp(&(&b.by, b.at, b.statement)));
-    standing
+    let mut active_refusals: Vec<Standing> = active_refusals.collect();
+    active_refusals.sort_by(|a, b| (&a.by, a.at, a.statement).cmp(&(&b.by, b.at, b.statement)));
+    active_refusals
 }
 
 impl fmt::Display for Standing {

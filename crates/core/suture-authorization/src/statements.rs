@@ -1,4 +1,4 @@
-//! What was said, in the words of rules.
+//! Converts verified statements to the policy's types.
 
 use std::collections::BTreeSet;
 
@@ -8,20 +8,21 @@ use suture_trust::{Accepted, Digest, Outcome, Predicate, Verified};
 
 use crate::Patch;
 
-/// Everything that counts. What says nothing that rules ask for is left out, and so is a refusal that has been withdrawn: a
-/// withdrawal names it by its digest, so that nothing has to be concluded from the times of both. That somebody has built it
-/// again says nothing as long as they have not built all of it.
+/// Converts the accepted statements, except:
+/// - Kinds that rules do not use.
+/// - Withdrawn refusals. A withdrawal names its refusal by digest, so no times are compared.
+/// - Reproductions by a principal who has not reproduced every delta.
 pub(crate) fn statements(verified: &Verified, patch: &Patch, now: Timestamp) -> Vec<Statement> {
-    let standing = verified.accepted.iter().filter(|accepted| !accepted.is_withdrawn);
-    let whole = standing.filter(|accepted| {
+    let active = verified.accepted.iter().filter(|accepted| !accepted.is_withdrawn);
+    let whole = active.filter(|accepted| {
         accepted.statement.kind() != suture_trust::Kind::Reproduced
             || has_built_all(verified, &accepted.principal, patch)
     });
     whole.filter_map(|accepted| statement(accepted, patch.digest, now)).collect()
 }
 
-/// Whether the same as each delta of the patch came out when this principal built it again, in one statement or in several:
-/// a bundle has deltas for several platforms, and which one a process gets is not for its author to choose.
+/// Whether this principal reproduced every delta, in one or more statements. A bundle has deltas
+/// for several platforms, and the author does not choose which one a process gets.
 fn has_built_all(verified: &Verified, principal: &str, patch: &Patch) -> bool {
     let products: BTreeSet<String> = verified
         .accepted
@@ -37,7 +38,7 @@ fn has_built_all(verified: &Verified, principal: &str, patch: &Patch) -> bool {
     patch.deltas.iter().all(|(_, facts)| products.contains(&facts.id))
 }
 
-/// The emergency that was declared first. That it is declared again does not extend it.
+/// Returns the earliest declared emergency. A later declaration does not extend it.
 pub(crate) fn emergency(verified: &Verified) -> Option<Emergency> {
     let declared = verified.accepted.iter().filter_map(|accepted| match &accepted.statement.predicate {
         Predicate::Emergency(declared) => {
@@ -76,7 +77,7 @@ fn statement(accepted: &Accepted, digest: Digest, now: Timestamp) -> Option<Stat
         team: Some(accepted.team.clone()),
         role: Some(accepted.role.as_str().to_owned()),
         kind,
-        // What others' tools sign may carry no time; it is there now.
+        // Statements from other tools may lack a time, so default to now.
         at: moment(predicate.signed_on().unwrap_or(now)),
         key: accepted.key.to_string(),
         digest: digest.to_string(),

@@ -1,4 +1,4 @@
-//! What a case is for the rules, which way it goes, and what it keeps from being published.
+//! Case facts, routes and embargoes.
 
 use suture_authorization::{CaseView, Patch, Rules, Use, route_of, view};
 use suture_case::table::built_in;
@@ -7,7 +7,7 @@ use suture_policy::{CaseFacts, Impact, Pack, RequirementState, Route, Severity, 
 
 use crate::fixture::{SIGNED, ask_about, authority, bundle, everything, rules, time};
 
-/// The least that a case says, with more.
+/// Returns a minimal case extended with `more`.
 fn case(more: &str) -> Case {
     let text = format!(
         "schema = 1\nid = \"case-1\"\ntitle = \"t\"\nopened = \"2030-05-01T00:00:00Z\"\n\
@@ -28,7 +28,7 @@ const KNOWN: &str = "embargo_until = \"2030-07-01T00:00:00Z\"\ntoggle = \"CONFIG
     [people.author]\nname = \"ann\"\nteam = \"core\"\n[people.commander]\nname = \"cora\"\n";
 
 #[test]
-fn what_is_known_is_told_and_nothing_is_assumed() {
+fn a_complete_case_needs_no_assumptions() {
     let CaseView { facts, assumed } = seen(&case(KNOWN));
     assert_eq!(assumed, Vec::<String>::new());
     assert_eq!((facts.severity, facts.score.to_string().as_str()), (Severity::High, "7.5"));
@@ -43,7 +43,7 @@ fn what_is_known_is_told_and_nothing_is_assumed() {
 }
 
 #[test]
-fn what_nobody_has_said_is_the_worst_but_for_exploitation() {
+fn missing_answers_assume_the_worst_except_exploitation() {
     let CaseView { facts, assumed } = seen(&case("[program]\nname = \"p\"\n"));
     assert_eq!((facts.severity, facts.score.to_string().as_str()), (Severity::Critical, "10.0"));
     assert!(facts.exposed && !facts.exploited && !facts.toggle);
@@ -70,7 +70,8 @@ fn a_route_names_those_who_could_fill_its_roles() {
     let reviewer = routed.decision.roles.iter().find(|role| role.role == "reviewer").unwrap();
     assert_eq!(reviewer.could, ["rob", "ray"]);
     assert_eq!(routed.facts.authors, ["ann"]);
-    // The layout of a type changes and no hook converts it: the fact comes from the case's record of the delta.
+    // The layout of a type changes and no hook converts it: the fact comes from the case's record
+    // of the delta.
     let text = delta.replace("layouts = 0", "layouts = 1");
     let case = self::case(&text);
     let routed = route_of(&case, &classify(&case, &built_in().unwrap()), people, time(SIGNED)).unwrap();
@@ -87,7 +88,8 @@ fn a_pack_without_rules_for_routes_leaves_none_open() {
     assert_eq!((routed.decision.route, routed.decision.due), (None, None));
 }
 
-/// By the default rules: what is under embargo is published encrypted, and only if nothing that is public gives it away.
+/// By the default rules: what is under embargo is published encrypted, and only if nothing that is
+/// public gives it away.
 #[test]
 fn an_embargo_of_the_case_holds_for_publications() {
     let authority = authority(&[]);

@@ -1,4 +1,4 @@
-//! People with keys, what they sign, patches, and the question about them.
+//! People with keys, what they sign, patches, and the request about them.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use suture_trust::{
 
 use crate::sample;
 
-/// Name, team and roles; the place is the number of the key.
+/// Name, team and roles. The index selects the key.
 const PEOPLE: [(&str, &str, &str); 5] = [
     ("ann", "core", r#"["author"]"#),
     ("rob", "security", r#"["reviewer"]"#),
@@ -107,7 +107,8 @@ pub(crate) fn marked_delta(critical: &[CriticalPath], groups: &[&str]) -> Vec<u8
     with_report(delta)
 }
 
-/// Everything was followed to the marks: `parse` alone refers to the object that the sample overwrites.
+/// Everything was followed to the marks: `parse` alone refers to the object that the sample
+/// overwrites.
 pub(crate) fn look_at_all(report: &mut Report) {
     report.followed = vec![Way::Calls, Way::New, Way::Data, Way::Inlined];
     let (object, functions) = ("limits".to_owned(), vec!["parse".to_owned()]);
@@ -193,7 +194,7 @@ pub(crate) fn sign_bytes(name: &str, payload: Vec<u8>) -> Envelope {
 }
 
 /// The same by somebody whom the trust root does not know.
-pub(crate) fn sign_as_stranger(payload: Vec<u8>) -> Envelope {
+pub(crate) fn sign_as_untrusted(payload: Vec<u8>) -> Envelope {
     Envelope::sign(IN_TOTO, payload, &Key::numbered(99, "stranger")).unwrap()
 }
 
@@ -205,7 +206,7 @@ fn said(role: Role) -> Said {
     Said { signed_on: time(SIGNED), role, comment: String::new() }
 }
 
-/// What the default pack asks for a patch that touches nothing critical.
+/// Returns the statements that the default pack requires for a non-critical patch.
 pub(crate) fn everything(patch: &Patch) -> Vec<Envelope> {
     vec![
         sign(patch, "ann", Predicate::Authored(said(Role::Author))),

@@ -1,9 +1,9 @@
-//! Patches and what was signed about them, put together into the question that rules are asked.
+//! Tests of authorizing patches with their statements.
 
-mod asked;
 mod cases;
-mod doubts;
+mod decisions;
 mod fixture;
 mod patches;
 #[path = "../../../suture-bundle/tests/bundle/sample.rs"]
 mod sample;
+mod unverifiable;

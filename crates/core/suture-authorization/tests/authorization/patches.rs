@@ -1,4 +1,4 @@
-//! What a patch is: told by its deltas, whatever stands beside them.
+//! Patch facts come from the deltas alone.
 
 use suture_authorization::{
     Authority, AuthorityError, AuthorityFiles, AuthorizeError, Patch, PatchError, Use, authorize, class,
@@ -16,8 +16,8 @@ use crate::fixture::{
 
 const RUN: Use = Use::Run { dark: false };
 
-/// A dossier that has found nothing, in a bundle that has much.
-const MODEST: &str = "schema = 1\n\
+/// A dossier that understates the contents of its bundle.
+const UNDERSTATED: &str = "schema = 1\n\
     [case]\nid = \"case-1\"\nconsensus_class = \"local\"\n\
     [[delta]]\nid = \"00\"\nprogram = \"true\"\nfunctions = []\nmemory_bytes = 0\n";
 
@@ -36,19 +36,20 @@ fn facts_are_those_of_the_deltas_and_never_of_the_dossier() {
     assert!(facts.hooks);
     assert_eq!((facts.encrypted, facts.leaks), (false, 0));
 
-    // One that states something else is read, so that the patch can be taken back, and used for nothing.
-    let modest = Patch::read(&bundle_with(MODEST, delta(&[marked]))).unwrap();
-    assert_eq!(modest.deltas.len(), 2);
-    let told = modest.gaps.as_ref().unwrap().to_string();
+    // A patch with a wrong dossier still parses, but only so that it can be rolled back.
+    let understated = Patch::read(&bundle_with(UNDERSTATED, delta(&[marked]))).unwrap();
+    assert_eq!(understated.deltas.len(), 2);
+    let told = understated.gaps.as_ref().unwrap().to_string();
     assert!(told.starts_with("its dossier has ") && told.contains(" gaps, first "), "{told}");
     let wanted = Use::Publish { by: "cora".to_owned(), encrypted: false, leaks: 0 };
     for wanted in [RUN, Use::Activate, wanted] {
-        let asked = authorize(&authority(&[]), &modest, &Lines::default(), &wanted, None, time(SIGNED));
+        let asked = authorize(&authority(&[]), &understated, &Lines::default(), &wanted, None, time(SIGNED));
         assert!(matches!(asked, Err(AuthorizeError::Incomplete(_))), "{wanted:?}");
     }
 }
 
-/// What is marked calls the change, or is it; what it calls itself sees other values at most; texts go over the wire.
+/// The class depends on the mark's group, and on whether marked code is the change, calls it or is
+/// called by it.
 #[test]
 fn the_class_follows_from_the_call_paths() {
     let is = path("consensus", &["parse"], "parse");
@@ -63,7 +64,7 @@ fn the_class_follows_from_the_call_paths() {
         (vec![calls.clone(), is.clone()], Class::Replicated),
         // The marked function is inlined into the change: its code is part of it.
         (vec![CriticalPath { inlined: true, ..calls.clone() }], Class::Replicated),
-        // What refers to data that changes, changes.
+        // A function that refers to changed data counts as changed.
         (vec![CriticalPath { reads: Some("limits".to_owned()), ..calls.clone() }], Class::Wire),
         (vec![CriticalPath { reads: Some("limits".to_owned()), ..is.clone() }], Class::Replicated),
     ];
@@ -71,18 +72,18 @@ fn the_class_follows_from_the_call_paths() {
         let patch = Patch::read(&delta(&critical)).unwrap();
         assert_eq!(class(&patch.deltas[0].0), expected, "{critical:?}");
     }
-    // What decides comes first, and nothing is told twice.
+    // The strictest touch comes first, without duplicates.
     let patch = Patch::read(&delta(&[calls.clone(), is, calls])).unwrap();
     let marked: Vec<_> = touches(&patch.deltas[0].0).iter().map(|touch| touch.marked.to_string()).collect();
     assert_eq!(marked, ["parse", "hash"]);
 }
 
-/// What is done to a report.
+/// A modification of a report.
 type Change = fn(&mut Report);
 
-/// What could not be followed to the marks is not taken for harmless, and a report that leaves it out neither.
+/// Analysis gaps give the strictest class, even if the report omits them.
 #[test]
-fn what_was_not_followed_is_of_the_strictest_class() {
+fn analysis_gaps_give_the_strictest_class() {
     let whole = format::read(&delta(&[])).unwrap();
     assert_eq!((class(&whole), unseen(&whole).len()), (Class::Local, 0));
     let rows: [(&str, Change); 5] = [
@@ -113,7 +114,7 @@ fn what_was_not_followed_is_of_the_strictest_class() {
 
 /// A bare delta has nobody who declares anything; what is computed counts.
 #[test]
-fn a_bare_delta_is_what_it_is() {
+fn a_bare_delta_has_its_computed_class() {
     let bytes = delta(&[path("consensus", &["decide", "parse"], "decide")]);
     let patch = Patch::read(&bytes).unwrap();
     assert!(!patch.is_bundle && patch.declared.is_none() && patch.case.is_none());
@@ -123,8 +124,8 @@ fn a_bare_delta_is_what_it_is() {
     assert_eq!(authorization.decision.class, Class::Replicated);
 }
 
-/// Whatever the author declares: a delta that was made without marks, or with patterns that mark nothing, is of the strictest class
-/// until somebody else accepts a laxer one.
+/// Whatever the author declares: a delta that was made without marks, or with patterns that mark
+/// nothing, is of the strictest class until somebody else accepts a laxer one.
 #[test]
 fn what_was_not_marked_is_not_taken_for_harmless() {
     let mut delta = format::read(&marked_delta(&[], &["consensus"])).unwrap();
@@ -158,7 +159,7 @@ fn what_was_not_marked_is_not_taken_for_harmless() {
 }
 
 #[test]
-fn what_is_no_patch() {
+fn invalid_patch_files_are_rejected() {
     let read = |dossier: &str| Patch::read(&bundle_with(dossier, delta(&[]))).unwrap_err().to_string();
     let class = read("schema = 1\n[case]\nconsensus_class = \"harmless\"\n");
     assert!(
@@ -167,7 +168,7 @@ fn what_is_no_patch() {
     );
     assert!(read("schema = 9\n").contains("format 9"));
     assert!(matches!(Patch::read(b"a letter"), Err(PatchError::Delta(_))));
-    let mut bytes = bundle_with(MODEST, delta(&[]));
+    let mut bytes = bundle_with(UNDERSTATED, delta(&[]));
     bytes.push(0);
     assert!(matches!(Patch::read(&bytes), Err(PatchError::Bundle(_))));
 }

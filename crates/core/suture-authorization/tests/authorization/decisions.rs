@@ -1,4 +1,4 @@
-//! What was said, in the words of rules, and what they answer.
+//! Decisions for various sets of statements.
 
 use suture_authorization::{Authority, AuthorityFiles, Patch, Use};
 use suture_policy::{Class, RequirementState, Source};
@@ -32,7 +32,7 @@ fn a_patch_runs_when_all_of_it_is_signed() {
         assert!(!authorization.decision.allowed);
         assert_eq!(rules(&authorization, RequirementState::Missing).len(), 1);
     }
-    // What is signed about another patch is worth nothing.
+    // Statements about another patch do not count.
     let other = self::patch("wire", None);
     let authorization = ask(&authority, &other, &said, &RUN, LATER);
     assert_eq!((authorization.verified.accepted.len(), authorization.verified.rejected.len()), (0, 3));
@@ -96,7 +96,8 @@ fn a_refusal_stops_until_its_signer_withdraws_it() {
     assert!(!refused(&said), "in whatever order they come");
 }
 
-/// The operator's own rules may know nothing of refusals, or let nobody refuse: a refusal stops all the same.
+/// The operator's own rules may know nothing of refusals, or let nobody refuse: a refusal stops all
+/// the same.
 #[test]
 fn no_pack_lets_run_what_is_refused() {
     let silent = "@id(\"open\") @says(\"x\") permit (principal, action, resource);\n";
@@ -120,7 +121,7 @@ fn no_pack_lets_run_what_is_refused() {
     }
 }
 
-/// What is found by the leak check, and whether the patch is encrypted, is asked of publications alone.
+/// Leak findings and encryption matter only for publication.
 #[test]
 fn leaks_are_asked_about_when_it_is_published() {
     let rules_text = "@id(\"open\") @says(\"x\") permit (principal, action in Action::\"use\", resource);\n\
@@ -161,9 +162,9 @@ fn the_first_declaration_of_an_emergency_counts() {
     }
 }
 
-/// Who is not in the trust root has said nothing.
+/// Statements by untrusted signers are ignored.
 #[test]
-fn only_people_of_the_trust_root_are_heard() {
+fn untrusted_signers_are_ignored() {
     let patch = patch("local", None);
     let root = root();
     let (before, rest) = root.split_once("[[principal]]\nname = \"bot\"").unwrap();

@@ -1,10 +1,10 @@
-//! Damage and strangers: what may be a refusal stops a patch, what can be none does not.
+//! Damaged and untrusted lines: only possible refusals block a patch.
 
 use suture_authorization::{Authority, Authorization, AuthorizeError, Patch, Use, authorize};
 use suture_trust::{Envelope, Lines, Role, read_lines};
 
 use crate::fixture::{
-    authority, bundle, everything, lines, refusal, reviewed, sign, sign_as_stranger, sign_bytes, time,
+    authority, bundle, everything, lines, refusal, reviewed, sign, sign_as_untrusted, sign_bytes, time,
 };
 
 const LATER: &str = "2030-06-01T01:00:00Z";
@@ -21,7 +21,7 @@ fn text(said: &[Envelope]) -> Vec<u8> {
     said.iter().flat_map(|envelope| (envelope.to_json() + "\n").into_bytes()).collect()
 }
 
-/// Whichever byte of it is another, and wherever it is cut off.
+/// Holds for every changed byte and every truncation.
 #[test]
 fn a_damaged_refusal_stops_like_a_whole_one() {
     let (authority, patch) = (authority(&[]), patch());
@@ -48,9 +48,9 @@ fn a_damaged_refusal_stops_like_a_whole_one() {
     }
 }
 
-/// What only a later version can read may be a refusal; what nobody in the trust root has signed is none.
+/// A statement of a later version may be a refusal, unless its signer is untrusted.
 #[test]
-fn what_can_not_be_read_may_be_a_refusal() {
+fn an_unparsable_statement_may_be_a_refusal() {
     let (authority, patch) = (authority(&[]), patch());
     let json = |envelope: &Envelope| String::from_utf8(envelope.payload.clone()).unwrap();
     let refusal = json(&sign(&patch, "ray", refusal(Role::Reviewer)));
@@ -66,9 +66,9 @@ fn what_can_not_be_read_may_be_a_refusal() {
         let mut said = everything(&patch);
         said.push(sign_bytes("ray", payload.clone().into_bytes()));
         assert_eq!(ask(&authority, &lines(&said), &patch).is_err(), stops, "{payload}");
-        // Word for word the same, by a stranger.
+        // The same statement from an untrusted signer.
         said.pop();
-        said.push(sign_as_stranger(payload.into_bytes()));
+        said.push(sign_as_untrusted(payload.into_bytes()));
         assert!(ask(&authority, &lines(&said), &patch).unwrap().decision.allowed);
     }
 }
