@@ -1,9 +1,9 @@
-//! The auditor: takes a log entry by entry, from wherever it comes, and says at the end that it is what its keys vouch
-//! for, or at the first thing that is wrong, what that is.
+//! Audits a log entry by entry and reports the first inconsistency.
 //!
-//! What is proved is the last checkpoint: signed by the log and by the quorum, its root is that of exactly these
-//! entries. Earlier checkpoints are compared by their roots, which narrows down where a difference is; their signatures
-//! are looked at when that matters, or when witnesses have signed, whose times bound the times of entries.
+//! A successful audit proves that the last checkpoint covers exactly these entries, and is signed
+//! by the log and the quorum. Earlier checkpoints are compared by root to narrow down a difference.
+//! Their signatures are checked on a mismatch, or if witnesses cosigned, because witness times
+//! bound entry times.
 
 use crate::checkpoint::SignedCheckpoint;
 use crate::entry::Entry;
@@ -18,7 +18,7 @@ use crate::tree::Node;
 /// By how much the clocks of a log and of a witness may differ, in milliseconds.
 pub const CLOCK_TOLERANCE_MS: i64 = 5 * 60 * 1000;
 
-/// A log on the table.
+/// The state of an audit in progress.
 pub struct Auditor<'p> {
     policy: &'p Policy,
     /// Checkpoints that the auditor has from elsewhere, the smallest last.
@@ -32,23 +32,23 @@ pub struct Auditor<'p> {
     newest: Option<SignedCheckpoint>,
 }
 
-/// A log that is what its keys vouch for.
+/// The result of a successful audit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verdict {
     /// Its last checkpoint.
     pub checkpoint: SignedCheckpoint,
-    /// Who has signed that.
+    /// The verified signers of that checkpoint.
     pub acceptance: Acceptance,
     /// Time of the last entry.
     pub last_time: Option<Time>,
 }
 
 impl<'p> Auditor<'p> {
-    /// An auditor who believes `policy`, and who knows earlier checkpoints of the log. They are compared with what
-    /// comes, so they have to be genuine themselves.
+    /// Starts an audit under `policy`. The log is compared with the earlier checkpoints in `kept`,
+    /// so their signatures are verified first.
     ///
     /// # Errors
-    /// A checkpoint in `kept` is not signed by a log that is believed.
+    /// A checkpoint in `kept` is not signed by a log that is trusted.
     pub fn new(policy: &'p Policy, mut kept: Vec<SignedCheckpoint>) -> Result<Self, Finding> {
         for checkpoint in &kept {
             policy.judge_signatures(checkpoint)?;
@@ -72,11 +72,11 @@ impl<'p> Auditor<'p> {
         self.frontier.size()
     }
 
-    /// Takes the next entry. `leaf` is what the log's copy says its hash is; `completed` is told the nodes of the tree
-    /// that have all their leaves now.
+    /// Checks the next entry against its stored hash `leaf`. Calls `completed` for each tree node
+    /// that the entry completes.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The entry is changed, malformed or misdated, or contradicts a kept checkpoint.
     pub fn entry(
         &mut self,
         bytes: &[u8],
@@ -100,10 +100,10 @@ impl<'p> Auditor<'p> {
         Ok(entry)
     }
 
-    /// Takes an entry of an export, where its number stands beside it.
+    /// Checks the next entry of an export, including its index.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The index is out of sequence, or [`Self::entry`] fails.
     pub fn numbered_entry(&mut self, number: u64, bytes: &[u8], leaf: Hash) -> Result<Entry, Finding> {
         let expected = self.frontier.size();
         if number != expected {
@@ -112,10 +112,10 @@ impl<'p> Auditor<'p> {
         self.entry(bytes, leaf, |_, _| {})
     }
 
-    /// Takes a checkpoint of the log, behind the last entry that it covers.
+    /// Checks a checkpoint. Call it after the last entry that the checkpoint covers.
     ///
     /// # Errors
-    /// It is not one of these entries.
+    /// It does not match the entries so far, or a signature check fails.
     pub fn checkpoint(&mut self, signed: SignedCheckpoint) -> Result<(), Finding> {
         let claimed = signed.checkpoint();
         let present = self.frontier.size();
@@ -127,7 +127,7 @@ impl<'p> Auditor<'p> {
             return Err(self.short(claimed.size));
         }
         if claimed.size < present || claimed.root != self.frontier.root() {
-            // An entry too many, or other entries; but only if the log says so itself.
+            // The entries differ from the checkpoint. Report that only if the log really signed it.
             self.policy.judge_signatures(&signed)?;
             let last = present.saturating_sub(1);
             return Err(Finding::NotSigned { first: self.covered.min(claimed.size).min(last), last });
@@ -141,10 +141,10 @@ impl<'p> Auditor<'p> {
         Ok(())
     }
 
-    /// Ends the audit: the last checkpoint must cover everything and be believed.
+    /// Ends the audit: the last checkpoint must cover everything and be trusted.
     ///
     /// # Errors
-    /// What is missing.
+    /// Entries, a covering checkpoint or required signatures are missing.
     pub fn finish(self) -> Result<Verdict, Finding> {
         let present = self.frontier.size();
         let Some(checkpoint) = &self.newest else { return Err(Finding::NoCheckpoint) };
@@ -163,7 +163,8 @@ impl<'p> Auditor<'p> {
         Finding::Short { first: self.covered, missing: signed - self.frontier.size(), signed }
     }
 
-    /// Compares with the checkpoints that the auditor has kept, as soon as there are as many entries.
+    /// Compares with the checkpoints that the auditor has kept, as soon as there are as many
+    /// entries.
     fn compare_kept(&mut self) -> Result<(), Finding> {
         let size = self.frontier.size();
         while let Some(kept) = self.kept.pop_if(|kept| kept.checkpoint().size == size) {
@@ -178,7 +179,8 @@ impl<'p> Auditor<'p> {
         Ok(())
     }
 
-    /// What witnesses have seen bounds the times of entries: those before are not later, those after not earlier.
+    /// Applies witness times as bounds: covered entries cannot be later, and subsequent entries
+    /// cannot be earlier.
     fn note_witnesses(&mut self, acceptance: &Acceptance) -> Result<(), Finding> {
         let seconds = acceptance.witnesses.iter().map(|(_, time_s)| *time_s);
         let times = seconds

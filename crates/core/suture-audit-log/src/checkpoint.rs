@@ -1,4 +1,4 @@
-//! What a log signs (C2SP tlog-checkpoint): its name, how many entries it has, and the root over them.
+//! Checkpoints (C2SP tlog-checkpoint): a log's signed origin, size and root hash.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ const ORIGIN_BYTES_MAX: usize = crate::key::KEY_NAME_BYTES_MAX;
 pub struct Checkpoint {
     /// Which log: a URL without a scheme, such as `example.com/audit`.
     pub origin: String,
-    /// Entries.
+    /// Number of entries.
     pub size: u64,
     /// Root over them.
     pub root: Hash,
@@ -30,7 +30,7 @@ pub struct SignedCheckpoint {
 }
 
 impl Checkpoint {
-    /// Reads the text of a note. Lines after the third are for others and are kept in the note alone.
+    /// Parses the text of a note. Extension lines after the third are kept only in the note.
     fn parse(text: &str) -> Result<Self, TextError> {
         let wrong = |line, what: String| TextError::new(DOCUMENT, line, what);
         let mut lines = text.strip_suffix('\n').unwrap_or(text).split('\n');
@@ -81,14 +81,14 @@ impl SignedCheckpoint {
     /// Reads a checkpoint. Nothing is verified by that: see [`crate::Policy::judge`].
     ///
     /// # Errors
-    /// Where it is not one.
+    /// The input is malformed. The error gives the line.
     pub fn parse(bytes: &[u8]) -> Result<Self, TextError> {
         let note = Note::parse(bytes).map_err(|error| error.within(DOCUMENT, 0))?;
         let checkpoint = Checkpoint::parse(note.text())?;
         Ok(Self { checkpoint, note })
     }
 
-    /// What is signed.
+    /// Returns the signed checkpoint body.
     pub fn checkpoint(&self) -> &Checkpoint {
         &self.checkpoint
     }

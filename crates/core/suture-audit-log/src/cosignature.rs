@@ -1,5 +1,7 @@
-//! What a witness signs (C2SP tlog-cosignature, `cosignature/v1`): that at a certain time this was the longest
-//! history of the log that it had seen, and that it goes on from all that it had seen before.
+//! Witness cosignatures (C2SP tlog-cosignature, `cosignature/v1`).
+//!
+//! A cosignature states that this was the largest tree the witness had seen at that time, and
+//! consistent with all earlier ones.
 
 use crate::checkpoint::SignedCheckpoint;
 use crate::key::{KeyKind, SignError, Signer, VerifierKey, key_of, sign_checked};
@@ -13,12 +15,12 @@ pub struct Cosignature {
     signature: [u8; 64],
 }
 
-/// What a checkpoint says about a witness.
+/// The state of one witness's cosignature on a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cosigned {
-    /// No line claims to be theirs.
+    /// No signature line names the witness.
     Not,
-    /// A line does, and is not.
+    /// A line names the witness but does not verify.
     Forged,
     /// They have signed.
     At(Cosignature),
@@ -46,7 +48,8 @@ fn message(time_s: u64, text: &str) -> String {
 }
 
 impl SignedCheckpoint {
-    /// Adds the cosignature of a witness, who has checked that the checkpoint goes on from what it has seen.
+    /// Adds a cosignature. The witness must already have checked consistency with earlier
+    /// checkpoints.
     ///
     /// # Errors
     /// The key does not sign.
@@ -63,7 +66,7 @@ impl SignedCheckpoint {
         Ok(())
     }
 
-    /// Whether the witness with `key` has signed. Of several lines that say so, none may be wrong.
+    /// Whether the witness with `key` has signed. Every line that names the key must verify.
     pub fn cosignature_of(&self, key: &VerifierKey) -> Cosigned {
         let verified = |bytes: &[u8]| {
             let cosignature = Cosignature::decode(bytes)?;

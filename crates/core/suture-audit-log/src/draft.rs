@@ -1,22 +1,22 @@
-//! An entry before it has its time, which is the log's to say.
+//! An entry without its timestamp, which the log assigns.
 
 use std::collections::BTreeMap;
 
 use crate::entry::{Actor, Entry, Outcome, OutcomeResult, Subject, Value, Version};
 use crate::time::Time;
 
-/// An act that is to be recorded.
+/// An operation that is to be recorded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Draft {
-    /// What was done; see [`Entry::act`].
+    /// The operation name: see [`Entry::act`].
     pub act: String,
-    /// Who did it.
+    /// The person or program that performed the operation.
     pub actor: Actor,
-    /// What it was done on.
+    /// The objects of the operation.
     pub subjects: Vec<Subject>,
     /// How it ended.
     pub outcome: Outcome,
-    /// What else there is to say.
+    /// Additional named values.
     pub detail: BTreeMap<String, Value>,
 }
 
@@ -29,7 +29,7 @@ impl Draft {
 }
 
 impl From<Entry> for Draft {
-    /// What an entry tells, but for its time.
+    /// Drops the entry's timestamp.
     fn from(entry: Entry) -> Self {
         let Entry { act, actor, detail, outcome, subjects, v: _, when: _ } = entry;
         Self { act, actor, subjects, outcome, detail }

@@ -1,8 +1,8 @@
-//! One act: who did what on what, when, and how it ended.
+//! A log entry: one operation with its actor, subjects, time and outcome.
 //!
-//! An entry is JSON with one spelling (RFC 8785): keys in order, no spaces, no floats, nothing that is empty. The
-//! fields below stand in the order of their names, which is the order in which they are written; what is read is
-//! written again and compared, so an entry has exactly the bytes whose hash is in the tree.
+//! An entry is canonical JSON (RFC 8785): sorted keys, no spaces, no floats, no empty fields.
+//! Struct fields are declared in sorted order because they are serialized in that order. Parsing
+//! re-encodes and compares, so an entry has exactly the bytes that the tree hashes.
 
 use std::collections::BTreeMap;
 
@@ -14,31 +14,31 @@ use crate::time::Time;
 
 /// Longest entry, in bytes: what fits into an entry bundle of C2SP tlog-tiles.
 pub const ENTRY_BYTES_MAX: usize = 65_535;
-/// Most subjects of an act.
+/// Maximum number of subjects of an operation.
 const SUBJECTS_MAX: usize = 256;
-/// Most details.
+/// Maximum number of details.
 const DETAILS_MAX: usize = 64;
-/// Longest word, in bytes: an act, a kind, a code, the name of a detail.
+/// Longest word, in bytes: an operation, a kind, a code, the name of a detail.
 const WORD_BYTES_MAX: usize = 64;
 /// Longest name or id, in bytes.
 const NAME_BYTES_MAX: usize = 1024;
-/// Largest number, either way: what every reader of JSON can hold (RFC 7493).
+/// Largest magnitude that every JSON parser represents exactly (RFC 7493).
 const NUMBER_MAX: i64 = (1 << 53) - 1;
 
-/// One act.
+/// One operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Entry {
-    /// What was done: words joined by points, such as `bundle.create` or `process.apply`.
+    /// The operation name: dot-separated words, such as `bundle.create` or `process.apply`.
     pub act: String,
-    /// Who did it.
+    /// The person or program that performed the operation.
     pub actor: Actor,
-    /// What else there is to say.
+    /// Additional named values.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub detail: BTreeMap<String, Value>,
     /// How it ended.
     pub outcome: Outcome,
-    /// What it was done on.
+    /// The objects of the operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subjects: Vec<Subject>,
     /// Version of this format.
@@ -47,7 +47,7 @@ pub struct Entry {
     pub when: Time,
 }
 
-/// Who.
+/// The person or program that performed the operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Actor {
@@ -58,18 +58,18 @@ pub struct Actor {
     pub name: String,
 }
 
-/// How an act ended.
+/// How an operation ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Outcome {
-    /// Which of several ways, such as `busy` or `policy`.
+    /// A code for the cause, such as `busy` or `policy`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
     /// Whether it was done.
     pub result: OutcomeResult,
 }
 
-/// Whether an act was done.
+/// Whether an operation was done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OutcomeResult {
@@ -81,7 +81,7 @@ pub enum OutcomeResult {
     Refused,
 }
 
-/// What an act was done on; it has a digest or an id, or both.
+/// An object of an operation. It has a digest, an id or both.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Subject {
@@ -91,11 +91,11 @@ pub struct Subject {
     /// Its name among its kind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// What it is, such as `bundle`, `case` or `process`.
+    /// The kind of object, such as `bundle`, `case` or `process`.
     pub kind: String,
 }
 
-/// A detail. There are no floats: they have too many spellings.
+/// A detail value. Floats are excluded because they have too many encodings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Value {
@@ -111,32 +111,32 @@ pub enum Value {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Version;
 
-/// Why bytes are no entry, or a value can't be one.
+/// Why bytes are not a valid entry, or a value can't be one.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum EntryError {
     /// Longer than a bundle can hold.
     #[error("it has {0} bytes, more than {ENTRY_BYTES_MAX}")]
     TooLong(usize),
-    /// Not JSON, or not this JSON.
+    /// Invalid JSON, or JSON that is not an entry.
     #[error("column {column}: {what}")]
     Json {
         /// Column, from 1, in bytes.
         column: usize,
-        /// What is wrong.
+        /// Description of the problem.
         what: String,
     },
     /// A version that is not known here.
     #[error("it is of version {0}, and this program knows version 1")]
     Version(u64),
-    /// The same entry is written in another way.
+    /// The encoding is not canonical.
     #[error("it is not in canonical form from byte {0} on")]
     NotCanonical(usize),
     /// A field has a value that it can't have.
     #[error("`{field}`: {what}")]
     Field {
-        /// Which.
+        /// The field name.
         field: &'static str,
-        /// What is wrong.
+        /// Description of the problem.
         what: String,
     },
 }
@@ -145,7 +145,7 @@ impl Entry {
     /// Reads an entry.
     ///
     /// # Errors
-    /// Why it is none.
+    /// The bytes are not a valid, canonical entry.
     pub fn parse(bytes: &[u8]) -> Result<Self, EntryError> {
         if bytes.len() > ENTRY_BYTES_MAX {
             return Err(EntryError::TooLong(bytes.len()));
@@ -207,7 +207,7 @@ impl Subject {
     }
 }
 
-/// Lower-case words, joined by points if `joined`.
+/// Validates a lower-case word, or dot-separated words if `joined`.
 fn words(field: &'static str, text: &str, joined: bool) -> Result<(), EntryError> {
     let is_word = |word: &str| {
         word.starts_with(|c: char| c.is_ascii_lowercase())
@@ -254,7 +254,7 @@ fn wrong<T>(field: &'static str, what: impl Into<String>) -> Result<T, EntryErro
     Err(EntryError::Field { field, what: what.into() })
 }
 
-/// An entry of another version says so; everything else is wrong where it is wrong.
+/// Reports an unknown version as such, and any other error with its column.
 fn explain(bytes: &[u8], error: &serde_json::Error) -> EntryError {
     #[derive(Deserialize)]
     struct OnlyVersion {

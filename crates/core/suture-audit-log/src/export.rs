@@ -13,8 +13,8 @@
 //! entry 1 …
 //! ```
 //!
-//! Each entry has its number and its leaf hash beside it: they prove nothing, but say *which* entry is not what it
-//! was. A checkpoint stands behind the last entry that it covers; the last one ends the file.
+//! Each entry carries its index and leaf hash. They prove nothing, but help to identify a changed
+//! entry. A checkpoint follows the last entry that it covers, and the newest one ends the file.
 
 use std::io::{BufRead, Read as _};
 
@@ -30,14 +30,14 @@ pub const EXPORT_HEADER: &str = "suture-audit-log@v1";
 pub const LINE_BYTES_MAX: usize = ENTRY_BYTES_MAX + 128;
 const DOCUMENT: &str = "export";
 
-/// What follows in an export.
+/// One record of an export.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExportRecord {
     /// An entry.
     Entry {
-        /// The number that stands beside it.
+        /// The index given in the export.
         index: u64,
-        /// The leaf hash that stands beside it.
+        /// The leaf hash given in the export.
         leaf: Hash,
         /// The entry itself.
         entry: Vec<u8>,
@@ -46,7 +46,8 @@ pub enum ExportRecord {
     Checkpoint(Box<SignedCheckpoint>),
 }
 
-/// The line of an entry. `entry` must be one that [`crate::Entry::parse`] takes: it then has no newline.
+/// The line of an entry. `entry` must be one that [`crate::Entry::parse`] takes: it then has no
+/// newline.
 pub fn write_entry(index: u64, leaf: Hash, entry: &[u8], line: &mut Vec<u8>) {
     line.extend(format!("entry {index} {leaf} ").into_bytes());
     line.extend(entry);
@@ -68,10 +69,10 @@ pub struct ExportReader<R> {
 /// Why an export can't be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
-    /// Its bytes can't be had.
+    /// Reading failed.
     #[error(transparent)]
     Io(#[from] std::io::Error),
-    /// It is none.
+    /// The text is malformed.
     #[error(transparent)]
     Text(#[from] TextError),
 }
@@ -80,7 +81,7 @@ impl<R: BufRead> ExportReader<R> {
     /// Begins to read; the header has to be there.
     ///
     /// # Errors
-    /// It is no export.
+    /// It is not a valid export.
     pub fn new(source: R) -> Result<Self, ExportError> {
         let mut reader = Self { source, number: 0, line: Vec::new() };
         if !reader.next_line()? || reader.line != EXPORT_HEADER.as_bytes() {
@@ -92,7 +93,7 @@ impl<R: BufRead> ExportReader<R> {
     /// The next record; `None` at the end.
     ///
     /// # Errors
-    /// Where it is not as it should be.
+    /// The input is malformed. The error gives the line.
     pub fn next_record(&mut self) -> Result<Option<ExportRecord>, ExportError> {
         if !self.next_line()? {
             return Ok(None);
@@ -115,7 +116,7 @@ impl<R: BufRead> ExportReader<R> {
         self.number
     }
 
-    /// A note, ended by an empty line behind its signatures.
+    /// A note, ended by an empty line after its signatures.
     fn checkpoint(&mut self) -> Result<ExportRecord, ExportError> {
         let before = self.number;
         let mut note = Vec::new();

@@ -1,4 +1,4 @@
-//! What an auditor finds: each finding names the entry, or the entries, and what is wrong with them.
+//! Audit findings. Each names the affected entries and the problem.
 
 use thiserror::Error;
 
@@ -6,21 +6,21 @@ use crate::entry::EntryError;
 use crate::policy::PolicyRefusal;
 use crate::time::Time;
 
-/// Why a log is not what its keys vouch for.
+/// The reason why a log fails its audit.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Finding {
     /// An entry's bytes are not those of the hash in the tree.
     #[error("entry {index} was changed: it is not the one whose hash is in the log")]
     Changed {
-        /// Which.
+        /// The entry's index.
         index: u64,
     },
     /// An entry is not where it belongs.
     #[error("entry {expected} is missing: entry {found} stands in its place")]
     Displaced {
-        /// Which should have come.
+        /// The expected index.
         expected: u64,
-        /// Which came.
+        /// The actual index.
         found: u64,
     },
     /// Entries whose hashes fit them, but not what was signed.
@@ -49,20 +49,20 @@ pub enum Finding {
         /// Entries of the checkpoint.
         signed: u64,
     },
-    /// The bytes are no entry.
+    /// The bytes are not a valid entry.
     #[error("entry {index} is none: {why}")]
     Malformed {
-        /// Which.
+        /// The entry's index.
         index: u64,
-        /// Why.
+        /// The parse error.
         why: EntryError,
     },
     /// An entry is dated before the one that it follows.
     #[error("entry {index} is dated back: it says {when}, but entry {} is of {before}", index - 1)]
     DatedBack {
-        /// Which.
+        /// The entry's index.
         index: u64,
-        /// What it says.
+        /// The entry's timestamp.
         when: Time,
         /// Time of the entry before.
         before: Time,
@@ -72,9 +72,9 @@ pub enum Finding {
         "entry {index} is dated back: it says {when}, but at {witnessed} a witness saw the log without it"
     )]
     DatedBeforeWitness {
-        /// Which.
+        /// The entry's index.
         index: u64,
-        /// What it says.
+        /// The entry's timestamp.
         when: Time,
         /// When a witness signed for the entries before it.
         witnessed: Time,
@@ -82,14 +82,14 @@ pub enum Finding {
     /// An entry is dated after a witness had seen the log with it.
     #[error("entry {index} is dated forward: it says {when}, but a witness saw it at {witnessed}")]
     DatedForward {
-        /// Which.
+        /// The entry's index.
         index: u64,
-        /// What it says.
+        /// The entry's timestamp.
         when: Time,
         /// When a witness signed for it.
         witnessed: Time,
     },
-    /// The log does not go on from a checkpoint that the auditor has kept.
+    /// The log is inconsistent with a checkpoint that the auditor has kept.
     #[error("{} not what the log had signed in the checkpoint of {} entries that was kept", entries(*.first, *.last), last + 1)]
     Rewritten {
         /// First entry that may differ.
@@ -97,13 +97,13 @@ pub enum Finding {
         /// Last one.
         last: u64,
     },
-    /// The last checkpoint is not to be believed.
+    /// The last checkpoint is not to be trusted.
     #[error("{0}")]
     NotBelieved(#[from] PolicyRefusal),
     /// A checkpoint of another log is among those of this one.
     #[error("the checkpoint of {size} entries is of another log, `{origin}`")]
     Foreign {
-        /// Whose.
+        /// The origin named in the checkpoint.
         origin: String,
         /// Its size.
         size: u64,
@@ -124,7 +124,7 @@ pub enum Finding {
 }
 
 impl Finding {
-    /// A word for scripts.
+    /// Returns a stable code for scripts.
     pub fn code(&self) -> &'static str {
         match self {
             Self::Changed { .. } => "changed",
@@ -161,7 +161,7 @@ impl Finding {
         }
     }
 
-    /// How to go on, one sentence.
+    /// Returns one sentence of advice for the user.
     pub fn help(&self) -> &'static str {
         match self {
             Self::Uncovered { .. } | Self::Short { .. } => {

@@ -1,7 +1,8 @@
-//! The right edge of a growing tree: what has to be kept to append and to know the root, and no more.
+//! The right edge of a growing tree: what has to be kept to append and to know the root, and no
+//! more.
 //!
-//! A tree of n leaves is a row of perfect subtrees, one for each bit of n, largest first. Their roots are all
-//! that later hashes depend on (the "compact range"): at most 64 hashes for any log.
+//! A tree of n leaves is a row of perfect subtrees, one for each bit of n, largest first. Their
+//! roots are all that later hashes depend on (the "compact range"): at most 64 hashes for any log.
 
 use crate::hash::Hash;
 use crate::tree::{self, Node, Nodes};
@@ -18,7 +19,7 @@ impl Frontier {
     /// The frontier of a tree of `size` leaves whose nodes can be asked for.
     ///
     /// # Errors
-    /// What `nodes` says.
+    /// A node cannot be read.
     pub fn load<N: Nodes + ?Sized>(size: u64, nodes: &mut N) -> Result<Self, N::Error> {
         let subtrees = tree::perfect_subtrees(0, size);
         let roots = subtrees.map(|node| nodes.node(node)).collect::<Result<_, _>>()?;
@@ -30,7 +31,7 @@ impl Frontier {
         self.size
     }
 
-    /// Adds a leaf. `completed` is told every node that has all its leaves now, from the leaf upwards.
+    /// Adds a leaf. Calls `completed` for each node that it completes, from the leaf upwards.
     ///
     /// # Panics
     /// Never: there is a root for each bit of the size.

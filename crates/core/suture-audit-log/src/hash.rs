@@ -1,5 +1,5 @@
-//! The hashes of the tree (RFC 6962 §2.1): leaves and nodes are told apart by their first byte, so that no entry
-//! can pass for a node.
+//! The hashes of the tree (RFC 6962 §2.1): leaves and nodes are told apart by their first byte, so
+//! that no entry can pass for a node.
 
 use std::fmt;
 
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn base64_has_one_spelling() {
+    fn base64_must_be_canonical() {
         let hash = Hash::of_leaf(b"entry");
         let text = hash.to_string();
         assert_eq!(Hash::from_base64(&text), Some(hash));

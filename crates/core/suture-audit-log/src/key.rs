@@ -1,5 +1,5 @@
-//! Keys of logs and witnesses: Ed25519, named, and written as the verifier keys of C2SP signed-note
-//! (`NAME+ID+BASE64`). Whoever holds the private half stands behind [`Signer`].
+//! Named Ed25519 keys of logs and witnesses, written as C2SP signed-note verifier keys
+//! (`NAME+ID+BASE64`). Private keys are used only through [`Signer`].
 
 use std::fmt;
 use std::str::FromStr;
@@ -36,11 +36,11 @@ pub trait Signer {
 pub struct SignError {
     /// Name of the key.
     pub key: String,
-    /// Why not; nothing of the key itself.
+    /// The cause, without key material.
     pub why: String,
 }
 
-/// What a key signs: the byte that C2SP signed-note assigns to it.
+/// The signature type byte from C2SP signed-note.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum KeyKind {
@@ -58,7 +58,7 @@ pub struct VerifierKey {
     key: VerifyingKey,
 }
 
-/// Why a text is no verifier key.
+/// Why a text is not a valid verifier key.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeyError {
     /// Not three parts.
@@ -74,15 +74,15 @@ pub enum KeyError {
         "it is for signatures of type {0}, which are not supported; only Ed25519 (1) and its cosignatures (4) are"
     )]
     Kind(u8),
-    /// Not a point of the curve, or one that signs everything.
+    /// Not a curve point, or a weak point of small order.
     #[error("its 32 bytes are no Ed25519 public key")]
     Key,
     /// The parts do not belong together.
     #[error("its id is {found}, but name and key make {expected:08x}")]
     Id {
-        /// What stands there.
+        /// The id in the text.
         found: String,
-        /// What should.
+        /// The id computed from name and key.
         expected: u32,
     },
 }
@@ -108,7 +108,7 @@ impl VerifierKey {
         &self.name
     }
 
-    /// What it signs.
+    /// Returns the signature type.
     pub fn kind(&self) -> KeyKind {
         self.kind
     }
@@ -128,7 +128,7 @@ impl VerifierKey {
         u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]])
     }
 
-    /// Whether `signature` is this key's over `message`, by the strict rules that leave no second spelling.
+    /// Verifies `signature` over `message` by the strict rules, which exclude malleable signatures.
     pub(crate) fn verifies(&self, message: &[u8], signature: &[u8; 64]) -> bool {
         self.key.verify_strict(message, &Signature::from_bytes(signature)).is_ok()
     }
@@ -167,7 +167,8 @@ impl FromStr for VerifierKey {
     }
 }
 
-/// Signs `message`, and looks at what came back: an agent may hold another key than it says.
+/// Signs `message` and verifies the result, because an agent may hold a different key than it
+/// reports.
 pub(crate) fn sign_checked<S: Signer + ?Sized>(
     signer: &S,
     key: &VerifierKey,
@@ -189,8 +190,8 @@ pub(crate) fn key_of<S: Signer + ?Sized>(signer: &S, kind: KeyKind) -> Result<Ve
         .map_err(|why| SignError { key: shown(signer.name()), why: why.to_string() })
 }
 
-/// Whether notes can have a key of this name: not empty, no spaces, no plus (C2SP signed-note), and, because names are
-/// shown to people, no control characters.
+/// Whether notes can have a key of this name: not empty, no spaces, no plus (C2SP signed-note),
+/// and, because names are shown to people, no control characters.
 pub fn is_key_name(name: &str) -> bool {
     let fits = !name.is_empty() && name.len() <= KEY_NAME_BYTES_MAX;
     fits && !name.contains(|c: char| c == '+' || c.is_whitespace() || c.is_control())

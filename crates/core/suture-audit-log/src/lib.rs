@@ -1,5 +1,6 @@
-//! The append-only record of every act: what an entry is, how entries are committed to, and how anybody who has
-//! the public keys checks that nothing was changed, dropped, moved or dated back.
+//! The append-only audit log: entries, their Merkle tree and its verification.
+//!
+//! Anyone with the public keys can check that no entry was changed, dropped, moved or backdated.
 //!
 //! ```text
 //!  Draft ─► Time::after ─► Entry ─► canonical JSON ─► Hash::of_leaf ─► Frontier ─► root ─► Checkpoint
@@ -12,13 +13,13 @@
 //!  keys, Policy ───────────────────────────────────────────────┴─► Auditor ─► Verdict or Finding
 //! ```
 //!
-//! The formats are other people's, so that other people's programs check what we write: the tree of RFC 6962
-//! (RFC 9162 for the way proofs are verified), and C2SP's signed-note, tlog-checkpoint, tlog-cosignature,
-//! tlog-policy, tlog-proof and tlog-tiles. Only the entries and the one-file export are our own
-//! (`docs/reference/formats/audit-log.md`).
+//! The formats are public standards, so independent tools can check the log. The tree follows RFC
+//! 6962, and proof verification RFC 9162. The files follow C2SP signed-note, tlog-checkpoint,
+//! tlog-cosignature, tlog-policy, tlog-proof and tlog-tiles. Only the entries and the export are
+//! Suture's own (`docs/reference/formats/audit-log.md`).
 //!
-//! Everything here is pure: time, bytes of files and keys come in as values, and signing goes through [`Signer`],
-//! behind which a key file or an agent stands. Files are the matter of `suture-audit-store`.
+//! The crate is pure: callers supply the time, bytes, keys and a [`Signer`]. `suture-audit-store`
+//! handles the files.
 #![forbid(unsafe_code)]
 
 mod audit;

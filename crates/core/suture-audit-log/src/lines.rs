@@ -1,17 +1,16 @@
-//! What the line-based formats of C2SP have in common: one kind of error with its place, and numbers with one
-//! spelling.
+//! Shared parts of the line-based C2SP formats: parse errors and canonical numbers.
 
 use thiserror::Error;
 
-/// Why a text is not what it should be: which document, where in it, what is wrong, and what to do.
+/// A parse error with its document type and line.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{document}, line {line}: {what}")]
 pub struct TextError {
-    /// What the text should be, such as "checkpoint".
+    /// The expected document type, such as "checkpoint".
     pub document: &'static str,
     /// Line, from 1.
     pub line: usize,
-    /// What is wrong, with nothing that a terminal would not show as it is.
+    /// Description of the problem, safe to print on a terminal.
     pub what: String,
 }
 
@@ -20,7 +19,7 @@ impl TextError {
         Self { document, line, what: what.into() }
     }
 
-    /// How to go on, one sentence.
+    /// Returns one sentence of advice for the user.
     pub fn help(&self) -> &'static str {
         match self.document {
             "policy" => "the format is C2SP tlog-policy: lines `log`, `witness`, `group` and one `quorum`",
@@ -32,7 +31,7 @@ impl TextError {
         }
     }
 
-    /// The same, in a document in which this one begins behind `lines` lines.
+    /// Relocates the error into an enclosing document, in which `lines` lines precede this one.
     pub(crate) fn within(self, document: &'static str, lines: usize) -> Self {
         Self { document, line: self.line + lines, ..self }
     }
@@ -50,7 +49,7 @@ pub(crate) fn decimal(text: &str) -> Option<u64> {
     (is_canonical && all_digits).then(|| text.parse().ok()).flatten()
 }
 
-/// Foreign text for a message: short, and without what a terminal would obey.
+/// Truncates and escapes untrusted text for a message.
 pub(crate) fn shown(text: &str) -> String {
     const CHARACTERS_MAX: usize = 60;
     let mut shown: String = text.chars().take(CHARACTERS_MAX).flat_map(char::escape_debug).collect();
@@ -65,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_has_one_spelling() {
+    fn numbers_must_be_canonical() {
         assert_eq!(decimal("0"), Some(0));
         assert_eq!(decimal("18446744073709551615"), Some(u64::MAX));
         for wrong in ["", "00", "01", "+1", "-1", " 1", "1 ", "1e3", "18446744073709551616", "٣"] {

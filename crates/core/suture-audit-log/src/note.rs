@@ -10,20 +10,20 @@ use crate::lines::{TextError, line_of, shown};
 
 /// Longest note that is read, in bytes.
 pub const NOTE_BYTES_MAX: usize = 64 << 10;
-/// Most signatures under a note. The specification asks for room for 16.
+/// Maximum number of signatures under a note. The specification asks for room for 16.
 pub const SIGNATURES_MAX: usize = 64;
 /// Longest signature, in bytes: there are post-quantum ones under notes of others.
 const SIGNATURE_BYTES_MAX: usize = 8 << 10;
 const DOCUMENT: &str = "note";
 
-/// A text, and who says to have signed it.
+/// A text and its unverified signatures.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Note {
     text: String,
     signatures: Vec<SignatureLine>,
 }
 
-/// A line under a note. What it is worth only the key says.
+/// An unverified signature line of a note.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SignatureLine {
     /// Name of the key.
@@ -35,7 +35,8 @@ pub struct SignatureLine {
 }
 
 impl Note {
-    /// A note without signatures. `text` must end with a newline and have no control characters but newlines.
+    /// A note without signatures. `text` must end with a newline and have no control characters but
+    /// newlines.
     pub(crate) fn unsigned(text: String) -> Self {
         Self { text, signatures: Vec::new() }
     }
@@ -43,7 +44,7 @@ impl Note {
     /// Reads a note.
     ///
     /// # Errors
-    /// Where it is not one.
+    /// The input is malformed. The error gives the line.
     pub fn parse(bytes: &[u8]) -> Result<Self, TextError> {
         if bytes.len() > NOTE_BYTES_MAX {
             return Err(TextError::new(DOCUMENT, 1, format!("it is longer than {NOTE_BYTES_MAX} bytes")));
@@ -109,7 +110,8 @@ impl Note {
         lines.map(|line| line.signature.as_slice())
     }
 
-    /// Whether `key` has signed the text: `None` if no line says so, `Some(false)` if one that does is wrong.
+    /// Whether `key` has signed the text: `None` if no line says so, `Some(false)` if one that does
+    /// is wrong.
     pub(crate) fn is_signed_by(&self, key: &VerifierKey) -> Option<bool> {
         let verifies = |signature: &[u8]| {
             signature.try_into().is_ok_and(|signature| key.verifies(self.text.as_bytes(), signature))

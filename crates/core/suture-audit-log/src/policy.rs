@@ -1,4 +1,4 @@
-//! Which logs and witnesses are believed (C2SP tlog-policy), and whether a checkpoint has what is asked for.
+//! The trusted logs and witnesses (C2SP tlog-policy), and checking a checkpoint against them.
 //!
 //! ```text
 //! log example.com/audit+4c1a…+AbCd…
@@ -19,20 +19,20 @@ use crate::lines::{TextError, decimal, shown};
 
 /// Longest policy that is read, in bytes.
 pub const POLICY_BYTES_MAX: usize = 1 << 20;
-/// Most logs, witnesses and groups together.
+/// Maximum number of logs, witnesses and groups together.
 const DEFINITIONS_MAX: usize = 1024;
 const DOCUMENT: &str = "policy";
 
-/// Who is believed.
+/// The trusted logs, the witnesses and the required quorum.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Policy {
     logs: Vec<VerifierKey>,
-    /// Witnesses and groups in the order of the file: a group speaks of what stands before it.
+    /// Witnesses and groups in file order. A group refers only to earlier members.
     members: Vec<Member>,
     quorum: Quorum,
 }
 
-/// Who has to have witnessed a checkpoint.
+/// The witnesses that must cosign a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Quorum {
     /// No witness at all.
@@ -54,7 +54,7 @@ enum Rule {
     Group { threshold: usize, members: Vec<usize> },
 }
 
-/// Why a checkpoint is believed.
+/// The verified signers of a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Acceptance {
     /// Name of the log's key.
@@ -63,35 +63,35 @@ pub struct Acceptance {
     pub witnesses: Vec<(String, u64)>,
 }
 
-/// Why it is not.
+/// The reason why a checkpoint is not trusted.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum PolicyRefusal {
-    /// No log that is believed has this name.
+    /// No log that is trusted has this name.
     #[error("the checkpoint is of the log `{origin}`, for which there is no key")]
     UnknownLog {
-        /// What the checkpoint says.
+        /// The origin named in the checkpoint.
         origin: String,
     },
     /// The log's key has not signed.
     #[error("the checkpoint of `{origin}` is not signed by the key of that log")]
     Unsigned {
-        /// Which log.
+        /// The origin named in the checkpoint.
         origin: String,
     },
     /// A signature of a known key is not that key's.
     #[error("the signature of `{key}` on the checkpoint of {size} entries is not genuine")]
     Forged {
-        /// Whose.
+        /// The key's name.
         key: String,
-        /// Under which checkpoint.
+        /// The checkpoint's size.
         size: u64,
     },
     /// Too few witnesses.
     #[error("the checkpoint of {size} entries has {} of the quorum `{quorum}`", found(.witnesses))]
     Quorum {
-        /// Which checkpoint.
+        /// The checkpoint's size.
         size: u64,
-        /// What is asked for.
+        /// The name of the required quorum.
         quorum: String,
         /// Witnesses whose cosignatures are there.
         witnesses: Vec<String>,
@@ -111,7 +111,7 @@ impl Policy {
     /// Reads a policy file.
     ///
     /// # Errors
-    /// Where it is none.
+    /// The input is malformed. The error gives the line.
     pub fn parse(bytes: &[u8]) -> Result<Self, TextError> {
         if bytes.len() > POLICY_BYTES_MAX {
             return Err(TextError::new(DOCUMENT, 1, format!("it is longer than {POLICY_BYTES_MAX} bytes")));
@@ -127,16 +127,15 @@ impl Policy {
         Ok(Self { logs: parser.logs, members: parser.members, quorum })
     }
 
-    /// The keys of the logs that are believed.
+    /// The keys of the logs that are trusted.
     pub fn logs(&self) -> &[VerifierKey] {
         &self.logs
     }
 
-    /// Whether the checkpoint is signed by a log that is believed, and no signature under it is a forgery. Whether
-    /// enough witnesses have signed is left open.
+    /// Verifies the signatures of the log and of known witnesses. Does not check the quorum.
     ///
     /// # Errors
-    /// Why not.
+    /// The log is unknown or has not signed, or a known key's signature is invalid.
     pub fn judge_signatures(&self, signed: &SignedCheckpoint) -> Result<Acceptance, PolicyRefusal> {
         let (origin, size) = (&signed.checkpoint().origin, signed.checkpoint().size);
         let mut of_origin = self.logs.iter().filter(|key| key.name() == origin).peekable();
@@ -163,10 +162,10 @@ impl Policy {
         Ok(Acceptance { log, witnesses })
     }
 
-    /// Whether the checkpoint is to be believed: signed by a log and by a quorum of witnesses.
+    /// Checks that a trusted log and a quorum of witnesses signed the checkpoint.
     ///
     /// # Errors
-    /// Why not.
+    /// [`Self::judge_signatures`] fails, or the quorum is not met.
     pub fn judge(&self, signed: &SignedCheckpoint) -> Result<Acceptance, PolicyRefusal> {
         let acceptance = self.judge_signatures(signed)?;
         let Quorum::Member(quorum) = self.quorum else { return Ok(acceptance) };

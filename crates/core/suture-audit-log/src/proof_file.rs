@@ -1,5 +1,7 @@
-//! Proofs as files that need nothing but public keys to check: that an entry is in a log (C2SP tlog-proof), and that
-//! a log went on from an earlier state (the body of C2SP tlog-witness `add-checkpoint`, which has the same parts).
+//! Proof files that can be checked with public keys alone.
+//!
+//! Inclusion proofs follow C2SP tlog-proof. Consistency proofs use the body of C2SP tlog-witness
+//! `add-checkpoint`, which has the same parts.
 
 use std::fmt;
 
@@ -19,11 +21,11 @@ pub const PROOF_BYTES_MAX: usize = 2 * ENTRY_BYTES_MAX + NOTE_BYTES_MAX + 8192;
 const HEADER: &str = "c2sp.org/tlog-proof@v1";
 const DOCUMENT: &str = "proof";
 
-/// That something is in a log.
+/// An inclusion proof.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProofFile {
-    /// What goes with it. Here it is the entry, so that the file says by itself what it proves; nothing vouches for it
-    /// but [`ProofFile::verify`].
+    /// Extra data. Suture stores the entry here to make the file self-contained. It is
+    /// unauthenticated until checked with [`ProofFile::verify`].
     pub extra: Option<Vec<u8>>,
     /// Number of the entry, from 0.
     pub index: u64,
@@ -33,7 +35,7 @@ pub struct ProofFile {
     pub checkpoint: SignedCheckpoint,
 }
 
-/// That a log went on from an earlier state.
+/// A consistency proof: the log extends an earlier state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsistencyFile {
     /// Entries of the earlier state.
@@ -53,7 +55,7 @@ impl ProofFile {
     /// Reads a proof; nothing is verified by that.
     ///
     /// # Errors
-    /// Where it is none.
+    /// The input is malformed. The error gives the line.
     pub fn parse(bytes: &[u8]) -> Result<Self, TextError> {
         let mut lines = Lines::new(bytes)?;
         if lines.next()? != HEADER {
@@ -77,7 +79,7 @@ impl ProofFile {
     /// [`crate::Policy::judge`].
     ///
     /// # Errors
-    /// Why it does not follow.
+    /// The proof is invalid.
     pub fn verify(&self, entry: &[u8]) -> Result<(), ProofError> {
         let tree = self.checkpoint.checkpoint();
         verify::inclusion(self.index, Hash::of_leaf(entry), tree.size, tree.root, &self.hashes)
@@ -105,7 +107,7 @@ impl ConsistencyFile {
     /// Reads a proof; nothing is verified by that.
     ///
     /// # Errors
-    /// Where it is none.
+    /// The input is malformed. The error gives the line.
     pub fn parse(bytes: &[u8]) -> Result<Self, TextError> {
         let mut lines = Lines::new(bytes)?;
         let line = lines.next()?;
@@ -116,10 +118,10 @@ impl ConsistencyFile {
         Ok(Self { old_size, hashes, checkpoint })
     }
 
-    /// Checks that the log went on from the state with `old_root`.
+    /// Checks that the log extends the tree with `old_root`.
     ///
     /// # Errors
-    /// Why it does not follow.
+    /// The proof is invalid.
     pub fn verify(&self, old_root: Hash) -> Result<(), ProofError> {
         let new = self.checkpoint.checkpoint();
         verify::consistency((self.old_size, old_root), (new.size, new.root), &self.hashes)

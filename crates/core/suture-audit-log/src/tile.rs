@@ -1,8 +1,8 @@
-//! Where hashes and entries stand in files (C2SP tlog-tiles): 256 to a file, in files that never change.
+//! The file layout of hashes and entries (C2SP tlog-tiles): immutable files of up to 256 items.
 //!
-//! A tile at level *l* holds every 256th level of the tree, so a node between two such levels is computed from
-//! the tile below it. The last tile of a level is partial and has its width in its name: the next size of the log
-//! gets a new file, and whoever reads at an old checkpoint still finds the old one.
+//! A tile at level *l* holds hashes of tree level 8 × *l*. Nodes between such levels are computed from
+//! the tile below. A partial tile has its width in its name. Each log size thus gets a new file,
+//! and readers of an old checkpoint still find theirs.
 
 use std::fmt::Write as _;
 
@@ -21,7 +21,7 @@ pub const TILE_BYTES_MAX: usize = WIDTH as usize * Hash::LEN;
 /// Longest content of a bundle, in bytes.
 pub const BUNDLE_BYTES_MAX: usize = WIDTH as usize * (ENTRY_BYTES_MAX + 2);
 
-/// What a file holds.
+/// The series that a file belongs to: entry bundles, or one level of hash tiles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Shelf {
     /// Entries of the log.
@@ -33,7 +33,7 @@ pub enum Shelf {
 /// A file of the log: number `index` of its shelf, with `width` hashes or entries in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Tile {
-    /// What it holds.
+    /// The series that a file belongs to: entry bundles, or one level of hash tiles.
     pub shelf: Shelf,
     /// Number in its shelf, from the left.
     pub index: u64,
@@ -41,7 +41,8 @@ pub struct Tile {
     pub width: u16,
 }
 
-/// A node's place: the hashes `first..first + count` of a tile, which are the leaves of the node's subtree.
+/// A node's place: the hashes `first..first + count` of a tile, which are the leaves of the node's
+/// subtree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TileRange {
     /// The file.
@@ -130,8 +131,8 @@ impl TileRange {
     }
 }
 
-/// The files that a log needs when it grows from `old` to `new` entries, entries first, then hashes from the leaves
-/// upwards.
+/// The files that a log needs when it grows from `old` to `new` entries, entries first, then hashes
+/// from the leaves upwards.
 pub fn grown(old: u64, new: u64) -> Vec<Tile> {
     let mut tiles = Vec::new();
     let levels = (0..).map(Shelf::Hashes).take_while(|shelf| count_at(*shelf, new) > 0);
@@ -163,7 +164,7 @@ pub fn push_entry(bundle: &mut Vec<u8>, entry: &[u8]) {
     bundle.extend_from_slice(entry);
 }
 
-/// Why a file is no bundle of the entries that it should have.
+/// Why a file is not a valid bundle of the entries that it should have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum BundleError {
     /// An entry goes past the end.
@@ -174,8 +175,8 @@ pub enum BundleError {
     Rest(usize),
 }
 
-/// The first `count` entries of the content of a bundle. A full file may be read for a partial one, so more may
-/// follow if `count` is less than 256.
+/// The first `count` entries of the content of a bundle. A full file may be read for a partial one,
+/// so more may follow if `count` is less than 256.
 ///
 /// # Errors
 /// It does not have that many, or a whole one has more.

@@ -1,4 +1,4 @@
-//! When something was done: UTC in milliseconds, with one spelling, and never before what is in the log already.
+//! Entry timestamps: UTC in milliseconds, canonically encoded and never decreasing.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,8 +7,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
 
-/// How far a clock may have been set back, in milliseconds, before entries are refused. A clock that is kept in step is
-/// moved by less than this, and several writers of one log differ by less.
+/// Largest tolerated backward clock step, in milliseconds. Time synchronization and the skew
+/// between writers stay below it.
 pub const CLOCK_STEP_MS_MAX: i64 = 5_000;
 
 /// 0000-01-01T00:00:00Z. The other end of what RFC 3339 can write is the end of [`Timestamp`] too.
@@ -24,10 +24,10 @@ pub enum TimeError {
     /// Outside the years 0 to 9999.
     #[error("{0} milliseconds since 1970 are not in the years 0 to 9999")]
     Range(i64),
-    /// The clock stands before the last entry.
+    /// The clock is earlier than the last entry.
     #[error("the clock says {now}, but the last entry of the log is of {last}")]
     BackDated {
-        /// What the clock says.
+        /// The current clock time.
         now: Time,
         /// When the last entry was made.
         last: Time,
@@ -50,8 +50,7 @@ impl Time {
         self.0.as_millisecond()
     }
 
-    /// The time of an entry that is made at `self` behind one of `last`: the clock's, or the last entry's if the clock
-    /// has been set back a little.
+    /// Returns the timestamp for a new entry: `self`, or `last` if the clock went back slightly.
     ///
     /// # Errors
     /// It has been set back by more than [`CLOCK_STEP_MS_MAX`].
@@ -116,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_has_one_spelling() {
+    fn times_must_be_canonical() {
         for (unix_ms, text) in [
             (0, "1970-01-01T00:00:00.000Z"),
             (1_772_366_400_250, "2026-03-01T12:00:00.250Z"),

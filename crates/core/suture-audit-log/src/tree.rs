@@ -1,7 +1,7 @@
-//! Proofs out of a tree whose nodes can be asked for, wherever they are kept.
+//! Builds Merkle proofs from any source of node hashes.
 //!
-//! Only nodes whose leaves are all there are ever asked for; what stands on the ragged right edge is computed
-//! from them. The names MTH, PATH and PROOF are those of RFC 6962 §2.1.
+//! Only complete nodes are requested. The incomplete right edge is computed from them. The names
+//! MTH, PATH and PROOF come from RFC 6962 §2.1.
 
 use crate::hash::Hash;
 
@@ -16,7 +16,7 @@ pub struct Node {
 
 /// Where the hashes of nodes come from.
 pub trait Nodes {
-    /// Why a node can't be had.
+    /// The error from reading a node.
     type Error;
 
     /// Hash of a node that has all its leaves.
@@ -26,21 +26,22 @@ pub trait Nodes {
     fn node(&mut self, node: Node) -> Result<Hash, Self::Error>;
 }
 
-/// Most hashes in a proof: one for each level of a tree with 2^64 leaves.
+/// Maximum number of hashes in a proof: one for each level of a tree with 2^64 leaves.
 pub const PROOF_HASHES_MAX: usize = 64;
 
 /// Root of the first `size` leaves: MTH(D\[size\]).
 ///
 /// # Errors
-/// What `nodes` says.
+/// A node cannot be read.
 pub fn root<N: Nodes + ?Sized>(size: u64, nodes: &mut N) -> Result<Hash, N::Error> {
     if size == 0 { Ok(Hash::of_nothing()) } else { range(0, size, nodes) }
 }
 
-/// Proof that leaf `index` is in the tree of `size` leaves: PATH(index, D\[size\]), the leaf's sibling first.
+/// Proof that leaf `index` is in the tree of `size` leaves: PATH(index, D\[size\]), the leaf's
+/// sibling first.
 ///
 /// # Errors
-/// What `nodes` says.
+/// A node cannot be read.
 ///
 /// # Panics
 /// If the tree has no leaf `index`.
@@ -66,7 +67,7 @@ pub fn inclusion<N: Nodes + ?Sized>(index: u64, size: u64, nodes: &mut N) -> Res
 /// It is empty if the trees are the same or the old one is empty.
 ///
 /// # Errors
-/// What `nodes` says.
+/// A node cannot be read.
 ///
 /// # Panics
 /// If the old tree is larger than the new one.
@@ -77,7 +78,8 @@ pub fn consistency<N: Nodes + ?Sized>(old: u64, new: u64, nodes: &mut N) -> Resu
         return Ok(proof);
     }
     let (mut low, mut high) = (0, new);
-    // The subtree that ends where the old tree does; its root is known to whom has the old root if it begins at 0.
+    // Find the subtree that ends where the old tree ends. If it starts at 0, its hash is the old
+    // root, which the verifier has.
     while old != high {
         let middle = low + split(high - low);
         if old <= middle {
@@ -95,8 +97,8 @@ pub fn consistency<N: Nodes + ?Sized>(old: u64, new: u64, nodes: &mut N) -> Resu
     Ok(proof)
 }
 
-/// The perfect subtrees that make up the leaves `low..high`, from left to right. `low` must be where a subtree
-/// of that size can begin, as in every subtree that the RFC speaks of.
+/// The perfect subtrees that make up the leaves `low..high`, from left to right. `low` must be
+/// where a subtree of that size can begin, as in every subtree that the RFC speaks of.
 pub(crate) fn perfect_subtrees(low: u64, high: u64) -> impl Iterator<Item = Node> {
     let len = high - low;
     let mut at = low;

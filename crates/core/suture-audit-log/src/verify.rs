@@ -1,10 +1,10 @@
-//! Proofs checked by whoever has nothing but roots: RFC 9162 §2.1.3.2 and §2.1.4.2, step by step.
+//! Verifies proofs against root hashes, following RFC 9162 §2.1.3.2 and §2.1.4.2 step by step.
 
 use thiserror::Error;
 
 use crate::hash::Hash;
 
-/// Why a proof proves nothing.
+/// The reason why a proof is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum ProofError {
     /// The tree is too small for it.
@@ -29,7 +29,7 @@ pub enum ProofError {
         /// Hashes that it has.
         found: usize,
     },
-    /// The hashes lead elsewhere.
+    /// The computed root does not match.
     #[error("the hashes of the proof do not lead to the root of the {tree} tree")]
     Root {
         /// Which tree, in words.
@@ -40,7 +40,7 @@ pub enum ProofError {
 /// Checks that `leaf` is number `index` of the tree with these `size` and `root`.
 ///
 /// # Errors
-/// Why it does not follow from the proof.
+/// The proof is invalid.
 pub fn inclusion(index: u64, leaf: Hash, size: u64, root: Hash, proof: &[Hash]) -> Result<(), ProofError> {
     if index >= size {
         return Err(ProofError::OutOfTree { index, size });
@@ -67,7 +67,7 @@ pub fn inclusion(index: u64, leaf: Hash, size: u64, root: Hash, proof: &[Hash]) 
 /// Checks that the tree with `new` leaves and root begins with the one of `old`.
 ///
 /// # Errors
-/// Why it does not follow from the proof.
+/// The proof is invalid.
 pub fn consistency(old: (u64, Hash), new: (u64, Hash), proof: &[Hash]) -> Result<(), ProofError> {
     let ((old_size, old_root), (new_size, new_root)) = (old, new);
     if old_size > new_size {
@@ -82,7 +82,7 @@ pub fn consistency(old: (u64, Hash), new: (u64, Hash), proof: &[Hash]) -> Result
             _ => Err(wrong_length),
         };
     }
-    // Whoever has a tree of 2^k leaves has the first hash of the proof already.
+    // If the old tree has 2^k leaves, the proof omits its first hash, which is the old root.
     let own = [old_root];
     let first_is_known = old_size.is_power_of_two();
     let mut hashes = if first_is_known { own.iter() } else { [].iter() }.chain(proof);
@@ -114,7 +114,8 @@ pub fn consistency(old: (u64, Hash), new: (u64, Hash), proof: &[Hash]) -> Result
     if new_hash == new_root { Ok(()) } else { Err(ProofError::Root { tree: "newer" }) }
 }
 
-/// "If LSB(fn) is not set, right-shift both fn and sn equally until either LSB(fn) is set or fn is 0."
+/// "If LSB(fn) is not set, right-shift both fn and sn equally until either LSB(fn) is set or fn is
+/// 0."
 fn skip_levels_without_sibling(from: &mut u64, last: &mut u64) {
     while from.is_multiple_of(2) && *from != 0 {
         (*from, *last) = (*from >> 1, *last >> 1);

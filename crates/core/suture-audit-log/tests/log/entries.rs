@@ -1,4 +1,4 @@
-//! Entries have one spelling.
+//! Entries have one canonical encoding.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ fn an_entry_is_written_as_the_format_says() {
 }
 
 #[test]
-fn another_spelling_of_the_same_is_refused() {
+fn a_noncanonical_encoding_is_refused() {
     let text = String::from_utf8(entry(7).encode().unwrap()).unwrap();
     let rows = [
         (text.replacen(',', ", ", 1), "canonical"),
@@ -52,7 +52,7 @@ fn another_spelling_of_the_same_is_refused() {
 }
 
 #[test]
-fn what_a_bundle_can_not_hold_is_refused() {
+fn an_oversized_entry_is_refused() {
     let mut large = draft(1);
     large.detail.insert("log".to_owned(), Value::Text("x".repeat(ENTRY_BYTES_MAX)));
     assert!(matches!(large.at(time(0)).encode(), Err(EntryError::TooLong(_))));
@@ -90,7 +90,7 @@ fn any_draft() -> impl Strategy<Value = Draft> {
 
 proptest! {
     #[test]
-    fn what_is_written_is_read_again(draft in any_draft(), unix_ms in -62_167_219_200_000_i64..253_402_300_000_000) {
+    fn entries_round_trip(draft in any_draft(), unix_ms in -62_167_219_200_000_i64..253_402_300_000_000) {
         let entry = draft.at(time(unix_ms));
         let bytes = entry.encode().unwrap();
         prop_assert!(!bytes.contains(&b'\n'));
@@ -99,7 +99,7 @@ proptest! {
 
     /// Any change of a byte gives another entry or none, never the same one.
     #[test]
-    fn no_two_spellings(at: prop::sample::Index, byte: u8) {
+    fn the_encoding_is_unique(at: prop::sample::Index, byte: u8) {
         let bytes = entry(3).encode().unwrap();
         let mut changed = bytes.clone();
         let place = at.index(bytes.len());

@@ -1,4 +1,5 @@
-//! Notes, keys, cosignatures and proofs as C2SP writes them; the examples are those of its specifications.
+//! Notes, keys, cosignatures and proofs as C2SP writes them; the examples are those of its
+//! specifications.
 
 use suture_audit_log::{
     Checkpoint, Cosigned, Hash, KeyKind, Note, ProofFile, SignedCheckpoint, VerifierKey, tree,
@@ -40,7 +41,7 @@ fn a_key_of_go_is_read() {
 }
 
 #[test]
-fn keys_that_are_none() {
+fn invalid_keys_are_rejected() {
     let rows = [
         ("PeterNeumann", "NAME+ID+BASE64"),
         ("PeterNeumann+c74f20a3+????", "NAME+ID+BASE64"),
@@ -90,7 +91,7 @@ fn a_cosignature_has_its_time() {
     let later = SignedCheckpoint::parse(later.as_bytes()).unwrap();
     assert_eq!(later.cosignature_of(&key), Cosigned::Forged);
     assert!(signed.clone().cosign(&witness, u64::MAX).is_err());
-    // Who signs again replaces what they had said.
+    // A new cosignature replaces the witness's earlier one.
     let mut again = signed.clone();
     again.cosign(&witness, 1_679_315_148).unwrap();
     assert_eq!(again.note().signatures().len(), 2);
@@ -124,7 +125,7 @@ fn a_proof_proves_its_entry_alone() {
 }
 
 #[test]
-fn notes_that_are_none() {
+fn invalid_notes_are_rejected() {
     let many = "— a AAAAAAAA\n".repeat(65);
     let rows = [
         ("text\n\n", "line 3"),

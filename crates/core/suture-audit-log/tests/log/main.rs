@@ -1,8 +1,8 @@
-//! What the log promises, from the hashes to the auditor.
+//! Tests of the audit log, from the hashes to the auditor.
 
 mod entries;
 mod formats;
-mod hostile;
+mod malformed_input;
 mod policy;
 mod support;
 mod tampering;

@@ -1,4 +1,4 @@
-//! Who is believed.
+//! Witness policies and quorums.
 
 use suture_audit_log::{KeyKind, Policy, PolicyRefusal, SignedCheckpoint};
 
@@ -55,7 +55,7 @@ fn a_forged_signature_spoils_the_note() {
     let policy = Policy::parse(example().as_bytes()).unwrap();
     let genuine = signed_by(&[1, 2, 4]).to_string();
     let line = |text: &str, number: usize| text.lines().nth(number).unwrap().to_owned();
-    // What the same keys have signed under another checkpoint.
+    // Signatures by the same keys over another checkpoint.
     let mut other = Ledger::new(&[6]).checkpoints.remove(0);
     for number in [1, 2, 4] {
         other.cosign(&witness(number), 1_772_366_410).unwrap();
@@ -73,7 +73,7 @@ fn a_forged_signature_spoils_the_note() {
 }
 
 #[test]
-fn policies_that_are_none() {
+fn invalid_policies_are_rejected() {
     let (log, one) = (Key::log().verifier(KeyKind::Note), vkey(1));
     let renamed = Key::new("witness.example/other", 101).verifier(KeyKind::Cosignature);
     let rows = [

@@ -1,4 +1,4 @@
-//! Keys, acts and whole logs in memory for tests.
+//! Keys, operations and whole logs in memory for tests.
 
 use std::collections::BTreeMap;
 
@@ -56,14 +56,15 @@ pub(crate) fn time(unix_ms: i64) -> Time {
     Time::from_unix_ms(unix_ms).unwrap()
 }
 
-/// Seconds since 1970 of the first entry of a log in tests; the others follow one second after the other.
+/// Seconds since 1970 of the first entry of a log in tests; the others follow one second after the
+/// other.
 pub(crate) const BEGIN_S: i64 = 1_772_366_400;
 
 pub(crate) fn entry(number: u64) -> Entry {
     draft(number).at(time((BEGIN_S + number as i64) * 1000))
 }
 
-/// A log in memory: entries, and checkpoints behind some of them.
+/// A log in memory: entries, and checkpoints after some of them.
 pub(crate) struct Ledger {
     pub(crate) entries: Vec<Vec<u8>>,
     pub(crate) checkpoints: Vec<SignedCheckpoint>,

@@ -1,4 +1,5 @@
-//! Everything that can be done to a log by whoever has the file but not the keys, and what the auditor says to it.
+//! Everything that can be done to a log by whoever has the file but not the keys, and what the
+//! auditor says to it.
 
 use suture_audit_log::{
     Auditor, Entry, ExportReader, ExportRecord, Finding, Hash, KeyKind, Policy, SignedCheckpoint, Verdict,
@@ -57,7 +58,8 @@ fn a_changed_entry() {
     assert_eq!(said(&export), "entry 6 was changed: it is not the one whose hash is in the log");
 }
 
-/// With the hash beside it recomputed only what was signed remains: the batch is named, and the entry if it was alone.
+/// With the hash beside it recomputed only what was signed remains: the batch is named, and the
+/// entry if it was alone.
 #[test]
 fn a_changed_entry_with_its_hash() {
     let mut ledger = Ledger::new(&[4, 8, 9, 12]);
@@ -121,7 +123,7 @@ fn entries_that_have_changed_places() {
         lines.swap(one, other);
     });
     assert_eq!(said(&export), "entry 5 is missing: entry 6 stands in its place");
-    // With the numbers mended, the times tell.
+    // With the indices corrected, the timestamps reveal the swap.
     let mut ledger = Ledger::new(&[4, 8, 12]);
     ledger.entries.swap(5, 6);
     let dated =
@@ -154,7 +156,7 @@ fn an_entry_that_is_dated_back() {
     assert_eq!(said(&ledger.export()), dated);
 }
 
-/// Whoever has the log's key can write what they like with fitting times, but not before a witness has looked.
+/// The holder of the log's key can write any entry, but cannot date it before a cosignature.
 #[test]
 fn an_entry_that_is_dated_before_a_witness_looked() {
     let witness = Key::new("witness.example/w", 9);
@@ -207,7 +209,7 @@ fn a_log_that_is_signed_by_somebody_else() {
 
 /// An entry that no program of ours would write, signed by the log.
 #[test]
-fn an_entry_in_another_spelling() {
+fn a_noncanonical_entry() {
     let mut ledger = Ledger::new(&[4]);
     ledger.entries[2] = [ledger.entries[2].as_slice(), b" "].concat();
     ledger.checkpoints = vec![checkpoint(&ledger.entries, &Key::log())];

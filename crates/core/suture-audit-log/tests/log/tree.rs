@@ -1,5 +1,5 @@
-//! The tree against RFC 6962's own definition, written down once more in the plainest way, and the vectors that
-//! certificate-transparency has published.
+//! The tree against RFC 6962's own definition, written down once more in the plainest way, and the
+//! vectors that certificate-transparency has published.
 
 use std::convert::Infallible;
 

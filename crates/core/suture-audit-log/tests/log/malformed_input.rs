@@ -1,5 +1,5 @@
-//! Every parser over valid input with bytes changed, removed, doubled: one error or a value, never a panic, and what is
-//! accepted is written as it was read.
+//! Every parser over valid input with bytes changed, removed, doubled: one error or a value, never
+//! a panic, and what is accepted is written as it was read.
 
 use proptest::prelude::*;
 use suture_audit_log::{
@@ -9,7 +9,7 @@ use suture_audit_log::{
 use crate::support::{Key, Ledger};
 use crate::tree::Leaves;
 
-/// What a hostile hand does to a file.
+/// A mutation of a file.
 #[derive(Debug, Clone)]
 enum Edit {
     Set(prop::sample::Index, u8),
@@ -93,7 +93,7 @@ proptest! {
         }
         if let Ok(signed) = SignedCheckpoint::parse(&bytes) {
             let policy = Policy::parse(policy().as_bytes()).unwrap();
-            // Whoever is believed has signed exactly this.
+            // An accepted checkpoint must be unmodified.
             if policy.judge(&signed).is_ok() {
                 let genuine = witnessed();
                 prop_assert_eq!(signed.note().text(), genuine.note().text());
