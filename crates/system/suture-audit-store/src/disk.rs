@@ -1,8 +1,8 @@
-//! The one door to the file system: every operation that changes something passes [`step`].
+//! File system changes, each routed through [`step`] for fault injection.
 //!
-//! There it is counted and, in tests, fails or is the last one; so a test can end the writer behind each operation in
-//! turn. What is not synced when the machine loses power may be gone or not, in any order: whoever needs one thing to
-//! be there before another syncs the one first.
+//! Steps are counted, so a test can fail or kill the writer at each one in turn. After a power
+//! loss, unsynced changes may survive in any order. Callers must sync a change before making one
+//! that depends on it.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
@@ -16,9 +16,10 @@ use nix::unistd::Pid;
 
 use crate::error::Error;
 
-/// Names the operation, counted from 1, at which something is to happen: a test hook. `kill-after:N` kills the writer
-/// behind it, `fail:N` lets it fail like a full disk, and `kill-within:N` kills the writer when half of the N-th content is
-/// written.
+/// Test hook that injects a fault. `N` counts from 1.
+/// - `kill-after:N` kills the writer after operation `N`.
+/// - `fail:N` fails operation `N` as if the disk were full.
+/// - `kill-within:N` kills the writer halfway through write `N`.
 const FAULT_VARIABLE: &str = "SUTURE_TILES_FAULT";
 
 const PRIVATE_FILE: u32 = 0o600;
@@ -27,7 +28,7 @@ const PRIVATE_DIRECTORY: u32 = 0o700;
 static OPERATIONS: AtomicU64 = AtomicU64::new(0);
 static WRITES: AtomicU64 = AtomicU64::new(0);
 
-/// What a test wants to happen at an operation.
+/// An injected fault.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fault {
     KillAfter,
@@ -35,13 +36,13 @@ enum Fault {
     Fail,
 }
 
-/// How many operations this process has made on logs, for tests that end it behind each in turn.
+/// How many operations this process has made on logs, for tests that end it after each in turn.
 pub fn operations_made() -> u64 {
     OPERATIONS.load(Ordering::Relaxed)
 }
 
-/// A file whose content is written but may be lost with the power. Writing many before the first is synced lets the
-/// file system do for all of them at once what it would do for each.
+/// A written file that is not yet durable. Writing many before syncing any lets the file system
+/// combine the work.
 #[must_use = "what is not synced is not kept"]
 pub(crate) struct Unsynced {
     file: File,
@@ -49,7 +50,7 @@ pub(crate) struct Unsynced {
 }
 
 impl Unsynced {
-    /// Makes sure that the content stays. The name is not the file's: see [`sync_directory`].
+    /// Makes the content durable. The directory entry needs [`sync_directory`].
     pub(crate) fn sync(self) -> Result<(), Error> {
         sync(&self.file, &self.path)
     }
@@ -60,21 +61,21 @@ impl Unsynced {
     }
 }
 
-/// A file that was not there before.
+/// Writes a new file. Fails if it exists.
 pub(crate) fn write_new(path: &Path, content: &[u8]) -> Result<Unsynced, Error> {
     let mut options = OpenOptions::new();
     let file = step("create", path, || options.write(true).create_new(true).open(path))?;
     Unsynced::write(file, path, content)
 }
 
-/// A file that nobody else may open, and so nobody else can lock; it was not there before.
+/// Creates a new file that other users cannot open, and therefore cannot lock.
 pub(crate) fn create_private(path: &Path) -> Result<File, Error> {
     let mut options = OpenOptions::new();
     options.read(true).append(true).create_new(true).mode(PRIVATE_FILE);
     step("create", path, || options.open(path))
 }
 
-/// A file that nobody else may open, whether it was there or not. Where others could open it before, they no longer can.
+/// Opens or creates a file and restricts it to its owner.
 pub(crate) fn open_private(path: &Path) -> Result<File, Error> {
     let mut options = OpenOptions::new();
     options.append(true).create(true).mode(PRIVATE_FILE);
@@ -83,7 +84,7 @@ pub(crate) fn open_private(path: &Path) -> Result<File, Error> {
     Ok(file)
 }
 
-/// A directory that nobody else may look into; whether it was not there before.
+/// Ensures that an owner-only directory exists. Returns whether it was created.
 pub(crate) fn create_private_directory(path: &Path) -> Result<bool, Error> {
     let is_new = step("create", path, || match fs::DirBuilder::new().mode(PRIVATE_DIRECTORY).create(path) {
         Ok(()) => Ok(true),
@@ -96,7 +97,7 @@ pub(crate) fn create_private_directory(path: &Path) -> Result<bool, Error> {
     Ok(is_new)
 }
 
-/// Takes away what others may do, if they may do anything.
+/// Sets `mode` if the group or others have any permission.
 fn restrict(path: &Path, mode: u32) -> Result<(), Error> {
     const OTHERS: u32 = 0o077;
     let failed = |source| Error::Io { what: "read", path: path.to_owned(), source };
@@ -106,23 +107,23 @@ fn restrict(path: &Path, mode: u32) -> Result<(), Error> {
     step("restrict", path, || fs::set_permissions(path, fs::Permissions::from_mode(mode)))
 }
 
-/// Whether this open file is the one that has the name.
+/// Whether `path` still refers to the open file.
 pub(crate) fn is_at(file: &File, path: &Path) -> bool {
     let (Ok(open), Ok(named)) = (file.metadata(), path.symlink_metadata()) else { return false };
     (open.dev(), open.ino()) == (named.dev(), named.ino())
 }
 
-/// Removes a file that is open, if the name is still its own.
+/// Removes `path` if it still refers to the open file.
 pub(crate) fn remove_own(file: &File, path: &Path) -> Result<(), Error> {
     if is_at(file, path) { remove_file(path).map(drop) } else { Ok(()) }
 }
 
-/// Makes sure that the content of an open file stays.
+/// Makes the content of an open file durable.
 pub(crate) fn sync(file: &File, path: &Path) -> Result<(), Error> {
     step("sync", path, || file.sync_all())
 }
 
-/// A file, whatever it was before.
+/// Creates or overwrites a file.
 pub(crate) fn write_over(path: &Path, content: &[u8]) -> Result<Unsynced, Error> {
     let file = step("create", path, || File::create(path))?;
     Unsynced::write(file, path, content)
@@ -134,19 +135,19 @@ pub(crate) fn append(path: &Path, content: &[u8]) -> Result<Unsynced, Error> {
     Unsynced::write(file, path, content)
 }
 
-/// Cuts a file off, synced.
+/// Truncates and syncs a file.
 pub(crate) fn truncate(path: &Path, len: u64) -> Result<(), Error> {
     let file = step("open", path, || OpenOptions::new().write(true).open(path))?;
     step("cut", path, || file.set_len(len))?;
     step("sync", path, || file.sync_all())
 }
 
-/// Gives a file another name, in one instant.
+/// Renames a file atomically.
 pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), Error> {
     step("rename", to, || fs::rename(from, to))
 }
 
-/// Makes a directory; whether it was not there before.
+/// Ensures that a directory exists. Returns whether it was created.
 pub(crate) fn create_directory(path: &Path) -> Result<bool, Error> {
     step("create", path, || match fs::create_dir(path) {
         Ok(()) => Ok(true),
@@ -155,17 +156,17 @@ pub(crate) fn create_directory(path: &Path) -> Result<bool, Error> {
     })
 }
 
-/// Makes sure that the names in a directory stay.
+/// Makes the entries of a directory durable.
 pub(crate) fn sync_directory(path: &Path) -> Result<(), Error> {
     step("sync", path, || File::open(path)?.sync_all())
 }
 
-/// Removes a file; whether it was there.
+/// Removes a file. Returns whether it existed.
 pub(crate) fn remove_file(path: &Path) -> Result<bool, Error> {
     step("remove", path, || present(fs::remove_file(path)))
 }
 
-/// Removes an empty directory; whether it was there.
+/// Removes an empty directory. Returns whether it existed.
 pub(crate) fn remove_directory(path: &Path) -> Result<bool, Error> {
     step("remove", path, || present(fs::remove_dir(path)))
 }
@@ -178,10 +179,10 @@ fn present(result: io::Result<()>) -> io::Result<bool> {
     }
 }
 
-/// Writes where an open file is, at its end if it was made to add to.
+/// Writes at the current offset, or at the end in append mode.
 pub(crate) fn write(mut file: &File, path: &Path, content: &[u8]) -> Result<(), Error> {
     let number = WRITES.fetch_add(1, Ordering::Relaxed) + 1;
-    if is_to_happen(Fault::KillWithin, number) {
+    if should_inject(Fault::KillWithin, number) {
         let _ = file.write_all(&content[..content.len() / 2]);
         die();
     }
@@ -190,9 +191,9 @@ pub(crate) fn write(mut file: &File, path: &Path, content: &[u8]) -> Result<(), 
 
 fn step<T>(what: &'static str, path: &Path, body: impl FnOnce() -> io::Result<T>) -> Result<T, Error> {
     let number = OPERATIONS.fetch_add(1, Ordering::Relaxed) + 1;
-    let fails = is_to_happen(Fault::Fail, number);
+    let fails = should_inject(Fault::Fail, number);
     let result = if fails { Err(io::ErrorKind::StorageFull.into()) } else { body() };
-    if is_to_happen(Fault::KillAfter, number) {
+    if should_inject(Fault::KillAfter, number) {
         die();
     }
     result.map_err(|source| Error::Io { what, path: path.to_owned(), source })
@@ -203,7 +204,7 @@ fn die() {
     let _ = kill(Pid::this(), Signal::SIGKILL);
 }
 
-fn is_to_happen(fault: Fault, number: u64) -> bool {
+fn should_inject(fault: Fault, number: u64) -> bool {
     static WANTED: OnceLock<Option<(Fault, u64)>> = OnceLock::new();
     let wanted = WANTED.get_or_init(|| {
         let text = std::env::var(FAULT_VARIABLE).ok()?;

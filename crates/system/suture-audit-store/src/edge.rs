@@ -1,4 +1,5 @@
-//! The right edge of the log: the files that are not full yet, and what they become when entries are added.
+//! The right edge of the log: the files that are not full yet, and what they become when entries
+//! are added.
 
 use suture_audit_log::tile::{self, Shelf, TILE_BYTES_MAX, Tile, WIDTH};
 use suture_audit_log::{Frontier, Hash, SignedCheckpoint, Time};
@@ -7,7 +8,7 @@ use crate::error::Error;
 use crate::layout::Layout;
 use crate::reader::Reader;
 
-/// What has to be known to add entries.
+/// The state needed to append entries.
 #[derive(Debug, Clone)]
 pub(crate) struct Edge {
     frontier: Frontier,
@@ -22,7 +23,7 @@ pub(crate) struct Edge {
 pub(crate) type NewFile = (Tile, Vec<u8>);
 
 impl Edge {
-    /// Reads the edge of the log that `checkpoint` speaks of, and checks that it is that log's.
+    /// Reads the right edge and checks it against the root of `checkpoint`.
     pub(crate) fn load(layout: &Layout, checkpoint: &SignedCheckpoint) -> Result<Self, Error> {
         let reader = Reader::at(layout.clone(), checkpoint.clone());
         let size = reader.size();
@@ -55,7 +56,7 @@ impl Edge {
         self.last_time
     }
 
-    /// The edge behind these entries, and the files that come into being.
+    /// Returns the edge after appending `entries`, and the new files.
     pub(crate) fn grown(&self, entries: &[Vec<u8>], last_time: Time) -> (Self, Vec<NewFile>) {
         let mut edge = self.clone();
         let mut files = Vec::new();

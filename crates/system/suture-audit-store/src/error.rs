@@ -6,34 +6,34 @@ use std::path::PathBuf;
 use suture_audit_log::{EntryError, SignError, TextError, TimeError};
 use thiserror::Error;
 
-/// What went wrong with a log on disk.
+/// An error of a log on disk.
 #[derive(Debug, Error)]
 pub enum Error {
-    /// The file system said no.
+    /// A file system call failed.
     #[error("can't {what} `{}`: {source}", path.display())]
     Io {
-        /// What was tried.
+        /// The attempted operation.
         what: &'static str,
-        /// On what.
+        /// The affected path.
         path: PathBuf,
-        /// Why not.
+        /// The underlying error.
         source: io::Error,
     },
     /// The directory has no log.
     #[error("`{}` is no log: it has no `{missing}`", directory.display())]
     NotALog {
-        /// Which.
+        /// The log directory.
         directory: PathBuf,
-        /// What should be there.
+        /// The missing file.
         missing: &'static str,
     },
-    /// The directory has one already.
+    /// The directory already contains a log.
     #[error("`{}` has a log already", .0.display())]
     Exists(PathBuf),
     /// Another log follows, and this one takes no more entries.
     #[error("`{}` takes no more entries: the log {successor} follows it", directory.display())]
     Followed {
-        /// Which.
+        /// The log directory.
         directory: PathBuf,
         /// The origin of the one that follows.
         successor: String,
@@ -41,43 +41,43 @@ pub enum Error {
     /// Another process appends.
     #[error("another process has been appending to the log in `{}` for {waited_s} seconds", directory.display())]
     Busy {
-        /// Which log.
+        /// The log directory.
         directory: PathBuf,
         /// How long it was waited for.
         waited_s: u64,
     },
-    /// A text of the log is not what it should be.
+    /// A text file of the log is malformed.
     #[error("`{}`: {why}", path.display())]
     Text {
-        /// Which file.
+        /// The affected path.
         path: PathBuf,
-        /// What is wrong.
+        /// Description of the problem.
         why: TextError,
     },
     /// A file of the log does not fit the others.
     #[error("`{}` {what}", path.display())]
     Damaged {
-        /// Which file.
+        /// The affected path.
         path: PathBuf,
-        /// What is wrong with it.
+        /// Description of the problem.
         what: String,
     },
     /// The key is not the log's.
     #[error("the key given is not the one of the log `{origin}`")]
     WrongKey {
-        /// Which log.
+        /// The log's origin.
         origin: String,
     },
     /// The clock has been set back.
     #[error(transparent)]
     Time(#[from] TimeError),
-    /// An act can't be an entry.
+    /// An operation cannot be encoded as an entry.
     #[error("the act can't be recorded: {0}")]
     Entry(#[from] EntryError),
     /// The key did not sign.
     #[error(transparent)]
     Sign(#[from] SignError),
-    /// Too much at once.
+    /// The batch has too many entries.
     #[error("{0} entries are more than a batch can have")]
     BatchTooLarge(usize),
     /// A write has failed before.
@@ -90,15 +90,15 @@ pub enum Error {
         "the checkpoint that was signed has {signed} entries, and is not the newest one of the log, which has {size}"
     )]
     GoneOn {
-        /// Entries of what was signed.
+        /// The size of the signed checkpoint.
         signed: u64,
         /// Entries of the log.
         size: u64,
     },
-    /// Nothing of that number is there.
+    /// The index is out of range.
     #[error("there is no entry {index}: the log has {size}, numbered from 0")]
     NoEntry {
-        /// What was asked for.
+        /// The requested index.
         index: u64,
         /// Entries of the log.
         size: u64,
@@ -106,7 +106,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// How to go on, one sentence.
+    /// Returns one sentence of advice for the user.
     pub fn help(&self) -> &'static str {
         match self {
             Self::Io { .. } => "remove the cause that the error names: missing permission, or a full disk",

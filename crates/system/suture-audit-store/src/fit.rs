@@ -1,14 +1,14 @@
-//! Acts on so much that one entry can't hold it are told by several.
+//! Splits an operation that is too large for one entry across several entries.
 
 use suture_audit_log::{Draft, EntryError, Time};
 
 use crate::error::Error;
 
-/// The same acts in drafts that can be entries, in order.
+/// Splits the subjects of oversized drafts until each draft fits, preserving order.
 ///
 /// # Errors
-/// One can't be an entry, however few things it is on.
-pub(crate) fn fitting(drafts: &[Draft], when: Time) -> Result<Vec<Draft>, Error> {
+/// A draft is invalid, or too long even with one subject.
+pub(crate) fn split_to_fit(drafts: &[Draft], when: Time) -> Result<Vec<Draft>, Error> {
     let mut fitting = Vec::with_capacity(drafts.len());
     let mut left: Vec<Draft> = drafts.iter().rev().cloned().collect();
     while let Some(draft) = left.pop() {

@@ -1,7 +1,9 @@
-//! `public/checkpoints`: every checkpoint that a newer one has replaced, with the cosignatures that it had got.
+//! `public/checkpoints`: every checkpoint that a newer one has replaced, with the cosignatures that
+//! it had got.
 //!
-//! The log is whole without it. It lets an auditor say *between which two* a difference is, and it keeps what witnesses
-//! have signed. A record is the word `checkpoint`, the note, and an empty line, as in an export.
+//! The log is valid without this file. It lets an auditor locate a difference between two
+//! checkpoints, and it preserves cosignatures. A record is the word `checkpoint`, the note and an
+//! empty line, as in an export.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom};
@@ -17,7 +19,7 @@ const FIRST_LINE: &[u8] = b"checkpoint\n";
 /// Longest record, in bytes.
 const RECORD_BYTES_MAX: usize = NOTE_BYTES_MAX + 64;
 
-/// Adds `replaced`, unless it is the last record already: the writer may have been killed behind that.
+/// Appends `replaced`, unless a killed writer already left it as the last record.
 pub(crate) fn add(
     layout: &Layout,
     last: &mut Vec<u8>,
@@ -32,7 +34,7 @@ pub(crate) fn add(
     Ok(Some(written))
 }
 
-/// Removes half a record from the end, and gives the last whole one.
+/// Truncates a torn final record and returns the last complete one.
 pub(crate) fn repair(layout: &Layout) -> Result<Vec<u8>, Error> {
     let path = layout.history();
     let failed = |source| Error::Io { what: "read", path: path.clone(), source };
@@ -76,7 +78,8 @@ fn parse(record: &[u8]) -> Option<SignedCheckpoint> {
     SignedCheckpoint::parse(note).ok()
 }
 
-/// Reads the history from its beginning. Half a record at the end is one that is being written, or never will be.
+/// Reads the history from the start. Ignores an incomplete final record, which is in progress or
+/// torn.
 pub(crate) struct History {
     path: PathBuf,
     source: Option<BufReader<File>>,

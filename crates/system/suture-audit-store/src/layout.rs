@@ -21,7 +21,7 @@ impl Layout {
         Self { root: root.to_owned(), public: root.join("public") }
     }
 
-    /// The log in `root`, which may also be what is served, without the rest.
+    /// Detects whether `root` is a full log directory or only its public part.
     pub(crate) fn find(root: &Path) -> Self {
         let layout = Self::new(root);
         let is_served_part = !layout.public.is_dir() && root.join("checkpoint").is_file();

@@ -1,22 +1,21 @@
-//! The audit log on disk: entries that are acknowledged stay, whatever happens to the program or the machine.
+//! The audit log on disk. Acknowledged entries survive crashes and power loss.
 //!
 //! ```text
 //!  DIR/log.toml            which log this is, and where its key is
 //!  DIR/lock                held by the one writer
 //!  DIR/next                the checkpoint that is being written
-//!  DIR/pending/            an act that is going on, in a file for each; until its entry is in the log
-//!  DIR/batch               which of these files the entries that are being added take the place of
+//!  DIR/pending/            one record per operation whose entry is not yet in the log
+//!  DIR/batch               the pending records that each batch replaces
 //!  DIR/public/             what any web server may serve (C2SP tlog-tiles)
 //!    checkpoint            the newest state, signed: the only file that is ever replaced
-//!    checkpoints           all earlier ones, one behind the other
+//!    checkpoints           all earlier ones, concatenated
 //!    tile/0/x001/234       hashes;  tile/0/x001/235.p/17: the same, as far as it was full
 //!    tile/entries/…        entries
 //! ```
 //!
-//! A batch becomes part of the log in one instant, that of the rename of `next` to `public/checkpoint`. Everything that
-//! the new checkpoint speaks of is on the disk by then, in files that did not exist before; what a killed writer leaves
-//! is not part of the log, and the next one removes it ([`Log::open`]). `disk` is the one door to the file system,
-//! where tests kill the writer.
+//! Renaming `next` to `public/checkpoint` commits a batch atomically. By then, all data that the
+//! checkpoint covers is durable in newly created files. Files left by a killed writer are not part
+//! of the log, and [`Log::open`] removes them. Writes go through `disk`, where tests inject faults.
 #![forbid(unsafe_code)]
 
 mod batch;
@@ -38,10 +37,11 @@ mod signatures;
 mod wait;
 mod walk;
 
+pub use batch::BATCH_ENTRIES_MAX;
 pub use disk::operations_made;
 pub use error::Error;
 pub use group::SharedLog;
-pub use log::{Appended, BATCH_ENTRIES_MAX, LOCK_WAIT_MAX, Log, Predecessor, Settled};
+pub use log::{Appended, LOCK_WAIT_MAX, Log, Predecessor, Settled};
 pub use orphaned::{Unusable, Waiting, cut_short};
 pub use pending::Pending;
 pub use pending_record::Noted;

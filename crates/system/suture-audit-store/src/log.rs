@@ -1,8 +1,9 @@
-//! The writer: batches of entries that are in the log as a whole, on the disk, or not at all. How a log begins and ends is in `making`, and
-//! how acts are recorded that go on in `acts`.
+//! The writer, which appends batches atomically and durably.
+//!
+//! `create` creates and closes logs. `operations` records operations in progress.
 
-mod acts;
 mod create;
+mod operations;
 
 use std::collections::HashSet;
 use std::fs::File;
@@ -12,7 +13,7 @@ use std::time::Duration;
 use suture_audit_log::tile::{self, Shelf, WIDTH};
 use suture_audit_log::{Checkpoint, Draft, SignedCheckpoint, Signer, Time, VerifierKey};
 
-use crate::batch;
+use crate::batch::{self, BATCH_ENTRIES_MAX};
 use crate::disk::{self, Unsynced};
 use crate::edge::{Edge, NewFile};
 use crate::error::Error;
@@ -21,15 +22,13 @@ use crate::layout::Layout;
 use crate::orphaned;
 use crate::reader::read_checkpoint;
 use crate::recovery;
-use crate::settings::{Place, Settings};
+use crate::settings::{LogLocation, Settings};
 use crate::wait::lock_within;
 
-pub use acts::Settled;
 pub use create::Predecessor;
+pub use operations::Settled;
 
-/// Most entries of one batch. It bounds memory, and where recovery has to look.
-pub const BATCH_ENTRIES_MAX: usize = 16_384;
-/// How long other writers are waited for: a hundred of them, on a slow disk.
+/// Maximum wait for the lock: enough for a hundred writers on a slow disk.
 pub const LOCK_WAIT_MAX: Duration = Duration::from_mins(1);
 
 /// A log that this process alone appends to.
@@ -39,7 +38,7 @@ pub struct Log {
     _lock: File,
     key: VerifierKey,
     /// The logs that this one follows.
-    predecessors: Vec<Place>,
+    predecessors: Vec<LogLocation>,
     edge: Edge,
     checkpoint: SignedCheckpoint,
     /// Last record of the history.
@@ -49,7 +48,7 @@ pub struct Log {
     is_poisoned: bool,
 }
 
-/// A batch that is in the log for good.
+/// A committed batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Appended {
     /// Number of its first entry.
@@ -59,16 +58,17 @@ pub struct Appended {
 }
 
 impl Log {
-    /// Opens the log in `directory` to append to it, waiting for other writers for a while. What a killed writer has
-    /// left half done is removed.
+    /// Opens the log in `directory` for appending, waiting up to [`LOCK_WAIT_MAX`] for other
+    /// writers. Removes the leftovers of a killed writer.
     ///
     /// # Errors
-    /// There is no log, it is damaged or busy, another follows it, or `signer` does not have its key.
+    /// There is no log, it is damaged or busy, another follows it, or `signer` does not have its
+    /// key.
     pub fn open<S: Signer + ?Sized>(directory: &Path, signer: &S) -> Result<Self, Error> {
         Self::open_within(directory, signer, LOCK_WAIT_MAX)
     }
 
-    /// The same with another while.
+    /// Like [`Self::open`], with the timeout `wait_max`.
     ///
     /// # Errors
     /// As with [`Self::open`].
@@ -119,18 +119,18 @@ impl Log {
             directories: HashSet::new(),
             is_poisoned: false,
         };
-        let told = batch::settled(&log.layout, size)?;
-        let own = log.place();
-        let places: Vec<&Place> = std::iter::once(&own).chain(&log.predecessors).collect();
-        orphaned::forget(&places, &told)?;
+        let committed = batch::settled(&log.layout, size)?;
+        let own = log.location();
+        let locations: Vec<&LogLocation> = std::iter::once(&own).chain(&log.predecessors).collect();
+        orphaned::remove_committed(&locations, &committed)?;
         Ok(log)
     }
 
-    fn place(&self) -> Place {
-        Place { layout: self.layout.clone(), origin: self.key.name().to_owned() }
+    fn location(&self) -> LogLocation {
+        LogLocation { layout: self.layout.clone(), origin: self.key.name().to_owned() }
     }
 
-    /// Entries of the log.
+    /// Returns the number of entries.
     pub fn size(&self) -> u64 {
         self.edge.size()
     }
@@ -140,19 +140,21 @@ impl Log {
         &self.checkpoint
     }
 
-    /// Whether an entry that is made at `now` could be added.
+    /// Checks that an entry dated `now` could be appended.
     ///
     /// # Errors
-    /// The clock stands before the last entry, by more than it may.
+    /// The clock is too far behind the last entry.
     pub fn takes(&self, now: Time) -> Result<(), Error> {
         Ok(now.after(self.edge.last_time()).map(drop)?)
     }
 
-    /// Adds entries as one batch, made at `now`. When this succeeds they are on the disk, all of them.
+    /// Adds entries as one batch, made at `now`. When this succeeds they are on the disk, all of
+    /// them.
     ///
     /// # Errors
-    /// An act can't be an entry, the clock has been set back, or the batch can't be written. After a failed write the
-    /// log has to be opened again, which shows whether the batch is in it: all of it or nothing.
+    /// An operation can't be an entry, the clock has been set back, or the batch can't be written.
+    /// After a failed write the log has to be opened again, which shows whether the batch is in it:
+    /// all of it or nothing.
     pub fn append<S: Signer + ?Sized>(
         &mut self,
         now: Time,
@@ -187,8 +189,8 @@ impl Log {
         Ok(appended)
     }
 
-    /// Writes the new files and the checkpoint that goes into the history, and makes sure that they and their names are
-    /// on the disk.
+    /// Writes the new files and the checkpoint that goes into the history, and makes sure that they
+    /// and their names are on the disk.
     fn write_files(&mut self, files: &[NewFile]) -> Result<(), Error> {
         let mut changed = Vec::new();
         let mut written = Vec::with_capacity(files.len() + 1);
@@ -207,14 +209,15 @@ impl Log {
         changed.iter().try_for_each(|directory| disk::sync_directory(directory))
     }
 
-    /// Makes a directory below the public one, with those above it. Where a name is new is added to `changed`.
+    /// Creates a directory and its parents under `public/`. Adds the directories that need a sync
+    /// to `changed`.
     fn make_directory(&mut self, directory: &Path, changed: &mut Vec<PathBuf>) -> Result<(), Error> {
         if directory == self.layout.public() || self.directories.contains(directory) {
             return Ok(());
         }
         if let Some(parent) = directory.parent() {
             self.make_directory(parent, changed)?;
-            // Made by a writer that was killed, its name may not be on the disk yet.
+            // A killed writer may have created the directory without syncing its parent.
             changed.push(parent.to_owned());
         }
         disk::create_directory(directory)?;
@@ -222,8 +225,7 @@ impl Log {
         Ok(())
     }
 
-    /// Forgets the partial versions of the files that were the last ones when the log had `old` entries, as far as
-    /// they are full now.
+    /// Removes the partial versions of tiles that have become full since the log had `old` entries.
     fn forget_partials(&mut self, old: u64) {
         let size = self.edge.size();
         let levels = (0..).map(Shelf::Hashes).take_while(|shelf| tile::count_at(*shelf, old) > 0);
@@ -243,7 +245,7 @@ fn is_key_of<S: Signer + ?Sized>(key: &VerifierKey, signer: &S) -> bool {
     key.bytes() == signer.public_key() && key.name() == signer.name()
 }
 
-/// Makes `checkpoint` the state of the log, in one instant.
+/// Atomically and durably replaces the log's checkpoint.
 pub(crate) fn publish(layout: &Layout, checkpoint: &SignedCheckpoint) -> Result<(), Error> {
     disk::write_over(&layout.next(), checkpoint.to_string().as_bytes())?.sync()?;
     disk::rename(&layout.next(), &layout.checkpoint())?;

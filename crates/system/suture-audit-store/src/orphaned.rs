@@ -1,5 +1,7 @@
-//! What is left in `pending/` by processes that are gone. Only what is a note of this log, and whole, becomes entries; anything else is
-//! nobody's to remove, stops nothing, and is told.
+//! Finds the records that exited processes left in `pending/`.
+//!
+//! Only valid records of this log become entries. Other files are reported and kept, and block
+//! nothing.
 
 use std::fmt;
 use std::fs::{self, File, TryLockError};
@@ -13,41 +15,41 @@ use crate::batch;
 use crate::disk;
 use crate::error::Error;
 use crate::layout::Layout;
-use crate::pending_record::{Content, Mark, Noted};
+use crate::pending_record::{Content, Noted, RecordId};
 use crate::reader::Reader;
-use crate::settings::{Place, Settings};
+use crate::settings::{LogLocation, Settings};
 
 /// Longest file, in bytes: the largest batch, with entries of a few kilobytes.
 const FILE_BYTES_MAX: u64 = 64 << 20;
 
-/// Something in `pending/` that is no note that could be added to the log.
+/// A file in `pending/` that is not a usable record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unusable {
-    /// Where it is.
+    /// The affected path.
     pub path: PathBuf,
     /// Why it can't be added.
     pub why: String,
 }
 
-/// What a log does not have yet.
+/// The orphaned records that are not yet in the log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Waiting {
-    /// Acts whose processes are gone.
+    /// Operations whose processes are gone.
     pub acts: Vec<Noted>,
-    /// What may be one, and can't be read or added.
+    /// Files that cannot be read or appended.
     pub unusable: Vec<Unusable>,
 }
 
-/// The file of an act that nobody is doing any more, kept from others who would take it for one.
-pub(crate) struct Held {
+/// An orphaned record file, held under a shared lock.
+pub(crate) struct LockedRecord {
     file: File,
     path: PathBuf,
 }
 
-/// What was found.
+/// The classification of an orphaned file.
 pub(crate) enum Found {
-    NotBegun(Held),
-    Act(Held, Noted),
+    NotBegun(LockedRecord),
+    Operation(LockedRecord, Noted),
     Unusable(Unusable),
 }
 
@@ -57,7 +59,7 @@ impl fmt::Display for Unusable {
     }
 }
 
-impl Held {
+impl LockedRecord {
     pub(crate) fn remove(&self) -> Result<(), Error> {
         disk::remove_own(&self.file, &self.path)
     }
@@ -67,15 +69,15 @@ impl Held {
     }
 }
 
-/// Everything that nobody holds in the `pending/` of these logs: the one that is written, and those that it follows.
-pub(crate) fn look(own: &Place, before: &[Place]) -> Result<Vec<Found>, Error> {
-    let mut found = look_in(own)?;
-    for place in before {
-        match look_in(place) {
+/// Returns the unlocked files in `pending/` of this log and its predecessors.
+pub(crate) fn scan(own: &LogLocation, before: &[LogLocation]) -> Result<Vec<Found>, Error> {
+    let mut found = scan_log(own)?;
+    for location in before {
+        match scan_log(location) {
             Ok(more) => found.extend(more),
-            // That an old log can't be looked into is told, and stops nothing in the new one.
+            // An unreadable predecessor is reported and does not block this log.
             Err(error) => {
-                let path = place.layout.pending();
+                let path = location.layout.pending();
                 found.push(Found::Unusable(Unusable { path, why: error.to_string() }));
             }
         }
@@ -83,28 +85,29 @@ pub(crate) fn look(own: &Place, before: &[Place]) -> Result<Vec<Found>, Error> {
     Ok(found)
 }
 
-/// Acts whose processes are gone, and which the log in `directory` does not have yet. Nothing is changed.
+/// Operations whose processes are gone, and which the log in `directory` does not have yet. Nothing
+/// is changed.
 ///
 /// # Errors
 /// The log, or the directory of what is pending, can't be read.
 pub fn cut_short(directory: &Path) -> Result<Waiting, Error> {
     let layout = Layout::new(directory);
     let mut waiting = Waiting::default();
-    // What is no log, but a copy of its public part or a file, has nothing that is pending.
+    // An export or a copy of the public part has no pending records.
     if !layout.settings().is_file() {
         return Ok(waiting);
     }
     let settings = Settings::read_from(&layout)?;
     let before = settings.predecessors();
-    let own = Place { layout, origin: settings.vkey.name().to_owned() };
-    for found in look(&own, &before)? {
+    let own = LogLocation { layout, origin: settings.vkey.name().to_owned() };
+    for found in scan(&own, &before)? {
         match found {
             Found::NotBegun(_) => {}
             Found::Unusable(unusable) => waiting.unusable.push(unusable),
-            Found::Act(held, noted) => {
-                let told = batch::told(&own.layout, Reader::open(directory)?.size())?;
+            Found::Operation(held, noted) => {
+                let committed = batch::committed(&own.layout, Reader::open(directory)?.size())?;
                 // It may have been added and removed since it was found.
-                if !told.contains(&noted.mark) && disk::is_at(&held.file, &held.path) {
+                if !committed.contains(&noted.mark) && disk::is_at(&held.file, &held.path) {
                     waiting.acts.push(noted);
                 }
             }
@@ -113,13 +116,13 @@ pub fn cut_short(directory: &Path) -> Result<Waiting, Error> {
     Ok(waiting)
 }
 
-/// Removes the notes whose entries are in the log, as far as they are still there.
-pub(crate) fn forget(places: &[&Place], told: &[Mark]) -> Result<(), Error> {
-    for mark in told {
-        let Some(place) = places.iter().find(|place| place.origin == mark.log) else { continue };
-        let path = place.layout.pending().join(&mark.name);
+/// Removes any remaining pending records whose entries are committed.
+pub(crate) fn remove_committed(locations: &[&LogLocation], committed: &[RecordId]) -> Result<(), Error> {
+    for mark in committed {
+        let Some(location) = locations.iter().find(|location| location.origin == mark.log) else { continue };
+        let path = location.layout.pending().join(&mark.name);
         let Ok(Some(file)) = open(&path, File::options().read(true)) else { continue };
-        if let Ok(Content::Noted(noted)) = read(&file, &place.origin, &mark.name)
+        if let Ok(Content::Noted(noted)) = read(&file, &location.origin, &mark.name)
             && noted.mark == *mark
         {
             disk::remove_own(&file, &path)?;
@@ -128,17 +131,17 @@ pub(crate) fn forget(places: &[&Place], told: &[Mark]) -> Result<(), Error> {
     Ok(())
 }
 
-fn look_in(place: &Place) -> Result<Vec<Found>, Error> {
-    let paths = files(&place.layout)?;
-    Ok(paths.iter().filter_map(|path| look_at(path, &place.origin).transpose()).map(into_found).collect())
+fn scan_log(location: &LogLocation) -> Result<Vec<Found>, Error> {
+    let paths = files(&location.layout)?;
+    Ok(paths.iter().filter_map(|path| classify(path, &location.origin).transpose()).map(into_found).collect())
 }
 
 fn into_found(found: Result<Found, Unusable>) -> Found {
     found.unwrap_or_else(Found::Unusable)
 }
 
-/// What a file is; nothing if it is that of an act that is going on, or has gone since.
-fn look_at(path: &Path, origin: &str) -> Result<Option<Found>, Unusable> {
+/// Classifies a file. Returns `None` if its operation is still running or the file is gone.
+fn classify(path: &Path, origin: &str) -> Result<Option<Found>, Unusable> {
     let unusable = |why: &dyn fmt::Display| Unusable { path: path.to_owned(), why: why.to_string() };
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -146,22 +149,22 @@ fn look_at(path: &Path, origin: &str) -> Result<Option<Found>, Unusable> {
     }
     let opened = open(path, File::options().read(true)).map_err(|error| unusable(&error))?;
     let Some(file) = opened else { return Ok(None) };
-    // As readers lock it, which keeps no other reader away.
+    // A shared lock does not exclude other readers.
     match file.try_lock_shared() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => return Ok(None),
         Err(TryLockError::Error(error)) => return Err(unusable(&error)),
     }
     let content = read(&file, origin, name).map_err(|error| unusable(&error))?;
-    let held = Held { file, path: path.to_owned() };
+    let held = LockedRecord { file, path: path.to_owned() };
     Ok(Some(match content {
         Content::NotBegun => Found::NotBegun(held),
-        Content::Noted(noted) => Found::Act(held, noted),
+        Content::Noted(noted) => Found::Operation(held, noted),
         Content::Unusable(why) => return Err(held.unusable(why)),
     }))
 }
 
-/// A regular file, which does not keep whoever opens it waiting; nothing if it is not there.
+/// Opens a regular file without blocking or following a symlink. Returns `None` if it is missing.
 fn open(path: &Path, options: &mut fs::OpenOptions) -> io::Result<Option<File>> {
     let flags = OFlag::O_NONBLOCK | OFlag::O_NOFOLLOW;
     let file = match options.custom_flags(flags.bits()).open(path) {
@@ -183,7 +186,7 @@ fn read(file: &File, origin: &str, name: &str) -> io::Result<Content> {
     Ok(Noted::read(&content, origin, name))
 }
 
-/// The files, in an order.
+/// Returns the sorted paths in `pending/`.
 fn files(layout: &Layout) -> Result<Vec<PathBuf>, Error> {
     let directory = layout.pending();
     let failed = |source| Error::Io { what: "read", path: directory.clone(), source };

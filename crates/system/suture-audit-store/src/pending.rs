@@ -1,13 +1,18 @@
-//! `pending/`: acts that are going on, or have ended without anybody to say so. Each has a file beside the log, from before it begins until
-//! its entry is in the log; so an act has its entry even if the program that does it is killed.
+//! Pending records: one file in `pending/` per operation that is not yet in the log.
+//!
+//! The file exists from before the operation starts until its entry is committed. The operation is
+//! therefore logged even if its process is killed.
 //!
 //! ```text
-//!  begin: the file, locked and synced ─► the act ─► finish: a line in `batch`, synced ─► append ─► the file is removed
-//!                     └ a line whenever more is known                  killed anywhere: Log::settle, by whoever acts next
+//! begin:     create, lock and sync the file
+//! progress:  append a line
+//! finish:    sync a line in `batch` ─► append to the log ─► remove the file
+//! if killed: the next writer calls Log::settle
 //! ```
 //!
-//! The process holds its file locked (flock) as long as it lives, which nothing outlives, so a file that is not locked is one whose act has
-//! ended. What stands in it is `note`; what becomes of it then is `left`.
+//! The process holds an `flock` on the file, which the kernel releases on exit. An unlocked file
+//! thus belongs to an operation that has ended. `pending_record` defines the format, and `orphaned`
+//! finds such files.
 
 use std::fs::{File, TryLockError};
 use std::io;
@@ -18,38 +23,38 @@ use suture_audit_log::{Draft, Entry, Time};
 
 use crate::disk;
 use crate::error::Error;
-use crate::fit::fitting;
+use crate::fit::split_to_fit;
 use crate::layout::Layout;
-use crate::pending_record::{Mark, first_line, later_line};
+use crate::pending_record::{RecordId, first_line, later_line};
 use crate::settings::Settings;
 
-/// From here on only how an act has ended is still noted: a note of this length tells of two hundred thousand things.
+/// Beyond this size, only the end of the operation is recorded. It fits about 200,000 subjects.
 const NOTED_BYTES_MAX: u64 = 32 << 20;
 
-/// An act that this process is doing.
+/// An operation that this process is doing.
 pub struct Pending {
     /// Locked until this is dropped, or the process ends in whatever way.
     file: File,
     path: PathBuf,
-    mark: Mark,
+    mark: RecordId,
     begun: Time,
-    said: Mutex<Said>,
+    written: Mutex<Written>,
 }
 
-/// What stands in the file.
-struct Said {
-    /// Lines after the first that were tried.
+/// The state written to the file so far.
+struct Written {
+    /// Number of attempted writes after the first line.
     lines: u64,
-    /// What they say together; nothing if the last one may be torn.
+    /// The entries that the lines add up to. `None` if the last line may be torn.
     entries: Option<Vec<Entry>>,
 }
 
 impl Pending {
-    /// Notes that an act is begun, of which `drafts` is what is known, beside the log in `directory`, which need not be free or good for
-    /// anything else. It is on the disk when this succeeds.
+    /// Durably records the start of an operation, described by `drafts`. Works even if the log in
+    /// `directory` is locked or cannot be appended to.
     ///
     /// # Errors
-    /// It can't be written, or the act can't be an entry.
+    /// It can't be written, or the operation can't be an entry.
     pub fn begin(directory: &Path, now: Time, drafts: &[Draft]) -> Result<Self, Error> {
         let layout = Layout::new(directory);
         let origin = Settings::read_from(&layout)?.vkey.name().to_owned();
@@ -68,63 +73,64 @@ impl Pending {
             disk::sync_directory(layout.root())?;
         }
         let (file, path, name) = own_file(&directory)?;
-        let mark = Mark { log: origin.to_owned(), name, id: unlike_others() };
-        let said = Mutex::new(Said { lines: 0, entries: Some(entries.clone()) });
-        let pending = Self { file, path, mark, begun: now, said };
+        let mark = RecordId { log: origin.to_owned(), name, id: random_id() };
+        let written = Mutex::new(Written { lines: 0, entries: Some(entries.clone()) });
+        let pending = Self { file, path, mark, begun: now, written };
         let noted = first_line(&pending.mark, now, entries)
             .map_err(|error| pending.unwritable(error))
             .and_then(|line| pending.write(&line))
             .and_then(|()| disk::sync(&pending.file, &pending.path))
             .and_then(|()| disk::sync_directory(&directory));
         if noted.is_err() {
-            // It is not begun. If this fails too, it is told as one whose end nobody has seen.
+            // The operation will not start. If removal fails too, it may be logged with an unseen
+            // end.
             let _ = pending.remove();
         }
         noted.map(|()| pending)
     }
 
-    /// Notes what is known now. It outlives the process, and is not synced: what it tells more than the beginning is not worth
-    /// the wait.
+    /// Records progress. The update survives the process, but is not important enough to wait for a
+    /// sync.
     ///
     /// # Errors
-    /// It can't be written. What was noted before still is.
+    /// The write failed. Earlier lines remain valid.
     pub fn note(&self, drafts: &[Draft]) -> Result<(), Error> {
         let failed = |source| Error::Io { what: "read", path: self.path.clone(), source };
         if self.file.metadata().map_err(failed)?.len() > NOTED_BYTES_MAX {
             return Ok(());
         }
-        self.say(drafts, None)
+        self.write_update(drafts, None)
     }
 
-    /// Notes how it has ended, for the case that it can't be appended.
+    /// Records the outcome, in case appending to the log fails.
     ///
     /// # Errors
-    /// It can't be written. What was noted before still is.
+    /// The write failed. Earlier lines remain valid.
     pub fn end(&self, now: Time, drafts: &[Draft]) -> Result<(), Error> {
-        self.say(drafts, Some(now))
+        self.write_update(drafts, Some(now))
     }
 
-    /// Forgets it: its entry is in the log, or it was never begun.
+    /// Removes the record, because its entry is committed or the operation never started.
     pub(crate) fn remove(&self) -> Result<(), Error> {
         disk::remove_own(&self.file, &self.path)
     }
 
-    pub(crate) fn mark(&self) -> &Mark {
+    pub(crate) fn mark(&self) -> &RecordId {
         &self.mark
     }
 
-    fn say(&self, drafts: &[Draft], ended: Option<Time>) -> Result<(), Error> {
+    fn write_update(&self, drafts: &[Draft], ended: Option<Time>) -> Result<(), Error> {
         let after = entries(drafts, self.begun)?;
-        let mut said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = said.entries.take();
-        said.lines += 1;
-        let line = later_line(said.lines, before.as_deref(), &after, ended);
+        let mut written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = written.entries.take();
+        written.lines += 1;
+        let line = later_line(written.lines, before.as_deref(), &after, ended);
         self.write(&line.map_err(|error| self.unwritable(error))?)?;
-        said.entries = Some(after);
+        written.entries = Some(after);
         Ok(())
     }
 
-    /// A line. One that was torn before it must not take this one with it.
+    /// Appends a line. The leading newline separates it from a torn one before it.
     fn write(&self, line: &[u8]) -> Result<(), Error> {
         disk::write(&self.file, &self.path, &[b"\n", line, b"\n"].concat())
     }
@@ -134,13 +140,13 @@ impl Pending {
     }
 }
 
-/// What is noted of drafts: entries that can be appended, but for their time.
+/// Converts drafts to valid entries with the provisional time `when`.
 fn entries(drafts: &[Draft], when: Time) -> Result<Vec<Entry>, Error> {
-    Ok(fitting(drafts, when)?.iter().map(|draft| draft.at(when)).collect())
+    Ok(split_to_fit(drafts, when)?.iter().map(|draft| draft.at(when)).collect())
 }
 
-/// A file that is new, locked by this process, and its name. Until it is locked, whoever settles may take it for one whose act was never
-/// begun, and remove it; then the next is tried.
+/// Creates and locks a new numbered file. Recovery may remove the empty file before it is locked,
+/// in which case the next number is tried.
 fn own_file(directory: &Path) -> Result<(File, PathBuf, String), Error> {
     let mut number = 0_u64;
     loop {
@@ -163,8 +169,8 @@ fn own_file(directory: &Path) -> Result<(File, PathBuf, String), Error> {
     }
 }
 
-/// A text that no other note has. The standard library's hasher is seeded by the system, and no two in a process are alike.
-fn unlike_others() -> String {
+/// Returns a random id. The system seeds `RandomState`, and each instance in a process differs.
+fn random_id() -> String {
     use std::hash::{BuildHasher as _, Hasher as _, RandomState};
     let random = || RandomState::new().build_hasher().finish();
     format!("{:016x}{:016x}", random(), random())

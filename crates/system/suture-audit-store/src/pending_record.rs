@@ -1,8 +1,10 @@
-//! What stands in a file of `pending/`: the lines of a note, and what they say together.
+//! The line format of a pending record.
 //!
-//! The first line says which log and which file it is, and what is known before the act begins; it is synced before that. Each further line
-//! says what has changed since the one before it, so that a note grows with what is known and not with its square. A line has its number,
-//! and one that does not follow on what was read (the power was lost, the disk was full) is passed over, until one says everything.
+//! The first line names the log and the file, and holds the initial entries. It is synced before
+//! the operation starts. Later lines hold only changes, so the file grows linearly.
+//!
+//! Lines are numbered. After a gap from a power loss or full disk, lines are skipped until one
+//! holds the complete state.
 
 use std::cmp::Ordering;
 
@@ -12,21 +14,21 @@ use suture_audit_log::{Draft, Entry, Subject, Time, Value};
 /// Version of this format.
 const VERSION: u64 = 2;
 
-/// What was noted of an act.
+/// The parsed pending record of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Noted {
     /// When it was begun.
     pub begun: Time,
-    /// When it ended; nothing if nobody has seen that.
+    /// The end time, if one was recorded.
     pub ended: Option<Time>,
-    /// What is known of it, as entries.
+    /// The last recorded entries.
     pub entries: Vec<Entry>,
-    pub(crate) mark: Mark,
+    pub(crate) mark: RecordId,
 }
 
-/// Which note it is. No two have the same `id`.
+/// The identity of a pending record. `id` is unique.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Mark {
+pub(crate) struct RecordId {
     /// Origin of the log beside which it was made.
     pub(crate) log: String,
     /// Name of its file.
@@ -34,12 +36,12 @@ pub(crate) struct Mark {
     pub(crate) id: String,
 }
 
-/// What a file of `pending/` turns out to be.
+/// The result of parsing a file in `pending/`.
 pub(crate) enum Content {
-    /// Its first line is not whole, so the act was not begun.
+    /// Its first line is not whole, so the operation was not begun.
     NotBegun,
     Noted(Noted),
-    /// It is no note; why not.
+    /// The file is not a valid record, for this reason.
     Unusable(String),
 }
 
@@ -47,7 +49,7 @@ pub(crate) enum Content {
 struct First {
     v: u64,
     #[serde(flatten)]
-    mark: Mark,
+    mark: RecordId,
     begun: Time,
     entries: Vec<Entry>,
 }
@@ -59,27 +61,27 @@ struct Later {
     line: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     ended: Option<Time>,
-    /// Entries that there are now.
+    /// The current number of entries.
     count: usize,
     changes: Vec<Change>,
 }
 
-/// What an entry is now.
+/// An update to one entry.
 #[derive(Serialize, Deserialize)]
 struct Change {
     entry: usize,
-    /// How many of the subjects that it had it still has, from the first on.
+    /// Number of leading subjects that are unchanged.
     keep: usize,
-    /// The entry, but for these.
+    /// The new entry without those subjects.
     now: Entry,
 }
 
 /// The first line.
-pub(crate) fn first_line(mark: &Mark, begun: Time, entries: Vec<Entry>) -> serde_json::Result<Vec<u8>> {
+pub(crate) fn first_line(mark: &RecordId, begun: Time, entries: Vec<Entry>) -> serde_json::Result<Vec<u8>> {
     serde_json::to_vec(&First { v: VERSION, mark: mark.clone(), begun, entries })
 }
 
-/// A later line: that what was `before`, if that is known, is `after` now.
+/// Encodes the change from `before` to `after`. Without `before`, encodes the complete state.
 pub(crate) fn later_line(
     line: u64,
     before: Option<&[Entry]>,
@@ -102,7 +104,7 @@ pub(crate) fn later_line(
 }
 
 impl Noted {
-    /// What the file `name` beside the log `origin` says.
+    /// Parses the record file `name` of the log `origin`.
     pub(crate) fn read(content: &[u8], origin: &str, name: &str) -> Content {
         let Some(end) = content.iter().rposition(|byte| *byte == b'\n') else { return Content::NotBegun };
         let mut lines = content[..end].split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
@@ -123,7 +125,7 @@ impl Noted {
         for line in lines {
             let Ok(line) = serde_json::from_slice::<Later>(line) else { continue };
             let follows = read.is_some_and(|read| line.line == read + 1);
-            read = (follows || line.is_whole()).then_some(line.line).filter(|_| noted.follow(line));
+            read = (follows || line.is_whole()).then_some(line.line).filter(|_| noted.apply(line));
         }
         match noted.entries.iter().find_map(|entry| entry.encode().err()) {
             Some(why) => Content::Unusable(format!("it says what can be no entry: {why}")),
@@ -131,8 +133,8 @@ impl Noted {
         }
     }
 
-    /// Takes in what has changed, if that can be.
-    fn follow(&mut self, line: Later) -> bool {
+    /// Applies an update. Returns `false` and changes nothing if it is inconsistent.
+    fn apply(&mut self, line: Later) -> bool {
         let mut entries = self.entries.clone();
         entries.truncate(line.count);
         for Change { entry, keep, now } in line.changes {
@@ -153,18 +155,19 @@ impl Noted {
         fits
     }
 
-    /// What is appended in its place: what is known, and that nobody was there to say it in time. In another log, whose it was.
-    pub(crate) fn late(&self, origin: &str) -> Vec<Draft> {
+    /// Returns the drafts for a late append. Adds the start, the end and, if it differs from
+    /// `origin`, the original log.
+    pub(crate) fn late_drafts(&self, origin: &str) -> Vec<Draft> {
         let end = match self.ended {
             Some(ended) => ("ended", ended.to_string()),
             None => ("end", "unseen".to_owned()),
         };
         let from = (self.mark.log != origin).then(|| ("log", self.mark.log.clone()));
-        let late = [("begun", self.begun.to_string()), end].into_iter().chain(from);
-        let late: Vec<_> = late.map(|(name, text)| (name.to_owned(), Value::Text(text))).collect();
+        let details = [("begun", self.begun.to_string()), end].into_iter().chain(from);
+        let details: Vec<_> = details.map(|(name, text)| (name.to_owned(), Value::Text(text))).collect();
         let draft = |entry: &Entry| {
             let mut draft = Draft::from(entry.clone());
-            draft.detail.extend(late.clone());
+            draft.detail.extend(details.clone());
             draft
         };
         self.entries.iter().map(draft).collect()
@@ -172,7 +175,7 @@ impl Noted {
 }
 
 impl Later {
-    /// Whether it says everything, whatever was known before.
+    /// Whether the line holds the complete state.
     fn is_whole(&self) -> bool {
         let all = self.changes.iter().enumerate().all(|(at, change)| change.entry == at && change.keep == 0);
         all && self.changes.len() == self.count
@@ -195,7 +198,7 @@ fn parse_first(line: &[u8]) -> Result<First, String> {
     if first.entries.is_empty() { Err("it says nothing".to_owned()) } else { Ok(first) }
 }
 
-/// A text that anybody may have written, for a message.
+/// Truncates, escapes and quotes untrusted text for a message.
 fn shown(text: &str) -> String {
     const CHARACTERS_MAX: usize = 80;
     format!("`{}`", text.chars().take(CHARACTERS_MAX).flat_map(char::escape_debug).collect::<String>())
@@ -207,8 +210,8 @@ mod tests {
 
     use super::*;
 
-    fn mark() -> Mark {
-        Mark { log: "example.com/log".to_owned(), name: "1".to_owned(), id: "0".to_owned() }
+    fn mark() -> RecordId {
+        RecordId { log: "example.com/log".to_owned(), name: "1".to_owned(), id: "0".to_owned() }
     }
 
     fn entry(subjects: usize) -> Entry {
@@ -222,7 +225,7 @@ mod tests {
         draft.at(Time::from_unix_ms(0).unwrap())
     }
 
-    /// Every state of an act, as lines.
+    /// Every state of an operation, as lines.
     fn lines(states: &[Vec<Entry>]) -> Vec<Vec<u8>> {
         let mut lines = vec![first_line(&mark(), Time::from_unix_ms(0).unwrap(), states[0].clone()).unwrap()];
         for (number, pair) in (1..).zip(states.windows(2)) {
@@ -249,16 +252,16 @@ mod tests {
     }
 
     #[test]
-    fn lines_say_together_what_is_known() {
+    fn updates_add_up_to_the_last_state() {
         let (states, lines) = (states(), lines(&states()));
         for count in 1..=states.len() {
             assert_eq!(read(&lines[..count]), states[count - 1], "{count}");
         }
     }
 
-    /// What follows on a line that was lost is passed over until everything is said again.
+    /// Lines after a lost one are skipped until one holds the complete state.
     #[test]
-    fn a_lost_line_takes_none_of_what_was_known() {
+    fn a_lost_line_keeps_the_earlier_state() {
         let (states, mut lines) = (states(), lines(&states()));
         lines[2] = b"\0\0\0\0".to_vec();
         assert_eq!(read(&lines[..5]), states[1]);
@@ -268,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_note_grows_with_what_is_known() {
+    fn a_record_grows_linearly() {
         let states: Vec<Vec<Entry>> = (0..=256).map(|count| vec![entry(count)]).collect();
         let lines = lines(&states);
         assert!(lines.iter().all(|line| line.len() < 400));

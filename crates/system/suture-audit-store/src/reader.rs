@@ -10,7 +10,8 @@ use crate::error::Error;
 use crate::history::History;
 use crate::layout::{Layout, read_up_to};
 
-/// A log at its newest checkpoint when it was opened. The checkpoint and everything else is read, not verified.
+/// A log at its newest checkpoint when it was opened. The checkpoint and everything else is read,
+/// not verified.
 #[derive(Debug, Clone)]
 pub struct Reader {
     layout: Layout,
@@ -38,7 +39,7 @@ impl Reader {
         &self.checkpoint
     }
 
-    /// Entries.
+    /// Returns the number of entries.
     pub fn size(&self) -> u64 {
         self.checkpoint.checkpoint().size
     }
@@ -96,8 +97,8 @@ impl Reader {
         Ok(entries.map_err(damaged)?.into_iter().map(<[u8]>::to_vec).collect())
     }
 
-    /// Content of a file of the log. A partial tile may have become full since the checkpoint; then what the checkpoint
-    /// speaks of is the beginning of the full one.
+    /// Reads a tile or bundle. If a partial tile has since become full, returns the matching prefix
+    /// of the full one.
     pub(crate) fn content(&self, tile: &Tile) -> Result<Vec<u8>, Error> {
         let limit = if tile.shelf == Shelf::Entries { BUNDLE_BYTES_MAX } else { TILE_BYTES_MAX };
         let path = self.layout.tile(tile);
@@ -143,7 +144,8 @@ pub struct TileNodes<'r> {
     tiles: Vec<(Tile, Vec<u8>)>,
 }
 
-/// Tiles that are kept: a proof goes through at most eight on its way, and as many on the right edge.
+/// Tiles that are kept: a proof goes through at most eight on its way, and as many on the right
+/// edge.
 const TILES_KEPT: usize = 16;
 
 impl TileNodes<'_> {

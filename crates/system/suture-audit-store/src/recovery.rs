@@ -1,6 +1,6 @@
-//! What a killed writer has left: files of a size that the log never had, and files that nobody needs any more.
+//! Removes the leftovers of a killed writer: uncommitted tiles and obsolete partial tiles.
 //!
-//! Names of files follow from sizes, and a batch is limited, so it is known where to look.
+//! File names follow from the log size and batches are bounded, so only a few paths need checking.
 
 use std::fs;
 use std::io;
@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 
 use suture_audit_log::tile::{self, Shelf, Tile, WIDTH};
 
+use crate::batch::BATCH_ENTRIES_MAX;
 use crate::disk;
 use crate::error::Error;
 use crate::layout::Layout;
-use crate::log::BATCH_ENTRIES_MAX;
 
-/// Most files of one shelf that a batch begins or ends.
+/// Maximum number of files of one shelf that a batch begins or ends.
 const FILES_MAX: u64 = BATCH_ENTRIES_MAX as u64 / WIDTH + 1;
 
 /// Removes everything that is not of the log with `size` entries.
@@ -45,13 +45,14 @@ fn clean_shelf(layout: &Layout, shelf: Shelf, count: u64) -> Result<(), Error> {
     Ok(())
 }
 
-/// Removes the partial versions of a tile that is full now. Nothing depends on it: what stays is found when the log is
-/// opened the next time.
+/// Removes the partial versions of a full tile. Errors are ignored, because opening the log
+/// retries.
 pub(crate) fn forget_partials(layout: &Layout, tile: &Tile) {
     let _ = remove_partials(&layout.partials(tile), |_| false);
 }
 
-/// Removes the files of a directory of partial tiles whose width is not to be kept, and the directory if it is empty then.
+/// Removes the files of a directory of partial tiles whose width is not to be kept, and the
+/// directory if it is empty then.
 fn remove_partials(directory: &Path, keep: impl Fn(u64) -> bool) -> Result<(), Error> {
     let failed = |source| Error::Io { what: "read", path: directory.to_owned(), source };
     let entries = match fs::read_dir(directory) {

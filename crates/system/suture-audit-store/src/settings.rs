@@ -1,4 +1,4 @@
-//! `log.toml`: which log a directory holds, for whoever appends to it, and between which others it stands.
+//! `log.toml`: the key of a log, its predecessor and its successor.
 
 use std::path::{Path, PathBuf};
 
@@ -11,15 +11,16 @@ use crate::layout::{Layout, read_up_to};
 
 /// Longest settings, in bytes.
 const SETTINGS_BYTES_MAX: usize = 64 << 10;
-/// Most logs, one following the other, that are looked into for what is pending.
+/// Maximum number of predecessor logs searched for pending records.
 const PREDECESSORS_MAX: usize = 16;
 
-/// What stands in `log.toml`.
+/// The contents of `log.toml`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     /// The log's public key, named after its origin.
     pub vkey: VerifierKey,
-    /// Where the private half is, if that is known: a file, or `agent:` and the name of an agent's key.
+    /// Where the private half is, if that is known: a file, or `agent:` and the name of an agent's
+    /// key.
     pub key_file: Option<PathBuf>,
     /// The directory of the log that this one follows: what is pending there is added here.
     pub predecessor: Option<PathBuf>,
@@ -27,9 +28,9 @@ pub struct Settings {
     pub successor: Option<String>,
 }
 
-/// A log that may have something pending.
+/// The directory and origin of a log that may have pending records.
 #[derive(Debug, Clone)]
-pub(crate) struct Place {
+pub(crate) struct LogLocation {
     pub(crate) layout: Layout,
     pub(crate) origin: String,
 }
@@ -47,7 +48,7 @@ struct Text {
 }
 
 impl Settings {
-    /// Those of a log that stands alone.
+    /// Returns settings without a predecessor or successor.
     pub fn new(vkey: VerifierKey, key_file: Option<PathBuf>) -> Self {
         Self { vkey, key_file, predecessor: None, successor: None }
     }
@@ -74,7 +75,7 @@ impl Settings {
         Ok(Self { vkey, key_file: text.key_file, predecessor: text.predecessor, successor: text.successor })
     }
 
-    /// Replaces those that are there in one instant. Only where the directory is synced after it they stay.
+    /// Replaces `log.toml` atomically. The caller must sync the directory for durability.
     pub(crate) fn write_to(&self, layout: &Layout) -> Result<(), Error> {
         let Self { vkey, key_file, predecessor, successor } = self.clone();
         let text = Text { vkey: vkey.to_string(), key_file, predecessor, successor };
@@ -87,13 +88,13 @@ impl Settings {
     }
 
     /// The logs that this one follows, newest first, as far as they are still where they were.
-    pub(crate) fn predecessors(&self) -> Vec<Place> {
+    pub(crate) fn predecessors(&self) -> Vec<LogLocation> {
         let mut found = Vec::new();
         let mut next = self.predecessor.clone();
         while let Some(directory) = next.filter(|_| found.len() < PREDECESSORS_MAX) {
             let layout = Layout::new(&directory);
             let Ok(settings) = Self::read_from(&layout) else { break };
-            found.push(Place { layout, origin: settings.vkey.name().to_owned() });
+            found.push(LogLocation { layout, origin: settings.vkey.name().to_owned() });
             next = settings.predecessor;
         }
         found

@@ -1,4 +1,4 @@
-//! Cosignatures come from elsewhere, and nobody needs the log's private key to put them where they belong.
+//! Stores witness cosignatures, without needing the log's private key.
 
 use std::path::Path;
 
@@ -10,11 +10,11 @@ use crate::log::{LOCK_WAIT_MAX, lock, publish};
 use crate::reader::read_checkpoint;
 use crate::settings::Settings;
 
-/// Adds the signatures under `signed` to those under the newest checkpoint of the log in `directory`, if it is the same
-/// one, and gives that. Whether they are worth anything is for [`suture_audit_log::Policy::judge_signatures`].
+/// Merges the signatures of `signed` into the identical newest checkpoint in `directory`, and
+/// returns the result. Verify them with [`suture_audit_log::Policy::judge_signatures`].
 ///
 /// # Errors
-/// The log has gone on, is busy, or can't be written.
+/// The log has a different checkpoint by now, is busy, or cannot be written.
 pub fn add_signatures(directory: &Path, signed: &SignedCheckpoint) -> Result<SignedCheckpoint, Error> {
     let layout = Layout::new(directory);
     let key = Settings::read_from(&layout)?.vkey;
@@ -25,7 +25,7 @@ pub fn add_signatures(directory: &Path, signed: &SignedCheckpoint) -> Result<Sig
     if !newest.add_signatures_of(signed) {
         return Err(Error::GoneOn { signed: signed.checkpoint().size, size });
     }
-    // What is read again must be what is written: a note has room for so many signatures and no more.
+    // Check that the result still parses, because a note limits its number of signatures.
     let is_readable = SignedCheckpoint::parse(newest.to_string().as_bytes()).is_ok_and(|read| read == newest);
     if !is_readable || !newest.is_signed_by(&key) {
         let what = "would not be a checkpoint of the log any more".to_owned();

@@ -1,14 +1,14 @@
-//! Waiting for a lock, in order and not for ever.
+//! Fair file locking with a timeout.
 //!
-//! Whoever waits stands in the kernel's queue, which lets those who came first go first: asking again and again instead, the unlucky one
-//! among many is never served. The queue knows no limit, so a thread stands in it.
+//! A blocking `flock` queues in the kernel in arrival order, whereas polling can starve a waiter.
+//! It has no timeout, so a separate thread makes the call.
 
 use std::fs::{File, TryLockError};
 use std::io;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
-/// Locks `file` (flock) for nobody else, waiting for at most `limit`; nothing if somebody has it still then.
+/// Takes an exclusive `flock` on `file`. Returns `None` if `limit` expires first.
 ///
 /// # Errors
 /// It can't be locked.

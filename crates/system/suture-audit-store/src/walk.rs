@@ -1,5 +1,4 @@
-//! A log from its first entry to its last, with its checkpoints where they belong: what an export holds and what an
-//! auditor looks at.
+//! Iterates over the entries and checkpoints of a log in order, for exports and audits.
 
 use std::collections::VecDeque;
 
@@ -35,7 +34,7 @@ impl<'r> Walk<'r> {
         Ok(Self { reader, history, replaced, at: 0, bundle: VecDeque::new(), is_done: false })
     }
 
-    /// The next record; `None` behind the newest checkpoint.
+    /// The next record; `None` after the newest checkpoint.
     ///
     /// # Errors
     /// Something can't be read.
@@ -72,13 +71,13 @@ impl<'r> Walk<'r> {
     }
 }
 
-/// Why a log on disk is not believed.
+/// Why a log on disk is not trusted.
 #[derive(Debug, ThisError)]
 pub enum AuditError {
     /// It can't be read.
     #[error(transparent)]
     Unreadable(#[from] Error),
-    /// It is not what its keys vouch for.
+    /// The audit found an inconsistency.
     #[error(transparent)]
     Found(#[from] Finding),
 }
@@ -86,9 +85,9 @@ pub enum AuditError {
 /// Audits a log on disk: its entries, its checkpoints and every hash in its tiles.
 ///
 /// # Errors
-/// What is wrong.
+/// The log is unreadable or fails the audit.
 pub fn audit(reader: &Reader, policy: &Policy, kept: Vec<SignedCheckpoint>) -> Result<Verdict, AuditError> {
-    // Nothing that the checkpoint speaks of is looked for before it is known to be the log's.
+    // Authenticate the checkpoint before reading the files that it implies.
     policy.judge_signatures(reader.checkpoint()).map_err(Finding::from)?;
     let mut auditor = Auditor::new(policy, kept)?;
     let mut walk = Walk::new(reader)?;

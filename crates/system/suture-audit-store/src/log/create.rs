@@ -1,4 +1,4 @@
-//! How a log begins, and how it ends: with its first entries, or with another that follows it.
+//! Creates a log, and closes one in favour of a successor.
 
 use std::fs::File;
 use std::path::Path;
@@ -21,7 +21,8 @@ pub struct Predecessor {
 }
 
 impl Log {
-    /// Makes an empty log in `directory`, which may be there. What a killed attempt has left is no hindrance.
+    /// Creates an empty log in `directory`, which may exist. Tolerates the leftovers of a killed
+    /// attempt.
     ///
     /// # Errors
     /// There is a log already, or it can't be written.
@@ -37,8 +38,10 @@ impl Log {
         Ok(log)
     }
 
-    /// Makes a log that has entries from its first moment on, so that no other can be the first. They are asked for when everything else is
-    /// ready. An empty log of the same key is finished.
+    /// Creates a log together with its first entries, so that no other writer can precede them.
+    ///
+    /// `first` is called once everything else is ready. An existing empty log with the same key is
+    /// reused.
     ///
     /// # Errors
     /// There is a log already, or it can't be written.
@@ -54,7 +57,7 @@ impl Log {
         Ok(log)
     }
 
-    /// An empty log, whose checkpoint has yet to be published, unless it is there.
+    /// Prepares an empty log. Also returns whether its checkpoint is already published.
     fn prepare<S: Signer + ?Sized>(
         directory: &Path,
         settings: &Settings,
@@ -94,7 +97,7 @@ impl Log {
 }
 
 impl Predecessor {
-    /// Keeps others from appending to the log in `directory`, and settles what its last writer has left half done.
+    /// Locks the log in `directory` and cleans up after its last writer.
     ///
     /// # Errors
     /// There is no log, it is busy, or its checkpoint is not signed with its key.
@@ -113,7 +116,7 @@ impl Predecessor {
         &self.checkpoint
     }
 
-    /// From here on the log takes no entry, for good: `successor` follows it.
+    /// Permanently closes the log and records its `successor`.
     ///
     /// # Errors
     /// Another follows it already, or it can't be written.

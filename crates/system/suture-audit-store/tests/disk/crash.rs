@@ -1,5 +1,7 @@
-//! The writer ends at every operation on the file system in turn: behind it, in the middle of a write, or with an error.
-//! What it had acknowledged is in the log, nothing else but a whole batch is, and the log goes on.
+//! Injects a fault at each file system operation: a kill after it, a kill during a write, or an
+//! error.
+//!
+//! Acknowledged entries must survive, batches must be atomic, and the log must stay usable.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -11,10 +13,10 @@ use crate::support::{Key, append, check_files, check_whole};
 
 /// Says where a child is to write its log.
 const CHILD_VARIABLE: &str = "SUTURE_TILES_CHILD";
-/// Over the edges of tiles, and within.
+/// Batch sizes that end within and across tile boundaries.
 const BATCHES: [u64; 7] = [1, 3, 250, 1, 1, 300, 2];
 
-/// Not a test of its own: the writer that the others end. Says `acknowledged SIZE` after each batch.
+/// The writer process that the other tests kill. Prints `acknowledged SIZE` after each batch.
 #[test]
 fn child() {
     let Some(directory) = std::env::var_os(CHILD_VARIABLE) else { return };
@@ -109,7 +111,7 @@ fn killed_within_any_write_nothing_is_half_there() {
     end_at_each("kill-within", 25);
 }
 
-/// A full disk is told, and the log goes on when it is opened again.
+/// A full disk is reported, and the log works again after reopening.
 #[test]
 fn an_operation_that_fails_loses_nothing() {
     for number in 1.. {
@@ -118,7 +120,7 @@ fn an_operation_that_fails_loses_nothing() {
         let output = run(here.path(), &what);
         assert!(output.status.success(), "{what}: {}", String::from_utf8_lossy(&output.stderr));
         let size = number_after(&output, "acknowledged").unwrap();
-        // What could not be removed is removed by the next one who opens the log.
+        // Opening the log removes the leftovers.
         drop(open_or_create(here.path()));
         check_whole(here.path(), size);
         if number_after(&output, "operations").unwrap() < number {

@@ -1,4 +1,4 @@
-//! Batches of all sizes, over all edges.
+//! Batches of many sizes across tile boundaries.
 
 use suture_audit_log::{ExportRecord, TimeError, verify};
 use suture_audit_store::{BATCH_ENTRIES_MAX, Error, Log, Reader, Settings, Walk};
@@ -15,7 +15,7 @@ fn a_log_grows_over_every_edge() {
         append(&mut log, count).unwrap();
         size += count;
         check_whole(here.path(), size);
-        // What is in memory is what is on the disk.
+        // The state on disk matches the state in memory.
         drop(log);
         log = Log::open(here.path(), &Key::new()).unwrap();
         assert_eq!(log.size(), size);
@@ -45,7 +45,7 @@ fn a_log_with_three_levels_of_tiles() {
     }
 }
 
-/// Whoever has opened the log at one size reads on at that size while it grows.
+/// Anyone who has opened the log at one size reads on at that size while it grows.
 #[test]
 fn a_reader_is_not_disturbed() {
     let here = tempfile::tempdir().unwrap();

@@ -2,7 +2,7 @@
 
 mod crash;
 mod growth;
-mod left;
+mod orphaned;
 mod pending;
 mod second_opinion;
 mod support;

@@ -1,5 +1,5 @@
-//! A process that acts ends at every operation on the file system in turn. Whatever it has done is told by the log once, after whoever acts
-//! next has settled what it has left.
+//! Kills a process at each file system operation. After recovery, the log has each of its effects
+//! exactly once.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,11 +11,11 @@ use suture_audit_store::{Log, Pending, Reader, Settled, Waiting, Walk, cut_short
 
 use crate::support::{BEGIN_MS, Key, create, draft, policy, time};
 
-/// Says where a child is to act.
+/// Gives the child process its directory.
 const CHILD_VARIABLE: &str = "SUTURE_TILES_ACTOR";
 const ACTS: u32 = 3;
 
-/// Not a test of its own: the process that the others end. What it does is a file `effects/NUMBER`, NUMBER being its own.
+/// The process that the other tests kill. Its effect is to create the file `effects/NUMBER`.
 #[test]
 fn child() {
     let Some(here) = std::env::var_os(CHILD_VARIABLE) else { return };
@@ -34,7 +34,7 @@ fn open(here: &Path) -> Log {
     Log::open(&here.join("log"), &Key::new()).unwrap()
 }
 
-/// As the program begins an act.
+/// As the program begins an operation.
 fn begin(here: &Path, number: u64) -> Pending {
     let mut log = open(here);
     log.settle(time(BEGIN_MS), &Key::new()).unwrap();
@@ -59,7 +59,7 @@ fn place() -> tempfile::TempDir {
     here
 }
 
-/// The entries of a log that is whole, by the numbers of their acts.
+/// The entries of a log that is whole, by the numbers of their operations.
 fn entries(here: &Path) -> BTreeMap<u64, Vec<Entry>> {
     let reader = Reader::open(&here.join("log")).unwrap();
     suture_audit_store::audit(&reader, &policy(), Vec::new()).unwrap();
@@ -75,7 +75,7 @@ fn entries(here: &Path) -> BTreeMap<u64, Vec<Entry>> {
     found
 }
 
-/// Settles, and checks that each effect is told once; gives the entries.
+/// Recovers, checks that each effect is logged once, and returns the entries.
 fn check(here: &Path, what: &str) -> BTreeMap<u64, Vec<Entry>> {
     open(here).settle(time(BEGIN_MS), &Key::new()).unwrap();
     let entries = entries(here);
@@ -119,7 +119,7 @@ fn killed_within_any_write_every_act_is_told_once() {
 
 /// A full disk: what could not be recorded is recorded later, as it ended.
 #[test]
-fn an_act_whose_append_fails_is_told_later_as_it_ended() {
+fn a_failed_append_is_recovered_with_its_outcome() {
     for number in 1.. {
         let here = place();
         let what = format!("fail:{number}");
@@ -138,7 +138,7 @@ fn an_act_whose_append_fails_is_told_later_as_it_ended() {
 }
 
 #[test]
-fn an_act_that_goes_on_is_left_alone() {
+fn a_running_operation_is_left_alone() {
     let here = place();
     let log = here.path().join("log");
     let begun = begin(here.path(), 1);
@@ -155,9 +155,9 @@ fn an_act_that_goes_on_is_left_alone() {
     assert_eq!(entry.detail["end"], Value::Text("unseen".to_owned()));
 }
 
-/// What a machine that lost its power leaves at the end of a file is passed over.
+/// A tail torn by a power loss is skipped.
 #[test]
-fn what_is_torn_is_passed_over() {
+fn a_torn_line_is_skipped() {
     let here = place();
     drop(begin(here.path(), 1));
     let path = here.path().join("log/pending/1");
@@ -171,7 +171,7 @@ fn what_is_torn_is_passed_over() {
 
 /// The clock is looked at before anything is noted.
 #[test]
-fn what_the_clock_would_keep_out_is_not_begun() {
+fn a_backdated_operation_cannot_begin() {
     let here = place();
     open(here.path()).append(time(BEGIN_MS), &[draft(1)], &Key::new()).unwrap();
     let log = open(here.path());

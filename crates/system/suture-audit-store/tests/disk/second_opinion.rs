@@ -1,5 +1,5 @@
-//! Other people's crates read what we write: `signed_note` the checkpoint, `tlog_tiles` the tiles, which it
-//! authenticates against the root before it makes proofs of them.
+//! Other people's crates read what we write: `signed_note` the checkpoint, `tlog_tiles` the tiles,
+//! which it authenticates against the root before it makes proofs of them.
 
 use std::path::PathBuf;
 

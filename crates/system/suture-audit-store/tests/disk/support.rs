@@ -1,4 +1,4 @@
-//! A key, acts by number, and logs in directories of their own.
+//! A key, operations by number, and logs in directories of their own.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -49,7 +49,7 @@ pub(crate) fn policy() -> Policy {
     Policy::of_log(vkey())
 }
 
-/// The act with this number: entry `number` of every log here.
+/// The operation with this number: entry `number` of every log here.
 pub(crate) fn draft(number: u64) -> Draft {
     Draft {
         act: "process.apply".to_owned(),
@@ -69,14 +69,15 @@ pub(crate) fn create(directory: &Path) -> Log {
     Log::create(directory, &settings, &Key::new()).unwrap()
 }
 
-/// Adds the next `count` acts as one batch.
+/// Adds the next `count` operations as one batch.
 pub(crate) fn append(log: &mut Log, count: u64) -> Result<(), suture_audit_store::Error> {
     let size = log.size();
     let drafts: Vec<Draft> = (size..size + count).map(draft).collect();
     log.append(time(BEGIN_MS + size as i64), &drafts, &Key::new()).map(drop)
 }
 
-/// Audits the log, and checks that its entries are the acts in order, and that no file is there that does not belong.
+/// Audits the log, and checks that its entries are the operations in order, and that no file is
+/// there that does not belong.
 pub(crate) fn check_whole(directory: &Path, size: u64) {
     let reader = Reader::open(directory).unwrap();
     assert_eq!(reader.size(), size);
@@ -108,7 +109,8 @@ pub(crate) fn files(directory: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The files are those of the log's size, and partial ones of earlier sizes where there is no full one yet.
+/// The files are those of the log's size, and partial ones of earlier sizes where there is no full
+/// one yet.
 pub(crate) fn check_files(directory: &Path, size: u64) {
     let expected: Vec<String> =
         suture_audit_log::tile::grown(0, size).iter().map(suture_audit_log::tile::Tile::path).collect();

@@ -36,7 +36,7 @@ fn an_entry_in_a_bundle() {
     let at = text.windows(3).position(|window| window == b"Ada").unwrap();
     change(&bundle, at);
     assert_eq!(said(here.path()), "entry 256 was changed: it is not the one whose hash is in the log");
-    // The writer sees to the end of the log alone, so that opening it costs nothing; it is the auditor who looks at all.
+    // The writer checks only the right edge, to keep opening cheap. The auditor checks everything.
     assert_eq!(Log::open(here.path(), &Key::new()).unwrap().size(), SIZE);
 }
 
@@ -53,7 +53,7 @@ fn a_hash_in_a_tile() {
     let found = suture_audit_store::audit(&reader, &policy(), Vec::new()).unwrap_err();
     let AuditError::Found(finding) = found else { panic!("{found}") };
     assert_eq!((finding.code(), finding.entries()), ("wrong-tile", Some((256, 511))), "{finding}");
-    // Whoever would append to that refuses: the root is not the one that was signed.
+    // The writer refuses to open it, because the root differs from the signed one.
     assert!(Log::open(here.path(), &Key::new()).is_err());
 }
 
@@ -88,7 +88,8 @@ fn a_checkpoint_of_somebody_else() {
     assert!(Log::open(here.path(), &Key::new()).is_err());
 }
 
-/// Half a record at the end of the history is what a killed writer leaves; in the middle it is damage.
+/// Half a record at the end of the history is what a killed writer leaves; in the middle it is
+/// damage.
 #[test]
 fn a_history_that_is_torn() {
     let here = tempfile::tempdir().unwrap();

@@ -44,7 +44,7 @@ fn acts_of_many_threads_are_all_in_the_log_once() {
     assert_eq!(numbers.len() as u64, THREADS * ACTS_EACH);
 }
 
-/// A key that says when it is asked, and signs when it is let.
+/// A signer that signals each call and blocks until released.
 struct Gate {
     key: Key,
     asked: Sender<()>,
@@ -67,7 +67,7 @@ impl Signer for Gate {
     }
 }
 
-/// Whoever comes while a batch is written is in the next one, all together.
+/// Entries that arrive during a write share the next batch.
 #[test]
 fn those_who_wait_share_a_batch() {
     let here = tempfile::tempdir().unwrap();
@@ -94,7 +94,7 @@ fn those_who_wait_share_a_batch() {
     assert_eq!(sizes, [0, 1, THREADS]);
 }
 
-/// One bad act does not spoil those that wait with it.
+/// One bad operation does not spoil those that wait with it.
 #[test]
 fn a_bad_act_is_refused_alone() {
     let here = tempfile::tempdir().unwrap();
@@ -126,7 +126,7 @@ fn a_second_writer_waits() {
     assert_eq!(Reader::open(here.path()).unwrap().size(), 8);
 }
 
-/// Whoever has waited long enough goes away, and leaves the lock to others.
+/// A waiter that times out leaves the lock to others.
 #[test]
 fn a_lock_is_not_waited_for_for_ever() {
     let here = tempfile::NamedTempFile::new().unwrap();

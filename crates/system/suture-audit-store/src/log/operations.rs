@@ -1,46 +1,50 @@
-//! Acts that go on while nobody has the log open: noted when they begin, added when they have ended, by whoever is there then.
+//! Records operations that run without holding the log open.
+//!
+//! A pending record is written at the start. The same process, or a later writer, appends the
+//! entries after the end.
 
 use suture_audit_log::{Draft, Signer, Time};
 
-use super::{Appended, BATCH_ENTRIES_MAX, Log};
-use crate::batch;
+use super::{Appended, Log};
+use crate::batch::{self, BATCH_ENTRIES_MAX};
 use crate::error::Error;
-use crate::fit::fitting;
-use crate::orphaned::{self, Found, Held, Unusable};
+use crate::fit::split_to_fit;
+use crate::orphaned::{self, Found, LockedRecord, Unusable};
 use crate::pending::Pending;
-use crate::pending_record::Mark;
+use crate::pending_record::RecordId;
 
-/// What was done about acts whose processes are gone.
+/// The result of recovering the pending records of exited processes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Settled {
     /// How many were added.
     pub count: usize,
-    /// What may be one, and can't be added. It was left as it is.
+    /// Files that could not be appended. They are left in place.
     pub unusable: Vec<Unusable>,
 }
 
-/// Entries that take the place of notes, in one batch.
+/// A batch of entries that replace pending records.
 #[derive(Default)]
 struct Batch {
     drafts: Vec<Draft>,
-    held: Vec<Held>,
-    marks: Vec<Mark>,
+    held: Vec<LockedRecord>,
+    marks: Vec<RecordId>,
 }
 
 impl Log {
-    /// Notes that an act is begun, of which `drafts` is what is known. It is on the disk when this succeeds.
+    /// Durably records the start of an operation. `drafts` describes it as far as known.
     ///
     /// # Errors
-    /// The clock has been set back, the act can't be an entry, or it can't be written: it must not be begun then.
+    /// The clock went back, a draft is invalid, or the write failed. The caller must not start the
+    /// operation then.
     pub fn begin(&self, now: Time, drafts: &[Draft]) -> Result<Pending, Error> {
         self.takes(now)?;
         Pending::begin_in(&self.layout, self.key.name(), now, drafts)
     }
 
-    /// Adds the entries of an act that has ended by `now`.
+    /// Adds the entries of an operation that has ended by `now`.
     ///
     /// # Errors
-    /// As with [`Self::append`]. What was noted of the act stays then, for [`Self::settle`].
+    /// As for [`Self::append`]. The pending record then remains for [`Self::settle`].
     pub fn finish<S: Signer + ?Sized>(
         &mut self,
         now: Time,
@@ -48,23 +52,25 @@ impl Log {
         signer: &S,
         pending: &Pending,
     ) -> Result<Appended, Error> {
-        let drafts = fitting(drafts, now)?;
+        let drafts = split_to_fit(drafts, now)?;
         let appended = self.append_for(now, &drafts, signer, vec![pending.mark().clone()])?;
-        // If it can't be removed, the next one who opens the log sees that it is to be.
+        // If removal fails, the next writer removes the record on opening the log.
         let _ = pending.remove();
         Ok(appended)
     }
 
-    /// Adds what was noted of acts whose processes are gone, here and beside the logs that this one follows, as few batches.
+    /// Appends the orphaned pending records of this log and its predecessors, in as few batches as
+    /// possible.
     ///
     /// # Errors
-    /// As with [`Self::append`], or `pending/` can't be read. What has not been added stays noted.
+    /// As for [`Self::append`], or `pending/` cannot be read. Records that were not appended
+    /// remain.
     pub fn settle<S: Signer + ?Sized>(&mut self, now: Time, signer: &S) -> Result<Settled, Error> {
         let mut settled = Settled::default();
         let mut batch = Batch::default();
-        for found in orphaned::look(&self.place(), &self.predecessors)? {
+        for found in orphaned::scan(&self.location(), &self.predecessors)? {
             let (held, noted) = match found {
-                Found::Act(held, noted) => (held, noted),
+                Found::Operation(held, noted) => (held, noted),
                 Found::NotBegun(held) => {
                     held.remove()?;
                     continue;
@@ -74,7 +80,7 @@ impl Log {
                     continue;
                 }
             };
-            let drafts = match fitting(&noted.late(self.key.name()), now) {
+            let drafts = match split_to_fit(&noted.late_drafts(self.key.name()), now) {
                 Ok(drafts) if drafts.len() <= BATCH_ENTRIES_MAX => drafts,
                 Ok(drafts) => {
                     settled.unusable.push(held.unusable(Error::BatchTooLarge(drafts.len())));
@@ -96,7 +102,7 @@ impl Log {
         Ok(settled)
     }
 
-    /// How many notes there were.
+    /// Appends a batch, removes its pending records and returns their number.
     fn add<S: Signer + ?Sized>(&mut self, now: Time, signer: &S, batch: Batch) -> Result<usize, Error> {
         if batch.marks.is_empty() {
             return Ok(0);
@@ -108,13 +114,13 @@ impl Log {
         Ok(batch.held.len())
     }
 
-    /// Adds a batch that takes the place of notes.
+    /// Announces and appends a batch that replaces pending records.
     fn append_for<S: Signer + ?Sized>(
         &mut self,
         now: Time,
         drafts: &[Draft],
         signer: &S,
-        marks: Vec<Mark>,
+        marks: Vec<RecordId>,
     ) -> Result<Appended, Error> {
         self.takes(now)?;
         if self.is_poisoned {
@@ -122,7 +128,7 @@ impl Log {
         }
         let announced = batch::announce(&self.layout, self.size(), marks);
         let appended = announced.and_then(|()| self.append(now, drafts, signer));
-        // What was announced and has not come to be is taken back by whoever opens the log again.
+        // Force a reopen, which cancels the announcement of an uncommitted batch.
         self.is_poisoned |= appended.is_err();
         appended
     }

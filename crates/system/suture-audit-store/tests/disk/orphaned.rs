@@ -1,4 +1,4 @@
-//! What is left in `pending/`: notes become entries, once and as few batches; what is no note stops nothing, is kept, and is told.
+//! Orphaned records become entries exactly once. Other files in `pending/` are kept and reported.
 
 use std::ffi::CString;
 use std::fs;
@@ -35,8 +35,9 @@ fn entries(directory: &Path) -> Vec<Entry> {
     (0..reader.size()).map(|index| reader.entry(index).unwrap()).collect()
 }
 
-/// Makes something in a `pending/`, beside which a good note stays; checks that only this is added, and gives what is said of the other.
-fn told_of(make: impl FnOnce(&Path)) -> String {
+/// Creates a bad file beside a valid record. Checks that only the record is appended, and returns
+/// the report on the file.
+fn report_for(make: impl FnOnce(&Path)) -> String {
     let here = place();
     drop(begin(here.path(), 7));
     let pending = here.path().join("pending");
@@ -55,7 +56,7 @@ fn told_of(make: impl FnOnce(&Path)) -> String {
     let entries = entries(here.path());
     assert_eq!((entries.len(), &entries[1].detail["number"]), (2, &Value::Number(7)));
     assert_eq!(names(), before[1..], "it is kept");
-    // The next act can begin, and the same is said again.
+    // The next operation can begin, and the same is said again.
     let begun = begin(here.path(), 8);
     open(here.path()).finish(time(BEGIN_MS), &[draft(8)], &Key::new(), &begun).unwrap();
     let again = open(here.path()).settle(time(BEGIN_MS), &Key::new()).unwrap();
@@ -64,22 +65,22 @@ fn told_of(make: impl FnOnce(&Path)) -> String {
 }
 
 #[test]
-fn what_is_no_note_is_kept_and_told() {
-    let directory = told_of(|pending| fs::create_dir(pending.join("2")).unwrap());
+fn invalid_files_are_kept_and_reported() {
+    let directory = report_for(|pending| fs::create_dir(pending.join("2")).unwrap());
     assert_eq!(directory, "it is no regular file");
-    // Whoever opens it as an ordinary file waits for a writer.
-    let fifo = told_of(|pending| {
+    // A blocking open of a FIFO would wait for a writer.
+    let fifo = report_for(|pending| {
         let path = CString::new(pending.join("2").as_os_str().as_bytes()).unwrap();
         nix::unistd::mkfifo(path.as_c_str(), nix::sys::stat::Mode::S_IRWXU).unwrap();
     });
     assert_eq!(fifo, "it is no regular file");
-    let stray = told_of(|pending| fs::write(pending.join("notes.txt"), "do not delete").unwrap());
+    let stray = report_for(|pending| fs::write(pending.join("notes.txt"), "do not delete").unwrap());
     assert_eq!(stray, "its name is no number");
-    let text = told_of(|pending| fs::write(pending.join("2"), "a text\n").unwrap());
+    let text = report_for(|pending| fs::write(pending.join("2"), "a text\n").unwrap());
     assert_eq!(text, "it does not begin like a note");
     let edited = |from: &str, to: &str| {
         let (from, to) = (from.to_owned(), to.to_owned());
-        told_of(move |pending| {
+        report_for(move |pending| {
             drop(begin(pending.parent().unwrap(), 9));
             let note = fs::read_to_string(pending.join("2")).unwrap();
             assert!(note.contains(&from), "{note}");
@@ -93,7 +94,7 @@ fn what_is_no_note_is_kept_and_told() {
         edited("\"log\":\"example.com/audit\"", "\"log\":\"example.com/other\""),
         "it was made as note `2` of the log `example.com/other`"
     );
-    let copied = told_of(|pending| {
+    let copied = report_for(|pending| {
         drop(begin(pending.parent().unwrap(), 9));
         fs::rename(pending.join("2"), pending.join("3")).unwrap();
     });
@@ -136,7 +137,8 @@ impl Signer for Gone {
     }
 }
 
-/// Two acts that are alike in everything, also in their times and in the numbers that their entries would have.
+/// Two operations that are alike in everything, also in their times and in the numbers that their
+/// entries would have.
 #[test]
 fn acts_that_are_alike_are_not_taken_for_each_other() {
     let here = place();
@@ -168,9 +170,9 @@ fn a_note_is_not_removed_for_another_of_the_same_name() {
     assert_eq!(numbers, [0, 1, 2].map(Value::Number));
 }
 
-/// As many things as an entry has room for, until it is told late.
+/// The subjects fill one entry, so the details of a late append overflow it.
 #[test]
-fn what_one_entry_can_not_hold_is_told_by_several() {
+fn an_oversized_operation_is_split() {
     let here = place();
     let id = |number: u64| Subject::id("file", format!("{number:0>480}"));
     let mut large = Draft { subjects: (0..128).map(id).collect(), ..draft(7) };
@@ -186,12 +188,12 @@ fn what_one_entry_can_not_hold_is_told_by_several() {
 }
 
 #[test]
-fn what_can_be_no_entry_is_not_begun() {
+fn an_invalid_draft_cannot_begin() {
     let here = place();
     let bad = Draft { act: "No Act".to_owned(), ..draft(1) };
     open(here.path()).begin(time(BEGIN_MS), std::slice::from_ref(&bad)).map(drop).unwrap_err();
     assert_eq!(fs::read_dir(here.path().join("pending")).map_or(0, Iterator::count), 0);
-    // What is said later and can't be told takes nothing of what was said before.
+    // An invalid update does not destroy the earlier state.
     let begun = begin(here.path(), 1);
     begun.note(&[bad]).unwrap_err();
     begun.note(&[Draft { outcome: Outcome::failed("interrupted"), ..draft(2) }]).unwrap();
@@ -200,9 +202,10 @@ fn what_can_be_no_entry_is_not_begun() {
     assert_eq!(entries(here.path())[1].detail["number"], Value::Number(2));
 }
 
-/// Who can open a file can lock it, and so keep others waiting for ever or make a killed act look alive.
+/// A user who can open a file can lock it. That would block writers or make a killed operation look
+/// alive.
 #[test]
-fn what_is_locked_nobody_else_can_open() {
+fn lockable_files_are_private() {
     let here = place();
     let mode = |name: &str| fs::metadata(here.path().join(name)).unwrap().permissions().mode() & 0o777;
     let allow = |name: &str, mode| {
@@ -269,7 +272,7 @@ fn what_is_pending_beside_a_log_is_added_to_the_one_that_follows() {
     assert_eq!(entries(here.path()).len(), 1);
 }
 
-/// Where making a log was ended between its first checkpoint and its first entry, as it could be once, it is finished.
+/// Creation completes a log that has its first checkpoint but no entry yet.
 #[test]
 fn an_empty_log_is_finished_by_whoever_has_its_key() {
     let here = tempfile::tempdir().unwrap();
