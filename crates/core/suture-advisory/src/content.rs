@@ -1,7 +1,7 @@
-//! An advisory as people read it: one content for Markdown and HTML, which only spell it.
+//! The human-readable content of an advisory, shared by the Markdown and HTML renderers.
 //!
-//! What matters to somebody who has just been woken up comes first: which versions, whether a process is protected, what to
-//! do. The history comes last.
+//! The facts that an on-call engineer needs come first: affected versions, how to check a process,
+//! and the remedy. The history comes last.
 
 use suture_case::names::VulnerabilityId;
 use suture_case::values::Line;
@@ -16,9 +16,9 @@ use crate::stage::Stage;
 pub enum Span {
     /// Words.
     Text(String),
-    /// Words that count.
+    /// Emphasized text.
     Strong(String),
-    /// What machines say, or are told.
+    /// Inline code.
     Code(String),
     /// A web address with its name.
     Link {
@@ -37,18 +37,18 @@ pub type Spans = Vec<Span>;
 pub enum Block {
     /// The title of the page.
     Title(String),
-    /// Who may read this.
+    /// The sharing restriction.
     Banner {
         /// The TLP label.
         label: String,
-        /// What that means here.
+        /// An explanation of the label.
         text: String,
     },
     /// The title of a section.
     Heading(String),
     /// Running text.
     Paragraph(Spans),
-    /// What people wrote, in paragraphs and lines of their own.
+    /// User-written text that keeps its paragraphs and line breaks.
     Prose(String),
     /// Names and values.
     Facts(Vec<(&'static str, Spans)>),
@@ -80,7 +80,7 @@ pub fn content(advisory: &Advisory) -> Vec<Block> {
     page.push(Block::Heading("Which versions".to_owned()));
     page.push(versions(advisory));
     if !advisory.hot_patch.is_empty() {
-        telling(&mut page, advisory);
+        protection_check(&mut page, advisory);
     }
     page.push(Block::Heading("What to do".to_owned()));
     page.push(Block::List(to_do(advisory)));
@@ -189,7 +189,7 @@ fn build(patch: &crate::model::HotPatch) -> Spans {
     vec![Span::Text(format!("{version}build-id ")), Span::Code(patch.build_id.as_str().to_owned())]
 }
 
-fn telling(page: &mut Vec<Block>, advisory: &Advisory) {
+fn protection_check(page: &mut Vec<Block>, advisory: &Advisory) {
     page.push(Block::Heading("Is a process protected?".to_owned()));
     page.push(Block::Paragraph(text(
         "A process that was patched while it runs still reports the version of the files that it was started from, so its version \

@@ -1,9 +1,11 @@
 //! An advisory as CSAF 2.0, profile `csaf_security_advisory`.
 //!
-//! <https://docs.oasis-open.org/csaf/csaf/v2.0/os/csaf-v2.0-os.html>. In its words, a hot patch is a product of its own that is
-//! *installed on* a build; the build is `known_affected`, the two together are `fixed`, and the remediation says that
-//! `restart_required` is `none`. CSAF 2.0 knows no TLP 2.0 and no CVSS v4.0: TLP:CLEAR is `WHITE` there, TLP:AMBER+STRICT is
-//! `AMBER` with the label in words, and the v4.0 vector stands in a note.
+//! <https://docs.oasis-open.org/csaf/csaf/v2.0/os/csaf-v2.0-os.html>. A hot patch is a separate
+//! product that is *installed on* a build. The build is `known_affected`, the combination is
+//! `fixed`, and the remediation has `restart_required` set to `none`.
+//!
+//! CSAF 2.0 supports neither TLP 2.0 nor CVSS v4.0. TLP:CLEAR becomes `WHITE`, TLP:AMBER+STRICT
+//! becomes `AMBER` with the label as text, and the v4.0 vector goes in a note.
 
 mod document;
 
@@ -22,7 +24,7 @@ use crate::scores;
 use crate::stage::Stage;
 use crate::versions::Versions;
 
-/// `advisory` as CSAF; nothing if it has no version yet.
+/// `advisory` as CSAF; `None` if it has no version yet.
 pub fn csaf(advisory: &Advisory) -> Option<Csaf> {
     let products = products(advisory);
     Some(Csaf {
@@ -39,7 +41,7 @@ pub fn file_name(advisory: &Advisory) -> String {
     name.chain(".json".chars()).collect()
 }
 
-/// How far readers can rely on it (3.2.1.12.8): what is published without a fixed version will change.
+/// The document status (3.2.1.12.8). A published advisory without a fixed version is `interim`.
 pub fn status(advisory: &Advisory) -> &'static str {
     match advisory.stage {
         Stage::Draft | Stage::Embargoed => "draft",
@@ -166,7 +168,7 @@ fn leaf(product: &Product<'_>) -> Option<Branch> {
         What::Build(patch) => ("product_version_range", products::build_name(patch)),
         What::Patched(_) | What::Unknown => return None,
     };
-    // A build is no range, but the version in its name is whatever people call it.
+    // A build is a single version, but its free-form version text may read like a range.
     let category = match &product.what {
         What::Build(patch) if patch.version.as_ref().is_none_or(|version| is_one(version.as_str())) => {
             "product_version"

@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-/// One mistake in one text. The caller knows the name of the file.
+/// An error in one text. The caller knows the name of the file.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("line {line}, column {column}: {what}")]
 pub struct AdvisoryError {
@@ -10,14 +10,14 @@ pub struct AdvisoryError {
     pub line: usize,
     /// Column, from 1, in characters.
     pub column: usize,
-    /// What is wrong.
+    /// A description of the problem.
     pub what: String,
-    /// How to go on.
+    /// Advice for the user.
     pub help: String,
 }
 
 impl AdvisoryError {
-    /// A mistake at a byte offset of `text`.
+    /// An error at a byte offset of `text`.
     pub(crate) fn at(text: &str, offset: usize, what: impl Into<String>, help: impl Into<String>) -> Self {
         let before = text.get(..offset).unwrap_or(text);
         let line_start = before.rfind('\n').map_or(0, |at| at + 1);

@@ -1,8 +1,8 @@
 //! A bundle to an advisory: which builds it patches, and who has signed for it.
 //!
-//! Only what is proven comes in. Build-ids and patch ids are those of the deltas themselves, and a name is that of
-//! somebody in a trust root whose statement counts. What people wrote into the advisory stays, and nobody is named twice
-//! for the same deed.
+//! Only verified facts are imported. Build-ids and patch ids come from the deltas, and names from
+//! accepted statements of signers in the trust root. Existing content is kept, and nobody is
+//! credited twice for the same role.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +13,8 @@ use crate::from_case::TooMany;
 use crate::model::{Advisory, BuildId, Credit, CreditRole, HotPatch};
 
 impl Advisory {
-    /// Names the builds that `bundle` patches, each with the id of its delta. A version that is known of a build holds for
-    /// all patches of it.
+    /// Names the builds that `bundle` patches, each with the id of its delta. A version that is
+    /// known of a build holds for all patches of it.
     ///
     /// # Errors
     /// If there are too many.
@@ -34,9 +34,10 @@ impl Advisory {
         Ok(())
     }
 
-    /// Thanks whoever made, read or tried what `verified` is about. The order in which they signed makes no difference.
+    /// Credits the signers who wrote, reviewed or tested the bundle. The signing order doesn't
+    /// matter.
     ///
-    /// Whoever refuses it is not thanked for it, and a rehearsal that failed has verified nothing.
+    /// Signers who refuse the bundle get no credit, and neither does a failed rehearsal.
     ///
     /// # Errors
     /// If there are too many.
@@ -61,7 +62,7 @@ impl Advisory {
     }
 }
 
-/// What the signer of a statement is thanked for, if for anything.
+/// The role for which a statement's signer is credited, if any.
 fn deed(accepted: &Accepted) -> Option<CreditRole> {
     match &accepted.statement.predicate {
         Predicate::Authored(_) | Predicate::Built(_) => Some(CreditRole::Author),

@@ -1,6 +1,7 @@
-//! A case to an advisory: what the world may know of it, and nothing else.
+//! Copies the publishable facts of a case into an advisory.
 //!
-//! What a case knows of one's own systems (answers, deadlines, notes, environmental metrics, call paths) is not taken over.
+//! Internal information is left out: answers, deadlines, notes, environmental metrics and call
+//! paths.
 
 use suture_case::Case;
 use suture_case::model::Tlp;
@@ -17,7 +18,7 @@ use crate::stage::Stage;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("more than {max} {what}")]
 pub struct TooMany {
-    /// Of what.
+    /// The kind of item.
     pub what: &'static str,
     /// How many there may be.
     pub max: usize,
@@ -64,8 +65,8 @@ impl Advisory {
         Ok(advisory)
     }
 
-    /// Takes over what the case has come to know: ids, versions, severity, the delta, and who made and read the fix. What
-    /// the advisory says in words of its own stays.
+    /// Imports ids, versions, severity, delta, author and reviewer from the case. The advisory's
+    /// own text is kept.
     ///
     /// # Errors
     /// If there is more of one kind than an advisory may have.
@@ -90,7 +91,7 @@ impl Advisory {
         Ok(())
     }
 
-    /// Names a build that can be patched while it runs; one that is named already gets what is new about it.
+    /// Adds a hot patch, or updates the entry with the same patch id.
     ///
     /// # Errors
     /// If there are too many.
@@ -109,7 +110,7 @@ impl Advisory {
         Ok(())
     }
 
-    /// Thanks somebody, once.
+    /// Adds a credit unless it is already listed.
     ///
     /// # Errors
     /// If there are too many.
@@ -117,7 +118,7 @@ impl Advisory {
         add(&mut self.credit, [credit], "people who are thanked")
     }
 
-    /// Names versions that have the hole, and versions that have it no more.
+    /// Adds affected and fixed versions.
     ///
     /// # Errors
     /// If there are too many.
@@ -127,7 +128,7 @@ impl Advisory {
     }
 }
 
-/// Adds what is not there yet, or nothing.
+/// Adds the items that `list` lacks. On error, `list` is unchanged.
 fn add<T: Clone + PartialEq, const MAX: usize>(
     list: &mut List<T, MAX>,
     items: impl IntoIterator<Item = T>,

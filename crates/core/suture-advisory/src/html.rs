@@ -1,4 +1,5 @@
-//! The page as one HTML file: no script, nothing fetched, good to read on a screen of any size and on paper.
+//! The page as one HTML file: no script, nothing fetched, good to read on a screen of any size and
+//! on paper.
 
 use crate::content::{Block, Span, Spans, content};
 use crate::model::Advisory;
@@ -15,13 +16,13 @@ pub fn html(advisory: &Advisory) -> String {
     page.extend(["<title>", &escaped(advisory.title.as_str()), "</title>\n<style>\n", STYLE]);
     page += "</style>\n</head>\n<body>\n<main>\n";
     for block in content(advisory) {
-        page += &spell(&block, advisory);
+        page += &render_block(&block, advisory);
         page.push('\n');
     }
     page + "</main>\n</body>\n</html>\n"
 }
 
-fn spell(block: &Block, advisory: &Advisory) -> String {
+fn render_block(block: &Block, advisory: &Advisory) -> String {
     match block {
         Block::Title(title) => format!("<h1>{}</h1>", escaped(title)),
         Block::Banner { label, text } => format!(

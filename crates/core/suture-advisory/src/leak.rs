@@ -1,18 +1,21 @@
-//! What gives a hole away before its time, looked for in everything that is public.
+//! Scans public files for details of a vulnerability that is still under embargo.
 //!
 //! ```text
 //! Secrets (names, paths, ids, words, the fix) ──► terms ──► Watch ──► look(file name, text) ──► findings
 //! ```
 //!
-//! A term is a row of words. Text is cut into words the same way (at case, digits and everything that is no letter), so
-//! that `strbuf_append`, `StrbufAppend` and "strbuf append" are one term, and a term that is wrapped over two lines is found.
-//! What looks like base64 or hexadecimal is decoded and looked through once more, and so are escapes of web pages and of code, and
-//! text of two or four bytes for a letter. Archives are walked, and what is packed is unpacked where that can be done here;
-//! everything else that is no text is named as what could not be looked into.
+//! A term is a sequence of words. Terms and text are split at case changes and non-alphanumeric
+//! characters. So `strbuf_append`, `StrbufAppend` and "strbuf append" are one term, even when
+//! wrapped over two lines.
 //!
-//! A check that cries wolf is switched off. A term whose words are all ordinary counts only as an identifier
-//! (`update_state`, not "update state"), an ordinary single word (`connect`) only as code (`connect()`), and a file name
-//! of which there is one in every program (`server.c`) only with its directory.
+//! The scan also decodes base64, hexadecimal, web and source escapes, UTF-16 and UTF-32. It walks
+//! archives and decompresses supported formats. Other binary content is reported as unscannable.
+//!
+//! Users disable a check that raises false alarms, so common words match only in context:
+//!
+//! - A term of ordinary words matches only as an identifier (`update_state`, not "update state").
+//! - A single ordinary word matches only as code (`connect()`).
+//! - A common file name (`server.c`) matches only with its directory.
 
 mod encoded;
 mod escaped;
@@ -30,18 +33,19 @@ use self::escaped::Unescaped;
 use self::terms::{Form, Term};
 use self::words::{Word, words};
 
-/// Most findings that are reported; the count goes on.
+/// Maximum number of findings that are reported; the count goes on.
 pub const FINDINGS_MAX: usize = 1000;
-/// Most texts of secrets.
+/// Maximum number of search terms.
 pub const SECRETS_MAX: usize = 200_000;
 /// Longest excerpt, in characters.
 const EXCERPT_CHARS_MAX: usize = 120;
-/// How often a text is read without its escapes: they can be escaped themselves.
+/// Maximum number of unescaping passes. Escapes can be nested.
 const ESCAPED_TIMES_MAX: usize = 3;
-/// How far words of one term may be apart, in bytes: a line break with its indent and a comment sign.
+/// How far words of one term may be apart, in bytes: a line break with its indent and a comment
+/// sign.
 const GAP_BYTES_MAX: usize = 12;
 
-/// What must not be told yet.
+/// The information under embargo.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Secrets {
     /// Names of functions and objects that a delta changes, as linkers or as people write them.
@@ -50,19 +54,19 @@ pub struct Secrets {
     pub paths: Vec<String>,
     /// CVE, GHSA and other ids.
     pub ids: Vec<String>,
-    /// Titles and other lines that say what the hole is.
+    /// Titles and other lines that say what the vulnerability is.
     pub titles: Vec<String>,
     /// Kinds of weaknesses, as `CWE-122`.
     pub weaknesses: Vec<String>,
     /// The text of the fix: unified diffs.
     pub fixes: Vec<String>,
-    /// Whatever else.
+    /// Additional secret terms.
     pub more: Vec<String>,
-    /// What is known to everyone, and gives nothing away: the program's name above all.
+    /// Public terms that are not leaks, above all the program's name.
     pub known: Vec<String>,
 }
 
-/// Why something gives the hole away.
+/// Why a match is a leak.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Why {
@@ -78,7 +82,7 @@ pub enum Why {
     Weakness,
     /// It is text of the fix.
     Fix,
-    /// Somebody said that it must not be told.
+    /// The user listed it as secret.
     Named,
 }
 
@@ -97,20 +101,20 @@ impl Why {
     }
 }
 
-/// One place that gives the hole away.
+/// One leak and its location.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Finding {
     /// The file, as it was named.
     pub file: String,
     /// The line, from 1; 0 for the name of the file itself.
     pub line: usize,
-    /// What was found, as the secret has it.
+    /// The matched term, as written in the secret.
     pub term: String,
-    /// Why it is one.
+    /// Why it is a leak.
     pub why: Why,
-    /// Whether it was found in a form that had to be decoded: base64, hexadecimal, escapes, letters of several bytes.
+    /// Whether it was found only after decoding base64, hexadecimal, escapes or wide characters.
     pub encoded: bool,
-    /// What stands there.
+    /// An excerpt of the line.
     pub excerpt: String,
 }
 
@@ -121,26 +125,27 @@ pub struct Findings {
     pub findings: Vec<Finding>,
     /// How many there are.
     pub count: usize,
-    /// What can't be looked into, the first [`FINDINGS_MAX`].
+    /// The first [`FINDINGS_MAX`] files that can't be scanned.
     pub closed: Vec<Closed>,
 }
 
-/// A file that can't be looked into, so that to find nothing in it says nothing.
+/// A file that can't be scanned, and so may contain undetected leaks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Closed {
     /// The file.
     pub file: String,
-    /// The file in it, if it can be looked into itself; one that is in several has the names of all of them.
+    /// The unscannable member, if the file is an archive. For nested archives, the names at all
+    /// levels.
     pub member: Option<String>,
-    /// What it is, in words.
+    /// A description of its format.
     pub kind: &'static str,
 }
 
-/// Secrets in the form in which they are looked for.
+/// A scanner for the terms derived from [`Secrets`].
 #[derive(Debug, Clone)]
 pub struct Watch {
     terms: BTreeMap<Vec<String>, Term>,
-    /// The words with which a term begins: most words of most texts are none.
+    /// The first word of each term, to reject most words quickly.
     firsts: BTreeSet<String>,
     longest: usize,
 }
@@ -170,14 +175,14 @@ impl Watch {
         self.terms.is_empty()
     }
 
-    /// Looks through the name and the bytes of one file, and tells what can't be looked into. Of a program the texts are looked
-    /// through that are in it.
+    /// Scans the name and content of one file, and records unscannable parts. In a program, the
+    /// embedded strings are scanned.
     pub fn look(&self, file: &str, bytes: &[u8], found: &mut Findings) {
         let name = file.replace('\\', "/");
-        self.look_at(&Place::of_name(file, &name), found);
-        self.look_through(file, bytes, found);
+        self.scan_text(&SourceText::of_name(file, &name), found);
+        self.scan_bytes(file, bytes, found);
         inside::walk(bytes, &mut |member, part| match part {
-            inside::Part::Open(bytes) => self.look_through(&place_of(file, member), bytes, found),
+            inside::Part::Open(bytes) => self.scan_bytes(&member_label(file, member), bytes, found),
             inside::Part::Closed(kind) => {
                 let member = (!member.is_empty()).then(|| member.to_owned());
                 found.close(Closed { file: file.to_owned(), member, kind });
@@ -185,44 +190,44 @@ impl Watch {
         });
     }
 
-    fn look_through(&self, file: &str, bytes: &[u8], found: &mut Findings) {
+    fn scan_bytes(&self, file: &str, bytes: &[u8], found: &mut Findings) {
         let decoded = wide::decoded(bytes);
         for text in if decoded.is_some() { Vec::new() } else { wide::runs(bytes) } {
-            self.report(&Reading::of(&text, true), &Place::of_text(file, &text), found);
+            self.report(&ScanPass::of(&text, true), &SourceText::of_text(file, &text), found);
         }
         let text = decoded.unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned());
         let text: String = text.chars().map(visible).filter(|c| *c != '\u{0}').collect();
-        self.look_at(&Place::of_text(file, &text), found);
+        self.scan_text(&SourceText::of_text(file, &text), found);
     }
 
-    /// Looks at a text as it stands there, and at what is encoded or escaped in it.
-    fn look_at(&self, place: &Place<'_>, found: &mut Findings) {
-        self.report(&Reading::of(place.text, false), place, found);
+    /// Scans a text verbatim, then its encoded and escaped parts.
+    fn scan_text(&self, place: &SourceText<'_>, found: &mut Findings) {
+        self.report(&ScanPass::of(place.text, false), place, found);
         for (offset, hidden) in encoded::hidden(place.text) {
-            self.report(&Reading { at: Some(offset), ..Reading::of(&hidden, true) }, place, found);
+            self.report(&ScanPass { at: Some(offset), ..ScanPass::of(&hidden, true) }, place, found);
         }
         let mut before = place.text.to_owned();
         for _ in 0..ESCAPED_TIMES_MAX {
             let Some(Unescaped { text, changed }) = escaped::unescaped(&before) else { break };
-            let reading = Reading { changed: Some(&changed), ..Reading::of(&text, true) };
-            self.report(&reading, &place.saying(&text), found);
+            let pass = ScanPass { changed: Some(&changed), ..ScanPass::of(&text, true) };
+            self.report(&pass, &place.with_text(&text), found);
             before = text;
         }
     }
 
-    fn report(&self, reading: &Reading<'_>, place: &Place<'_>, found: &mut Findings) {
-        let words = words(reading.text);
+    fn report(&self, pass: &ScanPass<'_>, place: &SourceText<'_>, found: &mut Findings) {
+        let words = words(pass.text);
         let mut from = 0;
         while from < words.len() {
-            let Some((length, term)) = self.at(reading.text, words.get(from..).unwrap_or_default()) else {
+            let Some((length, term)) = self.at(pass.text, words.get(from..).unwrap_or_default()) else {
                 from += 1;
                 continue;
             };
             let row = words.get(from..from + length).unwrap_or_default();
             let (begin, end) =
                 (row.first().map_or(0, |word| word.begin), row.last().map_or(0, |word| word.end));
-            if reading.is_news(begin, end) {
-                found.add(|| place.finding(reading.at.unwrap_or(begin), term, reading.is_encoded));
+            if pass.is_new(begin, end) {
+                found.add(|| place.finding(pass.at.unwrap_or(begin), term, pass.is_encoded));
             }
             from += length;
         }
@@ -249,7 +254,7 @@ impl Watch {
     }
 }
 
-/// Whether the words up to `last` stand in the text as the term has to.
+/// Whether the words up to `last` appear in the form that the term requires.
 fn fits(form: Form, text: &str, words: &[Word], last: usize) -> bool {
     let (Some(first), Some(last)) = (words.first(), words.get(last)) else { return false };
     let whole = text.get(first.begin..last.end).unwrap_or_default();
@@ -264,7 +269,8 @@ fn fits(form: Form, text: &str, words: &[Word], last: usize) -> bool {
     }
 }
 
-/// What changes the look and not the letters is left out: characters without width that break words for machines only.
+/// Maps zero-width characters, which split words invisibly, to NUL for the caller to drop. A real
+/// NUL becomes a line feed.
 fn visible(c: char) -> char {
     match c {
         '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}'..='\u{2064}' | '\u{feff}' => '\u{0}',
@@ -273,23 +279,24 @@ fn visible(c: char) -> char {
     }
 }
 
-/// A text that is read: the one that stands there, or one that was decoded from it.
-struct Reading<'a> {
+/// The text of one scan pass: the original, or a text decoded from it.
+struct ScanPass<'a> {
     text: &'a str,
     is_encoded: bool,
-    /// Where it stood, if it is not as long as what it was decoded from.
+    /// Its offset in the original, if it was decoded from a fragment.
     at: Option<usize>,
-    /// The places at which it is another than the text before it, in ascending order; everything is new without them.
+    /// The ranges that differ from the previous pass, ascending. `None` means that everything is
+    /// new.
     changed: Option<&'a [Range<usize>]>,
 }
 
-impl<'a> Reading<'a> {
+impl<'a> ScanPass<'a> {
     fn of(text: &'a str, is_encoded: bool) -> Self {
         Self { text, is_encoded, at: None, changed: None }
     }
 
-    /// Whether these words could not be read before: they touch what has changed.
-    fn is_news(&self, begin: usize, end: usize) -> bool {
+    /// Whether the match touches a changed range, so that no earlier pass has reported it.
+    fn is_new(&self, begin: usize, end: usize) -> bool {
         self.changed.is_none_or(|changed| {
             let first = changed.partition_point(|place| place.end < begin);
             changed.get(first).is_some_and(|place| place.start <= end)
@@ -297,19 +304,19 @@ impl<'a> Reading<'a> {
     }
 }
 
-/// How a file is called that is in another.
-fn place_of(file: &str, member: &str) -> String {
+/// The display name of an archive member.
+fn member_label(file: &str, member: &str) -> String {
     if member.is_empty() { file.to_owned() } else { format!("{file} ({member} in it)") }
 }
 
-struct Place<'a> {
+struct SourceText<'a> {
     file: &'a str,
     text: &'a str,
-    /// Where its lines begin; nothing if it is the name of the file.
+    /// The offset of each line. Empty if the text is the file name.
     lines: Vec<usize>,
 }
 
-impl<'a> Place<'a> {
+impl<'a> SourceText<'a> {
     fn of_name(file: &'a str, text: &'a str) -> Self {
         Self { file, text, lines: Vec::new() }
     }
@@ -319,12 +326,16 @@ impl<'a> Place<'a> {
         Self { file, text, lines: std::iter::once(0).chain(breaks).collect() }
     }
 
-    /// The same with another text, which has its lines where this one has them.
-    fn saying<'b>(&self, text: &'b str) -> Place<'b>
+    /// The same file with a different text that has the same line numbers.
+    fn with_text<'b>(&self, text: &'b str) -> SourceText<'b>
     where
         'a: 'b,
     {
-        if self.lines.is_empty() { Place::of_name(self.file, text) } else { Place::of_text(self.file, text) }
+        if self.lines.is_empty() {
+            SourceText::of_name(self.file, text)
+        } else {
+            SourceText::of_text(self.file, text)
+        }
     }
 
     fn finding(&self, at: usize, term: &Term, encoded: bool) -> Finding {
@@ -344,7 +355,7 @@ impl<'a> Place<'a> {
 }
 
 impl Findings {
-    /// Tells of what can't be looked into.
+    /// Records a file that can't be scanned.
     pub fn close(&mut self, closed: Closed) {
         if self.closed.len() < FINDINGS_MAX {
             self.closed.push(closed);

@@ -1,4 +1,4 @@
-//! Web addresses and package URLs, as narrow as every reader takes them.
+//! URLs and package URLs, restricted to forms that every consumer accepts.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub const URL_BYTES_MAX: usize = 2048;
 /// Longest package URL, in bytes.
 pub const PURL_BYTES_MAX: usize = 512;
-/// Types whose namespaces and names have no capitals: what is typed with capitals means the same.
+/// Types whose namespaces and names are normalized to lower case.
 const PURL_TYPES_SMALL: [&str; 4] = ["alpm", "apk", "deb", "github"];
 /// Types of package URLs of programs that are linked files or contain them.
 const PURL_TYPES: [&str; 11] =
@@ -62,7 +62,8 @@ impl FromStr for Url {
     }
 }
 
-/// RFC 3986, section 2: unreserved, reserved (without brackets, which only hosts have) and percent-encoded.
+/// RFC 3986, section 2: unreserved, reserved (without brackets, which only hosts have) and
+/// percent-encoded.
 fn is_uri_text(text: &str) -> bool {
     let mut bytes = text.bytes();
     while let Some(byte) = bytes.next() {
@@ -79,7 +80,8 @@ fn is_uri_text(text: &str) -> bool {
 
 /// A package URL without version, qualifiers and subpath: `pkg:TYPE/NAMESPACE…/NAME`.
 ///
-/// <https://github.com/package-url/purl-spec>; only types and characters that need no encoding and no rule of their own.
+/// <https://github.com/package-url/purl-spec>; only types and characters that need no encoding and
+/// no rule of their own.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Purl(String);
@@ -90,7 +92,7 @@ impl Purl {
         &self.0
     }
 
-    /// The one of a program of which no better is known.
+    /// The fallback `pkg:generic/NAME`.
     pub(crate) fn generic(name: &str) -> Self {
         Self(format!("pkg:generic/{}", encoded(name)))
     }
@@ -135,7 +137,8 @@ impl FromStr for Purl {
     }
 }
 
-/// ECMA-427, "Character encoding": everything percent-encoded but letters, digits, `-`, `.`, `_`, `~` and the colon, which never is.
+/// ECMA-427, "Character encoding": everything percent-encoded but letters, digits, `-`, `.`, `_`,
+/// `~` and the colon, which never is.
 pub(crate) fn encoded(text: &str) -> String {
     let byte = |byte: u8| match byte {
         _ if byte.is_ascii_alphanumeric() || b"-._~:".contains(&byte) => char::from(byte).to_string(),

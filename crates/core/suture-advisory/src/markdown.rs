@@ -1,4 +1,4 @@
-//! The page as `CommonMark` with tables, so that what people wrote stays words: no markup, no links, no HTML.
+//! Renders an advisory as `CommonMark` with tables. User text never becomes markup, links or HTML.
 
 use crate::content::{Block, Span, Spans, content};
 use crate::model::Advisory;
@@ -66,7 +66,8 @@ fn span(span: &Span) -> String {
     }
 }
 
-/// Between more backticks than there are in it. Tables are cut at bars before anything else is read.
+/// A code span with a fence longer than any backtick run in it. `|` is escaped because tables are
+/// split first.
 fn code(text: &str) -> String {
     let mut longest = 0;
     for run in text.split(|c| c != '`') {
@@ -77,7 +78,7 @@ fn code(text: &str) -> String {
     format!("{fence}{pad}{}{pad}{fence}", text.replace('|', "\\|"))
 }
 
-/// A line: what has a meaning at the beginning of a line has none either.
+/// Escapes a line, including characters that are special only at its start.
 fn escaped_line(text: &str) -> String {
     let inline = escaped_inline(text);
     let digits = inline.bytes().take_while(u8::is_ascii_digit).count();

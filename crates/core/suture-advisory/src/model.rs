@@ -1,31 +1,33 @@
-//! The advisory as a value: what is said, to whom, since when.
+//! The data model of `advisory.toml`.
 //!
-//! Nothing of it is looked up elsewhere, so that a copy of `advisory.toml` is enough to render it again years later.
+//! Nothing of it is looked up elsewhere, so that a copy of `advisory.toml` is enough to render it
+//! again years later.
 
 use serde::{Deserialize, Serialize};
 use suture_case::model::{Tlp, VERSIONS_MAX, Vectors};
 use suture_case::names::{CaseId, VulnerabilityId};
 use suture_case::values::{Digest, Line, List, Moment, Prose};
 
+use crate::ecosystem::Ecosystem;
+use crate::history::Revision;
 use crate::links::{Purl, Url};
-use crate::revision::Revision;
 use crate::stage::Stage;
 use crate::weakness::WeaknessId;
 
 /// The version of the format that this crate reads and writes.
 pub const SCHEMA: u32 = 1;
-/// Most ids of one vulnerability.
+/// Maximum number of ids of one vulnerability.
 pub const IDS_MAX: usize = 64;
-/// Most builds that there is a hot patch for.
+/// Maximum number of builds that there is a hot patch for.
 pub const PATCHES_MAX: usize = 256;
-/// Most people and references.
+/// Maximum number of people and references.
 pub const NAMES_MAX: usize = 64;
-/// Most revisions of one advisory.
+/// Maximum number of revisions of one advisory.
 pub const REVISIONS_MAX: usize = 1000;
-/// Most commits that brought the hole, or closed it.
+/// Maximum number of commits that introduced or fixed the vulnerability.
 pub const COMMITS_MAX: usize = 64;
 
-/// What is said about one vulnerability.
+/// The advisory for one vulnerability.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Advisory {
@@ -33,11 +35,11 @@ pub struct Advisory {
     pub schema: Schema,
     /// Its id: that of the case.
     pub id: CaseId,
-    /// What it is about, in one line.
+    /// Its one-line title.
     pub title: Line,
-    /// How far it has got.
+    /// Its publication stage.
     pub stage: Stage,
-    /// Who may read it.
+    /// The TLP label that restricts sharing.
     pub tlp: Tlp,
     /// When it may be published, if that is agreed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -45,21 +47,21 @@ pub struct Advisory {
     /// CVE and GHSA ids of the vulnerability.
     #[serde(default)]
     pub ids: List<VulnerabilityId, IDS_MAX>,
-    /// What kind of weakness it is.
+    /// The CWE id of the weakness.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cwe: Option<WeaknessId>,
-    /// What the vulnerability is.
+    /// A description of the vulnerability.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<Prose>,
-    /// What an attacker gains.
+    /// The impact of an attack.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub impact: Option<Prose>,
-    /// What helps until a fix is in.
+    /// A mitigation until the fix is applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workaround: Option<Prose>,
-    /// Who says it.
+    /// The publisher.
     pub publisher: Publisher,
-    /// About which program.
+    /// The affected program.
     pub program: Program,
     /// CVSS vectors, base metrics only: the others are about somebody's own systems.
     #[serde(default, skip_serializing_if = "Vectors::is_empty")]
@@ -67,13 +69,13 @@ pub struct Advisory {
     /// Builds that can be patched while they run.
     #[serde(default, skip_serializing_if = "is_none")]
     pub hot_patch: List<HotPatch, PATCHES_MAX>,
-    /// Who is thanked, and for what.
+    /// The acknowledgments.
     #[serde(default, skip_serializing_if = "is_none")]
     pub credit: List<Credit, NAMES_MAX>,
-    /// Where to read on.
+    /// Links to further information.
     #[serde(default, skip_serializing_if = "is_none")]
     pub reference: List<Reference, NAMES_MAX>,
-    /// What was said when, oldest first; `suture advisory update` writes it.
+    /// The revision history, oldest first. `suture advisory update` writes it.
     #[serde(default, skip_serializing_if = "is_none")]
     pub revision: List<Revision, REVISIONS_MAX>,
 }
@@ -106,7 +108,7 @@ impl From<Schema> for u32 {
     }
 }
 
-/// Who publishes.
+/// The publisher of an advisory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Publisher {
@@ -138,7 +140,7 @@ pub enum PublisherCategory {
 }
 
 impl PublisherCategory {
-    /// The word for it.
+    /// The name used in files and output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Coordinator => "coordinator",
@@ -150,13 +152,13 @@ impl PublisherCategory {
     }
 }
 
-/// What is affected, and what is no more.
+/// The program with its affected and fixed versions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Program {
     /// Its name.
     pub name: Line,
-    /// Who makes it.
+    /// Its vendor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vendor: Option<Line>,
     /// Its package URL, without a version; `pkg:generic/NAME` if nothing better is known.
@@ -168,16 +170,16 @@ pub struct Program {
     /// Where its source is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repository: Option<Url>,
-    /// Commits that brought the hole.
+    /// Commits that introduced the vulnerability.
     #[serde(default, skip_serializing_if = "is_none")]
     pub introduced_commits: List<Commit, COMMITS_MAX>,
-    /// Commits that closed it.
+    /// Commits that fixed it.
     #[serde(default, skip_serializing_if = "is_none")]
     pub fixed_commits: List<Commit, COMMITS_MAX>,
-    /// Versions or ranges that have the hole.
+    /// Versions or ranges that have the vulnerability.
     #[serde(default)]
     pub affected: List<Line, VERSIONS_MAX>,
-    /// Versions or ranges that have it no more.
+    /// Versions or ranges that are fixed.
     #[serde(default)]
     pub fixed: List<Line, VERSIONS_MAX>,
 }
@@ -187,7 +189,7 @@ pub struct Program {
 #[serde(deny_unknown_fields)]
 pub struct Package {
     /// The ecosystem, such as `Debian:12`.
-    pub ecosystem: crate::osv::Ecosystem,
+    pub ecosystem: Ecosystem,
     /// The name there.
     pub name: Line,
 }
@@ -228,7 +230,7 @@ impl From<Commit> for String {
 pub struct BuildId(String);
 
 impl BuildId {
-    /// Most hexadecimal digits.
+    /// Maximum number of hexadecimal digits.
     pub const DIGITS_MAX: usize = 128;
 
     /// As text.
@@ -279,7 +281,7 @@ pub struct HotPatch {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Credit {
-    /// For what.
+    /// The contribution.
     pub role: CreditRole,
     /// The name.
     pub name: Line,
@@ -288,7 +290,7 @@ pub struct Credit {
     pub organization: Option<Line>,
 }
 
-/// What somebody is thanked for.
+/// The contribution that a person is credited for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CreditRole {
@@ -298,15 +300,15 @@ pub enum CreditRole {
     Author,
     /// Has read the fix and approved it.
     Reviewer,
-    /// Has tested that it closes the hole.
+    /// Has tested that it closes the vulnerability.
     Verifier,
 }
 
 impl CreditRole {
-    /// All of them.
+    /// All variants.
     pub const ALL: [Self; 4] = [Self::Reporter, Self::Author, Self::Reviewer, Self::Verifier];
 
-    /// The word for it.
+    /// The name used in files and output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Reporter => "reporter",
@@ -316,7 +318,7 @@ impl CreditRole {
         }
     }
 
-    /// What they did, for people.
+    /// The contribution as a phrase.
     pub fn deed(self) -> &'static str {
         match self {
             Self::Reporter => "reported the vulnerability",
@@ -327,15 +329,15 @@ impl CreditRole {
     }
 }
 
-/// Where to read on.
+/// A link to further information.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Reference {
-    /// What is there.
+    /// A description of the page.
     pub summary: Line,
     /// The address.
     pub url: Url,
-    /// What kind of page it is.
+    /// The kind of page.
     #[serde(default)]
     pub kind: ReferenceKind,
 }

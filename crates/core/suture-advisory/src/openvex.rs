@@ -1,8 +1,9 @@
 //! An advisory as an `OpenVEX` 0.2.0 document.
 //!
-//! <https://github.com/openvex/spec/blob/main/OPENVEX-SPEC.md>. A build that was patched while it runs is `not_affected`, because
-//! `inline_mitigations_already_exist`; the same build without the patch is `affected`, with what to do. The schema allows a
-//! justification or an impact statement and not both, so how to tell the two apart stands in the status notes.
+//! <https://github.com/openvex/spec/blob/main/OPENVEX-SPEC.md>. A build that was patched while it
+//! runs is `not_affected`, because `inline_mitigations_already_exist`; the same build without the
+//! patch is `affected`, with what to do. The schema allows a justification or an impact statement
+//! and not both, so how to tell the two apart stands in the status notes.
 
 use serde::Serialize;
 use suture_case::values::Line;
@@ -61,7 +62,7 @@ struct Identifiers {
     purl: String,
 }
 
-/// `advisory` as `OpenVEX`; nothing if it has no version yet.
+/// `advisory` as `OpenVEX`; `None` if it has no version yet.
 pub fn openvex(advisory: &Advisory) -> Option<OpenVex> {
     let history: Vec<_> = advisory.history().collect();
     let (first, last) = (history.first()?, history.last()?);

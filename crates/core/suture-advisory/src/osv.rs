@@ -1,15 +1,17 @@
 //! An advisory in the Open Source Vulnerability format.
 //!
-//! <https://ossf.github.io/osv-schema/>. The id has the prefix for databases that are not registered, and the CVE and GHSA ids are
-//! its aliases: `CVE-…` as an id would claim to be the CVE programme's own record. Versions come as ranges only where
-//! the ecosystem that orders them is known, as commits where the repository is, and as they were written in any case. What is not
-//! listed is not affected, for a machine: where something can't be said the single versions are left out ([`unsaid`]). OSV has no
-//! word for a hot patch: it is told in the details and, for programs, under `database_specific`.
+//! <https://ossf.github.io/osv-schema/>. The id has the prefix for unregistered databases. CVE and
+//! GHSA ids are aliases, because `CVE-…` as the id would claim to be the CVE programme's own
+//! record.
+//!
+//! Versions are always included verbatim. They also appear as ranges if the ecosystem is known, and
+//! as commits if the repository is. Scanners treat unlisted versions as unaffected, so the list of
+//! single versions is omitted if it would be incomplete ([`unsaid`]). OSV has no field for hot
+//! patches, so they appear in the details and under `database_specific`.
 
-use std::str::FromStr;
+use serde::Serialize;
 
-use serde::{Deserialize, Serialize};
-
+pub use crate::ecosystem::Ecosystem;
 use crate::model::{Advisory, Commit, CreditRole, ReferenceKind};
 use crate::products;
 use crate::scores;
@@ -17,76 +19,6 @@ use crate::versions::{Comparison, Versions};
 
 /// The version of the schema.
 const SCHEMA_VERSION: &str = "1.7.4";
-/// Ecosystems of the schema in which programs are published that run for long.
-const ECOSYSTEMS: [&str; 24] = [
-    "AlmaLinux",
-    "Alpaquita",
-    "Alpine",
-    "Azure Linux",
-    "Bitnami",
-    "Chainguard",
-    "ConanCenter",
-    "crates.io",
-    "Debian",
-    "FreeBSD",
-    "GIT",
-    "Go",
-    "Linux",
-    "Mageia",
-    "MinimOS",
-    "openEuler",
-    "openSUSE",
-    "OSS-Fuzz",
-    "Photon OS",
-    "Red Hat",
-    "Rocky Linux",
-    "SUSE",
-    "Ubuntu",
-    "Wolfi",
-];
-/// Those of them whose versions are semantic.
-const SEMANTIC: [&str; 2] = ["crates.io", "Go"];
-
-/// An ecosystem, perhaps with a release behind a colon.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct Ecosystem(String);
-
-impl Ecosystem {
-    fn range_type(&self) -> &'static str {
-        if SEMANTIC.contains(&self.0.as_str()) { "SEMVER" } else { "ECOSYSTEM" }
-    }
-}
-
-impl FromStr for Ecosystem {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let (name, release) = text.split_once(':').unwrap_or((text, "-"));
-        let is_release =
-            !release.is_empty() && release.len() <= 64 && release.chars().all(|c| c.is_ascii_graphic());
-        if ECOSYSTEMS.contains(&name) && is_release {
-            return Ok(Self(text.to_owned()));
-        }
-        let shown: String = text.chars().take(40).collect();
-        Err(format!("{shown:?} is no ecosystem that is known here; these are {}", ECOSYSTEMS.join(", ")))
-    }
-}
-
-impl TryFrom<String> for Ecosystem {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, String> {
-        text.parse()
-    }
-}
-
-impl From<Ecosystem> for String {
-    fn from(ecosystem: Ecosystem) -> Self {
-        ecosystem.0
-    }
-}
-
 /// An OSV record.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Osv {
@@ -183,7 +115,7 @@ struct HotPatch {
     how_to_tell: String,
 }
 
-/// `advisory` as OSV; nothing if it has no version yet.
+/// `advisory` as OSV; `None` if it has no version yet.
 pub fn osv(advisory: &Advisory) -> Option<Osv> {
     let (first, last) = (advisory.history().next()?, advisory.history().next_back()?);
     let reference = |reference: &crate::model::Reference| Reference {
@@ -256,9 +188,10 @@ fn severity(advisory: &Advisory) -> Vec<Severity> {
     v3.into_iter().chain(v4).collect()
 }
 
-/// What a machine would take for not affected although the advisory does not say so, in words; nothing if the OSV record says all.
+/// The affected versions that OSV can't express, which a scanner would treat as unaffected. Empty
+/// if the record is complete.
 ///
-/// Commits say which versions are affected to those who go by the repository, and to nobody who goes by a package.
+/// Commit ranges help only consumers that match by repository, not those that match by package.
 pub fn unsaid(advisory: &Advisory) -> Vec<String> {
     let program = &advisory.program;
     if program.package.is_none() && commits(advisory).is_some() {
@@ -267,13 +200,13 @@ pub fn unsaid(advisory: &Advisory) -> Vec<String> {
     if program.affected.is_empty() {
         return vec!["all versions, since none is named as affected".to_owned()];
     }
-    let is_said = |line: &&str| match Versions::of(line) {
+    let is_expressible = |line: &&str| match Versions::of(line) {
         Versions::One(_) => true,
         range @ Versions::Range(_) => program.package.is_some() && events(&range).is_some(),
         Versions::Words(_) => false,
     };
     let lines = program.affected.iter().map(suture_case::values::Line::as_str);
-    lines.filter(|line| !is_said(line)).map(str::to_owned).collect()
+    lines.filter(|line| !is_expressible(line)).map(str::to_owned).collect()
 }
 
 fn affected(advisory: &Advisory) -> Affected {
@@ -320,7 +253,8 @@ fn affected(advisory: &Advisory) -> Affected {
     }
 }
 
-/// A range of versions as events; nothing for one that events can't say: they know no version that is just above another.
+/// Converts a version range to OSV events. Returns `None` for an exclusive lower bound, which
+/// events can't express.
 fn events(versions: &Versions<'_>) -> Option<Vec<Event>> {
     let Versions::Range(bounds) = versions else { return None };
     let mut events = Vec::new();
@@ -339,7 +273,8 @@ fn events(versions: &Versions<'_>) -> Option<Vec<Event>> {
     Some(events)
 }
 
-/// Affected commits; nothing without any, and nothing where a version is fixed and no commit is: all that come would be affected.
+/// The range of affected commits, if any. Returns `None` if there is a fixed version but no fixing
+/// commit, because all future commits would count as affected.
 fn commits(advisory: &Advisory) -> Option<Range> {
     let program = &advisory.program;
     let repo = program.repository.as_ref()?;

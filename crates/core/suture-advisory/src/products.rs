@@ -1,16 +1,16 @@
-//! The things that readers have to tell apart: affected, fixed, and patched while it runs.
+//! The products of an advisory: affected, fixed and hot-patched versions.
 //!
-//! One list for all renderings, so that none can forget one of them. The ids say what they are about and stay the same from
-//! version to version.
+//! One list for all renderings, so that none can forget one of them. The ids say what they are
+//! about and stay the same from version to version.
 
 use crate::links::Purl;
 use crate::model::{Advisory, HotPatch};
 use crate::versions::Versions;
 
-/// One thing that an advisory says something about.
+/// One product in an advisory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Product<'a> {
-    /// What it is.
+    /// Its kind and status.
     pub what: What<'a>,
     /// Its id within the advisory.
     pub id: String,
@@ -20,14 +20,14 @@ pub struct Product<'a> {
     pub purl: String,
 }
 
-/// What a product is.
+/// The kind and status of a product.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum What<'a> {
-    /// Versions of the program that have the hole.
+    /// Versions of the program that have the vulnerability.
     Affected(Versions<'a>),
-    /// Versions that have it no more.
+    /// Versions that are fixed.
     Fixed(Versions<'a>),
-    /// A build that has it, and could be patched.
+    /// An affected build for which there is a hot patch.
     Build(&'a HotPatch),
     /// The same build with the patch in the running process.
     Patched(&'a HotPatch),
@@ -35,7 +35,8 @@ pub enum What<'a> {
     Unknown,
 }
 
-/// All products of an advisory: affected, builds, patched, fixed; or the program alone if there are none.
+/// All products of an advisory: affected, builds, patched, fixed; or the program alone if there are
+/// none.
 pub fn products(advisory: &Advisory) -> Vec<Product<'_>> {
     let program = &advisory.program;
     let mut all: Vec<Product<'_>> = Vec::new();
@@ -75,7 +76,7 @@ pub fn how_to_tell(patch: &HotPatch) -> String {
     )
 }
 
-/// What to do about a build that can be patched.
+/// The remediation text for a build that can be patched.
 pub fn what_to_do(patch: &HotPatch) -> String {
     format!(
         "Apply the hot patch {} with `suture apply` to the running process; no restart is needed. Install a fixed version \
@@ -105,7 +106,7 @@ fn product<'a>(advisory: &'a Advisory, id: String, line: &str, what: What<'a>) -
     Product { what, id, name: format!("{} {line}", advisory.program.name), purl }
 }
 
-/// Words as one word: some readers decode qualifiers twice and stumble over what a sign in it then means.
+/// Replaces special characters with `-`, because some consumers decode qualifiers twice.
 fn plain(words: &str) -> String {
     words.chars().map(|c| if c.is_ascii_alphanumeric() || c == '.' { c } else { '-' }).collect()
 }

@@ -1,6 +1,6 @@
 //! `advisory.toml` to [`Advisory`], and back to a text that reads the same.
 //!
-//! Every key is known or a mistake: a mistyped `disclose_at` must not publish anything.
+//! Unknown keys are errors: a mistyped `disclose_at` must not publish anything.
 
 use std::collections::BTreeSet;
 
@@ -23,8 +23,8 @@ impl Advisory {
     /// Reads the text of an `advisory.toml`.
     ///
     /// # Errors
-    /// With line and column: if it is too long, no TOML, has a key that is not known, a value that can't be, or says of one
-    /// thing that it is affected and fixed.
+    /// The text is too long, is not TOML, has an unknown key or invalid value, or contradicts
+    /// itself. The error has line and column.
     pub fn parse(text: &str) -> Result<Self, AdvisoryError> {
         if text.len() > ADVISORY_BYTES_MAX {
             let what = format!("{} bytes where at most {ADVISORY_BYTES_MAX} may be", text.len());
@@ -43,10 +43,10 @@ impl Advisory {
         Ok(advisory)
     }
 
-    /// The text of an `advisory.toml` that says this.
+    /// Serializes the advisory as `advisory.toml`.
     ///
     /// # Errors
-    /// If a value has no spelling in TOML, which no advisory that was read has.
+    /// A value can't be represented in TOML. This never happens for a parsed advisory.
     pub fn to_text(&self) -> Result<String, AdvisoryError> {
         let text = toml::to_string_pretty(self).map_err(|error| {
             AdvisoryError::at("", 0, error.to_string(), "report this as a fault of suture")
@@ -54,8 +54,8 @@ impl Advisory {
         Ok(format!("{HEADING}{text}"))
     }
 
-    /// What no single value can know: nothing twice, nothing both affected and fixed, versions that only grow. The
-    /// mistake comes with the word by which its place is found.
+    /// Checks rules that span values: no duplicates, nothing both affected and fixed, ascending
+    /// revisions. The error includes the key by which to locate it.
     pub(crate) fn check(&self) -> Result<(), (&'static str, String)> {
         let program = &self.program;
         for (key, list) in [("affected", &program.affected), ("fixed", &program.fixed)] {

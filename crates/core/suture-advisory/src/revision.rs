@@ -1,147 +1,55 @@
-//! Versions: which number the next one has, and what it is the next one of.
+//! Creates the next revision of an advisory and checks its stage transition.
 //!
-//! Semantic versions as CSAF 2.0 wants them (3.1.11.2): below 1.0.0 before publication; after it the major number grows when
-//! readers have to compare with what they run again (products or their status have changed), the minor one when anything else
-//! that is said has, the patch one for corrections that change no meaning. What has changed is not asked but computed,
-//! from digests that each revision keeps; only that a change of words is no change of meaning has to be said.
+//! Versions are semantic, as in CSAF 2.0 (3.1.11.2), and stay below 1.0.0 until publication. After
+//! that:
+//!
+//! - The major number grows if products or their status change, so that readers must recheck their
+//!   systems.
+//! - The minor number grows if other content changes.
+//! - The patch number grows for editorial corrections.
+//!
+//! The kind of change is computed from digests stored in each revision. Only an editorial change
+//! has to be declared.
 
-use std::fmt;
-use std::str::FromStr;
-
-use serde::{Deserialize, Serialize};
 use suture_case::model::Tlp;
 use suture_case::values::{Digest, Line, List, Moment};
 
+pub use crate::history::Revision;
 use crate::model::{Advisory, REVISIONS_MAX};
-use crate::stage::{self, Stage, StageError};
+use crate::revision_number::Change;
+pub use crate::revision_number::Version;
+use crate::stage::{Stage, StageError};
 
-/// A semantic version without pre-release and build parts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct Version {
-    /// Grows when readers have to compare again.
-    pub major: u32,
-    /// Grows when anything that is said changes.
-    pub minor: u32,
-    /// Grows with corrections.
-    pub patch: u32,
-}
-
-impl Version {
-    const FIRST_DRAFT: Self = Self { major: 0, minor: 1, patch: 0 };
-    const FIRST: Self = Self { major: 1, minor: 0, patch: 0 };
-
-    fn next(self, change: Change) -> Self {
-        match change {
-            Change::Products if self.major > 0 => Self { major: self.major + 1, minor: 0, patch: 0 },
-            Change::Products | Change::Content => Self { minor: self.minor + 1, patch: 0, ..self },
-            Change::Editorial => Self { patch: self.patch + 1, ..self },
-        }
-    }
-}
-
-impl fmt::Display for Version {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}.{}", self.major, self.minor, self.patch)
-    }
-}
-
-impl FromStr for Version {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let wrong =
-            || format!("{:?} is no version; write it as 1.0.0", text.chars().take(30).collect::<String>());
-        let mut parts = text.split('.').map(|part| {
-            let is_plain =
-                part == "0" || (!part.starts_with('0') && part.bytes().all(|b| b.is_ascii_digit()));
-            // Far below what overflows, so that it can always grow.
-            part.parse::<u32>().ok().filter(|number| is_plain && *number < 1_000_000_000)
-        });
-        let mut part = || parts.next().flatten().ok_or_else(wrong);
-        let version = Self { major: part()?, minor: part()?, patch: part()? };
-        if parts.next().is_some() { Err(wrong()) } else { Ok(version) }
-    }
-}
-
-impl TryFrom<String> for Version {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, String> {
-        text.parse()
-    }
-}
-
-impl From<Version> for String {
-    fn from(version: Version) -> Self {
-        version.to_string()
-    }
-}
-
-/// How far a change goes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Change {
-    Products,
-    Content,
-    Editorial,
-}
-
-/// One version that there was.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Revision {
-    /// Its number.
-    pub number: Version,
-    /// When it was made.
-    pub at: Moment,
-    /// The stage that it had.
-    pub stage: Stage,
-    /// What is new in it, for its readers.
-    pub summary: Line,
-    /// Who made it; never rendered.
-    pub by: Line,
-    /// Why it was made against a rule; never rendered.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub forced: Option<Line>,
-    /// Until when its readers were asked to keep it to themselves.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub held_until: Option<Moment>,
-    /// Digest of what it said about products.
-    pub products: Digest,
-    /// Digest of all that it said.
-    pub content: Digest,
-}
-
-/// A version that is to be made.
+/// A request for a new revision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Update {
-    /// The stage that it is to have; nothing for that of the last.
+    /// The target stage. `None` keeps the current one.
     pub to: Option<Stage>,
-    /// What is new in it.
+    /// A summary of the changes.
     pub summary: Line,
     /// Whether only words have changed, and no meaning.
     pub editorial: bool,
     /// Why a rule is to be overruled, if one has to be.
     pub force: Option<Line>,
-    /// Until when the case is not public, as the case says.
+    /// The end of the case's embargo.
     pub case_until: Option<Moment>,
     /// When.
     pub at: Moment,
-    /// Who makes it.
+    /// Its author.
     pub by: Line,
 }
 
 impl Advisory {
     /// The advisory with its next version.
     ///
-    /// Publishing makes it TLP:CLEAR. Two versions never have the same time: one that is said to be made when the
-    /// last was, or before it, is made a second after it.
+    /// Publishing sets TLP:CLEAR. Revision times strictly increase: the new one is at least a
+    /// second after the last.
     ///
     /// # Errors
-    /// If nothing has changed, or a rule stands against it and no reason is given to overrule it.
+    /// Nothing has changed, or a rule forbids the update and is not overridden.
     pub fn revised(&self, update: &Update) -> Result<Self, StageError> {
         let to = update.to.unwrap_or(self.stage);
-        let forced = self.weigh(to, update)?;
+        let forced = self.override_reason(to, update)?;
         let mut next = self.clone();
         next.stage = to;
         if to == Stage::Published {
@@ -165,21 +73,21 @@ impl Advisory {
         Ok(next)
     }
 
-    /// The versions that readers of this stage have seen, oldest first: drafts are nobody's business afterwards, and CSAF
-    /// forbids them (6.1.18).
+    /// The revisions to show, oldest first. A published advisory omits unpublished ones, as CSAF
+    /// requires (6.1.18).
     pub fn history(&self) -> impl DoubleEndedIterator<Item = &Revision> {
         let published = self.stage == Stage::Published;
         self.revision.iter().filter(move |revision| !published || revision.stage == Stage::Published)
     }
 
-    /// Whether it says something else than its last version.
+    /// Whether the content has changed since the last revision.
     pub fn is_edited(&self) -> bool {
         self.revision.last().is_none_or(|last| last.content != self.content_digest())
     }
 
-    /// The reason that goes on record, if a rule stands against it that a reason overrules.
-    fn weigh(&self, to: Stage, update: &Update) -> Result<Option<Line>, StageError> {
-        match (stage::permits(self, to, update), &update.force) {
+    /// Checks the transition. Returns the reason to record if `update.force` overrides a rule.
+    fn override_reason(&self, to: Stage, update: &Update) -> Result<Option<Line>, StageError> {
+        match (permits(self, to, update), &update.force) {
             (Ok(()), Some(_)) => Err(StageError::NothingToForce),
             (Ok(()), None) => Ok(None),
             (Err(StageError::TooEarly(_) | StageError::Shortened { .. }), Some(reason)) => {
@@ -209,7 +117,7 @@ impl Advisory {
         Ok(last.number.next(change))
     }
 
-    /// What readers compare with what they run.
+    /// Digest of the program and hot patches, which readers compare with their systems.
     fn products_digest(&self) -> Digest {
         let text = serde_json::to_vec(&(&self.program, &self.hot_patch));
         Digest::of(&text.unwrap_or_default())
@@ -250,4 +158,48 @@ pub(crate) fn check(revisions: &List<Revision, REVISIONS_MAX>, stage: Stage) -> 
         )),
         _ => Ok(()),
     }
+}
+
+/// Checks that `update` may move `advisory` to the stage `to`. Rules that can be overridden come
+/// last.
+fn permits(advisory: &Advisory, to: Stage, update: &Update) -> Result<(), StageError> {
+    if to < advisory.stage {
+        return Err(StageError::Backwards { from: advisory.stage, to });
+    }
+    match to {
+        Stage::Draft => Ok(()),
+        Stage::Embargoed => embargo(advisory),
+        Stage::Published if advisory.stage == Stage::Published => Ok(()),
+        Stage::Published => publication(advisory, update),
+    }
+}
+
+fn embargo(advisory: &Advisory) -> Result<(), StageError> {
+    if advisory.tlp < Tlp::Amber {
+        return Err(StageError::TooOpen(advisory.tlp));
+    }
+    let says = advisory.disclose_at.ok_or(StageError::NoDisclosureTime)?;
+    match announced_embargo_end(advisory) {
+        Some(told) if says < told => Err(StageError::Shortened { told, says }),
+        _ => Ok(()),
+    }
+}
+
+fn publication(advisory: &Advisory, update: &Update) -> Result<(), StageError> {
+    if advisory.summary.is_none() {
+        return Err(StageError::Incomplete("what the vulnerability is (summary)"));
+    }
+    let program = &advisory.program;
+    if program.affected.is_empty() && program.fixed.is_empty() && advisory.hot_patch.is_empty() {
+        return Err(StageError::Incomplete("which versions are affected or fixed (program)"));
+    }
+    match advisory.disclose_at.max(announced_embargo_end(advisory)).max(update.case_until) {
+        Some(until) if update.at < until => Err(StageError::TooEarly(until)),
+        _ => Ok(()),
+    }
+}
+
+/// The end of the embargo that the last revision announced.
+fn announced_embargo_end(advisory: &Advisory) -> Option<Moment> {
+    advisory.revision.last().filter(|last| last.stage == Stage::Embargoed).and_then(|last| last.held_until)
 }

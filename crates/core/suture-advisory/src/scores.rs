@@ -1,13 +1,14 @@
-//! What is said in public about severity: base metrics, and the scores that follow from them alone.
+//! Public severity: CVSS base metrics and their scores.
 //!
-//! Environmental and temporal metrics describe somebody's own systems and the day of the judgement. They stay in the case.
+//! Environmental and temporal metrics are specific to one deployment and date. They stay in the
+//! case.
 
 use suture_case::model::Vectors;
 use suture_case::severity::{Scored, VectorV3, VectorV4};
 
 /// The base metrics of v3.1 and v3.0, in the order of section 6.
 const BASE_V3: [&str; 8] = ["AV", "AC", "PR", "UI", "S", "C", "I", "A"];
-/// The base metrics of v4.0, in the order of its section 7, which readers insist on.
+/// The base metrics of v4.0, in the order of its section 7, which parsers require.
 const BASE_V4: [&str; 11] = ["AV", "AC", "AT", "PR", "UI", "VC", "VI", "VA", "SC", "SI", "SA"];
 
 /// The vectors with nothing but base metrics.
@@ -48,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ones_own_systems_are_nobodys_business() {
+    fn only_base_metrics_are_published() {
         let vectors = Vectors {
             cvss_v3: "CVSS:3.1/S:U/AV:N/AC:L/PR:L/UI:N/C:H/I:H/A:H/E:F/MAV:L".parse().ok(),
             cvss_v4: "CVSS:4.0/AV:N/AC:L/AT:N/PR:N/UI:N/VC:H/VI:H/VA:H/SC:N/SI:N/SA:N/E:U/MAV:P".parse().ok(),

@@ -1,29 +1,30 @@
-//! What people write about versions, as far as machines can understand it.
+//! Parses version specifications.
 //!
-//! `7.0.11` is one version, `>=7.0.0, <7.0.12` a range, and everything else words that are passed on as they are. What
-//! may be a whole series, such as `7`, `v6` or `7.x`, is words; `=7` is the one version of that name.
+//! `7.0.11` is one version and `>=7.0.0, <7.0.12` is a range. Anything else is free text and passed
+//! on unchanged. That includes possible series such as `7`, `v6` or `7.x`. Write `=7` for exactly
+//! that version.
 
-/// What one line says.
+/// One parsed version specification.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Versions<'a> {
     /// One version.
     One(&'a str),
     /// All versions within these bounds.
     Range(Vec<Bound<'a>>),
-    /// Words.
+    /// Free text.
     Words(&'a str),
 }
 
 /// One bound of a range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bound<'a> {
-    /// On which side.
+    /// The operator.
     pub comparison: Comparison,
-    /// Of which version.
+    /// The version to compare with.
     pub version: &'a str,
 }
 
-/// On which side of a version.
+/// The comparison operator of a bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Comparison {
     /// `>=`
@@ -54,7 +55,7 @@ impl Comparison {
 }
 
 impl<'a> Versions<'a> {
-    /// What `line` says.
+    /// Parses `line`.
     pub fn of(line: &'a str) -> Self {
         if is_version(line) && !may_be_series(line) {
             return Self::One(line);
@@ -72,7 +73,7 @@ impl<'a> Versions<'a> {
         }
     }
 
-    /// As a version range specifier, <https://github.com/package-url/vers-spec>; nothing for words.
+    /// As a version range specifier, <https://github.com/package-url/vers-spec>; `None` for words.
     pub fn vers(&self) -> Option<String> {
         let part = |sign: &str, version: &str| format!("{sign}{}", crate::links::encoded(version));
         let parts = match self {

@@ -1,7 +1,7 @@
 //! Kinds of weaknesses: ids and names of the Common Weakness Enumeration.
 //!
-//! CSAF wants the official name with the id (6.1.11). A table has those of the kinds that occur in long-running programs;
-//! an id that is not in it is said in words where a format needs the name.
+//! CSAF wants the official name with the id (6.1.11). A table has those of the kinds that occur in
+//! long-running programs; an id that is not in it is said in words where a format needs the name.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,6 +1,6 @@
-//! What hides in base64 and hexadecimal: decoded where it is text.
+//! Decodes text that is embedded as base64 or hexadecimal.
 //!
-//! A run of base64 can begin anywhere in a longer run of letters, so each is decoded from four places.
+//! Base64 can begin anywhere in a longer run of letters, so each run is decoded at four offsets.
 
 use base64::Engine as _;
 use base64::alphabet::{STANDARD, URL_SAFE};
@@ -40,7 +40,7 @@ fn decoded(run: &[u8]) -> Vec<String> {
     }
     for from in 0..4 {
         let tail = run.get(from..).unwrap_or_default();
-        // One digit too many says nothing.
+        // A single trailing digit encodes no byte.
         let tail = if tail.len() % 4 == 1 { tail.split_last().map_or(tail, |(_, most)| most) } else { tail };
         let standard = GeneralPurpose::new(&STANDARD, LENIENT).decode(tail);
         let bytes = standard.or_else(|_| GeneralPurpose::new(&URL_SAFE, LENIENT).decode(tail));
@@ -55,7 +55,8 @@ fn hexadecimal(digits: &[u8]) -> Vec<u8> {
     pairs.map(|pair| pair.iter().fold(0, |byte: u8, digit| byte << 4 | value(*digit))).collect()
 }
 
-/// The longest readable part: what stands before and after the hidden text decodes to rubbish.
+/// The printable parts of `bytes`, one per line. The characters around an encoded text decode to
+/// garbage.
 fn text(bytes: &[u8]) -> Option<String> {
     let is_text = |b: &u8| matches!(b, b' '..=b'~' | b'\n' | b'\t');
     let parts = bytes.split(|b| !is_text(b)).filter(|part| part.len() >= TEXT_BYTES_MIN);

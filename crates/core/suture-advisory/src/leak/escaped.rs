@@ -1,10 +1,11 @@
-//! Escapes: of addresses (`%5F`), of web pages (`&#95;`, `&lowbar;`), and of code (`\x5f`, `\u005f`).
+//! Escapes: of addresses (`%5F`), of web pages (`&#95;`, `&lowbar;`), and of code (`\x5f`,
+//! `\u005f`).
 
 use std::ops::Range;
 
 /// Longest escape, in bytes.
 const ESCAPE_BYTES_MAX: usize = 24;
-/// The named characters of HTML that stand in the midst of words and between them.
+/// The named HTML entities that occur within and between words.
 const NAMED: [(&str, char); 34] = [
     ("amp", '&'),
     ("lt", '<'),
@@ -49,7 +50,7 @@ pub(super) struct Unescaped {
     pub(super) changed: Vec<Range<usize>>,
 }
 
-/// `text` without its escapes, its lines where they were; nothing if it has none.
+/// Decodes the escapes in `text`, preserving line numbers. Returns `None` if there are none.
 pub(super) fn unescaped(text: &str) -> Option<Unescaped> {
     let mut out = Unescaped { text: String::new(), changed: Vec::new() };
     let mut rest = text;
@@ -57,10 +58,10 @@ pub(super) fn unescaped(text: &str) -> Option<Unescaped> {
         let (before, tail) = rest.split_at(at);
         out.text.push_str(before);
         let escape = percents(tail).or_else(|| entity(tail)).or_else(|| code(tail));
-        if let Some((said, length)) = escape {
+        if let Some((decoded, length)) = escape {
             let begin = out.text.len();
-            // What is not seen breaks words for machines only.
-            let seen = said.chars().map(super::visible).filter(|c| *c != '\u{0}');
+            // Drop zero-width characters, which split words invisibly.
+            let seen = decoded.chars().map(super::visible).filter(|c| *c != '\u{0}');
             out.text.extend(seen.map(|c| if c == '\n' { ' ' } else { c }));
             out.changed.push(begin..out.text.len());
             rest = tail.get(length..).unwrap_or_default();
@@ -73,7 +74,7 @@ pub(super) fn unescaped(text: &str) -> Option<Unescaped> {
     (!out.changed.is_empty()).then_some(out)
 }
 
-/// Bytes that stand beside each other are one text: a letter may have several.
+/// Decodes adjacent percent escapes together, because a UTF-8 character may span several.
 fn percents(text: &str) -> Option<(String, usize)> {
     let mut bytes = Vec::new();
     let mut rest = text;
@@ -88,7 +89,7 @@ fn entity(text: &str) -> Option<(String, usize)> {
     let inner = text.strip_prefix('&')?;
     let end = inner.bytes().take(ESCAPE_BYTES_MAX).position(|byte| byte == b';')?;
     let name = inner.get(..end)?;
-    let said = match name.strip_prefix('#') {
+    let decoded = match name.strip_prefix('#') {
         Some(digits) => {
             let code = match digits.strip_prefix(['x', 'X']) {
                 Some(digits) => u32::from_str_radix(digits, 16).ok()?,
@@ -98,7 +99,7 @@ fn entity(text: &str) -> Option<(String, usize)> {
         }
         None => NAMED.iter().find(|(known, _)| *known == name)?.1,
     };
-    Some((said.to_string(), end + 2))
+    Some((decoded.to_string(), end + 2))
 }
 
 fn code(text: &str) -> Option<(String, usize)> {
@@ -108,8 +109,8 @@ fn code(text: &str) -> Option<(String, usize)> {
         b'u' => (4, 6),
         _ => return None,
     };
-    let said = char::from_u32(number(inner.get(1..)?, digits)?)?;
-    Some((said.to_string(), length))
+    let decoded = char::from_u32(number(inner.get(1..)?, digits)?)?;
+    Some((decoded.to_string(), length))
 }
 
 /// The number that the first `length` hexadecimal digits are.

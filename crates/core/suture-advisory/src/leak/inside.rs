@@ -1,7 +1,8 @@
-//! What is in a file: archives are walked and what is packed is unpacked, to a depth and a size that are bounded.
+//! Walks archives and decompresses files, within limits on depth and size.
 //!
-//! A file that is neither text, nor a program, nor one that is opened here is closed: texts in it may be compressed, encrypted or drawn,
-//! so that to find nothing says nothing. The common ones are known by how they begin.
+//! A file that is not text, a program or a supported container is reported as unscannable
+//! (`Closed`). It may hold compressed, encrypted or drawn text. Common formats are recognized by
+//! their magic bytes.
 
 use std::io::Read;
 
@@ -9,22 +10,22 @@ use flate2::read::{MultiGzDecoder, ZlibDecoder};
 
 use super::wide;
 
-/// How many files may be in each other.
+/// Maximum nesting depth.
 const DEPTH_MAX: usize = 16;
-/// Most bytes that are unpacked of one file.
+/// Maximum number of bytes that are unpacked of one file.
 const UNPACKED_BYTES_MAX: u64 = 64 << 20;
 /// A tar archive consists of blocks of this length.
 const BLOCK: usize = 512;
 /// One in so many characters may be a control character in a text.
 const CONTROL_ONE_IN: usize = 16;
-/// Of a text that is no UTF-8 so many in ten bytes are ASCII.
+/// Non-UTF-8 content counts as text if at least this many bytes in ten are ASCII.
 const ASCII_IN_TEN: usize = 7;
 
 const GZIP: &[u8] = b"\x1f\x8b";
 const NOT_TEXT: &str = "neither text nor a format that is looked into";
 
-/// How a file begins that can't be looked into, and what it is.
-const BEGINNINGS: [(&[u8], &str); 23] = [
+/// Magic bytes and descriptions of formats that can't be scanned.
+const MAGIC_BYTES: [(&[u8], &str); 23] = [
     (GZIP, "compressed with gzip"),
     (b"\x1f\x9d", "compressed with compress"),
     (b"BZh", "compressed with bzip2"),
@@ -50,15 +51,15 @@ const BEGINNINGS: [(&[u8], &str); 23] = [
     (b"-----BEGIN PGP MESSAGE-----", "encrypted with OpenPGP"),
 ];
 
-/// What is in a file, by the names of those that it is in; none for the file itself.
+/// A part of a file. It is reported with its member path, which is empty for the file itself.
 pub(super) enum Part<'a> {
-    /// What was packed.
+    /// Unpacked content to scan.
     Open(&'a [u8]),
-    /// What it is that can't be looked into.
+    /// A description of content that can't be scanned.
     Closed(&'static str),
 }
 
-/// Walks through a file, and shows what can't be read in it as it is.
+/// Calls `see` for each part that a scan of the raw bytes would miss.
 pub(super) fn walk(bytes: &[u8], see: &mut dyn FnMut(&str, Part<'_>)) {
     Walk { see, left: UNPACKED_BYTES_MAX }.open(bytes, "", 0, true);
 }
@@ -70,7 +71,7 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
-    /// `was_read`: it was shown by itself, and not as a part of what it is in.
+    /// `was_read` means that `bytes` were scanned on their own, not just as part of an archive.
     fn open(&mut self, bytes: &[u8], path: &str, depth: usize, was_read: bool) {
         if depth > DEPTH_MAX {
             return (self.see)(path, Part::Closed("in too many others"));
@@ -80,14 +81,14 @@ impl Walk<'_> {
         {
             return self.unpacked(&unpacked, path, depth);
         }
-        if let Some((_, kind)) = BEGINNINGS.iter().find(|(beginning, _)| bytes.starts_with(beginning)) {
+        if let Some((_, kind)) = MAGIC_BYTES.iter().find(|(beginning, _)| bytes.starts_with(beginning)) {
             return (self.see)(path, Part::Closed(kind));
         }
         if is_header(bytes) {
             return self.members(bytes, path, depth);
         }
         if wide::decoded(bytes).is_some() {
-            // In an archive its letters were seen in pieces.
+            // The scan of the enclosing archive saw only fragments of this UTF-16 text.
             if !was_read {
                 (self.see)(path, Part::Open(bytes));
             }
@@ -113,7 +114,7 @@ impl Walk<'_> {
         self.open(bytes, path, depth + 1, true);
     }
 
-    /// The files of a tar archive (POSIX.1 ustar), and what stands behind it.
+    /// Walks the members of a tar archive (POSIX.1 ustar) and reports trailing data.
     fn members(&mut self, archive: &[u8], path: &str, depth: usize) {
         let mut rest = archive;
         while let Some((name, content, after)) = member(rest) {
@@ -138,7 +139,7 @@ impl Walk<'_> {
         (decoder.total_in() == bytes.len() as u64).then_some(unpacked)
     }
 
-    /// Everything that comes out, unless it is damaged or too much.
+    /// Decompresses a stream. Returns `None` if it is damaged or exceeds the remaining budget.
     fn unpack(&mut self, packed: impl Read) -> Option<Vec<u8>> {
         let mut unpacked = Vec::new();
         packed.take(self.left + 1).read_to_end(&mut unpacked).ok()?;
@@ -162,7 +163,8 @@ fn is_text(bytes: &[u8]) -> bool {
     !bytes.iter().any(is_odd) && ascii.saturating_mul(10) >= bytes.len().saturating_mul(ASCII_IN_TEN)
 }
 
-/// Of an ELF file: whether it has sections and none of them is compressed. Its texts are read as they stand in it.
+/// Whether an ELF file has sections and none is compressed, so that its strings can be scanned
+/// directly.
 fn has_plain_sections(bytes: &[u8]) -> Option<bool> {
     const COMPRESSED: u64 = 0x800;
     let [0x7f, b'E', b'L', b'F', 2, 1, ..] = bytes else { return None };

@@ -1,4 +1,4 @@
-//! Secrets to terms: which rows of words are looked for, and how strictly.
+//! Derives search terms and their required forms from secrets.
 
 use std::collections::BTreeMap;
 
@@ -14,11 +14,11 @@ const FIX_WORDS: usize = 6;
 const FIX_WORDS_MIN: usize = 4;
 /// Shortest rare word, in letters.
 const RARE_LETTERS_MIN: usize = 5;
-/// Most words of a name; what is longer is looked for by its first.
+/// Longer names are truncated to this many words.
 const NAME_WORDS_MAX: usize = 12;
 
-/// Words by which people call a kind of weakness, for the ids of that kind.
-const CALLED: [(&[u32], &[&str]); 12] = [
+/// CWE ids with the common names of their weakness.
+const COMMON_NAMES: [(&[u32], &[&str]); 12] = [
     (
         &[119, 120, 121, 122, 680, 787, 805, 823],
         &[
@@ -52,10 +52,10 @@ const CALLED: [(&[u32], &[&str]); 12] = [
     (&[457, 824, 908, 909], &["uninitialized memory", "uninitialised memory", "uninitialized variable"]),
 ];
 
-/// How a term has to stand in a text.
+/// The form in which a term must appear to match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Form {
-    /// Anyhow.
+    /// In any form.
     Words,
     /// As one identifier, without spaces.
     Identifier,
@@ -63,7 +63,7 @@ pub(super) enum Form {
     Code,
 }
 
-/// What is looked for.
+/// A search term.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Term {
     pub(super) shown: String,
@@ -110,7 +110,7 @@ fn keys(text: &str) -> Vec<String> {
 }
 
 impl Terms {
-    /// The strictest reason to look for the same words is kept: the one that came first, in the least strict form.
+    /// Adds a term. For duplicates, the first reason and the least strict form are kept.
     fn add(&mut self, text: &str, shown: &str, why: Why, form: Form) {
         self.add_keys(keys(text), shown, why, form);
     }
@@ -136,7 +136,8 @@ impl Terms {
         self.add_keys(keys, name, why, form);
     }
 
-    /// A name as linkers write it, as people do, and without what stands before its last part.
+    /// Adds a symbol without linker suffixes and parameters, and also its last one and two path
+    /// segments.
     fn symbol(&mut self, symbol: &str) {
         let bare = symbol.split(['(', '<']).next().unwrap_or(symbol).trim();
         let bare = bare.trim_start_matches('_');
@@ -149,7 +150,7 @@ impl Terms {
         }
     }
 
-    /// A path, its file with the directory, and its file alone if there is not one in every program.
+    /// Adds a file name with its directory, and also alone if the name is distinctive.
     fn path(&mut self, path: &str) {
         let parts: Vec<&str> = path.split('/').filter(|part| !matches!(*part, "" | "." | "..")).collect();
         let Some((file, directories)) = parts.split_last() else { return };
@@ -178,10 +179,10 @@ impl Terms {
         }
         for pair in words.windows(2) {
             let [first, second] = pair else { continue };
-            let is_telling = |word: &str| word.len() >= 4 && !FILLERS.contains(&word);
+            let is_significant = |word: &str| word.len() >= 4 && !FILLERS.contains(&word);
             let has_known =
                 self.known.iter().any(|known| known.contains(&first.text) || known.contains(&second.text));
-            if is_telling(&first.text) && is_telling(&second.text) && !has_known {
+            if is_significant(&first.text) && is_significant(&second.text) && !has_known {
                 let shown = format!("{} {}", first.text, second.text);
                 self.add_keys(vec![first.text.clone(), second.text.clone()], &shown, Why::Title, Form::Words);
             }
@@ -198,7 +199,8 @@ impl Terms {
             }
         }
         let number: Option<u32> = id.strip_prefix("CWE-").and_then(|number| number.parse().ok());
-        for (_, names) in CALLED.iter().filter(|(ids, _)| number.is_some_and(|number| ids.contains(&number)))
+        for (_, names) in
+            COMMON_NAMES.iter().filter(|(ids, _)| number.is_some_and(|number| ids.contains(&number)))
         {
             for name in *names {
                 self.add(name, name, Why::Weakness, Form::Words);

@@ -1,11 +1,11 @@
-//! Text whose letters have two or four bytes each (UTF-16, UTF-32), as a whole or in the midst of something else.
+//! Decodes UTF-16 and UTF-32 text, as a whole file or embedded in other data.
 
 /// Shortest run that is read, in letters.
 const RUN_LETTERS_MIN: usize = 5;
-/// Of so many letters one must be ASCII where nothing says how a text is encoded.
+/// Without a byte-order mark, at least one in this many characters must be ASCII.
 const ASCII_ONE_IN: usize = 2;
 
-/// The whole as UTF-16, if it says that it is or looks so.
+/// Decodes all of `bytes` if they have a UTF-16 byte-order mark or look like UTF-16.
 pub(super) fn decoded(bytes: &[u8]) -> Option<String> {
     let little = |pair: [u8; 2]| u16::from_le_bytes(pair);
     let big = |pair: [u8; 2]| u16::from_be_bytes(pair);
@@ -13,8 +13,8 @@ pub(super) fn decoded(bytes: &[u8]) -> Option<String> {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => None,
         [0xff, 0xfe, rest @ ..] => Some(text(rest, little)),
         [0xfe, 0xff, rest @ ..] => Some(text(rest, big)),
-        _ if looks_so(bytes, little) => Some(text(bytes, little)),
-        _ if looks_so(bytes, big) => Some(text(bytes, big)),
+        _ if looks_like_utf16(bytes, little) => Some(text(bytes, little)),
+        _ if looks_like_utf16(bytes, big) => Some(text(bytes, big)),
         _ => None,
     }
 }
@@ -24,8 +24,8 @@ fn text(bytes: &[u8], letter: fn([u8; 2]) -> u16) -> String {
     String::from_utf16_lossy(&letters)
 }
 
-/// Whether it is text if it is read so: most of it ASCII, and nothing that is no letter or sign.
-fn looks_so(bytes: &[u8], letter: fn([u8; 2]) -> u16) -> bool {
+/// Whether this byte order yields text: mostly ASCII, and no unexpected control characters.
+fn looks_like_utf16(bytes: &[u8], letter: fn([u8; 2]) -> u16) -> bool {
     let letters: Vec<u16> = pairs(bytes).map(letter).collect();
     let ascii = letters.iter().filter(|letter| u8::try_from(**letter).is_ok_and(is_text)).count();
     let is_sane =

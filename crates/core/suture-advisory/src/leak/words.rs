@@ -1,11 +1,11 @@
-//! Text to words: letters and digits in lower case, cut where identifiers are.
+//! Splits text and identifiers into lower-case words.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
 const ORDINARY: &str = include_str!("../../data/ordinary-words.txt");
 
-/// A word and where it stands, in bytes.
+/// A word and its byte range.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Word {
     pub(super) text: String,
@@ -36,7 +36,8 @@ pub(super) fn words(text: &str) -> Vec<Word> {
     words
 }
 
-/// Whether a word ends before `c`: `fooBar`, `HTTPServer` and `foo_bar` are two words each, `sha256` is one.
+/// Whether a word ends before `c`: `fooBar`, `HTTPServer` and `foo_bar` are two words each,
+/// `sha256` is one.
 fn is_cut(before: char, c: char, next: char) -> bool {
     let is_hump = before.is_lowercase() && c.is_uppercase();
     let is_end_of_capitals = before.is_uppercase() && c.is_uppercase() && next.is_lowercase();
@@ -47,7 +48,8 @@ fn word(text: &str, begin: usize, end: usize) -> Word {
     Word { text: text.get(begin..end).unwrap_or_default().to_lowercase(), begin, end }
 }
 
-/// Whether a word gives nothing away by itself: it is in the list, short, a number, or the plural of one in it.
+/// Whether a word gives nothing away by itself: it is in the list, short, a number, or the plural
+/// of one in it.
 pub(super) fn is_ordinary(word: &str) -> bool {
     const SHORT: usize = 4;
     static LIST: OnceLock<BTreeSet<&str>> = OnceLock::new();

@@ -28,7 +28,8 @@ fn run(command: &mut Command, input: &str) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// What the CSAF validator of the BSI finds in each of `documents` (one in each line): schema and mandatory tests.
+/// The errors that the BSI's CSAF validator finds in `documents` (one per line): schema and
+/// mandatory tests.
 pub(crate) fn csaf_errors(documents: &str) -> String {
     const PROGRAM: &str = "
 import { readFileSync } from 'node:fs'
@@ -54,7 +55,8 @@ console.log(count + ' documents, ' + (mandatory.length > 30 ? 'all tests' : 'tes
     run(Command::new("node").arg(program).arg(modules), documents)
 }
 
-/// Runs `check-jsonschema` on `documents` with one of the schemas beside this file, or panics with what it finds.
+/// Runs `check-jsonschema` on `documents` with one of the schemas beside this file, or panics with
+/// what it finds.
 pub(crate) fn check_schema(schema: &str, documents: &[String]) {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{schema}-{}", std::process::id()));
     std::fs::create_dir_all(&directory).unwrap();
@@ -71,7 +73,7 @@ pub(crate) fn check_schema(schema: &str, documents: &[String]) {
     std::fs::remove_dir_all(directory).unwrap();
 }
 
-/// What the `OpenVEX` reader of `vexipy` says about each of `documents` (one in each line).
+/// The output of the `OpenVEX` parser `vexipy` for `documents` (one per line).
 pub(crate) fn vexipy(documents: &str) -> String {
     const PROGRAM: &str = "
 import sys, vexipy

@@ -1,4 +1,4 @@
-//! What gives a hole away is found, and what every change log says is not.
+//! The scanner finds leaks and ignores ordinary changelog text.
 
 use proptest::prelude::*;
 use suture_advisory::leak::{Finding, Findings, Secrets, Watch, Why};
@@ -36,7 +36,7 @@ fn look(file: &str, text: &str) -> Vec<Finding> {
 }
 
 #[test]
-fn what_gives_it_away_is_found() {
+fn leaks_are_found() {
     let rows = [
         ("Fixed a bug in strbuf_resize.", Why::Symbol),
         ("See StrbufResize for more.", Why::Symbol),
@@ -74,7 +74,7 @@ fn what_gives_it_away_is_found() {
 }
 
 #[test]
-fn what_every_change_log_says_is_not() {
+fn ordinary_changelog_text_is_not_a_leak() {
     let texts = [
         "redis-server 7.0.12 fixes a security problem. Update as soon as you can.",
         "We update state before we connect, in main and elsewhere; the server has a new buffer size.",
@@ -92,7 +92,7 @@ fn what_every_change_log_says_is_not() {
 }
 
 #[test]
-fn names_of_files_tell_too() {
+fn file_names_are_scanned() {
     let found = look("patches/fix-strbuf-resize.diff", "nothing here");
     assert_eq!((found.len(), found[0].line, found[0].why), (1, 0, Why::Symbol));
     assert_eq!(look("patches/0001.diff", "nothing here"), []);
@@ -116,7 +116,7 @@ fn programs_are_looked_through_for_their_names() {
     assert_eq!(found.count, 1, "{found:?}");
 }
 
-/// An advisory that is published tells everything; its draft for the public must not.
+/// The published advisory itself counts as a leak.
 #[test]
 fn an_advisory_gives_itself_away() {
     let advisory = crate::made::in_stage(suture_advisory::Stage::Published);
@@ -126,13 +126,13 @@ fn an_advisory_gives_itself_away() {
 
 proptest! {
     #[test]
-    fn no_bytes_bring_it_down(name in "\\PC{0,20}", bytes in prop::collection::vec(any::<u8>(), 0..400)) {
+    fn arbitrary_bytes_cause_no_panic(name in "\\PC{0,20}", bytes in prop::collection::vec(any::<u8>(), 0..400)) {
         let mut found = Findings::default();
         Watch::new(&secrets()).unwrap().look(&name, &bytes, &mut found);
         prop_assert!(found.findings.len() <= found.count);
     }
 
-    /// Wherever it stands, in whatever spelling.
+    /// A name is found at any position and in any naming style.
     #[test]
     fn a_name_is_found_anywhere(before in "[a-z .\\n]{0,40}", after in "[a-z .\\n]{0,40}", spelling in 0..4_usize) {
         let name = ["strbuf_resize", "strbufResize", "StrbufResize", "strbuf-resize"][spelling];
@@ -201,7 +201,7 @@ fn letters_of_several_bytes_are_read() {
     });
     assert!(found_in(&cyrillic).count >= 1);
     assert!(found_in(&tar("notes", &cyrillic)).count >= 1);
-    // What is read is not closed.
+    // Decodable text is not reported as unscannable.
     assert_eq!(
         found_in(&wide("nothing of interest\n", |letter| letter.to_le_bytes().to_vec())),
         Findings::default()
@@ -229,7 +229,7 @@ fn escapes_are_read() {
             "{text}: {found:?}"
         );
     }
-    // What was found without is not found twice.
+    // A match in the raw text is not reported again after unescaping.
     let found = look("page.html", "Tom &amp; Jerry, 100% of strbuf_resize, and more");
     assert_eq!((found.len(), found[0].encoded), (1, false));
     for text in ["100% sure & certain; 5 %zz", "%", "&", "\\", "&#x110000;", "&#99999999999;", "\\u12", "%e4"]
@@ -239,7 +239,7 @@ fn escapes_are_read() {
 }
 
 #[test]
-fn what_is_packed_is_unpacked() {
+fn compressed_files_are_scanned() {
     let note = b"one\ntwo strbuf_resize\n";
     for (bytes, file) in [
         (gzip(note), "file"),
@@ -258,9 +258,9 @@ fn what_is_packed_is_unpacked() {
     assert_eq!(found, Findings::default());
 }
 
-/// To find nothing in what nobody can read says nothing.
+/// Unreadable content must be reported, because it may hide a leak.
 #[test]
-fn what_is_no_text_is_closed() {
+fn binary_content_is_reported_as_unscannable() {
     let noise: Vec<u8> = (0..200_u32).map(|n| (n.wrapping_mul(2_654_435_761) >> 13) as u8).collect();
     let cut = |bytes: Vec<u8>| bytes[..bytes.len() - 9].to_vec();
     let mut deep = gzip(b"nothing");

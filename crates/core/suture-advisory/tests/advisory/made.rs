@@ -1,4 +1,4 @@
-//! Advisories that tests make: one in full, and any.
+//! Test advisories: a complete sample and a random generator.
 
 use proptest::prelude::*;
 use suture_advisory::links::Url;
@@ -55,7 +55,7 @@ pub(crate) fn hot_patch() -> HotPatch {
     }
 }
 
-/// Everything said, no version yet.
+/// An advisory with every field set and no revision yet.
 pub(crate) fn full() -> Advisory {
     let mut advisory = Advisory::begin(&case(), publisher()).unwrap();
     advisory.cwe = Some("CWE-122".parse().unwrap());
@@ -109,7 +109,7 @@ pub(crate) fn in_stage(stage: Stage) -> Advisory {
         .unwrap()
 }
 
-/// Lines with everything that has a meaning somewhere.
+/// Lines with characters that are special in some output format.
 fn any_line() -> impl Strategy<Value = Line> {
     let hostile = prop::sample::select(vec![
         "<script>alert(1)</script>",

@@ -1,4 +1,4 @@
-//! Whatever is done to the text of an advisory, reading it gives an advisory or one error with a place.
+//! A mutated advisory either parses or yields one error with a position.
 
 use proptest::prelude::*;
 use suture_advisory::{Advisory, Stage};
@@ -6,7 +6,7 @@ use suture_advisory::{Advisory, Stage};
 use crate::made::in_stage;
 
 #[test]
-fn mistakes_are_told_with_their_place() {
+fn errors_have_a_position() {
     let text = in_stage(Stage::Published).to_text().unwrap();
     let rows = [
         ("stage = \"published\"", "stage = \"draft\"", "it says draft and its last revision published"),

@@ -35,7 +35,7 @@ fn versions_grow_as_far_as_what_has_changed() {
 }
 
 #[test]
-fn what_is_refused() {
+fn invalid_updates_are_refused() {
     let draft = in_stage(Stage::Draft);
     let embargoed = in_stage(Stage::Embargoed);
     let published = in_stage(Stage::Published);

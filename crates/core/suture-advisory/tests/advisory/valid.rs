@@ -35,7 +35,7 @@ fn csaf_passes_the_schema_and_all_mandatory_tests() {
     let all = advisories();
     let documents: Vec<String> = all.iter().map(|advisory| json(csaf(advisory))).collect();
     assert_eq!(foreign::csaf_errors(&documents.join("\n")), format!("{} documents, all tests\n", all.len()));
-    // The validator can say no.
+    // The validator rejects an invalid document.
     let without_tree = documents[0].replacen("product_tree", "product_bush", 1);
     let told = foreign::csaf_errors(&without_tree);
     assert!(told.contains("0: csaf_2_0") && told.contains("0: mandatoryTest_6_1_1 "), "{told}");
@@ -104,9 +104,10 @@ fn hot_patched_is_neither_affected_nor_updated() {
     }
 }
 
-/// For a machine what is not listed is not affected: a range that can't be said does not become the one version of the hot patch.
+/// Scanners treat unlisted versions as unaffected. So an inexpressible range must not shrink to the
+/// hot patch's version.
 #[test]
-fn a_range_that_osv_can_not_say_is_not_told_as_one_version() {
+fn an_inexpressible_range_does_not_become_one_version() {
     let mut advisory = in_stage(Stage::Published);
     let affected = |advisory: &Advisory| {
         let osv: Value = serde_json::from_str(&json(osv(advisory))).unwrap();
@@ -155,7 +156,7 @@ fn versions_that_nobody_has_named_are_not_unaffected() {
     }
 }
 
-/// Commits speak to those who go by the repository, if there are any, and to nobody who goes by a package.
+/// Commit ranges help only consumers that match by repository, not those that match by package.
 #[test]
 fn a_repository_alone_says_nothing() {
     let whole = in_stage(Stage::Published);
@@ -185,9 +186,9 @@ fn a_repository_alone_says_nothing() {
     assert_eq!(unsaid(&advisory), ["all before 1.2"], "no commit is named");
 }
 
-/// What is for members only is in none of them.
+/// Internal fields appear in no output format.
 #[test]
-fn what_is_internal_stays_inside() {
+fn internal_fields_are_not_rendered() {
     let advisory = in_stage(Stage::Published);
     let pages = [
         suture_advisory::markdown::markdown(&advisory),
