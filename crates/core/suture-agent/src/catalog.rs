@@ -1,4 +1,4 @@
-//! What there is to work with: bundles, and the processes of the machine.
+//! The agent's view of the available bundles and the running processes.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ pub struct Bundle {
     pub file: String,
     /// SHA-256 of its content.
     pub digest: String,
-    /// What is in it.
+    /// Its deltas.
     pub deltas: Vec<Delta>,
     /// Whether it may run here.
     pub verdict: Verdict,
@@ -26,11 +26,11 @@ pub struct Delta {
     pub old: String,
     /// The build-id that has its fix.
     pub new: String,
-    /// The ids of the patches that it stands on.
+    /// The ids of its base patches.
     pub bases: Vec<String>,
 }
 
-/// What the policy of this machine says of a bundle.
+/// The decision of this machine's policy on a bundle.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "verdict", rename_all = "lowercase")]
 pub enum Verdict {
@@ -38,16 +38,16 @@ pub enum Verdict {
     Allowed,
     /// It may not, or it can't be read.
     Refused {
-        /// The cause in one word.
+        /// A stable error code.
         code: String,
-        /// What is wrong.
+        /// A description of the problem.
         why: String,
-        /// How to go on.
+        /// Advice for the user.
         help: Option<String>,
     },
 }
 
-/// A process as it was seen.
+/// A snapshot of a process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Process {
     /// Its id.
@@ -74,7 +74,7 @@ pub enum PatchState {
     On,
     /// The old code.
     Off,
-    /// Neither everywhere: an operation was cut short, or some of the deltas are missing.
+    /// Mixed: an operation was interrupted, or some of the deltas are missing.
     Partly,
 }
 
@@ -91,7 +91,7 @@ impl PatchState {
 }
 
 impl Bundle {
-    /// Whether somebody means this bundle by its file, its digest, or the beginning of that.
+    /// Whether `name` is this bundle's file name or a prefix of its digest.
     pub(crate) fn is_called(&self, name: &str) -> bool {
         self.file == name || (!name.is_empty() && self.digest.starts_with(name))
     }
@@ -117,7 +117,7 @@ impl Bundle {
             .unwrap_or(PatchState::Absent)
     }
 
-    /// The name of its file with numbers as numbers, so that `fix-10` comes after `fix-2`.
+    /// The natural sort key of the file name, so that `fix-10` comes after `fix-2`.
     pub(crate) fn order(&self) -> Vec<(&str, usize, &str)> {
         let mut parts = Vec::new();
         let mut rest = self.file.as_str();
@@ -133,7 +133,8 @@ impl Bundle {
         parts
     }
 
-    /// Whether this bundle takes the place of an older one in a process: both are for one build, and it does not stand on the other.
+    /// Whether this bundle replaces `older` in a process: both patch the same build, and `older` is
+    /// not among its base patches.
     pub(crate) fn replaces(&self, older: &Self, process: &Process) -> bool {
         let mut others = older.concerned_deltas(process);
         others.any(|other| {
@@ -160,7 +161,7 @@ impl Bundle {
         self.patches_in(process).any(|(_, state)| matches!(state, PatchState::On | PatchState::Partly))
     }
 
-    /// How many other patches must be there before it.
+    /// The largest number of base patches that one of its deltas needs.
     pub(crate) fn depth(&self) -> usize {
         self.deltas.iter().map(|delta| delta.bases.len()).max().unwrap_or(0)
     }

@@ -1,32 +1,32 @@
-//! Questions whose answers say whether a program is well.
+//! Health checks for patched programs.
 
 use std::time::Duration;
 
-/// One question, asked again and again while a patch is on probation.
+/// A health check that repeats while a patch is on probation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Check {
-    /// What is asked.
+    /// The probe to run.
     pub probe: Probe,
-    /// How often.
+    /// The interval between runs.
     pub every: Duration,
-    /// How long an answer may take.
+    /// The time limit of one run.
     pub timeout: Duration,
-    /// How many bad answers in a row are a failure.
+    /// How many consecutive failures end the probation.
     pub failures: u32,
 }
 
-/// What is asked.
+/// The condition that a health check tests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Probe {
-    /// A command, which has to end with 0.
+    /// A command that must exit with 0.
     Command(Vec<String>),
-    /// An address that has to take a TCP connection.
+    /// An address that must accept a TCP connection.
     Tcp(String),
-    /// A page that has to be there: its status is 2xx or 3xx.
+    /// A URL that must return status 2xx or 3xx.
     Http(String),
     /// Memory that no patched process may exceed, in MiB.
     MemoryMib(u64),
-    /// Processor time that no patched process may exceed between two looks, in percent of one processor.
+    /// CPU time that no patched process may exceed between two samples, in percent of one CPU.
     CpuPercent(u32),
 }
 

@@ -1,4 +1,4 @@
-//! What the agent of a machine does next.
+//! The agent's decision logic: which bundles to apply, switch off or revert next.
 //!
 //! ```text
 //!  settings: which bundles, on or off ──┐
@@ -8,9 +8,9 @@
 //!  outcomes and health checks ──────────┘        └────► status
 //! ```
 //!
-//! The agent is a step machine without a clock, files or processes of its own. Whoever drives it carries the effects out and
-//! answers each with an input. The truth is in the processes: of what the agent knows only [`Memory`] outlives it, and without that
-//! it tries again what it would have left alone.
+//! The agent is a step machine without access to a clock, files or processes. The caller executes
+//! its effects and feeds the results back as inputs. The target processes are the source of truth.
+//! Only [`Memory`] survives a restart. Without it, the agent retries bundles that have failed.
 
 mod catalog;
 mod health;

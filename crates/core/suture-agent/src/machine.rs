@@ -10,20 +10,20 @@ use crate::settings::{Settings, Wanted};
 use crate::trial::Trial;
 
 /// A program that ends so soon after it was patched may have ended because of that.
-const SOON: Duration = Duration::from_secs(30);
-/// How long a process that has refused is left alone, the first time; then twice as long, and so on.
+const CRASH_WINDOW: Duration = Duration::from_secs(30);
+/// Delay before the first retry after a refusal. It doubles with each attempt.
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_mins(10);
-/// The code of a process that has ended meanwhile.
+/// The refusal code for a process that has exited in the meantime.
 const GONE: &str = "gone";
-/// How many orders there are at a time. What takes a bad patch away does not wait for others.
+/// Limit on concurrent orders. Orders that switch off or revert a patch are exempt.
 const ORDERS_MAX: usize = 8;
 
-/// All that is known of a process.
+/// The agent's record of one process.
 #[derive(Debug, Clone)]
-pub(crate) struct Known {
+pub(crate) struct TrackedProcess {
     pub(crate) process: Process,
-    /// The order that it is part of; nothing is ordered until it has been looked at again.
+    /// Its pending order. It gets no new order until it has been inspected again.
     order: Option<u64>,
     /// Bundles that it has refused.
     pub(crate) refusals: BTreeMap<String, Refused>,
@@ -31,7 +31,7 @@ pub(crate) struct Known {
     on_since: BTreeMap<String, Duration>,
 }
 
-/// A refusal, and when the process is asked again.
+/// A refusal and the time of the next retry.
 #[derive(Debug, Clone)]
 pub(crate) struct Refused {
     pub(crate) refusal: ProcessRefusal,
@@ -44,7 +44,7 @@ pub(crate) struct Refused {
 pub struct Agent {
     pub(crate) settings: Option<Settings>,
     pub(crate) catalog: Vec<Bundle>,
-    pub(crate) processes: BTreeMap<i32, Known>,
+    pub(crate) processes: BTreeMap<i32, TrackedProcess>,
     pub(crate) trials: BTreeMap<String, Trial>,
     pub(crate) memory: Memory,
     /// When a program last crashed soon after it was patched, by bundle.
@@ -54,12 +54,12 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// An agent that remembers what another has written down.
+    /// Creates an agent from the state that an earlier run has saved.
     pub fn new(memory: Memory) -> Self {
         Self { memory, ..Self::default() }
     }
 
-    /// What must not be forgotten.
+    /// The state to keep across restarts.
     pub fn memory(&self) -> &Memory {
         &self.memory
     }
@@ -85,7 +85,8 @@ impl Agent {
         self.catalog.iter().find(|bundle| bundle.digest == digest)
     }
 
-    /// The bundle that most likely is applied next, because it belongs in what may be started at any time.
+    /// The bundle most likely to be applied next, because a process that needs it may start at any
+    /// time.
     pub fn next_to_apply(&self) -> Option<&Bundle> {
         let settings = self.settings.as_ref()?;
         let candidates = self.catalog.iter().filter(|bundle| {
@@ -101,14 +102,14 @@ impl Agent {
         self.orders.len()
     }
 
-    /// Takes an input. `now` is the time since any moment that does not change, by a clock that nobody sets.
+    /// Handles one input and returns its effects. `now` is the reading of a monotonic clock.
     pub fn step(&mut self, input: Input, now: Duration) -> Vec<Effect> {
         let mut effects = Vec::new();
         let mut concerned = None;
         match input {
             Input::Settings(settings) => {
                 self.settings = Some(settings);
-                // What is on probation goes on by the checks that it began with; what has not begun begins anew.
+                // Running probations keep their checks. Those not yet started use the new settings.
                 self.trials.retain(|_, trial| trial.is_watched());
                 self.processes.values_mut().for_each(|known| known.refusals.clear());
             }
@@ -134,7 +135,7 @@ impl Agent {
         self.pass_probation(now, &mut effects);
         self.forget_crashes(now, &mut effects);
         self.order(concerned, now, &mut effects);
-        self.ask(now, &mut effects);
+        self.start_due_checks(now, &mut effects);
         effects
     }
 
@@ -144,11 +145,12 @@ impl Agent {
         let idle = self.processes.values().filter(|known| known.order.is_none());
         let refusals = idle.flat_map(|known| known.refusals.values().map(|refused| refused.until));
         let survivors = self.processes.values().flat_map(|known| known.on_since.values());
-        let survivors = survivors.map(|since| *since + SOON).filter(|_| self.memory.counts_crashes());
+        let survivors = survivors.map(|since| *since + CRASH_WINDOW).filter(|_| self.memory.counts_crashes());
         trials.chain(refusals.chain(survivors).filter(|until| *until > now)).min()
     }
 
-    /// Bundles whose file is gone stay known as long as they are in a process: they may have to be taken out.
+    /// Replaces the catalog. A bundle whose file is gone stays listed while it is applied, because
+    /// it may have to be reverted.
     fn take_catalog(&mut self, catalog: Vec<Bundle>) {
         let old = std::mem::replace(&mut self.catalog, catalog);
         for mut bundle in old {
@@ -167,11 +169,11 @@ impl Agent {
 
     fn see(&mut self, process: Process, now: Duration) {
         let known = self.processes.remove(&process.pid);
-        // Whoever looks while an order is carried out sees what is about to change.
+        // A snapshot taken during an order is about to be outdated, so keep the order pending.
         let order =
             known.as_ref().and_then(|known| known.order).filter(|order| self.orders.contains_key(order));
         let (refusals, mut on_since) = match known {
-            // Another program, or the same anew: what it refused before says nothing.
+            // Earlier refusals count only while the pid runs the same program.
             Some(known) if known.process.program == process.program => (known.refusals, known.on_since),
             _ => Default::default(),
         };
@@ -181,7 +183,7 @@ impl Agent {
         for digest in running {
             on_since.entry(digest.to_owned()).or_insert(now);
         }
-        self.processes.insert(process.pid, Known { process, order, refusals, on_since });
+        self.processes.insert(process.pid, TrackedProcess { process, order, refusals, on_since });
     }
 
     fn end(&mut self, pid: i32, end: &End, now: Duration, effects: &mut Vec<Effect>) {
@@ -200,14 +202,14 @@ impl Agent {
             let is_on_probation = self.trials.get(&digest).is_some_and(Trial::is_watched);
             if is_on_probation && matches!(end, End::Crashed(_)) {
                 self.fail(&digest, &how, effects);
-            } else if since + SOON > now {
+            } else if since + CRASH_WINDOW > now {
                 let program = &known.process.program;
                 let count = self.memory.crash(program, &digest);
                 self.last_crashes.insert((program.clone(), digest.clone()), now);
                 effects.push(Effect::Remember);
                 if count == CRASHES_MAX {
                     let file = self.file(&digest);
-                    tell(
+                    report(
                         effects,
                         true,
                         format!(
@@ -232,7 +234,7 @@ impl Agent {
                 is_done = true;
                 continue;
             };
-            // Its end is told by itself.
+            // The exit is reported by a separate input.
             if refusal.code == GONE {
                 continue;
             }
@@ -241,7 +243,7 @@ impl Agent {
             if before.is_none_or(|before| before.refusal.code != refusal.code) {
                 let text =
                     format!("{} ({pid}) refuses `{}`: {}", known.process.name, order.file, refusal.why);
-                tell(effects, true, text);
+                report(effects, true, text);
             }
             let pause = RETRY_FIRST.saturating_mul(1 << attempts.min(16)).min(RETRY_MAX);
             let refused = Refused { refusal, attempts: attempts.saturating_add(1), until: now + pause };
@@ -255,18 +257,18 @@ impl Agent {
                 Goal::Revert => "taken out",
             };
             let pids: Vec<String> = order.pids.iter().map(i32::to_string).collect();
-            tell(effects, false, format!("`{}` is {what} in {}", order.file, pids.join(", ")));
+            report(effects, false, format!("`{}` is {what} in {}", order.file, pids.join(", ")));
             if let Some(trial) = self.trials.get_mut(&order.bundle)
                 && matches!(order.goal, Goal::Apply { dark: false, .. })
             {
                 trial.begin(now);
             }
         }
-        // A process that is gone meanwhile is told as that.
+        // This also reports processes that have exited in the meantime.
         effects.push(Effect::Look(order.pids));
     }
 
-    /// A patch has not proven itself here: it is switched off first, and taken out then.
+    /// Marks a bundle as failed. Later orders switch it off and then revert it.
     fn fail(&mut self, digest: &str, why: &str, effects: &mut Vec<Effect>) {
         self.trials.remove(digest);
         self.memory.fail(digest, why);
@@ -274,15 +276,15 @@ impl Agent {
             known.refusals.remove(digest);
         }
         effects.push(Effect::Remember);
-        tell(effects, true, format!("`{}` is taken back: {why}", self.file(digest)));
+        report(effects, true, format!("`{}` is taken back: {why}", self.file(digest)));
     }
 
     fn retry(&mut self, name: &str, effects: &mut Vec<Effect>) {
         let is_meant = |bundle: &&Bundle| bundle.is_called(name);
         for bundle in self.catalog.iter().filter(is_meant) {
-            if self.memory.forgive(&bundle.digest) {
+            if self.memory.clear_failures(&bundle.digest) {
                 effects.push(Effect::Remember);
-                tell(effects, false, format!("`{}` is tried again", bundle.file));
+                report(effects, false, format!("`{}` is tried again", bundle.file));
             }
             self.processes.values_mut().for_each(|known| drop(known.refusals.remove(&bundle.digest)));
         }
@@ -295,18 +297,19 @@ impl Agent {
             self.trials.remove(&digest);
             self.memory.pass(&digest);
             effects.push(Effect::Remember);
-            tell(effects, false, format!("`{}` has passed its probation", self.file(&digest)));
+            report(effects, false, format!("`{}` has passed its probation", self.file(&digest)));
         }
     }
 
-    /// A program that was patched after its last crash, and lives on, has not crashed because of the patch.
+    /// A program that was patched after its last crash, and lives on, has not crashed because of
+    /// the patch.
     fn forget_crashes(&mut self, now: Duration, effects: &mut Vec<Effect>) {
         if !self.memory.counts_crashes() {
             return;
         }
         for known in self.processes.values() {
             let program = &known.process.program;
-            let survived = known.on_since.iter().filter(|(_, since)| **since + SOON <= now);
+            let survived = known.on_since.iter().filter(|(_, since)| **since + CRASH_WINDOW <= now);
             for (digest, since) in survived {
                 let crash = self.last_crashes.get(&(program.clone(), digest.clone()));
                 if crash.is_none_or(|crash| crash < since) && self.memory.survive(program, digest) {
@@ -316,22 +319,22 @@ impl Agent {
         }
     }
 
-    /// Orders what is not as it should be: in one process, or in all.
+    /// Issues orders for processes that are not in the wanted state. `None` means all processes.
     fn order(&mut self, concerned: Option<Vec<i32>>, now: Duration, effects: &mut Vec<Effect>) {
         let mut bundles: Vec<usize> = (0..self.catalog.len()).collect();
-        // What stands on others comes after them.
+        // Base patches come first.
         bundles.sort_by_key(|index| self.catalog[*index].depth());
         let pids = concerned.unwrap_or_else(|| self.processes.keys().copied().collect());
         let mut wanted: BTreeMap<(Goal, usize), Vec<i32>> = BTreeMap::new();
         for pid in pids {
             let goals = bundles.iter().filter_map(|index| Some((self.goal(*index, pid, now)?, *index)));
-            // One thing at a time, and first what takes a bad patch away.
+            // One order per process. Switching off and reverting take priority.
             if let Some(first) = goals.min_by_key(|(goal, _)| *goal) {
                 wanted.entry(first).or_default().push(pid);
             }
         }
         for ((goal, index), pids) in wanted {
-            // The others come when one of these has ended.
+            // Postpone this order until a running one has finished.
             if self.orders.len() >= ORDERS_MAX && matches!(goal, Goal::Apply { .. }) {
                 continue;
             }
@@ -349,7 +352,7 @@ impl Agent {
         }
     }
 
-    /// What is to be done with a bundle in a process now.
+    /// The next operation for a bundle in a process, if any.
     fn goal(&mut self, index: usize, pid: i32, now: Duration) -> Option<Goal> {
         let bundle = &self.catalog[index];
         let known = self.processes.get(&pid).filter(|known| known.order.is_none())?;
@@ -368,7 +371,7 @@ impl Agent {
             Wanted::Off if runs => Some(Goal::Off),
             Wanted::Off if state == PatchState::Off => None,
             Wanted::On if state == PatchState::On => {
-                // It was put in by somebody else, or by an agent that has ended since.
+                // Somebody else, or an earlier run of the agent, has applied it.
                 if !self.memory.has_passed(&bundle.digest) {
                     let trial = self.trials.entry(bundle.digest.clone());
                     trial.or_insert_with(|| Trial::new(rule, now)).begin(now);
@@ -381,32 +384,32 @@ impl Agent {
                 }
                 if wanted == Wanted::On && !self.memory.has_passed(&bundle.digest) {
                     let trial = self.trials.entry(bundle.digest.clone());
-                    if !trial.or_insert_with(|| Trial::new(rule, now)).lets_apply() {
+                    if !trial.or_insert_with(|| Trial::new(rule, now)).allows_apply() {
                         return None;
                     }
                 }
                 let dark = wanted == Wanted::Off;
-                Some(Goal::Apply { dark, replace: !dark && self.makes_room(index, known) })
+                Some(Goal::Apply { dark, replace: !dark && self.replaces_older(index, known) })
             }
         }
     }
 
-    /// Whether nothing but the process itself speaks against applying a bundle.
-    fn may_run(&self, bundle: &Bundle, known: &Known) -> bool {
+    /// Whether the policy and the recorded failures and crashes allow applying a bundle.
+    fn may_run(&self, bundle: &Bundle, known: &TrackedProcess) -> bool {
         bundle.verdict == Verdict::Allowed
             && self.memory.failure(&bundle.digest).is_none()
-            && !self.memory.is_left_alone(&known.process.program, &bundle.digest)
+            && !self.memory.is_crash_looping(&known.process.program, &bundle.digest)
     }
 
-    /// Whether a newer bundle has the place of this one, or is about to take it. The newest is the last by name. One that a process
-    /// refuses, or that has yet to pass its checks, keeps no older one away.
-    fn is_replaced(&self, index: usize, known: &Known, now: Duration) -> bool {
+    /// Whether a newer bundle replaces this one or is about to. The newest is the last by name. A
+    /// newer bundle does not count while the process refuses it or its checks have yet to pass.
+    fn is_replaced(&self, index: usize, known: &TrackedProcess, now: Duration) -> bool {
         let (bundle, process) = (&self.catalog[index], &known.process);
         let Some(settings) = &self.settings else { return false };
         self.catalog.iter().any(|newer| {
             let is_refused = known.refusals.get(&newer.digest).is_some_and(|refused| refused.until > now);
             let is_ready = self.memory.has_passed(&newer.digest)
-                || self.trials.get(&newer.digest).is_some_and(Trial::lets_apply);
+                || self.trials.get(&newer.digest).is_some_and(Trial::allows_apply);
             newer.order() > bundle.order()
                 && newer.replaces(bundle, process)
                 && settings.rule(newer, process).is_some_and(|rule| rule.state == Wanted::On)
@@ -415,8 +418,9 @@ impl Agent {
         })
     }
 
-    /// Whether older bundles give their place to this one. What somebody else has put in is not taken out.
-    fn makes_room(&self, index: usize, known: &Known) -> bool {
+    /// Whether this bundle should replace older ones. Patches outside the catalog are never
+    /// removed.
+    fn replaces_older(&self, index: usize, known: &TrackedProcess) -> bool {
         let (bundle, process) = (&self.catalog[index], &known.process);
         let mut others = self.catalog.iter().filter(|other| other.digest != bundle.digest);
         others.any(|other| other.has_patch_in(process) && bundle.replaces(other, process))
@@ -425,8 +429,8 @@ impl Agent {
             })
     }
 
-    /// Asks the checks whose time has come.
-    fn ask(&mut self, now: Duration, effects: &mut Vec<Effect>) {
+    /// Starts the health checks that are due.
+    fn start_due_checks(&mut self, now: Duration, effects: &mut Vec<Effect>) {
         for (digest, trial) in &mut self.trials {
             let due = trial.due(now);
             if due.is_empty() {
@@ -452,6 +456,6 @@ impl Agent {
     }
 }
 
-fn tell(effects: &mut Vec<Effect>, is_warning: bool, text: String) {
+fn report(effects: &mut Vec<Effect>, is_warning: bool, text: String) {
     effects.push(Effect::Tell(Report { is_warning, text }));
 }

@@ -1,4 +1,4 @@
-//! What the agent must not forget when it ends: which patches have proven themselves here, and which have not.
+//! The agent's persistent state: probation results and crash counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,21 +7,21 @@ use thiserror::Error;
 
 /// The only version of the format.
 const SCHEMA: u32 = 1;
-/// How often a program may crash soon after it was patched before it is left alone.
+/// After this many consecutive crashes soon after patching, a program no longer gets the bundle.
 pub(crate) const CRASHES_MAX: u32 = 3;
 
-/// What is remembered. It holds no patch: those are in the processes.
+/// The state that survives a restart. Applied patches are read from the processes instead.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Memory {
     /// Bundles that have passed their probation, by digest.
     passed: BTreeSet<String>,
-    /// Those that have not, and why.
+    /// Bundles that have failed their probation, with the reason.
     failed: BTreeMap<String, String>,
     /// How often each program has crashed soon after it was patched, in a row, by bundle.
     crashes: BTreeMap<(String, String), u32>,
 }
 
-/// The text can't be used.
+/// The saved state can't be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{0}")]
 pub struct MemoryError(String);
@@ -77,13 +77,13 @@ impl Memory {
         self.passed.contains(bundle)
     }
 
-    /// Why a bundle was taken back here.
+    /// Why a bundle was rolled back on this machine.
     pub(crate) fn failure(&self, bundle: &str) -> Option<&str> {
         self.failed.get(bundle).map(String::as_str)
     }
 
     /// Whether a program crashes again and again with this bundle.
-    pub(crate) fn is_left_alone(&self, program: &str, bundle: &str) -> bool {
+    pub(crate) fn is_crash_looping(&self, program: &str, bundle: &str) -> bool {
         self.crash_count(program, bundle) >= CRASHES_MAX
     }
 
@@ -107,19 +107,20 @@ impl Memory {
         *count
     }
 
-    /// A program has lived on with the patch. Whether that was news.
+    /// Resets the crash count of a program that survived the patch. Returns whether anything
+    /// changed.
     pub(crate) fn survive(&mut self, program: &str, bundle: &str) -> bool {
-        !self.is_left_alone(program, bundle)
+        !self.is_crash_looping(program, bundle)
             && self.crashes.remove(&(program.to_owned(), bundle.to_owned())).is_some()
     }
 
-    /// Whether anything is counted that may be forgotten.
+    /// Whether any crash count is still below the limit and so can be reset.
     pub(crate) fn counts_crashes(&self) -> bool {
         self.crashes.values().any(|count| *count < CRASHES_MAX)
     }
 
-    /// Gives a bundle another chance. Whether it needed one.
-    pub(crate) fn forgive(&mut self, bundle: &str) -> bool {
+    /// Clears a bundle's failure and crash counts. Returns whether there were any.
+    pub(crate) fn clear_failures(&mut self, bundle: &str) -> bool {
         let crashes = self.crashes.len();
         self.crashes.retain(|(_, of), _| of != bundle);
         self.failed.remove(bundle).is_some() || self.crashes.len() < crashes
@@ -131,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn saved_state_round_trips() {
         let mut memory = Memory::default();
         memory.pass("a");
         memory.fail("b", "it \"crashed\"\n");

@@ -1,4 +1,4 @@
-//! What the agent is told, and what it wants to have done.
+//! The inputs and effects of the step machine.
 
 use crate::catalog::{Bundle, Process};
 use crate::health::Check;
@@ -7,11 +7,11 @@ use crate::settings::Settings;
 /// Something that has happened.
 #[derive(Debug, Clone)]
 pub enum Input {
-    /// The settings are these now.
+    /// New settings.
     Settings(Settings),
-    /// There are these bundles now.
+    /// The current list of bundles.
     Catalog(Vec<Bundle>),
-    /// Processes look like this.
+    /// Fresh snapshots of processes.
     Seen(Vec<Process>),
     /// A process has ended.
     Ended {
@@ -20,16 +20,16 @@ pub enum Input {
         /// How.
         end: End,
     },
-    /// A process is there, and nobody can look at it, or it is of no interest any more.
+    /// A process still exists, but can't be inspected or is no longer relevant.
     Unseen(i32),
     /// An order has been carried out.
     Operated {
-        /// Which.
+        /// The order's id.
         order: u64,
-        /// What became of each process.
+        /// The result for each process.
         outcomes: Vec<Outcome>,
     },
-    /// A check has answered.
+    /// A health check has finished.
     Checked {
         /// SHA-256 of the bundle that it is for.
         bundle: String,
@@ -38,7 +38,7 @@ pub enum Input {
         /// Why it has failed, if it has.
         answer: Result<(), String>,
     },
-    /// Somebody wants a bundle to be tried again: its digest, the beginning of that, or its file.
+    /// A request to retry a bundle, named by file name or digest prefix.
     Retry(String),
     /// Nothing but time has passed.
     Tick,
@@ -47,55 +47,56 @@ pub enum Input {
 /// How a process has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum End {
-    /// As it wanted to, or as somebody has told it to.
+    /// It exited normally or was asked to terminate.
     Well,
-    /// By a fault: in words.
+    /// It crashed. The text describes the fault.
     Crashed(String),
-    /// Nobody has seen it.
+    /// The exit was not observed.
     Unknown,
 }
 
-/// What became of one process.
+/// The result of an order for one process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
     /// Its id.
     pub pid: i32,
-    /// Why nothing was done, if that is so: a code, a reason, and how to go on.
+    /// The refusal, if the operation was not carried out.
     pub refusal: Option<ProcessRefusal>,
 }
 
 /// Why a process was not operated on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProcessRefusal {
-    /// The cause in one word.
+    /// A stable error code.
     pub code: String,
     /// The reason.
     pub why: String,
-    /// How to go on.
+    /// Advice for the user.
     pub help: Option<String>,
 }
 
-/// Something to be done by whoever drives the machine.
+/// An action for the caller to execute.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {
     /// Operate on processes, and answer with [`Input::Operated`].
     Operate(Order),
-    /// Ask whether all is well, and answer with [`Input::Checked`].
+    /// Run a health check, and answer with [`Input::Checked`].
     Check {
         /// SHA-256 of the bundle that it is for.
         bundle: String,
         /// Its number.
         check: usize,
-        /// What to ask.
+        /// The check to run.
         question: Check,
         /// The processes that the bundle concerns.
         pids: Vec<i32>,
     },
-    /// Look at these processes again, and answer with [`Input::Seen`], [`Input::Unseen`] or [`Input::Ended`].
+    /// Look at these processes again, and answer with [`Input::Seen`], [`Input::Unseen`] or
+    /// [`Input::Ended`].
     Look(Vec<i32>),
-    /// Write down the memory before anything else is done.
+    /// Save the agent's persistent state before doing anything else.
     Remember,
-    /// Tell people.
+    /// Log a message.
     Tell(Report),
 }
 
@@ -108,18 +109,18 @@ pub struct Order {
     pub file: String,
     /// SHA-256 of it.
     pub bundle: String,
-    /// What is to be so.
+    /// The state to reach.
     pub goal: Goal,
     /// In which processes.
     pub pids: Vec<i32>,
 }
 
-/// What an order brings about.
+/// The state that an order should reach.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Goal {
     /// The old code runs. It comes first: it is how a bad patch is stopped.
     Off,
-    /// The patch is taken out.
+    /// The patch is reverted.
     Revert,
     /// The patch is applied, and runs unless it is `dark`.
     Apply {
@@ -130,11 +131,11 @@ pub enum Goal {
     },
 }
 
-/// Something that people should know.
+/// A message for the operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// Whether somebody should look after it.
+    /// Whether it needs attention.
     pub is_warning: bool,
-    /// In words.
+    /// The message.
     pub text: String,
 }

@@ -15,7 +15,7 @@ use crate::health::{Check, Probe};
 pub const SETTINGS_BYTES_MAX: usize = 1 << 20;
 /// The only version of the format.
 const VERSION: i64 = 1;
-/// How often a channel is asked, unless the settings say so.
+/// Default interval between fetches of a channel.
 const FETCH_EVERY: Duration = Duration::from_mins(5);
 /// How long a patch is on probation.
 const PROBATION: Duration = Duration::from_mins(1);
@@ -23,23 +23,24 @@ const WORKER_TIMEOUT: Duration = Duration::from_mins(2);
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 const CHECK_FAILURES: u32 = 3;
-/// Nothing in the settings lasts longer.
+/// Upper limit of every duration in the settings.
 const SPAN_MAX: Duration = Duration::from_hours(24 * 365);
 
-/// What the agent is to do.
+/// The agent's configuration.
 #[derive(Debug, Clone)]
 pub struct Settings {
     /// Where bundles come from.
     pub source: Source,
     /// The trust directory, if it is another than that of this machine.
     pub trust: Option<PathBuf>,
-    /// Whether bundles may run although this machine has no trust root, so that nobody has approved them.
+    /// Whether bundles may run although this machine has no trust root, so that nobody has approved
+    /// them.
     pub unverified: bool,
-    /// The address at which the status is told in numbers, if it is.
+    /// The address on which metrics are served, if any.
     pub metrics: Option<String>,
     /// How long a worker may take before it is killed.
     pub worker_timeout: Duration,
-    /// What is to be done with them. The first that fits a bundle and a process holds.
+    /// The rules. The first that matches a bundle and a process applies.
     pub patches: Vec<PatchRule>,
 }
 
@@ -54,14 +55,14 @@ pub enum Source {
         url: String,
         /// The file with the root that is trusted from the start.
         root: PathBuf,
-        /// How often it is asked.
+        /// The interval between fetches.
         every: Duration,
         /// Keys that open bundles under embargo.
         identities: Vec<PathBuf>,
     },
 }
 
-/// What is to be done with some bundles.
+/// A `[[patch]]` rule: the wanted state of matching bundles in matching processes.
 #[derive(Debug, Clone)]
 pub struct PatchRule {
     bundle: GlobMatcher,
@@ -71,11 +72,11 @@ pub struct PatchRule {
     units: Vec<String>,
     /// How long a patch that is new here is watched before it is trusted.
     pub probation: Duration,
-    /// What is asked meanwhile.
+    /// The health checks that run during probation.
     pub checks: Vec<Check>,
 }
 
-/// What is to be so.
+/// The wanted state of a patch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Wanted {
@@ -87,7 +88,7 @@ pub enum Wanted {
     Removed,
 }
 
-/// One mistake in the settings.
+/// An error in the settings.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("line {line}, column {column}: {what}")]
 pub struct SettingsError {
@@ -95,17 +96,17 @@ pub struct SettingsError {
     pub line: usize,
     /// Column, from 1.
     pub column: usize,
-    /// What is wrong.
+    /// A description of the problem.
     pub what: String,
 }
 
 impl PatchRule {
-    /// Whether it says something about this bundle.
+    /// Whether the rule matches this bundle.
     fn names_bundle(&self, bundle: &Bundle) -> bool {
         self.bundle.is_match(&bundle.file)
     }
 
-    /// Whether it is for this process. Without a choice it is for all.
+    /// Whether the rule matches this process. A rule without names and units matches all.
     fn is_for(&self, process: &Process) -> bool {
         let everybody = self.names.is_empty() && self.units.is_empty();
         let program = process.program.rsplit('/').next().unwrap_or_default();
@@ -175,7 +176,7 @@ impl Settings {
     /// Reads the text of the settings.
     ///
     /// # Errors
-    /// The first mistake in it, with its place.
+    /// The first error, with line and column.
     pub fn parse(text: &str) -> Result<Self, SettingsError> {
         let at = |offset: usize, what: String| SettingsError::at(text, offset, what);
         if text.len() > SETTINGS_BYTES_MAX {
@@ -258,7 +259,7 @@ impl Settings {
     }
 }
 
-/// The one question of a check.
+/// The probe of a check, which must have exactly one.
 fn probe(table: &CheckTable) -> Result<Probe, &'static str> {
     let CheckTable { command, tcp, http, memory_mib, cpu_percent, .. } = table;
     let probes = [
@@ -341,7 +342,7 @@ state = "removed"
     }
 
     #[test]
-    fn each_mistake_is_told_with_its_place() {
+    fn errors_have_a_position() {
         let rows = [
             ("version = 2\nfolder = \"x\"\n", "line 1, column 11: version 2 is unknown here"),
             ("version = 1\n", "nothing says where bundles come from"),

@@ -1,9 +1,9 @@
-//! What is patched, what is not, and why.
+//! The status report: which processes are patched, and why others are not.
 
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::{Bundle, PatchState, Verdict};
-use crate::machine::{Agent, Known};
+use crate::machine::{Agent, TrackedProcess};
 use crate::memory::CRASHES_MAX;
 use crate::settings::Wanted;
 use crate::trial::Trial;
@@ -24,13 +24,13 @@ pub struct BundleStatus {
     pub file: String,
     /// SHA-256 of it.
     pub digest: String,
-    /// What the settings want, if they name it.
+    /// The wanted state, if a rule matches the bundle.
     pub wanted: Option<Wanted>,
-    /// How far it has proven itself here.
+    /// The state of its probation.
     pub probation: Probation,
-    /// Why it is not as the settings want, whatever the process.
+    /// Why it is not in the wanted state, if the reason applies to all processes.
     pub why: Option<String>,
-    /// How to go on.
+    /// Advice for the user.
     pub help: Option<String>,
     /// How many processes run a build that has the fix.
     pub fixed: usize,
@@ -38,19 +38,19 @@ pub struct BundleStatus {
     pub processes: Vec<ProcessStatus>,
 }
 
-/// How far a bundle has proven itself on this machine.
+/// The state of a bundle's probation on this machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Probation {
     /// It was not needed yet.
     None,
-    /// Its checks are asked before it is applied.
+    /// Its health checks must pass before it is applied.
     Before,
     /// It runs, and is watched.
     Running,
     /// All went well.
     Passed,
-    /// It was taken back.
+    /// It was rolled back.
     Failed,
 }
 
@@ -63,14 +63,14 @@ pub struct ProcessStatus {
     pub name: String,
     /// Which code runs.
     pub state: PatchState,
-    /// Why it is not as it should be.
+    /// Why it is not in the wanted state.
     pub why: Option<String>,
-    /// How to go on.
+    /// Advice for the user.
     pub help: Option<String>,
 }
 
 impl BundleStatus {
-    /// Whether somebody means this bundle by its file, its digest, or the beginning of that.
+    /// Whether `name` is this bundle's file name or a prefix of its digest.
     pub fn is_called(&self, name: &str) -> bool {
         self.file == name || (!name.is_empty() && self.digest.starts_with(name))
     }
@@ -98,7 +98,7 @@ impl ProcessStatus {
 }
 
 impl Agent {
-    /// What is patched, what is not, and why.
+    /// Reports which processes are patched, and why others are not.
     pub fn status(&self) -> Status {
         Status { schema: 1, bundles: self.catalog.iter().map(|bundle| self.bundle_status(bundle)).collect() }
     }
@@ -126,7 +126,7 @@ impl Agent {
                 Some("add one, such as: bundle = \"*\"".to_owned()),
             ),
             (Verdict::Allowed, None) => {
-                let why = trial.and_then(Trial::obstacle);
+                let why = trial.and_then(Trial::baseline_failure);
                 let help = why.is_some().then(|| "it is applied as soon as all checks pass".to_owned());
                 (why.map(|why| format!("a check fails already without the patch: {why}")), help)
             }
@@ -144,12 +144,12 @@ impl Agent {
         }
     }
 
-    fn process_status(&self, bundle: &Bundle, known: &Known) -> ProcessStatus {
+    fn process_status(&self, bundle: &Bundle, known: &TrackedProcess) -> ProcessStatus {
         let process = &known.process;
         let refused = known.refusals.get(&bundle.digest).map(|refused| &refused.refusal);
-        let is_left_alone = self.memory.is_left_alone(&process.program, &bundle.digest);
+        let is_crash_looping = self.memory.is_crash_looping(&process.program, &bundle.digest);
         let (why, help) = match refused {
-            _ if is_left_alone => (
+            _ if is_crash_looping => (
                 Some(format!("it has crashed {CRASHES_MAX} times in a row soon after it was patched")),
                 Some(format!("`suture agent retry {}` tries it again", bundle.file)),
             ),

@@ -1,4 +1,4 @@
-//! The agent in a world of invented processes, whose time passes at once.
+//! Tests the agent against simulated processes and a simulated clock.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,13 +15,13 @@ const NEW: &str = "bbbb";
 const APPLY: Goal = Goal::Apply { dark: false, replace: false };
 
 /// A machine with its processes.
-struct World {
+struct Simulation {
     agent: Agent,
     now: Duration,
     processes: BTreeMap<i32, Process>,
-    /// What each process refuses.
+    /// The refusal that every process returns, if any.
     refuses: Option<&'static str>,
-    /// What the check answers, without the patch and with it.
+    /// The result of the health check without and with the patch.
     health: (bool, bool),
     operations: Vec<(Goal, Vec<i32>)>,
     written: Memory,
@@ -48,9 +48,9 @@ fn bundle() -> Bundle {
     }
 }
 
-impl World {
+impl Simulation {
     fn new(patch: &str) -> Self {
-        let mut world = Self {
+        let mut sim = Self {
             agent: Agent::new(Memory::default()),
             now: Duration::ZERO,
             processes: BTreeMap::new(),
@@ -60,9 +60,9 @@ impl World {
             written: Memory::default(),
             warnings: Vec::new(),
         };
-        world.give(Input::Settings(settings(patch)));
-        world.give(Input::Catalog(vec![bundle()]));
-        world
+        sim.give(Input::Settings(settings(patch)));
+        sim.give(Input::Catalog(vec![bundle()]));
+        sim
     }
 
     fn start(&mut self, pid: i32) {
@@ -84,7 +84,7 @@ impl World {
         }
     }
 
-    /// Gives an input, and carries out all that follows from it at this moment.
+    /// Feeds in an input and executes all immediate effects.
     fn give(&mut self, input: Input) {
         let mut inputs = vec![input];
         while let Some(input) = inputs.pop() {
@@ -149,7 +149,7 @@ impl World {
     fn pass(&mut self, time: Duration) {
         let end = self.now + time;
         while let Some(next) = self.agent.wake(self.now).filter(|next| *next <= end) {
-            // What is due now is done now, and time goes on.
+            // Advance the clock even if something is already due.
             self.now = next.max(self.now + Duration::from_millis(1));
             self.give(Input::Tick);
         }
@@ -169,123 +169,125 @@ impl World {
 const CHECK: &str = "probation = \"1m\"\n[[patch.check]]\ntcp = \"x\"\nfailures = 2\n";
 
 #[test]
-fn what_needs_a_patch_gets_it_once_and_again_after_a_restart() {
-    let mut world = World::new("");
-    world.start(1);
-    world.start(2);
-    assert_eq!((world.state(1), world.state(2)), (PatchState::On, PatchState::On));
-    let operations = world.operations.len();
-    world.give(Input::Settings(settings("")));
-    world.give(Input::Catalog(vec![bundle()]));
-    world.pass(Duration::from_mins(5));
-    assert_eq!(world.operations.len(), operations, "the same state changes nothing");
-    assert_eq!(world.probation(), Probation::Passed);
-    world.end(1, End::Well);
-    world.start(3);
-    assert_eq!(world.state(3), PatchState::On);
+fn a_process_is_patched_once_and_again_after_a_restart() {
+    let mut sim = Simulation::new("");
+    sim.start(1);
+    sim.start(2);
+    assert_eq!((sim.state(1), sim.state(2)), (PatchState::On, PatchState::On));
+    let operations = sim.operations.len();
+    sim.give(Input::Settings(settings("")));
+    sim.give(Input::Catalog(vec![bundle()]));
+    sim.pass(Duration::from_mins(5));
+    assert_eq!(sim.operations.len(), operations, "the same state changes nothing");
+    assert_eq!(sim.probation(), Probation::Passed);
+    sim.end(1, End::Well);
+    sim.start(3);
+    assert_eq!(sim.state(3), PatchState::On);
 }
 
 #[test]
-fn the_state_that_is_written_is_the_state_that_is() {
-    let mut world = World::new("state = \"off\"\n");
-    world.start(1);
-    assert_eq!(world.state(1), PatchState::Off);
-    world.give(Input::Settings(settings("state = \"on\"\n")));
-    assert_eq!(world.state(1), PatchState::On);
-    world.give(Input::Settings(settings("state = \"off\"\n")));
-    assert_eq!(world.state(1), PatchState::Off);
-    world.give(Input::Settings(settings("state = \"removed\"\n")));
-    assert_eq!(world.state(1), PatchState::Absent);
+fn processes_follow_the_configured_state() {
+    let mut sim = Simulation::new("state = \"off\"\n");
+    sim.start(1);
+    assert_eq!(sim.state(1), PatchState::Off);
+    sim.give(Input::Settings(settings("state = \"on\"\n")));
+    assert_eq!(sim.state(1), PatchState::On);
+    sim.give(Input::Settings(settings("state = \"off\"\n")));
+    assert_eq!(sim.state(1), PatchState::Off);
+    sim.give(Input::Settings(settings("state = \"removed\"\n")));
+    assert_eq!(sim.state(1), PatchState::Absent);
     assert_eq!(
-        world.operations.iter().map(|(goal, _)| *goal).collect::<Vec<_>>(),
+        sim.operations.iter().map(|(goal, _)| *goal).collect::<Vec<_>>(),
         [Goal::Apply { dark: true, replace: false }, APPLY, Goal::Off, Goal::Revert]
     );
 }
 
 #[test]
-fn a_patch_that_makes_a_program_ill_is_switched_off_taken_out_and_not_tried_again() {
-    let mut world = World::new(CHECK);
-    world.health = (true, false);
-    world.start(1);
-    world.pass(Duration::from_secs(30));
-    assert_eq!(world.state(1), PatchState::Absent);
-    let goals: Vec<Goal> = world.operations.iter().map(|(goal, _)| *goal).collect();
+fn an_unhealthy_patch_is_switched_off_reverted_and_not_retried() {
+    let mut sim = Simulation::new(CHECK);
+    sim.health = (true, false);
+    sim.start(1);
+    sim.pass(Duration::from_secs(30));
+    assert_eq!(sim.state(1), PatchState::Absent);
+    let goals: Vec<Goal> = sim.operations.iter().map(|(goal, _)| *goal).collect();
     assert_eq!(goals, [APPLY, Goal::Off, Goal::Revert]);
-    assert_eq!(world.probation(), Probation::Failed);
-    assert!(world.warnings.iter().any(|warning| warning.contains("no answer")), "{:?}", world.warnings);
-    // The next agent knows it too.
-    world.agent = Agent::new(world.written.clone());
-    world.give(Input::Settings(settings(CHECK)));
-    world.give(Input::Catalog(vec![bundle()]));
-    world.start(2);
-    world.pass(Duration::from_mins(10));
-    assert_eq!(world.state(2), PatchState::Absent);
-    // Until somebody says so.
-    world.health = (true, true);
-    world.give(Input::Retry("fix.bundle".to_owned()));
-    world.pass(Duration::from_mins(10));
-    assert_eq!((world.state(2), world.probation()), (PatchState::On, Probation::Passed));
+    assert_eq!(sim.probation(), Probation::Failed);
+    assert!(sim.warnings.iter().any(|warning| warning.contains("no answer")), "{:?}", sim.warnings);
+    // The failure survives a restart of the agent.
+    sim.agent = Agent::new(sim.written.clone());
+    sim.give(Input::Settings(settings(CHECK)));
+    sim.give(Input::Catalog(vec![bundle()]));
+    sim.start(2);
+    sim.pass(Duration::from_mins(10));
+    assert_eq!(sim.state(2), PatchState::Absent);
+    // A retry clears it.
+    sim.health = (true, true);
+    sim.give(Input::Retry("fix.bundle".to_owned()));
+    sim.pass(Duration::from_mins(10));
+    assert_eq!((sim.state(2), sim.probation()), (PatchState::On, Probation::Passed));
 }
 
 #[test]
-fn nothing_is_applied_to_a_program_that_is_ill_already() {
-    let mut world = World::new(CHECK);
-    world.health = (false, false);
-    world.start(1);
-    world.pass(Duration::from_mins(3));
-    assert_eq!(world.state(1), PatchState::Absent);
-    assert!(world.agent.status().bundles[0].why.as_deref().unwrap().contains("already without the patch"));
-    world.health = (true, true);
-    world.pass(Duration::from_mins(3));
-    assert_eq!((world.state(1), world.probation()), (PatchState::On, Probation::Passed));
+fn an_unhealthy_program_is_not_patched() {
+    let mut sim = Simulation::new(CHECK);
+    sim.health = (false, false);
+    sim.start(1);
+    sim.pass(Duration::from_mins(3));
+    assert_eq!(sim.state(1), PatchState::Absent);
+    assert!(sim.agent.status().bundles[0].why.as_deref().unwrap().contains("already without the patch"));
+    sim.health = (true, true);
+    sim.pass(Duration::from_mins(3));
+    assert_eq!((sim.state(1), sim.probation()), (PatchState::On, Probation::Passed));
 }
 
 #[test]
 fn a_crash_on_probation_takes_the_patch_back_from_all() {
-    let mut world = World::new("");
-    world.start(1);
-    world.start(2);
-    world.end(1, End::Crashed("signal 11".to_owned()));
-    assert_eq!(world.state(2), PatchState::Absent);
-    world.start(3);
-    assert_eq!(world.state(3), PatchState::Absent);
+    let mut sim = Simulation::new("");
+    sim.start(1);
+    sim.start(2);
+    sim.end(1, End::Crashed("signal 11".to_owned()));
+    assert_eq!(sim.state(2), PatchState::Absent);
+    sim.start(3);
+    assert_eq!(sim.state(3), PatchState::Absent);
 }
 
 #[test]
 fn a_program_that_crashes_again_and_again_is_left_alone() {
-    let mut world = World::new("");
-    world.start(1);
-    world.pass(Duration::from_mins(5));
+    let mut sim = Simulation::new("");
+    sim.start(1);
+    sim.pass(Duration::from_mins(5));
     for pid in 2..5 {
-        world.start(pid);
-        assert_eq!(world.state(pid), PatchState::On);
-        world.end(pid, End::Crashed("signal 11".to_owned()));
+        sim.start(pid);
+        assert_eq!(sim.state(pid), PatchState::On);
+        sim.end(pid, End::Crashed("signal 11".to_owned()));
     }
-    world.start(5);
-    world.pass(Duration::from_hours(1));
-    assert_eq!(world.state(5), PatchState::Absent);
-    assert_eq!(world.state(1), PatchState::On, "what works is left as it is");
-    world.give(Input::Retry("b1".to_owned()));
-    assert_eq!(world.state(5), PatchState::On);
+    sim.start(5);
+    sim.pass(Duration::from_hours(1));
+    assert_eq!(sim.state(5), PatchState::Absent);
+    assert_eq!(sim.state(1), PatchState::On, "what works is left as it is");
+    sim.give(Input::Retry("b1".to_owned()));
+    assert_eq!(sim.state(5), PatchState::On);
 }
 
 #[test]
 fn a_patch_that_crashes_before_anybody_has_seen_it_causes_no_crash_loop() {
     for answer_comes_first in [false, true] {
-        let mut world = World::new("");
-        world.start(1);
-        world.pass(Duration::from_mins(5));
+        let mut sim = Simulation::new("");
+        sim.start(1);
+        sim.pass(Duration::from_mins(5));
         let mut crashes = 0;
         for pid in 2..20 {
-            let process = Process { pid, patches: Vec::new(), ..world.processes[&1].clone() };
-            let effects = world.agent.step(Input::Seen(vec![process]), world.now);
+            let process = Process { pid, patches: Vec::new(), ..sim.processes[&1].clone() };
+            let effects = sim.agent.step(Input::Seen(vec![process]), sim.now);
             let [Effect::Operate(order)] = &effects[..] else { break };
             let mut inputs = [
                 Input::Ended { pid, end: End::Crashed("signal 11".to_owned()) },
                 Input::Operated { order: order.id, outcomes: vec![Outcome { pid, refusal: None }] },
             ];
             inputs.rotate_left(answer_comes_first.into());
-            inputs.into_iter().for_each(|input| world.give(input));
+            for input in inputs {
+                sim.give(input);
+            }
             crashes += 1;
         }
         assert_eq!(crashes, 3);
@@ -294,48 +296,48 @@ fn a_patch_that_crashes_before_anybody_has_seen_it_causes_no_crash_loop() {
 
 #[test]
 fn restarts_that_people_ask_for_are_no_crashes() {
-    let mut world = World::new("");
+    let mut sim = Simulation::new("");
     for pid in 1..20 {
-        world.start(pid);
-        assert_eq!(world.state(pid), PatchState::On);
-        world.end(pid, End::Well);
+        sim.start(pid);
+        assert_eq!(sim.state(pid), PatchState::On);
+        sim.end(pid, End::Well);
     }
 }
 
 #[test]
 fn a_refusal_is_tried_again_ever_more_rarely() {
-    let mut world = World::new("");
-    world.refuses = Some("busy");
-    world.start(1);
-    world.pass(Duration::from_hours(1));
-    let tried = world.operations.len();
+    let mut sim = Simulation::new("");
+    sim.refuses = Some("busy");
+    sim.start(1);
+    sim.pass(Duration::from_hours(1));
+    let tried = sim.operations.len();
     assert!((8..20).contains(&tried), "{tried}");
-    assert_eq!(world.warnings.len(), 1, "{:?}", world.warnings);
-    world.refuses = None;
-    world.pass(Duration::from_mins(11));
-    assert_eq!(world.state(1), PatchState::On);
+    assert_eq!(sim.warnings.len(), 1, "{:?}", sim.warnings);
+    sim.refuses = None;
+    sim.pass(Duration::from_mins(11));
+    assert_eq!(sim.state(1), PatchState::On);
 }
 
 #[test]
-fn what_the_policy_refuses_is_not_applied_and_can_be_taken_out() {
-    let mut world = World::new("");
-    world.start(1);
+fn a_refused_bundle_is_not_applied_and_can_be_reverted() {
+    let mut sim = Simulation::new("");
+    sim.start(1);
     let refused = Verdict::Refused { code: "policy".to_owned(), why: "x".to_owned(), help: None };
-    world.give(Input::Catalog(vec![Bundle { verdict: refused, ..bundle() }]));
-    world.start(2);
-    assert_eq!((world.state(1), world.state(2)), (PatchState::On, PatchState::Absent));
-    world.give(Input::Settings(settings("state = \"removed\"\n")));
-    assert_eq!(world.state(1), PatchState::Absent);
+    sim.give(Input::Catalog(vec![Bundle { verdict: refused, ..bundle() }]));
+    sim.start(2);
+    assert_eq!((sim.state(1), sim.state(2)), (PatchState::On, PatchState::Absent));
+    sim.give(Input::Settings(settings("state = \"removed\"\n")));
+    assert_eq!(sim.state(1), PatchState::Absent);
 }
 
 #[test]
 fn a_bundle_whose_file_is_gone_can_still_be_taken_out() {
-    let mut world = World::new("");
-    world.start(1);
-    world.give(Input::Catalog(Vec::new()));
-    assert_eq!(world.state(1), PatchState::On);
-    world.give(Input::Settings(settings("state = \"removed\"\n")));
-    assert_eq!(world.state(1), PatchState::Absent);
+    let mut sim = Simulation::new("");
+    sim.start(1);
+    sim.give(Input::Catalog(Vec::new()));
+    assert_eq!(sim.state(1), PatchState::On);
+    sim.give(Input::Settings(settings("state = \"removed\"\n")));
+    assert_eq!(sim.state(1), PatchState::Absent);
 }
 
 /// The second bundle for the same build, with all that the first has.
@@ -347,26 +349,26 @@ fn newer_bundle() -> Bundle {
 
 #[test]
 fn a_newer_bundle_takes_the_place_of_the_older_and_gives_it_back_if_it_fails() {
-    let mut world = World::new(CHECK);
+    let mut sim = Simulation::new(CHECK);
     let older = Bundle { file: "fix-1.bundle".to_owned(), ..bundle() };
-    world.give(Input::Catalog(vec![older.clone()]));
-    world.start(1);
-    world.pass(Duration::from_mins(5));
-    world.give(Input::Catalog(vec![older, newer_bundle()]));
-    let patch = |world: &World| world.processes[&1].patches.first().map(|(id, _)| id.clone());
-    world.pass(Duration::from_secs(5));
-    assert_eq!(patch(&world).as_deref(), Some("d2"));
-    assert!(!world.operations.iter().any(|(goal, _)| *goal == Goal::Revert), "no moment without a patch");
-    world.health = (true, false);
-    world.pass(Duration::from_secs(5));
-    world.health = (true, true);
-    world.pass(Duration::from_secs(5));
-    assert_eq!(patch(&world).as_deref(), Some("d1"));
+    sim.give(Input::Catalog(vec![older.clone()]));
+    sim.start(1);
+    sim.pass(Duration::from_mins(5));
+    sim.give(Input::Catalog(vec![older, newer_bundle()]));
+    let patch = |sim: &Simulation| sim.processes[&1].patches.first().map(|(id, _)| id.clone());
+    sim.pass(Duration::from_secs(5));
+    assert_eq!(patch(&sim).as_deref(), Some("d2"));
+    assert!(!sim.operations.iter().any(|(goal, _)| *goal == Goal::Revert), "no moment without a patch");
+    sim.health = (true, false);
+    sim.pass(Duration::from_secs(5));
+    sim.health = (true, true);
+    sim.pass(Duration::from_secs(5));
+    assert_eq!(patch(&sim).as_deref(), Some("d1"));
 }
 
 #[test]
-fn what_somebody_else_has_put_in_is_not_taken_out() {
-    let mut world = World::new("");
+fn patches_applied_by_others_are_kept() {
+    let mut sim = Simulation::new("");
     let mut process = Process {
         pid: 1,
         name: "server".to_owned(),
@@ -375,20 +377,20 @@ fn what_somebody_else_has_put_in_is_not_taken_out() {
         builds: vec![OLD.to_owned()],
         patches: vec![("by-hand".to_owned(), PatchState::On)],
     };
-    world.processes.insert(1, process.clone());
-    world.give(Input::Seen(vec![process.clone()]));
-    world.pass(Duration::from_mins(5));
-    assert_eq!(world.processes[&1].patches, process.patches);
+    sim.processes.insert(1, process.clone());
+    sim.give(Input::Seen(vec![process.clone()]));
+    sim.pass(Duration::from_mins(5));
+    assert_eq!(sim.processes[&1].patches, process.patches);
     process.patches.clear();
-    world.processes.insert(1, process);
-    world.give(Input::Seen(world.processes.values().cloned().collect()));
-    world.pass(Duration::from_mins(11));
-    assert_eq!(world.state(1), PatchState::On);
+    sim.processes.insert(1, process);
+    sim.give(Input::Seen(sim.processes.values().cloned().collect()));
+    sim.pass(Duration::from_mins(11));
+    assert_eq!(sim.state(1), PatchState::On);
 }
 
 /// Something that happens to a machine.
 #[derive(Debug, Clone)]
-enum Happening {
+enum Event {
     Start(i32),
     End(i32, bool),
     Settings(&'static str),
@@ -398,16 +400,16 @@ enum Happening {
     NewAgent,
 }
 
-fn happenings() -> impl Strategy<Value = Vec<Happening>> {
+fn events() -> impl Strategy<Value = Vec<Event>> {
     let one = prop_oneof![
-        4 => (1..9).prop_map(Happening::Start),
-        2 => (1..9, any::<bool>()).prop_map(|(pid, crashed)| Happening::End(pid, crashed)),
+        4 => (1..9).prop_map(Event::Start),
+        2 => (1..9, any::<bool>()).prop_map(|(pid, crashed)| Event::End(pid, crashed)),
         1 => prop::sample::select(vec!["", "state = \"off\"\n", "state = \"removed\"\n", CHECK])
-            .prop_map(Happening::Settings),
-        1 => any::<bool>().prop_map(Happening::Refusing),
-        1 => any::<bool>().prop_map(Happening::Health),
-        3 => (0_u64..100).prop_map(Happening::Time),
-        1 => Just(Happening::NewAgent),
+            .prop_map(Event::Settings),
+        1 => any::<bool>().prop_map(Event::Refusing),
+        1 => any::<bool>().prop_map(Event::Health),
+        3 => (0_u64..100).prop_map(Event::Time),
+        1 => Just(Event::NewAgent),
     ];
     prop::collection::vec(one, 1..60)
 }
@@ -415,36 +417,37 @@ fn happenings() -> impl Strategy<Value = Vec<Happening>> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 500, rng_seed: prop::test_runner::RngSeed::Fixed(7), ..ProptestConfig::default() })]
 
-    /// Whatever has happened: when the world is well again, each process is as the settings say, or the status says why not.
+    /// After any events, once faults stop, each process reaches the wanted state or the status
+    /// explains why not.
     #[test]
-    fn it_converges_from_any_state(happenings in happenings()) {
-        let mut world = World::new("");
+    fn it_converges_from_any_state(events in events()) {
+        let mut sim = Simulation::new("");
         let mut wanted = "";
-        for happening in happenings {
-            match happening {
-                Happening::Start(pid) if !world.processes.contains_key(&pid) => world.start(pid),
-                Happening::Start(_) => {}
-                Happening::End(pid, true) => world.end(pid, End::Crashed("signal 11".to_owned())),
-                Happening::End(pid, false) => world.end(pid, End::Well),
-                Happening::Settings(patch) => {
+        for event in events {
+            match event {
+                Event::Start(pid) if !sim.processes.contains_key(&pid) => sim.start(pid),
+                Event::Start(_) => {}
+                Event::End(pid, true) => sim.end(pid, End::Crashed("signal 11".to_owned())),
+                Event::End(pid, false) => sim.end(pid, End::Well),
+                Event::Settings(patch) => {
                     wanted = patch;
-                    world.give(Input::Settings(settings(patch)));
+                    sim.give(Input::Settings(settings(patch)));
                 }
-                Happening::Refusing(refuses) => world.refuses = refuses.then_some("busy"),
-                Happening::Health(is_well) => world.health = (is_well, is_well),
-                Happening::Time(seconds) => world.pass(Duration::from_secs(seconds)),
-                Happening::NewAgent => {
-                    world.agent = Agent::new(world.written.clone());
-                    world.give(Input::Settings(settings(wanted)));
-                    world.give(Input::Catalog(vec![bundle()]));
-                    world.give(Input::Seen(world.processes.values().cloned().collect()));
+                Event::Refusing(refuses) => sim.refuses = refuses.then_some("busy"),
+                Event::Health(is_well) => sim.health = (is_well, is_well),
+                Event::Time(seconds) => sim.pass(Duration::from_secs(seconds)),
+                Event::NewAgent => {
+                    sim.agent = Agent::new(sim.written.clone());
+                    sim.give(Input::Settings(settings(wanted)));
+                    sim.give(Input::Catalog(vec![bundle()]));
+                    sim.give(Input::Seen(sim.processes.values().cloned().collect()));
                 }
             }
         }
-        world.refuses = None;
-        world.health = (true, true);
-        world.pass(Duration::from_mins(30));
-        let status = world.agent.status();
+        sim.refuses = None;
+        sim.health = (true, true);
+        sim.pass(Duration::from_mins(30));
+        let status = sim.agent.status();
         let failed = status.bundles[0].probation == Probation::Failed;
         for process in &status.bundles[0].processes {
             let expected = match wanted {
@@ -457,10 +460,10 @@ proptest! {
                 process.state == expected || process.why.is_some(),
                 "{process:?} in {wanted:?}, failed: {failed}"
             );
-            prop_assert_eq!(process.state, world.state(process.pid));
+            prop_assert_eq!(process.state, sim.state(process.pid));
         }
-        let operations = world.operations.len();
-        world.pass(Duration::from_mins(30));
-        prop_assert_eq!(world.operations.len(), operations, "it has come to rest");
+        let operations = sim.operations.len();
+        sim.pass(Duration::from_mins(30));
+        prop_assert_eq!(sim.operations.len(), operations, "it has come to rest");
     }
 }
