@@ -1,5 +1,4 @@
-//! What a bundle must hold to be a patch: deltas that can be used, each under the name that it gives itself, and one
-//! dossier.
+//! Checks that a bundle is a patch: valid deltas under their canonical names, and one dossier.
 
 use std::str;
 
@@ -11,12 +10,12 @@ use crate::{Bundle, DELTAS_MAX, Facts, MemberName, NameRule, Role};
 
 /// Name of the member with the dossier.
 pub const DOSSIER: &str = "dossier.toml";
-/// How many digits of a delta's id stand in its name.
+/// Number of digits of a delta's id in its member name.
 const ID_DIGITS: usize = 16;
-/// How much of a program's name stands there.
+/// Maximum length of the program's name in a member name.
 const PROGRAM_BYTES_MAX: usize = 64;
 
-/// A bundle that has been looked into.
+/// The validated contents of a bundle.
 #[derive(Debug, Clone)]
 pub struct Contents<'a> {
     /// Its deltas, ascending by name.
@@ -32,13 +31,13 @@ pub struct BundledDelta {
     pub name: MemberName,
     /// SHA-256 of its file.
     pub id: DeltaId,
-    /// What is in the file.
+    /// The parsed delta.
     pub delta: suture_delta::Delta,
-    /// The same in short.
+    /// Its summary.
     pub facts: Facts,
 }
 
-/// Why members of a bundle are no patch.
+/// Why the members of a bundle don't form a patch.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ContentsError {
@@ -48,13 +47,13 @@ pub enum ContentsError {
     /// More than [`DELTAS_MAX`].
     #[error("it has more than {DELTAS_MAX} deltas")]
     TooManyDeltas,
-    /// No paper.
+    /// The dossier is missing.
     #[error("there is no {DOSSIER} in it")]
     NoDossier,
     /// Not UTF-8.
     #[error("{DOSSIER} is no UTF-8 text from byte {offset} on")]
     DossierNotText {
-        /// First byte that is none.
+        /// Offset of the first invalid byte.
         offset: usize,
     },
     /// A delta that can't be used.
@@ -62,10 +61,10 @@ pub enum ContentsError {
     Delta {
         /// Its member.
         name: MemberName,
-        /// What is wrong with it.
+        /// The parse error.
         error: FormatError,
     },
-    /// A delta under a name that it would not give itself.
+    /// A delta that is not stored under its canonical name.
     #[error("{name} should be called {expected}")]
     Misnamed {
         /// Its member.
@@ -73,7 +72,7 @@ pub enum ContentsError {
         /// The name by program and id.
         expected: String,
     },
-    /// A delta that replaces functions of which its report is silent.
+    /// A delta whose report lists a different number of functions than it replaces.
     #[error("{name} replaces {replaced} functions, but its report tells of {reported}")]
     Unreported {
         /// Its member.
@@ -83,16 +82,16 @@ pub enum ContentsError {
         /// Functions that the report names.
         reported: usize,
     },
-    /// Two deltas, each of which would be the patch of a process.
+    /// Two deltas for the same build, neither of which is a base patch of the other.
     #[error(
         "{one} and {other} are both for build {} of {}, and neither stands on the other",
         clean(build_id),
         clean(program)
     )]
     SameBuild {
-        /// The one.
+        /// The first delta.
         one: MemberName,
-        /// The other.
+        /// The second delta.
         other: MemberName,
         /// Their program.
         program: String,
@@ -102,7 +101,7 @@ pub enum ContentsError {
 }
 
 impl ContentsError {
-    /// How to go on, one sentence.
+    /// Advice for the user, in one sentence.
     pub fn help(&self) -> &'static str {
         match self {
             Self::NoDelta | Self::NoDossier | Self::Misnamed { .. } => {
@@ -118,10 +117,10 @@ impl ContentsError {
 }
 
 impl<'a> Contents<'a> {
-    /// Looks into `bundle`.
+    /// Parses and validates the members of `bundle`.
     ///
     /// # Errors
-    /// What is missing or can't be used; see [`ContentsError`].
+    /// A member is missing or invalid. See [`ContentsError`].
     pub fn read(bundle: &Bundle<'a>) -> Result<Self, ContentsError> {
         let of_role = |role| bundle.members().iter().filter(move |member| member.name.role() == role);
         if of_role(Role::Delta).count() > DELTAS_MAX {
@@ -146,7 +145,7 @@ impl BundledDelta {
         let delta =
             format::read(content).map_err(|error| ContentsError::Delta { name: name.clone(), error })?;
         let id = format::id(content);
-        let expected = spelled_name(&delta.meta.old.name, &id.to_string());
+        let expected = canonical_name(&delta.meta.old.name, &id.to_string());
         if name.as_str() != expected {
             return Err(ContentsError::Misnamed { name: name.clone(), expected });
         }
@@ -159,17 +158,17 @@ impl BundledDelta {
     }
 }
 
-/// The name of a delta in every bundle: by its program and its id, so that the name of the file from which it was
-/// taken counts for nothing.
+/// The canonical member name of a delta. It depends on program and id, not on the original file
+/// name.
 ///
 /// # Errors
-/// None that a name which is made like this can break.
+/// Never in practice: generated names satisfy all rules.
 pub fn delta_name(delta: &suture_delta::Delta, id: &DeltaId) -> Result<MemberName, NameRule> {
-    MemberName::new(&spelled_name(&delta.meta.old.name, &id.to_string()))
+    MemberName::new(&canonical_name(&delta.meta.old.name, &id.to_string()))
 }
 
 /// The same name as text, of a delta with this id for a build with this file name.
-fn spelled_name(program: &str, id: &str) -> String {
+fn canonical_name(program: &str, id: &str) -> String {
     let allowed = |c: char| c.is_ascii_alphanumeric() || "._+-".contains(c);
     let mut file: String =
         program.chars().take(PROGRAM_BYTES_MAX).map(|c| if allowed(c) { c } else { '_' }).collect();
@@ -179,16 +178,14 @@ fn spelled_name(program: &str, id: &str) -> String {
     format!("deltas/{file}-{}.delta", id.get(..ID_DIGITS).unwrap_or(id))
 }
 
-/// A process that runs some build must not find two patches for it that don't know of each other.
+/// Refuses two deltas for one build unless one is a base patch of the other.
 fn check_builds(deltas: &[BundledDelta]) -> Result<(), ContentsError> {
     for (index, one) in deltas.iter().enumerate() {
         let build = &one.delta.meta.old;
-        let stands_on =
+        let has_base =
             |upper: &BundledDelta, lower: &BundledDelta| upper.delta.meta.on.contains(&lower.facts.id);
         let other = deltas[index + 1..].iter().find(|other| {
-            other.delta.meta.old.build_id == build.build_id
-                && !stands_on(one, other)
-                && !stands_on(other, one)
+            other.delta.meta.old.build_id == build.build_id && !has_base(one, other) && !has_base(other, one)
         });
         if let Some(other) = other {
             return Err(ContentsError::SameBuild {

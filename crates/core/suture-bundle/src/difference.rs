@@ -1,7 +1,8 @@
-//! What differs between two bundles: member by member, and inside the deltas function by function.
+//! Compares two bundles member by member, and their deltas function by function.
 //!
-//! Deltas are paired by the build that they are for, since their names change with their content. A function is the
-//! same if its code, what the code refers to, and the place where it is redirected are the same.
+//! Deltas are paired by the build that they are for, since their names change with their content. A
+//! function is the same if its code, what the code refers to, and the place where it is redirected
+//! are the same.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,10 +11,10 @@ use suture_delta::model::{Delta, Overwrite, Section, Site, Symbol, SymbolKind, T
 
 use crate::{Bundle, BundledDelta, Contents, Digest, MemberName, Role};
 
-/// What differs between two bundles, the one and the other.
+/// The differences between two bundles.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Difference {
-    /// Members but for the deltas.
+    /// Differing members other than deltas.
     pub members: Vec<MemberDifference>,
     /// Deltas that are not the same in both.
     pub deltas: Vec<DeltaDifference>,
@@ -23,11 +24,11 @@ pub struct Difference {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Change {
-    /// Only the other has it.
+    /// Only the second bundle has it.
     Added,
-    /// Only the one has it.
+    /// Only the first bundle has it.
     Removed,
-    /// Both have it, not alike.
+    /// Both have it, with different content.
     Changed,
 }
 
@@ -38,13 +39,13 @@ pub struct MemberDifference {
     pub name: MemberName,
     /// How it differs.
     pub change: Change,
-    /// Its digest in the one.
+    /// Its digest in the first bundle.
     pub one: Option<Digest>,
-    /// Its digest in the other.
+    /// Its digest in the second bundle.
     pub other: Option<Digest>,
 }
 
-/// A build that gets another delta.
+/// A build whose delta differs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct DeltaDifference {
     /// File name of the build.
@@ -53,38 +54,38 @@ pub struct DeltaDifference {
     pub build_id: String,
     /// How it differs.
     pub change: Change,
-    /// Id of its delta in the one.
+    /// Id of its delta in the first bundle.
     pub one: Option<String>,
-    /// Id of its delta in the other.
+    /// Id of its delta in the second bundle.
     pub other: Option<String>,
-    /// Functions and objects that differ. Nothing here and [`Change::Changed`]: only what the delta says of itself does.
+    /// Functions and objects that differ. Empty with [`Change::Changed`] if only metadata differs.
     pub parts: Vec<PartDifference>,
 }
 
 /// A part of a delta that differs.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct PartDifference {
-    /// What it is.
+    /// Its kind.
     pub kind: PartKind,
     /// Its name.
     pub name: String,
     /// How it differs.
     pub change: Change,
-    /// Its size in the one, in bytes.
+    /// Its size in the first delta, in bytes.
     pub one_size: u64,
-    /// Its size in the other.
+    /// Its size in the second delta, in bytes.
     pub other_size: u64,
 }
 
-/// What a part of a delta is.
+/// The kind of a part of a delta.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum PartKind {
     /// A function of the old build that is redirected.
     Replaced,
-    /// Another function that the delta brings: new ones, hooks, stubs.
+    /// Any other function that the delta adds: new functions, hooks, thunks.
     Function,
-    /// An object that it brings.
+    /// An object that the delta adds.
     Object,
     /// An object of the old build that it changes in place.
     Overwrite,
@@ -97,7 +98,7 @@ impl Difference {
     }
 }
 
-/// What `other` has that `one` has not, and the other way round.
+/// Compares two bundles.
 pub fn difference(one: (&Bundle<'_>, &Contents<'_>), other: (&Bundle<'_>, &Contents<'_>)) -> Difference {
     Difference { members: members(one.0, other.0), deltas: deltas(&one.1.deltas, &other.1.deltas) }
 }
@@ -132,7 +133,7 @@ fn members(one: &Bundle<'_>, other: &Bundle<'_>) -> Vec<MemberDifference> {
 }
 
 fn deltas(one: &[BundledDelta], other: &[BundledDelta]) -> Vec<DeltaDifference> {
-    // Deltas that stand on each other are for one build: they are told apart by how many they stand on.
+    // Stacked deltas share a build-id, so the key includes the number of base patches.
     type Key<'d> = (&'d str, usize);
     fn key(delta: &BundledDelta) -> Key<'_> {
         (&delta.delta.meta.old.build_id, delta.delta.meta.on.len())
@@ -157,7 +158,7 @@ fn deltas(one: &[BundledDelta], other: &[BundledDelta]) -> Vec<DeltaDifference> 
     differs.collect()
 }
 
-/// Kind, name, and which of that name.
+/// Kind, name, and index among the parts of that name.
 type PartKey = (PartKind, String, usize);
 
 /// Functions and objects that differ between two deltas for one build.
@@ -179,7 +180,7 @@ pub fn parts(one: Option<&Delta>, other: Option<&Delta>) -> Vec<PartDifference> 
     differs.map(part).collect()
 }
 
-/// A part of a delta in a form that does not depend on where it stands there.
+/// Identifies the content of a part, independent of its position in the delta.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Fingerprint {
     size: u64,
@@ -253,7 +254,7 @@ fn bytes(section: &Section, start: u64, end: u64) -> &[u8] {
     section.data.get(start as usize..end as usize).unwrap_or_default()
 }
 
-/// What a relocation speaks of, without its index.
+/// Describes the target of a relocation without using its index.
 fn target(delta: &Delta, target: Target) -> String {
     match target {
         Target::Symbol(index) => {

@@ -1,32 +1,31 @@
-//! Why a file can't be read as a bundle, or members can't be written as one: what, where, and how to go on.
+//! Errors from reading or writing a bundle, with location and advice.
 
 use std::fmt;
 
 use suture_text::page::clean;
 use thiserror::Error;
 
-use crate::manifest::SCHEMA;
-use crate::{FILE_BYTES_MAX, NameRule};
+use crate::{FILE_BYTES_MAX, NameRule, SCHEMA};
 
-/// Why a file is no bundle, or members can't be one.
+/// Why a bundle can't be read or written.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum BundleError {
     /// A file of another kind.
     #[error("this is no bundle: {0}")]
     NotABundle(&'static str),
-    /// Longer than any bundle.
+    /// The file exceeds the size limit.
     #[error("the bundle has {0} bytes, more than the {FILE_BYTES_MAX} allowed")]
     TooLong(u64),
-    /// More of something than any bundle has.
+    /// A count exceeds its limit.
     #[error("the bundle has more than {limit} {what}")]
     TooMany {
-        /// Of what.
+        /// The kind of item.
         what: &'static str,
         /// The limit.
         limit: usize,
     },
-    /// A member is longer than members of its role are.
+    /// A member exceeds the size limit of its role.
     #[error("the bundle's member `{}` has {bytes} bytes, more than the {limit} allowed", clean(name))]
     MemberTooLong {
         /// Its name.
@@ -36,13 +35,13 @@ pub enum BundleError {
         /// The limit.
         limit: usize,
     },
-    /// A part ends behind the end of the file.
+    /// The file is truncated.
     #[error("the bundle is cut off: {place} ends behind the end of the file")]
     CutOff {
         /// Which part.
         place: String,
     },
-    /// A header says something that headers of bundles don't say.
+    /// A header field differs from its canonical value.
     #[error(
         "the bundle is damaged: the {field} in the header at offset {offset:#x} is not what a bundle has there"
     )]
@@ -52,15 +51,15 @@ pub enum BundleError {
         /// The field.
         field: HeaderField,
     },
-    /// An entry that is no plain file.
+    /// An entry that is not a regular file.
     #[error("the bundle has {kind} at offset {offset:#x}; members are plain files")]
     Entry {
         /// Offset of its header in the file.
         offset: usize,
-        /// What it is.
+        /// The entry's type.
         kind: EntryKind,
     },
-    /// A name that could be unpacked to another place, or that means nothing.
+    /// A name that is unsafe to unpack or has no role in a bundle.
     #[error("the bundle's member `{}` has a name that no member may have: {rule}", clean(name))]
     Name {
         /// The name.
@@ -74,12 +73,13 @@ pub enum BundleError {
         /// The name.
         name: String,
     },
-    /// Two members that can't both be unpacked: one is the folder of the other, or only capitals tell them apart.
+    /// Two members that can't both be unpacked: one is a parent folder of the other, or they differ
+    /// only in case.
     #[error("the bundle's members `{name}` and `{other}` can't stand beside each other on every file system")]
     Clash {
-        /// The one.
+        /// The first name.
         name: String,
-        /// The other.
+        /// The conflicting name.
         other: String,
     },
     /// Members that are not in the order of their names.
@@ -87,7 +87,7 @@ pub enum BundleError {
         "the bundle's member `{name}` stands behind `{before}`, but members are in the order of their names"
     )]
     Order {
-        /// The member that is too late.
+        /// The member that is out of order.
         name: String,
         /// The one before it.
         before: String,
@@ -98,7 +98,7 @@ pub enum BundleError {
         /// Offset of the first of them.
         offset: usize,
     },
-    /// Something behind the end of the archive.
+    /// Data after the end of the archive.
     #[error("the bundle ends at offset {offset:#x}, but the file goes on")]
     Trailing {
         /// Where the bundle ends.
@@ -110,14 +110,14 @@ pub enum BundleError {
         /// The format of the file.
         found: u64,
     },
-    /// The manifest is no manifest.
+    /// The manifest can't be parsed.
     #[error("the bundle's manifest.json can't be read: line {line} column {column}: {what}")]
     Manifest {
         /// Line, from 1.
         line: usize,
         /// Column, from 1.
         column: usize,
-        /// What is wrong.
+        /// A description of the problem.
         what: String,
     },
     /// A member is not what the manifest says.
@@ -125,10 +125,10 @@ pub enum BundleError {
     NotAsListed {
         /// Its name.
         name: String,
-        /// What differs.
+        /// A description of the mismatch.
         what: &'static str,
     },
-    /// The manifest says the same as the manifest of these members does, but not in the same bytes.
+    /// The manifest lists the right members, but is not canonically encoded.
     #[error("the bundle's manifest.json is not in its one spelling, first at byte {offset}")]
     ManifestNotCanonical {
         /// First byte that differs.
@@ -137,7 +137,7 @@ pub enum BundleError {
 }
 
 impl BundleError {
-    /// How to go on, one sentence.
+    /// Advice for the user, in one sentence.
     pub fn help(&self) -> &'static str {
         match self {
             Self::NotABundle(_) => "name the file that `suture bundle create -o FILE` wrote",

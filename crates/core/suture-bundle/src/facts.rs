@@ -1,9 +1,8 @@
-//! What a delta does, as its own structure tells it.
+//! A summary of a delta, derived from its structure.
 //!
-//! Which functions are replaced is read from the places where jumps are written, what is overwritten and which hooks run
-//! from what patching goes by. Only what can't be seen in a delta comes from the report in it: places in the source,
-//! why a function differs, and which marks a call path crosses. Whether that report is true only someone who makes the
-//! delta again can tell.
+//! Replaced functions, overwrites and hooks come from the same data that the patcher uses. The
+//! embedded report supplies only the rest: source locations, why a function differs, and call paths
+//! to marked code. The report can be verified only by rebuilding the delta.
 
 use serde::Serialize;
 use suture_delta::Delta;
@@ -11,7 +10,7 @@ use suture_delta::format::DeltaId;
 use suture_delta::model::{BuildKind, Hooks, SectionKind};
 use suture_delta::report::{CriticalPath, DataChange, FunctionRef, Verdict};
 
-/// One delta in short.
+/// The summary of one delta.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Facts {
     /// SHA-256 of its file.
@@ -30,23 +29,23 @@ pub struct Facts {
     pub new_build_id: String,
     /// Ids of the deltas that have to be applied before, oldest first.
     pub on: Vec<String>,
-    /// Hot: no other delta can be read.
+    /// Always hot: deltas with another verdict can't be read.
     pub verdict: Verdict,
-    /// Why, by its report.
+    /// Why, according to its report.
     pub reasons: Vec<String>,
     /// Functions of the old build that jump to new code.
     pub functions: Vec<FunctionFact>,
-    /// Functions that are new, by its report.
+    /// Functions that are new, according to its report.
     pub new: Vec<FunctionRef>,
-    /// Functions that are gone, by its report.
+    /// Functions that are gone, according to its report.
     pub removed: Vec<FunctionRef>,
-    /// Objects that differ, by its report.
+    /// Objects that differ, according to its report.
     pub data: Vec<DataChange>,
-    /// Objects of the old build that are changed where they stand.
+    /// Objects of the old build that are changed in place.
     pub overwrites: Vec<OverwriteFact>,
-    /// Types whose values in the process its hooks convert, by its report.
+    /// Types whose values in the process its hooks convert, according to its report.
     pub types: Vec<String>,
-    /// Call paths between the change and what the project has marked, by its report.
+    /// Call paths between the change and what the project has marked, according to its report.
     pub critical: Vec<CriticalPath>,
     /// Functions that run in the process around an operation.
     pub hooks: Vec<HookFact>,
@@ -54,7 +53,7 @@ pub struct Facts {
     pub code_bytes: u64,
     /// All memory that it takes in a process, in bytes.
     pub memory_bytes: u64,
-    /// What a reviewer should know, by its report.
+    /// Notes for reviewers, from its report.
     pub notes: Vec<String>,
 }
 
@@ -67,7 +66,7 @@ pub struct FunctionFact {
     pub symbol: String,
     /// Entry in the old build.
     pub address: u64,
-    /// Source file, by the report; empty if unknown.
+    /// Source file, according to the report; empty if unknown.
     pub file: String,
     /// Line there; 0 if unknown.
     pub line: u32,
@@ -75,7 +74,7 @@ pub struct FunctionFact {
     pub old_size: u64,
     /// Size of the new code, in bytes.
     pub new_size: u64,
-    /// What differs, by the report.
+    /// Why it differs, according to the report.
     pub why: String,
 }
 
@@ -102,7 +101,7 @@ pub struct HookFact {
 }
 
 impl Facts {
-    /// Of `delta`, whose file has this id and length.
+    /// Summarizes `delta`, whose file has this id and length.
     pub fn of(delta: &Delta, id: &DeltaId, file_len: usize) -> Self {
         let meta = &delta.meta;
         let report = &meta.report;
@@ -138,15 +137,15 @@ impl Facts {
 /// The report names the replaced functions in the order of their sites.
 fn functions(delta: &Delta) -> Vec<FunctionFact> {
     let report = delta.meta.report.changed.iter().map(Some).chain(std::iter::repeat(None));
-    let functions = delta.meta.sites.iter().zip(report).map(|(site, told)| FunctionFact {
+    let functions = delta.meta.sites.iter().zip(report).map(|(site, reported)| FunctionFact {
         name: site.name.clone(),
         symbol: site.symbol.clone(),
         address: site.address,
-        file: told.map(|told| told.file.clone()).unwrap_or_default(),
-        line: told.map_or(0, |told| told.line),
-        old_size: told.map_or(0, |told| told.old_size),
+        file: reported.map(|reported| reported.file.clone()).unwrap_or_default(),
+        line: reported.map_or(0, |reported| reported.line),
+        old_size: reported.map_or(0, |reported| reported.old_size),
         new_size: delta.symbols.get(site.code as usize).map_or(0, |code| code.size),
-        why: told.map(|told| told.why.clone()).unwrap_or_default(),
+        why: reported.map(|reported| reported.why.clone()).unwrap_or_default(),
     });
     functions.collect()
 }
@@ -176,8 +175,9 @@ fn hooks(delta: &Delta) -> Vec<HookFact> {
     named.into_iter().filter_map(fact).collect()
 }
 
-/// The comparison's note about a layout that changed: `type NAME: WHAT; the patch's hooks convert what lives`.
+/// The comparison's note about a layout that changed:
+/// `type NAME: WHAT; the patch's hooks convert what lives`.
 fn converted_type(note: &str) -> Option<String> {
-    let told = note.strip_prefix("type ")?.strip_suffix("; the patch's hooks convert what lives")?;
-    told.split_once(": ").map(|(name, _)| name.to_owned())
+    let reported = note.strip_prefix("type ")?.strip_suffix("; the patch's hooks convert what lives")?;
+    reported.split_once(": ").map(|(name, _)| name.to_owned())
 }

@@ -1,7 +1,7 @@
 //! The header of a member: POSIX.1-1988 `ustar` (IEEE Std 1003.1, pax, "ustar Interchange Format").
 //!
-//! Name and length are all that a header of a bundle says. A reader takes these two, makes the header that a bundle
-//! has for them, and compares all 512 bytes.
+//! Only name and length vary between headers. The reader encodes the canonical header for these two
+//! and compares all 512 bytes.
 
 use crate::BundleError;
 use crate::error::{EntryKind, HeaderField};
@@ -39,7 +39,7 @@ const CHECKSUM_LEN: usize = 8;
 const MAGIC_AT: usize = 257;
 const MAGIC: &[u8; 6] = b"ustar\0";
 
-/// What a header says.
+/// The variable fields of a header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Header<'a> {
     pub(crate) name: &'a str,
@@ -52,7 +52,7 @@ pub(crate) fn is_header(block: &[u8; BLOCK]) -> bool {
 }
 
 impl<'a> Header<'a> {
-    /// Reads the header that stands at `offset` of the file.
+    /// Decodes the header at `offset` of the file.
     pub(crate) fn decode(block: &'a [u8; BLOCK], offset: usize) -> Result<Self, BundleError> {
         let bad = |field| BundleError::Header { offset, field };
         if !is_header(block) {
@@ -69,14 +69,14 @@ impl<'a> Header<'a> {
         let header = Self { name, len };
         let expected = header.encode();
         let mut differs = (0..BLOCK).filter(|at| block[*at] != expected[*at]);
-        // A wrong checksum is only told if nothing else is wrong.
+        // Report a wrong checksum only if nothing else is wrong.
         match differs.clone().find(|at| !is_checksum(*at)).or_else(|| differs.next()) {
             None => Ok(header),
             Some(at) => Err(bad(field_at(at))),
         }
     }
 
-    /// The one spelling of this header.
+    /// The canonical encoding of this header.
     pub(crate) fn encode(self) -> [u8; BLOCK] {
         let mut block = [0; BLOCK];
         let mut put = |at: usize, bytes: &[u8]| {
@@ -133,7 +133,7 @@ mod tests {
         assert_eq!(Header::decode(&header.encode(), 0), Ok(header));
     }
 
-    /// Whatever byte is changed: the header means something else, or the field is named.
+    /// Changing any byte yields either a different header or an error that names the field.
     #[test]
     fn every_byte_counts() {
         let header = Header { name: "documents/a.txt", len: 0o1234 };

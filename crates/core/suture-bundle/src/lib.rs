@@ -6,14 +6,19 @@
 //!                                           └ SHA-256 of all of it: the bundle's id
 //! ```
 //!
-//! The file is a tar archive, so that a reviewer needs no tool of ours, in exactly one spelling: members in the order
-//! of their names, nothing in a header but name and length, a manifest first that can be computed from the rest. A reader
-//! computes every header and the manifest once more and refuses a file that differs in a single byte. So there is no
-//! padding, link, owner, date or second member of a name in which something could hide, and two bundles hold the same
-//! if and only if their ids are the same. `docs/reference/formats/bundle.md` describes it field by field.
+//! The file is a tar archive, so that a reviewer can use standard tools. Its encoding is canonical:
 //!
-//! What a bundle *says* about its deltas counts for nothing here: [`Contents`] reads them, and [`Facts`] tells what is in
-//! them.
+//! - The manifest comes first and can be computed from the other members.
+//! - Members are sorted by name.
+//! - Headers vary only in name and length.
+//!
+//! The reader recomputes every header and the manifest, and refuses a file that differs in a single
+//! byte. So no data can hide in padding, links, owners, dates or duplicate members. Two bundles
+//! have the same contents if and only if they have the same id. `docs/reference/formats/bundle.md`
+//! describes each field.
+//!
+//! A bundle's claims about its deltas are not trusted: [`Contents`] parses the deltas, and
+//! [`Facts`] summarizes them.
 //!
 //! Pure: bytes and values in, values out.
 #![forbid(unsafe_code)]
@@ -25,6 +30,7 @@ mod facts;
 mod header;
 mod manifest;
 mod name;
+mod name_rule;
 mod read;
 mod write;
 
@@ -34,16 +40,18 @@ pub use difference::{
 };
 pub use error::{BundleError, EntryKind, HeaderField};
 pub use facts::{Facts, FunctionFact, HookFact, OverwriteFact};
-pub use manifest::SCHEMA;
-pub use name::{MemberName, NameRule, Role};
+pub use name::{MemberName, Role};
+pub use name_rule::NameRule;
 pub use read::begins_like_a_bundle;
 pub use suture_trust::Digest;
 
+/// Version of the manifest and of the file format.
+pub const SCHEMA: u32 = 1;
 /// Longest bundle file, in bytes.
 pub const FILE_BYTES_MAX: u64 = 1 << 30;
-/// Most members beside the manifest.
+/// Maximum number of members beside the manifest.
 pub const MEMBERS_MAX: usize = 4096;
-/// Most deltas.
+/// Maximum number of deltas.
 pub const DELTAS_MAX: usize = 256;
 /// Longest name of a member, in bytes: what the name field of a `ustar` header holds.
 pub const NAME_BYTES_MAX: usize = 100;
@@ -54,9 +62,9 @@ pub const DOSSIER_BYTES_MAX: usize = 1 << 20;
 /// Longest document, in bytes.
 pub const DOCUMENT_BYTES_MAX: usize = 64 << 20;
 
-/// What is shipped together: members in the order of their names, each name once.
+/// The files that are shipped together, sorted by their unique names.
 ///
-/// That the members are a patch, with deltas that can be used, is for [`Contents`] to say.
+/// [`Contents`] checks whether the members form a valid patch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bundle<'a> {
     members: Vec<Member<'a>>,
@@ -67,7 +75,7 @@ pub struct Bundle<'a> {
 pub struct Member<'a> {
     /// Its path in the archive.
     pub name: MemberName,
-    /// What is in it.
+    /// Its bytes.
     pub content: &'a [u8],
 }
 
@@ -75,7 +83,7 @@ impl<'a> Bundle<'a> {
     /// A bundle of `members`, in whatever order they come.
     ///
     /// # Errors
-    /// Too many or too long members, or names that can't stand beside each other.
+    /// There are too many members, one is too long, or names conflict.
     pub fn new(mut members: Vec<Member<'a>>) -> Result<Self, BundleError> {
         members.sort_by(|a, b| a.name.cmp(&b.name));
         let bundle = Self { members };

@@ -1,15 +1,13 @@
-//! `manifest.json`: the list of members with their digests, for people and for tools that are not ours.
+//! `manifest.json`: the members and their digests, for people and third-party tools.
 //!
-//! It says nothing that can't be computed from the members, and it is checked by computing it. Its spelling is
-//! canonical JSON (RFC 8785): names and digests are ASCII without anything to escape, numbers are integers below 2^53,
-//! keys ascend, and there are no spaces.
+//! The manifest is derived from the members and checked by recomputing it. It is canonical JSON
+//! (RFC 8785). Names and digests are ASCII without escapes, numbers are integers below 2^53, keys
+//! ascend, and there are no spaces.
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Bundle, BundleError, Digest};
+use crate::{Bundle, BundleError, Digest, SCHEMA};
 
-/// Version of the manifest and of the file format.
-pub const SCHEMA: u32 = 1;
 /// Name of the first member.
 pub(crate) const NAME: &str = "manifest.json";
 
@@ -33,12 +31,12 @@ struct Line {
     sha256: String,
 }
 
-/// What the manifest calls the file.
+/// The file type that the manifest declares.
 const KIND: &str = "suture-bundle";
 
 /// The manifest of `bundle`.
 pub(crate) fn encode(bundle: &Bundle<'_>) -> Vec<u8> {
-    // Strings and integers: nothing that JSON can't say.
+    // Serializing strings and integers can't fail.
     serde_json::to_vec(&manifest(bundle)).unwrap_or_default()
 }
 
@@ -53,7 +51,7 @@ fn manifest(bundle: &Bundle<'_>) -> Manifest {
     Manifest { members: bundle.members().iter().map(line).collect(), schema: SCHEMA, kind: KIND.to_owned() }
 }
 
-/// Whether this is a manifest of a version that is known: asked before anything else of the file is read.
+/// Checks the manifest's version. This runs before the rest of the file is read.
 pub(crate) fn check_schema(text: &[u8]) -> Result<(), BundleError> {
     #[derive(Deserialize)]
     struct Version {
@@ -70,7 +68,7 @@ pub(crate) fn check(text: &[u8], bundle: &Bundle<'_>) -> Result<(), BundleError>
 }
 
 /// Why a manifest is not that of the members.
-fn explain(text: &[u8], spelling: &[u8], expected: &Manifest) -> BundleError {
+fn explain(text: &[u8], canonical: &[u8], expected: &Manifest) -> BundleError {
     let found: Manifest = match serde_json::from_slice(text) {
         Ok(found) => found,
         Err(error) => return fault(&error),
@@ -92,8 +90,8 @@ fn explain(text: &[u8], spelling: &[u8], expected: &Manifest) -> BundleError {
     if let Some(more) = found.members.get(expected.members.len()) {
         return differ(&more.name, "it is listed, but not there");
     }
-    let offset = text.iter().zip(spelling).position(|(a, b)| a != b);
-    BundleError::ManifestNotCanonical { offset: offset.unwrap_or(text.len().min(spelling.len())) }
+    let offset = text.iter().zip(canonical).position(|(a, b)| a != b);
+    BundleError::ManifestNotCanonical { offset: offset.unwrap_or(text.len().min(canonical.len())) }
 }
 
 fn fault(error: &serde_json::Error) -> BundleError {

@@ -1,58 +1,28 @@
-//! Names of members: paths that mean the same file, and only that, wherever a bundle is unpacked.
+//! Member names: relative paths that unpack safely and identically everywhere.
 //!
-//! The folder says what a member is for, so that a reader of `tar -tf` sees it too and no second place can say
-//! otherwise.
+//! The folder alone determines a member's role. So `tar -tf` shows the role, and no other field can
+//! contradict it.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use thiserror::Error;
-
+use crate::name_rule::NameRule;
 use crate::{BundleError, DOCUMENT_BYTES_MAX, DOSSIER_BYTES_MAX, NAME_BYTES_MAX};
 
 /// A path in a bundle that has been checked.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MemberName(String);
 
-/// What a member is for.
+/// The purpose of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// `deltas/NAME.delta`: what changes one build.
+    /// `deltas/NAME.delta`: the delta for one build.
     Delta,
-    /// `documents/…`: whatever a reader should have at hand.
+    /// `documents/…`: supporting documents.
     Document,
-    /// `dossier.toml`: the paper that goes with the patch.
+    /// `dossier.toml`: the dossier of the patch.
     Dossier,
-}
-
-/// The rule that a name breaks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub enum NameRule {
-    /// Nothing.
-    #[error("it is empty")]
-    Empty,
-    /// Longer than [`NAME_BYTES_MAX`].
-    #[error("it is longer than {NAME_BYTES_MAX} bytes")]
-    TooLong,
-    /// `/etc/passwd`
-    #[error("it begins with `/`")]
-    Absolute,
-    /// `a/../../b`, `./a`, `.profile`
-    #[error("a part of it begins with `.`")]
-    Dot,
-    /// `-rf`: a word that tools take for an option.
-    #[error("a part of it begins with `-`")]
-    Dash,
-    /// `a//b`, `a/`
-    #[error("a part of it is empty")]
-    EmptyPart,
-    /// Anything but letters, digits, and `.`, `_`, `+`, `-`.
-    #[error("it has a character other than the letters and digits of ASCII and `._+-/`")]
-    Character,
-    /// A name outside the folders that there are.
-    #[error("it is none of `deltas/NAME.delta`, `dossier.toml` and `documents/NAME`")]
-    Place,
 }
 
 impl MemberName {
@@ -76,12 +46,12 @@ impl MemberName {
         self.0.rsplit('/').next().unwrap_or(&self.0)
     }
 
-    /// What the member is for.
+    /// The member's role.
     pub fn role(&self) -> Role {
         role(&self.0).unwrap_or(Role::Document)
     }
 
-    /// What kind of content a member of this name has, by its extension (RFC 6838).
+    /// The media type (RFC 6838), derived from the extension.
     pub fn media_type(&self) -> &'static str {
         match self.0.rsplit_once('.').map_or("", |(_, extension)| extension) {
             "delta" => "application/vnd.suture.delta",
@@ -119,7 +89,7 @@ impl Role {
         }
     }
 
-    /// The word for it in the manifest.
+    /// The name used in files and output in the manifest.
     pub fn word(self) -> &'static str {
         match self {
             Self::Delta => "delta",
@@ -143,7 +113,7 @@ fn role(name: &str) -> Option<Role> {
     }
 }
 
-/// Whether `name` is a relative path without surprises.
+/// Checks that `name` is a safe relative path.
 pub(crate) fn check_path(name: &str) -> Result<(), NameRule> {
     if name.is_empty() {
         return Err(NameRule::Empty);
@@ -169,7 +139,7 @@ pub(crate) fn check_path(name: &str) -> Result<(), NameRule> {
     Ok(())
 }
 
-/// Whether all `names`, ascending, can be files beside each other, on file systems too that don't tell `A` from `a`.
+/// Checks that `names` ascend and can all be unpacked, even on a case-insensitive file system.
 pub(crate) fn check_together<'n>(names: impl Iterator<Item = &'n MemberName>) -> Result<(), BundleError> {
     let mut last: Option<&MemberName> = None;
     let mut files: BTreeMap<String, &MemberName> = BTreeMap::new();

@@ -1,7 +1,7 @@
-//! Bytes as a bundle, or one clear error.
+//! Parses and validates a bundle file.
 //!
-//! Nothing is copied and nothing is allocated from a length that the file claims: contents are slices of the file, and
-//! a header that claims ten gigabytes claims more than is there.
+//! Contents are slices of the input. Nothing is copied, and no allocation depends on a length in a
+//! header. A length beyond the end of the file is an error.
 
 use crate::header::{self, BLOCK, END, Header, padding};
 use crate::manifest;
@@ -12,7 +12,7 @@ impl<'a> Bundle<'a> {
     /// The bundle whose file has the content `bytes`.
     ///
     /// # Errors
-    /// What is wrong with the file, and where; see [`BundleError`].
+    /// The file is not a canonical bundle. [`BundleError`] gives cause and location.
     pub fn read(bytes: &'a [u8]) -> Result<Self, BundleError> {
         if bytes.len() as u64 > FILE_BYTES_MAX {
             return Err(BundleError::TooLong(bytes.len() as u64));

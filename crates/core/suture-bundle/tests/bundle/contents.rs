@@ -1,4 +1,4 @@
-//! What a bundle must hold to be a patch, and what is said of its deltas.
+//! Validation of a bundle's contents, and the facts derived from its deltas.
 
 use suture_bundle::{Bundle, BundledDelta, Contents, ContentsError, MemberName, Role, delta_name};
 use suture_delta::Delta;
@@ -50,7 +50,7 @@ fn a_patch_needs_a_delta_and_a_dossier() {
 }
 
 #[test]
-fn deltas_are_read_and_not_believed() {
+fn deltas_are_validated() {
     let broken = (sample::name("deltas/a.delta"), b"no delta".to_vec());
     assert!(matches!(read(&[broken, dossier()]), Err(ContentsError::Delta { .. })));
 
@@ -68,11 +68,11 @@ fn deltas_are_read_and_not_believed() {
     assert!(matches!(error, ContentsError::Unreported { replaced: 1, reported: 0, .. }), "{error}");
 }
 
-/// The verdict is the delta's own, and no delta with another can be read.
+/// A delta whose verdict is not hot can't be read.
 #[test]
 fn a_full_update_is_no_patch() {
     let mut delta = sample::delta("server", "0123456789abcdef", &[0x90; 16]);
-    // As many letters as the other verdict has more.
+    // Padding for the difference in length between the two verdicts.
     delta.meta.report.reasons = vec!["12345678".to_owned()];
     let mut bytes = format::write(&delta).unwrap();
     for (from, to) in [("\"12345678\"", "\"\""), ("\"hot\"", "\"full-update\"")] {
@@ -85,7 +85,7 @@ fn a_full_update_is_no_patch() {
 }
 
 #[test]
-fn two_patches_for_one_build_must_know_of_each_other() {
+fn two_deltas_for_one_build_must_be_stacked() {
     let lower = sample::delta("server", "0123456789abcdef", &[0x90; 16]);
     let mut upper = sample::delta("server", "0123456789abcdef", &[0xcc; 16]);
     let error = read(&[named(&lower), named(&upper), dossier()]).unwrap_err();

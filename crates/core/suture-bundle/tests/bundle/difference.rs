@@ -1,4 +1,4 @@
-//! What differs between two bundles.
+//! Comparison of two bundles.
 
 use suture_bundle::{Bundle, Change, Contents, Difference, MemberName, PartKind, delta_name, difference};
 use suture_delta::Delta;
@@ -48,7 +48,7 @@ fn code_data_and_documents_are_told_apart() {
 
 /// The same bytes that call another function are another function.
 #[test]
-fn what_code_refers_to_counts() {
+fn relocation_targets_are_compared() {
     let mut other = server(0x90);
     other.references[0].name = "strcpy@plt".to_owned();
     let parts = between(&files(&[server(0x90)], "a"), &files(&[other], "a")).deltas[0].parts.clone();
@@ -65,7 +65,7 @@ fn where_a_function_is_redirected_counts() {
 }
 
 #[test]
-fn words_of_a_delta_count_as_no_part() {
+fn metadata_is_not_a_part() {
     let mut other = server(0x90);
     other.meta.report.reasons.push("because".to_owned());
     let found = between(&files(&[server(0x90)], "a"), &files(&[other], "a"));

@@ -1,4 +1,4 @@
-//! What holds for any members and any bytes.
+//! Property tests over arbitrary members and bytes.
 
 use proptest::prelude::*;
 use suture_bundle::{Bundle, BundleError, Contents, Member, MemberName};
@@ -11,7 +11,8 @@ fn arbitrary_files() -> impl Strategy<Value = Vec<File>> {
     let name = "documents/[a-z0-9_+][a-zA-Z0-9._+-]{0,8}(/[a-z0-9_][a-z0-9.-]{0,8})?";
     let file = (name, prop::collection::vec(any::<u8>(), 0..1200));
     prop::collection::vec(file, 0..8).prop_map(|mut files| {
-        // Names of which one is another's folder, or differs in capitals only, have a test of their own.
+        // Names of which one is another's folder, or differs in capitals only, have a test of their
+        // own.
         let mut seen = std::collections::BTreeSet::new();
         files.retain(|(name, _)| seen.insert(name.to_ascii_lowercase().split('/').nth(1).map(str::to_owned)));
         files.into_iter().map(|(name, content)| (sample::name(&name), content)).collect()
@@ -29,7 +30,7 @@ proptest! {
     }
 
     #[test]
-    fn the_order_of_the_members_is_nothing(files in arbitrary_files(), seed: u64) {
+    fn input_order_does_not_matter(files in arbitrary_files(), seed: u64) {
         let mut shuffled = files.clone();
         for at in (1..shuffled.len()).rev() {
             shuffled.swap(at, (seed as usize ^ (at * 7919)) % (at + 1));
@@ -37,7 +38,7 @@ proptest! {
         prop_assert_eq!(sample::write(&files), sample::write(&shuffled));
     }
 
-    /// No two files with one meaning: what is accepted is spelled as it is written.
+    /// The encoding is canonical: an accepted file is written back byte for byte.
     #[test]
     fn a_changed_file_is_refused_or_means_something_else(
         files in arbitrary_files(),
@@ -51,7 +52,8 @@ proptest! {
         }
         if let Ok(other) = Bundle::read(&bytes) {
             prop_assert_eq!(other.write().unwrap(), bytes.clone());
-            // The manifest has digests of all the rest: a changed byte here and there is never another bundle.
+            // The manifest has digests of all the rest: a changed byte here and there is never
+            // another bundle.
             prop_assert_eq!(bytes, original);
         }
     }
@@ -71,7 +73,8 @@ proptest! {
     }
 }
 
-/// Every byte of a real patch, changed one way and another: an error that is one sentence and says how to go on.
+/// Every byte of a real patch, changed one way and another: an error that is one sentence and says
+/// how to go on.
 #[test]
 fn mutants_of_a_patch_are_refused() {
     let bytes = sample::write(&sample::files());
@@ -87,7 +90,7 @@ fn mutants_of_a_patch_are_refused() {
     }
 }
 
-/// Lengths and blocks pushed about: never a panic, and what is accepted can be looked into without one.
+/// Rearranged blocks cause no panic, neither in the archive reader nor in reading the contents.
 #[test]
 fn pieces_of_a_patch_in_another_order_are_refused() {
     let bytes = sample::write(&sample::files());

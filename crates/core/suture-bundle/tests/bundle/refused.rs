@@ -1,4 +1,4 @@
-//! Each way in which a file is no bundle, made on purpose.
+//! Malformed bundles, one for each kind of error.
 
 use suture_bundle::{
     Bundle, BundleError, EntryKind, HeaderField, MANIFEST_BYTES_MAX, MEMBERS_MAX, Member, NameRule,
@@ -177,7 +177,7 @@ fn headers_that_say_more_than_name_and_length() {
     assert_eq!(refused(&[block]), BundleError::Header { offset: 1024, field });
 }
 
-/// A length is only believed if the bytes are there; one that does not fit the field is spelled in base 256 by others.
+/// A length beyond the file is refused. Other tar tools encode oversized lengths in base 256.
 #[test]
 fn ten_gigabytes_that_are_not_there() {
     let claim = |name: &[u8], length: &[u8]| refused(&[header(name, length, b'0')]);
@@ -271,7 +271,7 @@ fn manifests_that_are_not_those_of_the_members() {
     assert!(matches!(read(&"[".repeat(100_000)), Err(BundleError::Manifest { .. })));
 }
 
-/// Of another version nothing is believed, not even that its members are laid out like this.
+/// An unknown version is refused before its members are read.
 #[test]
 fn another_version() {
     let error = Bundle::read(&archive(br#"{"schema":2,"parts":{}}"#, &[entry("x/y", b"")])).unwrap_err();

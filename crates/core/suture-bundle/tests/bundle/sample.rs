@@ -11,7 +11,8 @@ use suture_delta::report::{ChangedFunction, Report, Verdict};
 /// A dossier as far as a bundle is concerned.
 pub(crate) const DOSSIER: &[u8] = b"schema = 1\n";
 
-/// A delta for `build_id` of `program` that replaces `parse` by `code` and changes `limits` in place.
+/// A delta for `build_id` of `program` that replaces `parse` by `code` and changes `limits` in
+/// place.
 pub(crate) fn delta(program: &str, build_id: &str, code: &[u8; 16]) -> Delta {
     let changed = ChangedFunction {
         name: "parse".into(),

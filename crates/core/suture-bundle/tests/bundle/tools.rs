@@ -7,7 +7,7 @@ use suture_bundle::{Bundle, Digest};
 
 use crate::sample;
 
-fn said(command: &mut Command) -> String {
+fn stdout_of(command: &mut Command) -> String {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
@@ -26,11 +26,11 @@ fn tar_lists_and_unpacks_it_and_makes_the_same_file() {
         command.current_dir(here);
         command
     };
-    let listed = said(tar().args(["-tf", "fix.bundle"]));
+    let listed = stdout_of(tar().args(["-tf", "fix.bundle"]));
     assert_eq!(listed.lines().next(), Some("manifest.json"));
     assert_eq!(listed.lines().count(), 1 + files.len());
 
-    said(tar().args(["-xf", "fix.bundle"]));
+    stdout_of(tar().args(["-xf", "fix.bundle"]));
     for (name, content) in &files {
         assert_eq!(&fs::read(here.join(name.as_str())).unwrap(), content, "{name}");
     }
@@ -38,7 +38,7 @@ fn tar_lists_and_unpacks_it_and_makes_the_same_file() {
     let mut again = tar();
     again.args(["-cf", "again.bundle", "--format=ustar", "--blocking-factor=1", "--owner=0", "--group=0"]);
     again.args(["--numeric-owner", "--mode=0644", "--mtime=@0", "--no-recursion"]).args(listed.lines());
-    said(&mut again);
+    stdout_of(&mut again);
     assert_eq!(fs::read(here.join("again.bundle")).unwrap(), bytes);
 }
 
@@ -48,16 +48,17 @@ fn its_digests_are_those_of_sha256sum() {
     let path = directory.path().join("fix.bundle");
     let bytes = sample::write(&sample::files());
     fs::write(&path, &bytes).unwrap();
-    let line = said(Command::new("sha256sum").arg(&path));
+    let line = stdout_of(Command::new("sha256sum").arg(&path));
     assert!(line.starts_with(&Digest::of(&bytes).to_string()));
     let bundle = Bundle::read(&bytes).unwrap();
-    let manifest = said(Command::new("tar").args(["-xOf"]).arg(&path).arg("manifest.json"));
+    let manifest = stdout_of(Command::new("tar").args(["-xOf"]).arg(&path).arg("manifest.json"));
     for member in bundle.members() {
         assert!(manifest.contains(&Digest::of(member.content).to_string()), "{}", member.name);
     }
 }
 
-/// The manifest is canonical: another implementation of JSON, told to sort and not to space, writes the same bytes.
+/// The manifest is canonical: another implementation of JSON, told to sort and not to space, writes
+/// the same bytes.
 #[test]
 fn its_manifest_is_canonical_json() {
     let directory = tempfile::tempdir().unwrap();
@@ -66,5 +67,5 @@ fn its_manifest_is_canonical_json() {
     let script = "import json, sys, tarfile\n\
                   text = tarfile.open(sys.argv[1]).extractfile('manifest.json').read().decode()\n\
                   assert text == json.dumps(json.loads(text), sort_keys=True, separators=(',', ':'))\n";
-    said(Command::new("python3").args(["-c", script]).arg(&path));
+    stdout_of(Command::new("python3").args(["-c", script]).arg(&path));
 }
