@@ -1,4 +1,4 @@
-//! Everything that follows from a case: severity, urgency, consensus class, what is missing, what is owed.
+//! Derives severity, urgency, consensus class and outstanding steps from a case.
 
 use serde::Serialize;
 
@@ -12,32 +12,33 @@ use crate::table::Table;
 use crate::urgency::{self, Urgency};
 use crate::values::Day;
 
-/// What follows from a case.
+/// The results derived from a case.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Classification {
     /// By CVSS.
     pub severity: Severity,
-    /// What each table says.
+    /// The result of each decision table.
     pub urgency: Vec<Urgency>,
     /// The earliest day that a table sets.
     pub due: Option<Due>,
     /// The state of exploitation: what people say, or `active` if KEV lists it.
     pub exploitation: Option<Exploitation>,
-    /// Whether KEV lists it; nothing if nobody has looked.
+    /// Whether KEV lists it; `None` if nobody has looked.
     pub in_kev: Option<bool>,
     /// Declared and computed consensus class.
     pub class: Verdict,
     /// Roles that nobody has.
     pub missing: Vec<Role>,
-    /// Why the reviewer does not count as independent of the author; nothing if that is fine, or one of them is missing.
+    /// Why the reviewer does not count as independent of the author; `None` if that is fine, or one
+    /// of them is missing.
     pub reviewer_not_independent: Option<String>,
-    /// What has to happen, in its order.
+    /// The outstanding steps, in order.
     pub steps: Vec<Step>,
-    /// What people should know beside.
+    /// Additional notes for the user.
     pub notes: Vec<String>,
 }
 
-/// By when, and who says so.
+/// A deadline and its source.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Due {
     /// The last day, in UTC.
@@ -50,7 +51,7 @@ pub struct Due {
     pub row: usize,
     /// The day that the days are counted from.
     pub from: Day,
-    /// What happened on that day: `detected` or `listed in KEV`.
+    /// The event of that day: `detected` or `listed in KEV`.
     pub since: &'static str,
     /// Whether all answers are there that decide it.
     pub decided: bool,
@@ -99,7 +100,7 @@ fn counted_from(case: &Case) -> (Day, &'static str) {
     }
 }
 
-/// The word for an answer. Being listed means being exploited.
+/// The case's answer to `input`. A KEV listing implies active exploitation.
 fn answer(case: &Case, input: Input) -> Option<&'static str> {
     match input {
         Input::InKev => case.in_kev().map(|listed| if listed { YesNo::Yes.name() } else { YesNo::No.name() }),

@@ -1,22 +1,26 @@
-//! The consensus class: what a patch may do to what the nodes of a group agree on.
+//! The consensus class: the effect of a patch on the agreement between nodes.
 //!
-//! It decides everything that follows, because in a replicated state machine one node that behaves differently *is*
-//! the fork. It is computed from call paths between functions that change and those that the project's `suture.toml`
-//! marks, and declared by the author; the stricter one counts. Functions change if their code is replaced or new, and
-//! if they refer to data that changes where it stands.
+//! The class governs the rollout, because a single node that behaves differently forks a replicated
+//! state machine. It is computed from call paths between changed functions and those marked in
+//! `suture.toml`. The author also declares a class, and the stricter one counts. A function counts
+//! as changed if it is replaced, is new, or refers to data that changes in place.
 //!
-//! The rule, from plain facts:
+//! The rules:
 //!
-//! 1. A change without a call path to or from a mark is [`Class::Local`], if everything was looked at.
-//! 2. A change that *calls* marked code, directly or not, is at least [`Class::Wire`]: it decides when, and with what, that
-//!    code runs, but the rules by which a group judges are the same as before.
-//! 3. A change that *is* marked code, or is *called by* it, is [`Class::Replicated`]: what the marked code computes depends on
-//!    it. For marks of protocols it is [`Class::Wire`], since what they compute is messages.
+//! 1. A change without a call path to or from a mark is [`Class::Local`], if the analysis is
+//!    complete.
+//! 2. A change that *calls* marked code, directly or not, is at least [`Class::Wire`]. It controls
+//!    when and with which arguments that code runs, but the group's rules stay the same.
+//! 3. A change that *is* marked code, or is *called by* it, is [`Class::Replicated`], because the
+//!    marked code's results depend on it. For protocol marks it is [`Class::Wire`], since their
+//!    results are messages.
 //!
-//! 4. Where nothing was marked, a pattern marks nothing, or something could not be followed, such as data whose users can't be
-//!    computed, there may be call paths that nobody has looked for: the change is [`Class::Replicated`]. Only a project that says that nothing of it is critical, and why, has [`Class::Local`] without marks.
+//! 4. A change is [`Class::Replicated`] if call paths may have been missed. That happens if nothing
+//!    was marked, a pattern matches nothing, or the analysis has a gap, such as data with unknown
+//!    users. Without marks, [`Class::Local`] requires that the project declares nothing critical
+//!    and gives a reason.
 //!
-//! Groups with names of the project's own count like consensus: what is not known to be harmless is not.
+//! Groups with project-defined names count as consensus, because they are not known to be harmless.
 
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +29,7 @@ use crate::values::Line;
 /// Groups of marks whose code makes messages and nothing that is replicated.
 const WIRE_GROUPS: [&str; 3] = ["protocol", "network", "wire"];
 
-/// What a patch may do to consensus, from the lax to the strict.
+/// The effect of a patch on consensus, from least to most strict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", try_from = "String")]
 pub enum Class {
@@ -33,15 +37,16 @@ pub enum Class {
     Local,
     /// Messages or their timing change, compatibly: negotiated, leaders last.
     Wire,
-    /// Validity, replicated output or the format of the log changes: installed dark, activated at one agreed point.
+    /// Validity, replicated output or the format of the log changes: installed dark, activated at
+    /// one agreed point.
     Replicated,
 }
 
 impl Class {
-    /// The words, from the lax to the strict.
+    /// The words, from least to most strict.
     pub const NAMES: [&'static str; 3] = ["local", "wire", "replicated"];
 
-    /// The word for it.
+    /// The name used in files and output.
     pub fn name(self) -> &'static str {
         Self::NAMES[self as usize]
     }
@@ -65,7 +70,7 @@ impl std::str::FromStr for Class {
     }
 }
 
-/// How a changed function and a marked one stand to each other.
+/// The relation between a changed function and a marked one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Relation {
@@ -85,7 +90,7 @@ pub struct Touch {
     pub group: Line,
     /// The changed function.
     pub function: Line,
-    /// How it stands to the marked one.
+    /// Its relation to the marked function.
     pub relation: Relation,
     /// The marked function.
     pub marked: Line,
@@ -94,7 +99,7 @@ pub struct Touch {
     pub reads: Option<Line>,
 }
 
-/// What a delta says, as far as the class depends on it.
+/// The facts of a delta that determine the class.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DeltaFacts<'a> {
     /// The groups of marks that were looked for.
@@ -103,7 +108,7 @@ pub struct DeltaFacts<'a> {
     pub unmatched: &'a [Line],
     /// Why nothing is critical, if the project says so.
     pub none_critical: Option<&'a Line>,
-    /// What was not followed from the change to the marks, a sentence each.
+    /// Gaps in the analysis of call paths, one sentence each.
     pub unseen: &'a [Line],
     /// Call paths between changed and marked functions.
     pub touches: &'a [Touch],
@@ -114,24 +119,24 @@ pub struct DeltaFacts<'a> {
 pub struct Computed {
     /// The class.
     pub class: Class,
-    /// What led to it, one sentence each; empty if marks were looked for, and nothing marked is touched.
+    /// The reasons, one sentence each. Empty if marks were searched for and none is affected.
     pub because: Vec<String>,
 }
 
 /// Declared and computed class, and which of them counts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Verdict {
-    /// By the author; nothing if not yet declared.
+    /// By the author; `None` if not yet declared.
     pub declared: Option<Class>,
-    /// By the delta; nothing without a delta.
+    /// By the delta; `None` without a delta.
     pub computed: Option<Computed>,
-    /// The stricter one; nothing if there is neither.
+    /// The stricter one; `None` if there is neither.
     pub counts: Option<Class>,
     /// Whether the author declares less than was computed, which needs an approval of its own.
     pub is_laxer: bool,
     /// Why the author thinks so.
     pub reason: Option<String>,
-    /// What the computation can't see, one sentence each.
+    /// Limits of the computation, one sentence each.
     pub blind_spots: Vec<String>,
 }
 
@@ -143,11 +148,11 @@ pub fn compute(facts: DeltaFacts<'_>) -> Computed {
     }
     let class = facts.touches.iter().map(class_of).max().unwrap_or(Class::Local);
     let decisive = facts.touches.iter().filter(|touch| class_of(touch) == class);
-    let told = facts.none_critical.map(|why| format!("nothing is critical, as suture.toml says: {why}"));
-    Computed { class, because: decisive.map(sentence).chain(told).collect() }
+    let declared = facts.none_critical.map(|why| format!("nothing is critical, as suture.toml says: {why}"));
+    Computed { class, because: decisive.map(sentence).chain(declared).collect() }
 }
 
-/// Why there may be call paths that nobody has looked for.
+/// The reasons why call paths may have been missed.
 fn unseen(facts: DeltaFacts<'_>) -> Vec<String> {
     if facts.groups.is_empty() && facts.touches.is_empty() && facts.none_critical.is_none() {
         return vec!["nothing was marked as critical when the delta was made".to_owned()];

@@ -1,24 +1,26 @@
 //! EPSS scores, from the published CSV file.
 //!
-//! <https://www.first.org/epss/data_stats>: a comment line `#model_version:…,score_date:…`, a line `cve,epss,percentile`, then one line
-//! for each CVE. A score is a probability of exploitation in the next thirty days; it informs, and sets no deadline.
+//! <https://www.first.org/epss/data_stats>: a comment line `#model_version:…,score_date:…`, a line
+//! `cve,epss,percentile`, then one line for each CVE. A score is a probability of exploitation in
+//! the next thirty days; it informs, and sets no deadline.
 //!
-//! Spreadsheets and shells save such a file with quotes around its cells, empty cells at the end and empty lines: they say nothing.
+//! Quotes around cells, trailing empty cells and empty lines are ignored, because spreadsheets and
+//! shells add them.
 
 use serde::{Deserialize, Serialize};
 
 use crate::error::CaseError;
-use crate::names::{VulnerabilityId, is_cve};
+use crate::names::{IDS_MAX, VulnerabilityId, is_cve};
 use crate::values::{Fraction, Line, List};
 
 /// Longest file that is read, in bytes: 400,000 lines take some fifteen million.
 pub const FILE_BYTES_MAX: usize = 256 << 20;
-/// Most lines of it.
+/// Maximum number of lines of it.
 pub const LINES_MAX: usize = 5_000_000;
 const HELP: &str = "give the file epss_scores-YYYY-MM-DD.csv as FIRST publishes it, unpacked";
 const COLUMNS: &str = "cve,epss,percentile";
 
-/// What EPSS said about the CVEs of a case.
+/// The EPSS scores of a case's CVEs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Prediction {
@@ -28,7 +30,7 @@ pub struct Prediction {
     pub date: Line,
     /// The CVEs of the case that have a score.
     #[serde(default)]
-    pub scores: List<Score, { crate::model::IDS_MAX }>,
+    pub scores: List<Score, IDS_MAX>,
 }
 
 /// The score of a CVE.
@@ -96,7 +98,8 @@ fn heading(line: &str) -> Result<(Line, Line), String> {
     Ok((model.parse()?, date.parse()?))
 }
 
-/// The cells of a line without quotes, as none of these files has a comma in a cell, and without empty ones at the end.
+/// The cells of a line without quotes, as none of these files has a comma in a cell, and without
+/// empty ones at the end.
 fn cells(line: &str) -> Vec<&str> {
     let line = line.trim().trim_matches('"');
     let mut cells: Vec<&str> = line.split(',').map(|cell| cell.trim().trim_matches('"')).collect();

@@ -4,7 +4,7 @@ use thiserror::Error;
 
 use crate::values::is_unprintable;
 
-/// One mistake in one text. The caller knows the name of the file.
+/// An error in one text. The caller knows the name of the file.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("line {line}, column {column}: {what}")]
 pub struct CaseError {
@@ -12,19 +12,19 @@ pub struct CaseError {
     pub line: usize,
     /// Column, from 1, in characters.
     pub column: usize,
-    /// What is wrong.
+    /// A description of the problem.
     pub what: String,
-    /// How to go on.
+    /// Advice for the user.
     pub help: String,
 }
 
 impl CaseError {
-    /// A mistake in one line of a text that is read line by line.
+    /// An error in one line of a text that is read line by line.
     pub(crate) fn in_line(line: usize, what: impl Into<String>, help: impl Into<String>) -> Self {
         Self { line, column: 1, what: what.into(), help: help.into() }
     }
 
-    /// A mistake at a byte offset of `text`.
+    /// An error at a byte offset of `text`.
     pub(crate) fn at(text: &str, offset: usize, what: impl Into<String>, help: impl Into<String>) -> Self {
         let before = text.get(..offset).unwrap_or(text);
         let line_start = before.rfind('\n').map_or(0, |at| at + 1);
@@ -32,7 +32,7 @@ impl CaseError {
         Self { line: before.matches('\n').count() + 1, column, what: what.into(), help: help.into() }
     }
 
-    /// A mistake that the TOML reader has found in `text`.
+    /// An error that the TOML reader has found in `text`.
     pub(crate) fn of_toml(text: &str, error: &toml::de::Error, help: impl Into<String>) -> Self {
         Self::at(
             text,
@@ -42,7 +42,8 @@ impl CaseError {
         )
     }
 
-    /// A mistake that the JSON reader has found. It counts columns in bytes, and from 0 at the end of a line.
+    /// An error that the JSON reader has found. It counts columns in bytes, and from 0 at the end
+    /// of a line.
     pub(crate) fn of_json(error: &serde_json::Error, help: impl Into<String>) -> Self {
         let text = error.to_string();
         let place = format!(" at line {} column {}", error.line(), error.column());
@@ -56,7 +57,8 @@ impl CaseError {
     }
 }
 
-/// The message on one line, without what acts on a terminal: readers quote keys of the text as they are.
+/// Puts the message on one line and escapes unprintable characters, because parsers quote keys
+/// verbatim.
 fn sentence(message: &str) -> String {
     let mut sentence = String::with_capacity(message.len());
     for word in message.split_whitespace() {

@@ -1,7 +1,7 @@
 //! The questions that decision tables ask, and the answers that a case gives.
 //!
-//! Answers stand in the order of the standards, from the harmless to the grave. Whether a hole is listed in KEV is
-//! no answer of a person: it is looked up (`kev`).
+//! Answers are ordered as in the standards, from least to most severe. The KEV listing is looked up
+//! (`kev`), not answered by a person.
 
 use std::fmt;
 use std::str::FromStr;
@@ -14,24 +14,24 @@ use serde::{Deserialize, Serialize};
 pub enum Input {
     /// Is it in CISA's catalogue of known exploited vulnerabilities?
     InKev,
-    /// Can strangers reach the system over public networks?
+    /// Can outsiders reach the system over public networks?
     Exposed,
     /// Can exploitation be automated?
     Automatable,
-    /// What does the attacker get?
+    /// How much control does the attacker gain?
     TechnicalImpact,
     /// Is it exploited?
     Exploitation,
-    /// What would it do to the mission and to people?
+    /// How badly would it affect the mission and public well-being?
     MissionWellbeing,
     /// How can the system be reached?
     SystemExposure,
-    /// What would it do to people, by safety and mission?
+    /// How badly would it affect safety and mission combined?
     HumanImpact,
 }
 
 impl Input {
-    /// All of them.
+    /// All variants.
     pub const ALL: [Self; 8] = [
         Self::InKev,
         Self::Exposed,
@@ -57,7 +57,7 @@ impl Input {
         }
     }
 
-    /// What a person is asked.
+    /// The question as shown to the user.
     pub fn question(self) -> &'static str {
         match self {
             Self::InKev => "Is it in the KEV catalogue? (answered by --kev FILE)",
@@ -73,7 +73,7 @@ impl Input {
         }
     }
 
-    /// The answers that it may have, from the harmless to the grave.
+    /// The answers that it may have, from least to most severe.
     pub fn answers(self) -> &'static [&'static str] {
         match self {
             Self::InKev | Self::Exposed | Self::Automatable => YesNo::NAMES,
@@ -94,7 +94,7 @@ macro_rules! answers {
         pub enum $name { $($(#[$value_docs])* #[serde(rename = $text)] $value),* }
 
         impl $name {
-            /// The words for the answers, from the harmless to the grave.
+            /// The words for the answers, from least to most severe.
             pub const NAMES: &'static [&'static str] = &[$($text),*];
 
             /// The word for the answer.
@@ -242,7 +242,7 @@ impl Inputs {
         }
     }
 
-    /// Takes down the answer to `input`.
+    /// Records the answer to `input`.
     ///
     /// # Errors
     /// If it is no answer to that question.

@@ -1,8 +1,9 @@
 //! CISA's catalogue of known exploited vulnerabilities, from its published JSON file.
 //!
-//! <https://www.cisa.gov/known-exploited-vulnerabilities-catalog>; of each entry the fields `cveID`, `dateAdded`, `dueDate`,
-//! `knownRansomwareCampaignUse` and `forensicTriage` (since BOD 26-04) are used, all others are passed over. Entries are
-//! checked and dropped one by one while they are read, so that a long catalogue takes no more memory than its text.
+//! <https://www.cisa.gov/known-exploited-vulnerabilities-catalog>; of each entry the fields
+//! `cveID`, `dateAdded`, `dueDate`, `knownRansomwareCampaignUse` and `forensicTriage` (since BOD
+//! 26-04) are used, all others are passed over. Entries are checked and dropped one by one while
+//! they are read, so that a long catalogue takes no more memory than its text.
 
 use std::fmt;
 
@@ -10,16 +11,16 @@ use serde::de::{IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, de};
 
 use crate::error::CaseError;
-use crate::names::{VulnerabilityId, is_cve};
+use crate::names::{IDS_MAX, VulnerabilityId, is_cve};
 use crate::values::{Day, Line, List};
 
 /// Longest catalogue that is read, in bytes: the one of 2026 has less than two million.
 pub const CATALOG_BYTES_MAX: usize = 64 << 20;
-/// Most entries of it.
+/// Maximum number of entries of it.
 pub const ENTRIES_MAX: usize = 200_000;
 const HELP: &str = "give the file known_exploited_vulnerabilities.json as CISA publishes it";
 
-/// What a catalogue said about the CVEs of a case.
+/// The result of looking up a case's CVEs in the catalogue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Lookup {
@@ -29,10 +30,10 @@ pub struct Lookup {
     pub released: Line,
     /// The CVEs that were looked up.
     #[serde(default)]
-    pub asked: List<VulnerabilityId, { crate::model::IDS_MAX }>,
+    pub asked: List<VulnerabilityId, IDS_MAX>,
     /// Those of them that it lists.
     #[serde(default)]
-    pub listed: List<Listed, { crate::model::IDS_MAX }>,
+    pub listed: List<Listed, IDS_MAX>,
 }
 
 /// A CVE that the catalogue lists.
@@ -48,7 +49,7 @@ pub struct Listed {
     pub due: Option<Day>,
     /// Whether ransomware campaigns are known to use it.
     pub ransomware: bool,
-    /// Whether CISA asks for forensic triage; nothing in catalogues before BOD 26-04.
+    /// Whether CISA asks for forensic triage; `None` in catalogues before BOD 26-04.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub forensic_triage: Option<bool>,
 }
@@ -56,8 +57,8 @@ pub struct Listed {
 /// Looks `cves` up in the text of a catalogue.
 ///
 /// # Errors
-/// If it is too long, is no such catalogue, or an entry is unsound, whether it is asked for or not: half a catalogue
-/// must not pass for one that lists nothing.
+/// The text is too long, is not a KEV catalogue, or has any invalid entry. A partial catalogue must
+/// not be mistaken for one that doesn't list the CVEs.
 pub fn look_up(text: &str, cves: &[VulnerabilityId]) -> Result<Lookup, CaseError> {
     if text.len() > CATALOG_BYTES_MAX {
         let what = format!("{} bytes where at most {CATALOG_BYTES_MAX} may be", text.len());

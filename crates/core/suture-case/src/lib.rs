@@ -1,4 +1,4 @@
-//! The record of one vulnerability, and what follows from it: how severe, how urgent, which consensus class.
+//! The record of one vulnerability, with its derived severity, urgency and consensus class.
 //!
 //! ```text
 //! case.toml ──► read ──► Case ──┐
@@ -8,9 +8,9 @@
 //! timeline.jsonl ──► timeline ──► who owned what, when; whether a line was changed
 //! ```
 //!
-//! Pure: texts and values come in, values and texts go out; the time comes in as a value. What can be computed is
-//! never read: a case holds CVSS vectors and no scores, answers and no deadlines. Which *route* a fix takes is not
-//! decided here: policies decide it (`suture-authorization` asks them).
+//! Pure: no I/O, and the caller passes the time. Derived values are never stored: a case holds CVSS
+//! vectors and answers, not scores and deadlines. Policies decide which *route* a fix takes (see
+//! `suture-authorization`).
 //!
 //! The formats are described in `docs/reference/formats/case.md`.
 #![forbid(unsafe_code)]

@@ -1,7 +1,7 @@
 //! The case as a value: what people have found out and decided about one vulnerability.
 //!
-//! What can be computed from it is not in it (`classify`). What was looked up elsewhere is in it with its source:
-//! `[kev]`, `[epss]` and `[delta]` are written by `suture case classify`, so that a case can be understood without the
+//! Derived values are not stored (see `classify`). `suture case classify` stores lookup results
+//! with their source in `[kev]`, `[epss]` and `[delta]`. So a case can be understood without the
 //! files that it was classified with.
 
 use serde::{Deserialize, Serialize};
@@ -10,17 +10,16 @@ use crate::consensus::{Class, Touch};
 use crate::epss::Prediction;
 use crate::inputs::Inputs;
 use crate::kev::{Listed, Lookup};
+pub use crate::names::IDS_MAX;
 use crate::names::{CaseId, Person, Role, VulnerabilityId};
 use crate::severity::{VectorV3, VectorV4};
 use crate::values::{Digest, Line, List, Moment, Prose};
 
 /// The version of the format that this crate reads and writes.
 pub const SCHEMA: u32 = 1;
-/// Most ids that one case has.
-pub const IDS_MAX: usize = 64;
-/// Most version ranges that are affected, or versions that are fixed.
+/// Maximum number of version ranges that are affected, or versions that are fixed.
 pub const VERSIONS_MAX: usize = 256;
-/// Most call paths of a delta that a case keeps.
+/// Maximum number of call paths of a delta that a case keeps.
 pub const TOUCHES_MAX: usize = 64;
 
 /// The record of one vulnerability.
@@ -31,27 +30,29 @@ pub struct Case {
     pub schema: Schema,
     /// Its id, and the name of its directory.
     pub id: CaseId,
-    /// What it is about, in one line.
+    /// Its one-line title.
     pub title: Line,
     /// CVE and GHSA ids.
     #[serde(default)]
     pub ids: List<VulnerabilityId, IDS_MAX>,
     /// When the case was opened.
     pub opened: Moment,
-    /// When the hole was found on a system of one's own: deadlines count from here, or from an earlier listing in KEV.
+    /// When the vulnerability was found on a system of one's own: deadlines count from here, or
+    /// from an earlier listing in KEV.
     pub detected: Moment,
-    /// Who may read about it.
+    /// The TLP label that restricts sharing.
     pub tlp: Tlp,
     /// Until when it is not public.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub embargo_until: Option<Moment>,
-    /// How a switch of the program turns the vulnerable part off without a restart; absent if none is known.
+    /// How a switch of the program turns the vulnerable part off without a restart; absent if none
+    /// is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub toggle: Option<Prose>,
-    /// Whatever else people should know.
+    /// Free-form notes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notes: Option<Prose>,
-    /// What is affected.
+    /// The affected program.
     pub program: Program,
     /// CVSS vectors.
     #[serde(default, skip_serializing_if = "Vectors::is_empty")]
@@ -59,28 +60,28 @@ pub struct Case {
     /// Answers to the questions of the decision tables.
     #[serde(default, skip_serializing_if = "Inputs::is_empty")]
     pub inputs: Inputs,
-    /// What the fix does to consensus, state and clients.
+    /// The effect of the fix on consensus, state and clients.
     #[serde(default, skip_serializing_if = "Axes::is_empty")]
     pub axes: Axes,
     /// The consensus class as the author declares it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub class: Option<Declaration>,
-    /// Who has which role now.
+    /// The current holder of each role.
     #[serde(default, skip_serializing_if = "People::is_empty")]
     pub people: People,
-    /// What the KEV catalogue said.
+    /// The result of the KEV lookup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kev: Option<Lookup>,
-    /// What EPSS said.
+    /// The result of the EPSS lookup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epss: Option<Prediction>,
-    /// What the delta said.
+    /// A summary of the delta.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delta: Option<DeltaSummary>,
     /// Why the analysis of the builds made no delta.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub full_update: Option<FullUpdate>,
-    /// Keys of one's own; everything else that is unknown is a mistake.
+    /// User-defined keys. Unknown keys anywhere else are an error.
     #[serde(default, skip_serializing_if = "toml::Table::is_empty")]
     pub x: toml::Table,
 }
@@ -114,20 +115,21 @@ impl Case {
     }
 }
 
-/// Questions to a case.
+/// Queries.
 impl Case {
     /// Its CVE ids: catalogues know no others.
     pub fn cves(&self) -> impl Iterator<Item = &VulnerabilityId> {
         self.ids.iter().filter(|id| id.is_cve())
     }
 
-    /// What KEV says about the ids that the case has now.
+    /// The KEV entries for the case's current ids.
     pub fn listed(&self) -> impl Iterator<Item = &Listed> {
         let listed = self.kev.iter().flat_map(|kev| kev.listed.iter());
         listed.filter(|listed| self.ids.contains(&listed.cve))
     }
 
-    /// Whether KEV lists it. Nothing if nobody has looked, or an id has come that was not looked up.
+    /// Whether KEV lists it. `None` if there was no lookup, or no id is listed and one was added
+    /// since.
     pub fn in_kev(&self) -> Option<bool> {
         let kev = self.kev.as_ref()?;
         if self.listed().next().is_some() {
@@ -177,7 +179,7 @@ pub enum Tlp {
     /// For the organisation.
     #[serde(rename = "amber+strict")]
     AmberStrict,
-    /// For those who were told.
+    /// For named recipients only.
     #[serde(rename = "red")]
     Red,
 }
@@ -203,7 +205,7 @@ impl TryFrom<String> for Tlp {
 impl std::str::FromStr for Tlp {
     type Err = String;
 
-    /// As the standard writes it (`TLP:AMBER+STRICT`), or in small letters and without the prefix.
+    /// As the standard writes it (`TLP:AMBER+STRICT`), or in lower case and without the prefix.
     fn from_str(text: &str) -> Result<Self, String> {
         let all = [Self::Clear, Self::Green, Self::Amber, Self::AmberStrict, Self::Red];
         let label = text.trim().to_ascii_lowercase();
@@ -213,16 +215,16 @@ impl std::str::FromStr for Tlp {
     }
 }
 
-/// What is affected.
+/// The affected program and its versions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Program {
     /// Its name.
     pub name: Line,
-    /// Versions or ranges that have the hole.
+    /// Versions or ranges that have the vulnerability.
     #[serde(default)]
     pub affected: List<Line, VERSIONS_MAX>,
-    /// Versions that have it no more.
+    /// Versions that are fixed.
     #[serde(default)]
     pub fixed: List<Line, VERSIONS_MAX>,
 }
@@ -252,17 +254,17 @@ impl Vectors {
 pub enum Impact {
     /// Nothing changes.
     None,
-    /// Something else that changes can change it.
+    /// It can be affected through another change.
     Indirect,
-    /// It is what changes.
+    /// It is changed directly.
     Direct,
 }
 
 impl Impact {
-    /// The words, from the harmless to the grave.
+    /// The words, from least to most severe.
     pub const NAMES: [&'static str; 3] = ["none", "indirect", "direct"];
 
-    /// The word for it.
+    /// The name used in files and output.
     pub fn name(self) -> &'static str {
         Self::NAMES[self as usize]
     }
@@ -296,23 +298,23 @@ pub struct Judged {
     pub reason: Prose,
 }
 
-/// One of Suture's axes.
+/// An aspect of the system that a fix can affect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Axis {
-    /// What the nodes of a group agree on.
+    /// The agreement between the nodes of a group.
     Consensus,
-    /// What is stored, and whether it is consistent.
+    /// Stored state and its consistency.
     State,
-    /// What clients see.
+    /// The behaviour that clients see.
     Client,
 }
 
 impl Axis {
-    /// All of them.
+    /// All variants.
     pub const ALL: [Self; 3] = [Self::Consensus, Self::State, Self::Client];
 
-    /// The word for it.
+    /// The name used in files and output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Consensus => "consensus",
@@ -322,7 +324,7 @@ impl Axis {
     }
 }
 
-/// What the fix does to consensus, to the consistency of state, and to what clients see.
+/// The effect of the fix on consensus, state consistency and clients.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Axes {
@@ -373,7 +375,7 @@ pub struct Declaration {
     pub reason: Prose,
 }
 
-/// Who has which role.
+/// The holder of each role.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct People {
@@ -397,7 +399,7 @@ impl People {
         *self == Self::default()
     }
 
-    /// Who has `role`.
+    /// The holder of `role`.
     pub fn get(&self, role: Role) -> Option<&Person> {
         match role {
             Role::Commander => self.commander.as_ref(),
@@ -419,7 +421,7 @@ impl People {
     }
 }
 
-/// What a delta says, as `classify` found it: what the route and the consensus class are computed from.
+/// The facts of a delta that `classify` recorded. Route and consensus class are computed from them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeltaSummary {
@@ -433,13 +435,14 @@ pub struct DeltaSummary {
     pub bytes: u64,
     /// How many functions it changes.
     pub functions: u32,
-    /// How many objects it changes where they stand.
+    /// How many objects it changes in place.
     pub data: u32,
-    /// How many types of which values live in the process get another layout.
+    /// How many types with live values in the process change their layout.
     pub layouts: u32,
     /// Whether it has hooks, which convert such values.
     pub hooks: bool,
-    /// How many call paths there are between what it changes and what is marked; [`Self::touches`] may have fewer.
+    /// How many call paths there are between what it changes and what is marked; [`Self::touches`]
+    /// may have fewer.
     pub paths: u32,
     /// The groups of marks that were looked for when it was made; empty if nothing was marked.
     #[serde(default)]
@@ -450,7 +453,7 @@ pub struct DeltaSummary {
     /// Why nothing is critical, if `suture.toml` said so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub none_critical: Option<Line>,
-    /// What was not followed from the change to the marks, a sentence each.
+    /// Gaps in the analysis of call paths, one sentence each.
     #[serde(default, skip_serializing_if = "is_empty")]
     pub unseen: List<Line, TOUCHES_MAX>,
     /// Changed functions that are called by pointer, so that no call path to them can be ruled out.

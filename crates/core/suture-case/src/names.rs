@@ -7,13 +7,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::values::Line;
 
+/// Maximum number of ids that one case has.
+pub const IDS_MAX: usize = 64;
 /// Longest id of a case, in bytes. It is the name of a directory.
 pub const CASE_ID_BYTES_MAX: usize = 64;
-/// Most digits of the number in a CVE id (CVE record format 5: 19).
+/// Maximum number of digits of the number in a CVE id (CVE record format 5: 19).
 const CVE_DIGITS_MAX: usize = 19;
 
-/// The id of a case, and the name of its directory: lower-case letters, digits, `-`, `_` and `.`, beginning with a
-/// letter or digit, so that it is a safe name everywhere.
+/// The id of a case, and the name of its directory: lower-case letters, digits, `-`, `_` and `.`,
+/// beginning with a letter or digit, so that it is a safe name everywhere.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct CaseId(String);
@@ -63,7 +65,7 @@ impl VulnerabilityId {
 impl FromStr for VulnerabilityId {
     type Err = String;
 
-    /// In whatever letters: registries have one spelling for each.
+    /// Accepts any letter case and converts to the registry's canonical form.
     fn from_str(text: &str) -> Result<Self, String> {
         let id = match text.trim().split_once('-') {
             Some((registry, rest)) => {
@@ -98,7 +100,7 @@ fn is_ghsa(text: &str) -> bool {
     rest.split('-').count() == 3 && rest.split('-').all(is_group)
 }
 
-/// Who has to be there before a fix goes out.
+/// A role that must be filled before a fix is released.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
@@ -106,17 +108,17 @@ pub enum Role {
     Commander,
     /// Makes the fix.
     Author,
-    /// Reads it: another person of another team.
+    /// Reviews the fix. Must be in a different team from the author.
     Reviewer,
     /// Runs the nodes.
     Operator,
 }
 
 impl Role {
-    /// All of them.
+    /// All variants.
     pub const ALL: [Self; 4] = [Self::Commander, Self::Author, Self::Reviewer, Self::Operator];
 
-    /// The word for it.
+    /// The name used in files and output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Commander => "commander",
@@ -131,7 +133,7 @@ impl Role {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Person {
-    /// What others know the person by: an address, an account.
+    /// An identifier, such as an e-mail address or an account.
     pub name: Line,
     /// The team, by which independence is judged.
     #[serde(default, skip_serializing_if = "Option::is_none")]

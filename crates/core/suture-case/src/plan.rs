@@ -1,24 +1,24 @@
-//! What a case still asks for, in the order in which it has to happen.
+//! The outstanding steps of a case, in order.
 //!
-//! The steps are values: a runbook prints them, a rollout waits for them. What they say is computed; nobody can leave
-//! one out by not writing it down.
+//! A runbook prints the steps, and a rollout waits for them. They are computed, so nobody can skip
+//! one by omitting it from a file.
 
 use serde::Serialize;
 
 use crate::inputs::Input;
 use crate::names::Role;
 
-/// A step that is owed.
+/// An outstanding step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Step {
-    /// What kind.
+    /// Its kind.
     #[serde(flatten)]
     pub kind: StepKind,
-    /// What it has to come before.
+    /// The stage that it must precede.
     pub before: Stage,
-    /// What to do, for people.
+    /// The instruction for the user.
     pub what: String,
-    /// Why it is owed.
+    /// Why it is required.
     pub why: String,
 }
 
@@ -51,7 +51,7 @@ pub enum StepKind {
     ApproveLaxerClass,
 }
 
-/// What a step has to come before.
+/// The stage that a step must precede.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stage {

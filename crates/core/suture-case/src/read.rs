@@ -1,7 +1,7 @@
 //! `case.toml` to [`Case`].
 //!
-//! Every key is known or a mistake: a mistyped `embargo_untill` must not publish anything. Keys of one's own stand
-//! under `[x]`.
+//! Unknown keys are errors: a mistyped `embargo_untill` must not publish anything. User-defined
+//! keys go under `[x]`.
 
 use crate::error::CaseError;
 use crate::model::Case;
@@ -14,7 +14,8 @@ impl Case {
     /// Reads the text of a `case.toml`.
     ///
     /// # Errors
-    /// With line and column: if it is too long, no TOML, has a key that is not known, or a value that can't be.
+    /// The text is too long, is not TOML, or has an unknown key or invalid value. The error has
+    /// line and column.
     pub fn parse(text: &str) -> Result<Self, CaseError> {
         if text.len() > CASE_BYTES_MAX {
             let what = format!("{} bytes where at most {CASE_BYTES_MAX} may be", text.len());

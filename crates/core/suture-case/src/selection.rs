@@ -1,8 +1,9 @@
 //! The answers and decisions of a case as an SSVC `SelectionList` 2.0.0.
 //!
-//! <https://certcc.github.io/SSVC/data/schema/v2/SelectionList_2_0_0.schema.json>. For each question one selection: the answer
-//! that was given, or, where none was, all that are still possible, as the schema wants it. For each table's outcome one
-//! selection too, with every outcome that the answers leave.
+//! <https://certcc.github.io/SSVC/data/schema/v2/SelectionList_2_0_0.schema.json>. For each
+//! question one selection: the answer that was given, or, where none was, all that are still
+//! possible, as the schema wants it. For each table's outcome one selection too, with every outcome
+//! that the answers leave.
 
 use serde::Serialize;
 
@@ -45,7 +46,8 @@ struct Reference {
     summary: String,
 }
 
-/// The selections of `case`, made at `timestamp`, by `tables` and what they said (`urgency`, in the same order).
+/// The selections of `case`, made at `timestamp`, by `tables` and what they said (`urgency`, in the
+/// same order).
 pub fn selection_list(
     case: &Case,
     tables: &[Table],

@@ -1,9 +1,11 @@
 //! How severe: scores computed from CVSS vectors of version 3 and 4.0, never typed.
 //!
-//! <https://www.first.org/cvss/v3.1/specification-document> and <https://www.first.org/cvss/v4.0/specification-document>,
-//! as the crate `cvss` has them. The score of a v3.1 vector is its environmental score if it states an environmental
-//! metric, else its base score; temporal metrics alone change nothing, since KEV and EPSS know more of exploitation.
-//! The score of a v4.0 vector is the one of all metrics that it states. A metric that is `X` is not stated.
+//! <https://www.first.org/cvss/v3.1/specification-document> and
+//! <https://www.first.org/cvss/v4.0/specification-document>, as the crate `cvss` has them. The
+//! score of a v3.1 vector is its environmental score if it states an environmental metric, else its
+//! base score; temporal metrics alone change nothing, since KEV and EPSS know more of exploitation.
+//! The score of a v4.0 vector is the one of all metrics that it states. A metric that is `X` is not
+//! stated.
 //!
 //! Severity sets no deadline: no decision table asks for it.
 
@@ -66,7 +68,7 @@ pub struct Severity {
     pub v3: Option<Scored>,
     /// By CVSS v4.0.
     pub v4: Option<Scored>,
-    /// The higher of the two; nothing if there is no vector.
+    /// The higher of the two; `None` if there is no vector.
     pub rating: Option<Rating>,
 }
 
@@ -103,8 +105,8 @@ impl VectorV3 {
         scored(&self.text, score)
     }
 
-    /// The environmental score of v3.0, whose rounding up has no tolerance: the temporal metrics are multiplied in whole numbers,
-    /// since a product of fractions may lie above its true value.
+    /// The environmental score of v3.0, whose rounding up has no tolerance: the temporal metrics
+    /// are multiplied in whole numbers, since a product of fractions may lie above its true value.
     fn environmental_v30(&self) -> f64 {
         let lasting = v3::Vector { e: None, rl: None, rc: None, ..self.vector.clone() };
         let tenths = (lasting.environmental_score().value() * 10.0).round() as u32;
@@ -140,7 +142,7 @@ impl Scored {
 }
 
 impl Rating {
-    /// The word for it.
+    /// The name used in files and output.
     pub fn name(self) -> &'static str {
         match self {
             Self::None => "none",

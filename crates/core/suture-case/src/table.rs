@@ -1,9 +1,10 @@
-//! Decision tables: data in `tables/*.toml`, each with its source and version, read and checked here.
+//! Decision tables: data in `tables/*.toml`, each with its source and version, read and checked
+//! here.
 //!
-//! A table has points (questions with answers in order), an outcome (values from the least to the most urgent) and one
-//! row for each combination of answers. It is refused unless it is whole: no combination missing, none twice. It must be
-//! monotone as well: a graver answer never leads to a less urgent outcome (SSVC demands that of its tables), which is what makes
-//! it sound to take the gravest answer where one is missing ([`crate::urgency`]).
+//! A table has decision points (questions with ordered answers) and outcomes, from least to most
+//! urgent. It must have exactly one row for each combination of answers. SSVC also requires it to
+//! be monotone: a more severe answer never leads to a less urgent outcome. That makes it sound to
+//! assume the most severe answer where one is missing ([`crate::urgency`]).
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ use crate::values::{Line, Prose};
 
 /// Longest table that is read, in bytes.
 pub const TABLE_BYTES_MAX: usize = 256 << 10;
-/// Most rows.
+/// Maximum number of rows.
 pub const ROWS_MAX: usize = 4096;
 const HELP: &str = "`suture help case-format` lists the parts of a decision table";
 
@@ -32,7 +33,7 @@ pub struct Table {
     pub identity: String,
     /// Where the original can be read.
     pub uri: String,
-    /// What is from where.
+    /// The attribution of its content.
     pub source: String,
     /// Its questions.
     pub points: Vec<Point>,
@@ -53,9 +54,9 @@ pub struct Point {
     pub identity: String,
     /// Its name for people.
     pub name: String,
-    /// What answers it.
+    /// The input that answers it.
     pub input: Input,
-    /// SSVC keys of its answers and the words that cases use, from the harmless to the grave.
+    /// SSVC keys of its answers and the words that cases use, from least to most severe.
     pub values: Vec<(String, String)>,
 }
 
@@ -67,7 +68,7 @@ pub struct Outcome {
     pub key: String,
     /// For people.
     pub name: String,
-    /// Calendar days until it is due; nothing if the table sets no date.
+    /// Calendar days until it is due; `None` if the table sets no date.
     pub days: Option<u16>,
     /// Whether forensics are asked for.
     #[serde(default)]
@@ -146,7 +147,7 @@ impl Table {
     /// Reads the text of a table.
     ///
     /// # Errors
-    /// If it is too long, can't be read, has rows that don't fit, is not whole or not monotone.
+    /// The text is too long or malformed, or the table is incomplete or not monotone.
     pub fn parse(text: &str) -> Result<Self, CaseError> {
         if text.len() > TABLE_BYTES_MAX {
             let what = format!("{} bytes where at most {TABLE_BYTES_MAX} may be", text.len());
@@ -173,7 +174,7 @@ impl Table {
             let read = read.map_err(|what| CaseError::at(text, row.span().start, what, HELP))?;
             table.rows.push(read);
         }
-        table.check_whole().and_then(|()| table.check_monotone()).map_err(whole)?;
+        table.check_complete().and_then(|()| table.check_monotone()).map_err(whole)?;
         Ok(table)
     }
 
@@ -199,7 +200,7 @@ impl Table {
     }
 
     /// One row for each combination of answers.
-    fn check_whole(&self) -> Result<(), String> {
+    fn check_complete(&self) -> Result<(), String> {
         let combinations =
             self.points.iter().try_fold(1_usize, |product, point| product.checked_mul(point.values.len()));
         let combinations = combinations.filter(|product| *product <= ROWS_MAX);
@@ -217,7 +218,8 @@ impl Table {
         Ok(())
     }
 
-    /// A graver answer never leads to a less urgent outcome. It is enough to compare neighbours.
+    /// A more severe answer never leads to a less urgent outcome. It is enough to compare
+    /// neighbours.
     fn check_monotone(&self) -> Result<(), String> {
         let by_answers: BTreeMap<&[usize], (usize, usize)> = (0..)
             .zip(&self.rows)

@@ -1,8 +1,9 @@
-//! The timeline of a case: one act in each line of JSON, each bound to the one before by its digest.
+//! The timeline of a case: a hash chain of events, one JSON line each.
 //!
-//! `prev` of a line is the SHA-256 of the bytes of the line before, without its line feed; zeros in the first. So no line can be
-//! changed, dropped or moved, except the last ones together, without [`Timeline::parse`] naming the place; that those
-//! are still there is what the audit log is for. `case` is the digest of `case.toml` after the act, so that edits by hand show.
+//! `prev` is the SHA-256 of the previous line without its line feed, or zeros in the first line. So
+//! [`Timeline::parse`] locates any changed, dropped or moved line, unless the whole tail was
+//! rewritten or cut. The audit log guards against that. `case` is the digest of `case.toml` after
+//! the event, which reveals manual edits.
 
 use std::collections::BTreeMap;
 
@@ -14,11 +15,11 @@ use crate::values::{Digest, Line, Moment, Prose};
 
 /// Longest timeline that is read, in bytes.
 pub const TIMELINE_BYTES_MAX: usize = 16 << 20;
-/// Most acts.
+/// Maximum number of events.
 pub const ACTS_MAX: usize = 100_000;
 const HELP: &str = "a timeline only grows: take the file back from version control, and don't edit it";
 
-/// One act.
+/// One event in the timeline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Act {
@@ -26,11 +27,11 @@ pub struct Act {
     pub n: u64,
     /// When.
     pub at: Moment,
-    /// Who.
+    /// The actor.
     pub by: Line,
-    /// What kind of act, one word: `opened`, `classified`, …
+    /// The kind of event, in one word: `opened`, `classified`, …
     pub act: Line,
-    /// What was done, for people.
+    /// A description of the event.
     pub what: Prose,
     /// Roles that changed hands with it; `null` where nobody has the role any more.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -41,16 +42,16 @@ pub struct Act {
     pub prev: Digest,
 }
 
-/// What is to be written down.
+/// An event to append.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TimelineEntry {
     /// When.
     pub at: Moment,
-    /// Who.
+    /// The actor.
     pub by: Line,
-    /// What kind of act.
+    /// The kind of event.
     pub act: Line,
-    /// What was done.
+    /// A description of the event.
     pub what: Prose,
     /// Roles that changed hands with it.
     pub roles: BTreeMap<Role, Option<Person>>,
@@ -58,7 +59,7 @@ pub struct TimelineEntry {
     pub case: Digest,
 }
 
-/// All acts, oldest first.
+/// All events, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Timeline {
     text: String,
@@ -66,10 +67,11 @@ pub struct Timeline {
 }
 
 impl Timeline {
-    /// Reads the text of a timeline and checks that each line stands on the one before.
+    /// Parses a timeline and verifies its hash chain.
     ///
     /// # Errors
-    /// With the line: if it is not an act, was changed, comes after a line that is missing, or goes back in time.
+    /// A line is malformed, was changed, follows a missing line, or goes back in time. The error
+    /// names the line.
     pub fn parse(text: &str) -> Result<Self, CaseError> {
         if text.len() > TIMELINE_BYTES_MAX {
             let what = format!("{} bytes where at most {TIMELINE_BYTES_MAX} may be", text.len());
@@ -107,8 +109,8 @@ impl Timeline {
         Ok(Self { text: text.to_owned(), acts })
     }
 
-    /// Adds an act. One that is said to be older than the last is written down at the time of the last: clocks go wrong,
-    /// order does not.
+    /// Appends an event. A time before the last event's is raised to it, because clocks can go
+    /// backwards.
     ///
     /// # Errors
     /// If the timeline is full.
@@ -137,7 +139,7 @@ impl Timeline {
         Ok(())
     }
 
-    /// The acts, oldest first.
+    /// The events, oldest first.
     pub fn acts(&self) -> &[Act] {
         &self.acts
     }
@@ -147,7 +149,7 @@ impl Timeline {
         &self.text
     }
 
-    /// Who had which role at a moment, acts of that moment included.
+    /// The holder of each role at `moment`, including changes at that moment.
     pub fn owners_at(&self, moment: Moment) -> BTreeMap<Role, Person> {
         let mut owners = BTreeMap::new();
         for act in self.acts.iter().take_while(|act| act.at <= moment) {

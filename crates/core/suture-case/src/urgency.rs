@@ -1,11 +1,12 @@
-//! How urgent, by a decision table, and by when.
+//! Evaluates a decision table to get urgency and deadline.
 //!
-//! Where an answer is missing, the rows that the others leave are looked at: if all of them say the same, the table has
-//! decided; otherwise the most urgent of them counts, and the answers that would settle it are named. What is unknown is
-//! unsafe, and a missing answer must not buy time.
+//! If answers are missing, all rows that match the given answers are considered. If they agree, the
+//! table has decided. Otherwise the most urgent row counts and the missing answers are reported. A
+//! missing answer must never extend a deadline.
 //!
-//! Only BOD 26-04 counts days. They are calendar days in UTC from the day of detection, or of listing in KEV if that was
-//! earlier, and the last of them is the day on which it is due. The others set priorities; no date is made up for them.
+//! Only BOD 26-04 counts days. They are calendar days in UTC from the day of detection, or of
+//! listing in KEV if that was earlier, and the last of them is the day on which it is due. The
+//! others set priorities; no date is made up for them.
 
 use serde::Serialize;
 
@@ -13,7 +14,7 @@ use crate::inputs::Input;
 use crate::table::{Outcome, Table};
 use crate::values::Day;
 
-/// What one table says.
+/// The result of one decision table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Urgency {
     /// The table's id.
@@ -53,11 +54,12 @@ pub struct Answer {
     pub key: String,
     /// The answer in words.
     pub answer: String,
-    /// Whether nobody has given it, so that the gravest one stands in.
+    /// Whether the answer is missing, so that the most severe one is assumed.
     pub assumed: bool,
 }
 
-/// Asks `table`. `answer` gives the word for the answer to a question, `from` is the day that days are counted from.
+/// Evaluates `table`. `answer` returns the answer to a question. Deadlines count from the day
+/// `from`.
 pub fn decide(table: &Table, answer: &dyn Fn(Input) -> Option<&'static str>, from: Day) -> Option<Urgency> {
     let given: Vec<Option<usize>> = table
         .points
@@ -71,7 +73,8 @@ pub fn decide(table: &Table, answer: &dyn Fn(Input) -> Option<&'static str>, fro
         answers.iter().zip(&given).all(|(have, want)| want.is_none_or(|want| want == *have))
     };
     let left = || (0..).zip(&table.rows).filter(|(_, row)| fits(&row.answers));
-    // Of the rows with the worst outcome the one with the gravest answers, so that the assumption shows.
+    // Among the rows with the worst outcome, pick the most severe answers, so that the assumption
+    // shows.
     let (number, row): (usize, _) = left().max_by_key(|(_, row)| (row.outcome, &row.answers))?;
     let decided = left().all(|(_, other)| other.outcome == row.outcome);
     let outcome: &Outcome = table.outcomes.get(row.outcome)?;

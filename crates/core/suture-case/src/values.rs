@@ -1,6 +1,6 @@
 //! Small values with limits: a line, a text, a list, a moment, a date, a fraction, a digest.
 //!
-//! Each checks itself while it is read, so that a mistake is told with its place in the file.
+//! Each is validated during deserialization, so that errors carry their position in the file.
 
 use std::fmt;
 use std::str::FromStr;
@@ -15,12 +15,12 @@ pub const LINE_BYTES_MAX: usize = 256;
 /// Longest text of several lines, in bytes.
 pub const PROSE_BYTES_MAX: usize = 16 << 10;
 
-/// One line that says something: not empty, no control characters, nothing that reorders text on a screen.
+/// One non-empty line without control or bidirectional characters.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Line(String);
 
-/// A text that says something, of one line or several.
+/// A non-empty text of one or more lines.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Prose(String);
@@ -54,7 +54,7 @@ impl Moment {
     /// The moment that many seconds after 1970 began.
     ///
     /// # Errors
-    /// If it is farther away than calendars go.
+    /// The time is outside the supported range.
     pub fn from_unix_s(seconds: i64) -> Result<Self, String> {
         Timestamp::from_second(seconds).map(Self).map_err(|error| error.to_string())
     }
@@ -90,7 +90,7 @@ impl Line {
         &self.0
     }
 
-    /// `text` made to fit: what may not stand in a line left out, and cut where it is too long.
+    /// Makes a line from `text` by dropping unprintable characters and truncating.
     pub fn fitting(text: &str) -> Self {
         let mut line: String = text.chars().filter(|c| !is_unprintable(*c)).collect();
         let mut end = line.len().min(LINE_BYTES_MAX);
@@ -125,7 +125,7 @@ impl Digest {
         Self(hex::encode(digest))
     }
 
-    /// What stands where there is nothing to digest: zeros.
+    /// The all-zero placeholder digest.
     pub fn none() -> Self {
         Self("0".repeat(64))
     }
@@ -174,7 +174,8 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for List<T, MA
     }
 }
 
-/// Control characters, and the characters of Unicode that change the direction of text or have no width.
+/// Control characters, and the characters of Unicode that change the direction of text or have no
+/// width.
 pub(crate) fn is_unprintable(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
@@ -326,7 +327,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_shows_what_it_says() {
+    fn a_line_has_only_printable_characters() {
         assert_eq!("  a b ".parse::<Line>().unwrap().as_str(), "a b");
         for bad in ["", " ", "a\nb", "a\u{202e}b", "\u{1b}[2J", &"x".repeat(257)] {
             assert!(bad.parse::<Line>().is_err(), "{bad:?}");

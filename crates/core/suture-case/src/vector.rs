@@ -1,8 +1,9 @@
-//! CVSS vectors as people type them, to the one form in which they are scored, compared and published.
+//! Normalizes CVSS vectors to the canonical form that is scored, compared and published.
 //!
-//! Names and values may be in small letters, in any order, with spaces around them and a slash at the end. A metric with
-//! the value `X` (not defined) says the same as no metric: v3.1 section 4, v4.0 sections 3 to 5. The form that comes out has
-//! the metrics that are defined, in capitals, in the order of the specification.
+//! Names and values may be in lower case, in any order, with spaces around them and a slash at the
+//! end. A metric with the value `X` (not defined) says the same as no metric: v3.1 section 4, v4.0
+//! sections 3 to 5. The form that comes out has the metrics that are defined, in capitals, in the
+//! order of the specification.
 
 /// Longest vector that is read, in bytes: all metrics of v4.0 take less than 200.
 pub const VECTOR_BYTES_MAX: usize = 256;
@@ -11,7 +12,7 @@ const NOT_DEFINED: &str = "X";
 
 /// The metrics of one version of CVSS.
 pub(crate) struct Metrics {
-    /// What vectors of it begin with, and the name of the version.
+    /// Each accepted prefix with the name of its version.
     pub(crate) versions: &'static [(&'static str, &'static str)],
     /// Name and values of each metric that a vector must have.
     pub(crate) base: &'static [(&'static str, &'static [&'static str])],
@@ -53,7 +54,7 @@ pub(crate) const V3: Metrics = Metrics {
     example: "CVSS:3.1/AV:N/AC:L/PR:N/UI:N/S:U/C:H/I:H/A:H",
 };
 
-/// CVSS v4.0 section 7, whose order readers insist on.
+/// CVSS v4.0 section 7. Parsers require this order.
 pub(crate) const V4: Metrics = Metrics {
     versions: &[("CVSS:4.0", "v4.0")],
     base: &[
@@ -96,7 +97,7 @@ pub(crate) const V4: Metrics = Metrics {
 };
 
 impl Metrics {
-    /// The vector that `text` means: what is defined in it, as the specification writes it.
+    /// The canonical form of `text`, with only the defined metrics.
     ///
     /// # Errors
     /// The first mistake in it, and what to write.
@@ -114,40 +115,40 @@ impl Metrics {
         };
         let mut values = vec![None; self.base.len() + self.optional.len()];
         for part in parts {
-            let (place, value) = self.metric(part, version).map_err(wrong)?;
-            if values[place].replace(value).is_some() {
-                return Err(wrong(format!("{} is in it twice", self.name(place))));
+            let (index, value) = self.metric(part, version).map_err(wrong)?;
+            if values[index].replace(value).is_some() {
+                return Err(wrong(format!("{} is in it twice", self.name(index))));
             }
         }
         let missing: Vec<&str> = (0..self.base.len())
-            .filter(|place| values[*place].is_none())
-            .map(|place| self.name(place))
+            .filter(|index| values[*index].is_none())
+            .map(|index| self.name(index))
             .collect();
         if !missing.is_empty() {
             return Err(wrong(format!("it lacks {}", missing.join(", "))));
         }
         let defined =
-            values.iter().enumerate().filter_map(|(place, value)| Some((self.name(place), (*value)?)));
+            values.iter().enumerate().filter_map(|(index, value)| Some((self.name(index), (*value)?)));
         Ok(defined
             .filter(|(_, value)| *value != NOT_DEFINED)
             .fold((*begin).to_owned(), |text, (name, value)| text + "/" + name + ":" + value))
     }
 
-    /// The place of the metric in one part of a vector, and its value.
+    /// Parses one `NAME:VALUE` part into the metric's index and value.
     fn metric(&self, part: &str, version: &str) -> Result<(usize, &'static str), String> {
         let Some((name, value)) = part.split_once(':') else {
             return Err(format!("{part:?} is no metric with its value"));
         };
         let (name, value) = (name.trim(), value.trim());
-        let Some(place) = self.all().position(|(known, _)| is_same(name, known)) else {
+        let Some(index) = self.all().position(|(known, _)| is_same(name, known)) else {
             return Err(format!("{name:?} is no metric of {version}"));
         };
-        let is_optional = place >= self.base.len();
-        let values = self.all().nth(place).map_or(&[][..], |(_, values)| values);
+        let is_optional = index >= self.base.len();
+        let values = self.all().nth(index).map_or(&[][..], |(_, values)| values);
         let may_be = || values.iter().copied().chain(is_optional.then_some(NOT_DEFINED));
-        may_be().find(|known| is_same(value, known)).map(|value| (place, value)).ok_or_else(|| {
+        may_be().find(|known| is_same(value, known)).map(|value| (index, value)).ok_or_else(|| {
             let may_be: Vec<&str> = may_be().collect();
-            format!("{} can't be {value:?}, only {}", self.name(place), may_be.join(", "))
+            format!("{} can't be {value:?}, only {}", self.name(index), may_be.join(", "))
         })
     }
 
@@ -155,26 +156,27 @@ impl Metrics {
         self.base.iter().chain(self.optional)
     }
 
-    fn name(&self, place: usize) -> &'static str {
-        self.all().nth(place).map_or("", |(name, _)| name)
+    fn name(&self, index: usize) -> &'static str {
+        self.all().nth(index).map_or("", |(name, _)| name)
     }
 
-    /// Why a text that does not begin like these vectors is none of them.
+    /// The error message for a vector with the wrong prefix.
     fn other_version(&self, text: &str, begin: &str) -> String {
         let name = self.versions[0].1;
-        let cure = format!("write a CVSS {name} vector, such as {}", self.example);
+        let advice = format!("write a CVSS {name} vector, such as {}", self.example);
         let others = [&V3, &V4].into_iter().flat_map(|metrics| metrics.versions);
         if let Some((_, other)) = others.clone().find(|(known, _)| is_same(begin, known)) {
-            return format!("{text:?} is a CVSS {other} vector, and one of {name} belongs here; {cure}");
+            return format!("{text:?} is a CVSS {other} vector, and one of {name} belongs here; {advice}");
         }
         if is_v2(text) {
-            return format!("{text:?} is a CVSS v2 vector, which is not used any more; {cure}");
+            return format!("{text:?} is a CVSS v2 vector, which is not used any more; {advice}");
         }
-        format!("{text:?} is no CVSS {name} vector; {cure}")
+        format!("{text:?} is no CVSS {name} vector; {advice}")
     }
 }
 
-/// Whether a vector is one of v2, which begins with its first metric. Only v2 asks for authentication (`Au`) in its base.
+/// Whether a vector is one of v2, which begins with its first metric. Only v2 asks for
+/// authentication (`Au`) in its base.
 fn is_v2(text: &str) -> bool {
     let text = text.trim_matches(['(', ')']).to_ascii_uppercase();
     text.starts_with("CVSS:2") || text.starts_with("AV:") && text.contains("/AU:")

@@ -1,6 +1,6 @@
-//! [`Case`] to `case.toml`: always the same text for the same case, and changes that stay small in version control.
+//! Writes a [`Case`] as `case.toml`, deterministically and with minimal diffs.
 //!
-//! A file that is there already is *edited*: what did not change keeps its place, its spelling and its comments.
+//! An existing file is *edited*: unchanged values keep their position, formatting and comments.
 
 use toml_edit::{DocumentMut, Item, Table, TableLike, Value};
 
@@ -14,7 +14,7 @@ impl Case {
     /// The text of a new `case.toml`.
     ///
     /// # Errors
-    /// If a value has no spelling in TOML, which no case that was read has.
+    /// A value can't be represented in TOML. This never happens for a parsed case.
     pub fn to_text(&self) -> Result<String, CaseError> {
         let fault = |what: String| CaseError::in_line(1, what, "report this as a fault of suture");
         let plain = toml::to_string(self).map_err(|error| fault(error.to_string()))?;
@@ -24,7 +24,7 @@ impl Case {
         Ok(format!("{HEADING}{document}"))
     }
 
-    /// The text `old` of a `case.toml`, changed so that it says this case.
+    /// Edits the `case.toml` text `old` to match this case.
     ///
     /// # Errors
     /// If `old` is no TOML.
@@ -33,8 +33,8 @@ impl Case {
     }
 }
 
-/// The TOML text `old`, changed so that it says what `fresh` says: what did not change keeps its place, its spelling and its
-/// comments.
+/// Edits the TOML text `old` to have the values of `fresh`. Unchanged values keep their position,
+/// formatting and comments.
 ///
 /// # Errors
 /// If one of them is no TOML.
@@ -68,7 +68,7 @@ fn lay_out(table: &mut dyn TableLike) {
     }
 }
 
-/// Makes `old` say what `new` says, and touches nothing that says it already.
+/// Updates `old` to the values of `new`, leaving equal items untouched.
 fn merge(old: &mut Table, new: &Table) {
     let gone: Vec<String> =
         old.iter().map(|(key, _)| key.to_owned()).filter(|key| !new.contains_key(key)).collect();
@@ -78,7 +78,7 @@ fn merge(old: &mut Table, new: &Table) {
     for (key, item) in new {
         match (old.get_mut(key), item) {
             (Some(Item::Table(old)), Item::Table(new)) => merge(old, new),
-            (Some(old), new) if says(old) == says(new) => {}
+            (Some(old), new) if value_of(old) == value_of(new) => {}
             (Some(Item::Value(old)), Item::Value(new)) => {
                 let decor = old.decor().clone();
                 *old = new.clone();
@@ -89,28 +89,28 @@ fn merge(old: &mut Table, new: &Table) {
     }
 }
 
-/// A table that is new stands after those that are there, in the order in which they come.
+/// Clears a new table's position, so that it is written after the existing tables.
 fn at_the_end(item: &Item) -> Item {
     let mut item = item.clone();
     if let Item::Table(table) = &mut item {
-        forget_places(table);
+        clear_positions(table);
     }
     item
 }
 
-fn forget_places(table: &mut Table) {
+fn clear_positions(table: &mut Table) {
     table.set_position(None);
     for (_, item) in table.iter_mut() {
         match item {
-            Item::Table(table) => forget_places(table),
-            Item::ArrayOfTables(tables) => tables.iter_mut().for_each(forget_places),
+            Item::Table(table) => clear_positions(table),
+            Item::ArrayOfTables(tables) => tables.iter_mut().for_each(clear_positions),
             _ => {}
         }
     }
 }
 
-/// What an item says, without how it is spelled.
-fn says(item: &Item) -> Option<toml::Value> {
+/// The value of an item, without its formatting.
+fn value_of(item: &Item) -> Option<toml::Value> {
     let mut document = DocumentMut::new();
     document.insert("it", item.clone());
     toml::from_str::<toml::Table>(&document.to_string()).ok()?.remove("it")

@@ -1,4 +1,4 @@
-//! `case.toml`: read, written, edited, and refused with its place.
+//! Reading, writing and editing `case.toml`, and the positions of errors.
 
 use suture_case::model::{Axis, Impact, Judged};
 use suture_case::names::Role;
@@ -109,7 +109,7 @@ marked = "processCommand"
 [x.tracker]
 ticket = 42
 "#;
-/// The least that a case says.
+/// A minimal case.
 pub(crate) const LEAST: &str = "schema = 1\nid = \"a\"\ntitle = \"b\"\nopened = \"2026-01-01T00:00:00Z\"\n\
 detected = \"2026-01-01T00:00:00Z\"\ntlp = \"red\"\n[program]\nname = \"c\"\n";
 
@@ -146,7 +146,7 @@ fn an_edit_changes_what_changed_and_nothing_else() {
 }
 
 #[test]
-fn what_is_new_stands_behind_what_was_there() {
+fn new_tables_are_appended() {
     let mut case = Case::parse(LEAST).unwrap();
     let judged = Judged { impact: Impact::None, reason: "no \"path\"".parse().unwrap() };
     case.axes.set(Axis::State, judged);
@@ -159,9 +159,9 @@ fn what_is_new_stands_behind_what_was_there() {
     assert!(text.find("[program]").unwrap() < text.find("[axes.state]").unwrap(), "{text}");
 }
 
-/// Keys of one's own stand under `[x]`; all others are known.
+/// Unknown keys are allowed only under `[x]`.
 #[test]
-fn what_is_wrong_is_told_with_its_place() {
+fn errors_have_a_position() {
     let rows = [
         (
             LEAST.replace("tlp", "embargo_untill = \"2026-01-01T00:00:00Z\"\ntlp"),

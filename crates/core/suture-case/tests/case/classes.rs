@@ -27,7 +27,7 @@ fn computed(touches: &[Touch]) -> Class {
 }
 
 #[test]
-fn what_a_change_is_to_a_mark_decides() {
+fn the_relation_to_a_mark_decides_the_class() {
     let rows = [
         ("consensus", Relation::Is, Class::Replicated),
         ("consensus", Relation::CalledBy, Class::Replicated),
@@ -44,9 +44,9 @@ fn what_a_change_is_to_a_mark_decides() {
     assert_eq!(computed(&[]), Class::Local);
 }
 
-/// What nobody has looked for is not taken for harmless: without marks, or where a pattern has lost what it was to mark.
+/// Missing marks, or a pattern that matches nothing, yield the strictest class.
 #[test]
-fn what_was_not_looked_for_is_the_strictest() {
+fn incomplete_analysis_yields_the_strictest_class() {
     let nothing = DeltaFacts { groups: &[], unmatched: &[], none_critical: None, unseen: &[], touches: &[] };
     let computed = compute(nothing);
     assert_eq!(computed.class, Class::Replicated);
@@ -58,14 +58,14 @@ fn what_was_not_looked_for_is_the_strictest() {
     let decoy = compute(DeltaFacts { groups: &groups, unmatched: &lost, ..nothing });
     assert_eq!(decoy.class, Class::Replicated);
     assert!(decoy.because[0].contains("`no_such_function`"), "{decoy:?}");
-    // A call path that is there does not speak for those that were not looked for.
+    // Finding one call path does not rule out missed ones.
     let touches = [touch("protocol", Relation::Is)];
     assert_eq!(
         compute(DeltaFacts { unmatched: &lost, touches: &touches, ..nothing }).class,
         Class::Replicated
     );
 
-    // What was not followed may lead anywhere.
+    // A gap in the analysis may hide any call path.
     let unseen = [line("who uses the table can't be computed")];
     let blind = compute(DeltaFacts { groups: &groups, unseen: &unseen, ..nothing });
     assert_eq!(

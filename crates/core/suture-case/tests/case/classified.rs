@@ -1,4 +1,4 @@
-//! What follows from a case, and the documents that say it.
+//! The classification of a case and the documents that report it.
 
 use suture_case::consensus::Class;
 use suture_case::inputs::{Exploitation, Input};
@@ -119,7 +119,7 @@ fn an_answer_that_can_not_matter_is_not_asked_for() {
     assert_eq!((bod.key.as_str(), bod.decided, bod.open), ("60D", false, vec![Input::Automatable]));
 }
 
-/// What was looked up counts for the ids that it was looked up for.
+/// A lookup covers only the ids that it included.
 #[test]
 fn an_id_that_came_later_was_not_looked_up() {
     let mut case = full();
@@ -137,7 +137,7 @@ fn an_id_that_came_later_was_not_looked_up() {
 }
 
 #[test]
-fn exploited_but_not_listed_is_told() {
+fn exploited_but_not_listed_is_reported() {
     let mut case = full();
     case.kev = Some(
         kev::look_up(&KEV.replace("CVE-2022-24834", "CVE-2022-99999"), &ids(&["CVE-2022-24834"])).unwrap(),

@@ -1,4 +1,4 @@
-//! Files with lists of tables, as advisories have them, edited: `[[tables]]` say what is new, and all around them stays.
+//! Editing TOML with `[[tables]]`, as in advisories, preserves the surrounding text.
 
 use suture_case::write::edited;
 
@@ -41,7 +41,7 @@ fn without_comments(text: &str) -> String {
 }
 
 #[test]
-fn what_says_the_same_is_not_touched() {
+fn equal_values_are_not_touched() {
     assert_eq!(edit(OLD, &without_comments(OLD)), OLD);
 }
 
@@ -59,7 +59,7 @@ fn a_table_more_or_less_leaves_the_others_where_they_are() {
     }
 }
 
-/// A list that is new stands behind what is there; one that is gone takes its tables along.
+/// A new list is appended. A removed list takes its tables with it.
 #[test]
 fn a_list_begins_and_ends() {
     let bare = without_comments(OLD);
@@ -85,9 +85,9 @@ fn tables_within_a_list_stay_with_their_own() {
     edit(old, "[z]\nn = 1\n[y]\nn = 2\n");
 }
 
-/// What was a value becomes a list of tables, and the other way round.
+/// A value becomes a list of tables, and the other way round.
 #[test]
-fn another_kind_of_thing() {
+fn a_value_can_change_its_type() {
     let text = edit("a = 1\nb = 2   # two\n", "b = 2\n[[a]]\nn = 1\n");
     assert!(text.contains("# two"), "{text}");
     edit("b = 2\n[[a]]\nn = 1\n[c]\nn = 1\n", "a = 1\nb = 2\n[c]\nn = 1\n");

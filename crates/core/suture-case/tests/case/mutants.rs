@@ -9,7 +9,7 @@ use crate::cases::FULL;
 use crate::sources::{EPSS, KEV, ids};
 use crate::timelines;
 
-/// What is done to a text.
+/// A mutation of a text.
 #[derive(Debug, Clone)]
 enum Damage {
     Set(usize, char),
@@ -169,7 +169,7 @@ proptest! {
     }
 }
 
-/// Depth costs stack, and is refused before it does.
+/// Deep nesting is refused before it overflows the stack.
 #[test]
 fn texts_that_are_deep() {
     const DEPTH: usize = 100_000;
@@ -197,7 +197,7 @@ fn texts_that_are_deep() {
     }
 }
 
-/// What a reader quotes from a text does not act on a terminal.
+/// Input quoted in an error is escaped for the terminal.
 #[test]
 fn an_error_can_be_shown() {
     let text = crate::cases::LEAST.replace("tlp", "\"\\u001b[2J\\u202e\" = 1\ntlp");

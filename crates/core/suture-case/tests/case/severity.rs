@@ -7,7 +7,8 @@ use crate::foreign;
 
 /// Red Hat's `cvss`.
 const OTHER: &[&str] = &["cvss==3.6"];
-/// One line in, one score out: the environmental score of v3 if an environmental metric is defined, else the base score.
+/// One line in, one score out: the environmental score of v3 if an environmental metric is defined,
+/// else the base score.
 const SCORES: &str = "
 import sys
 from cvss import CVSS3, CVSS4
@@ -85,7 +86,7 @@ const V4: [(&str, &[&str]); 32] = [
 ];
 const V4_BASE: usize = 11;
 
-/// Numbers that are the same on each run.
+/// A deterministic random number generator.
 struct Dice(u64);
 
 impl Dice {
@@ -175,7 +176,7 @@ fn a_rating_is_the_higher_of_both() {
 }
 
 #[test]
-fn what_is_no_vector_is_refused_with_a_cure() {
+fn invalid_vectors_are_refused_with_advice() {
     let whole = "CVSS:3.1/AV:N/AC:L/PR:N/UI:N/S:U/C:H/I:H/A:H";
     let rows = [
         (String::new(), "is no CVSS v3.1 vector"),
@@ -215,7 +216,8 @@ fn what_is_no_vector_is_refused_with_a_cure() {
     }
 }
 
-/// A vector as somebody types it: the metrics in another order, in small letters, with spaces and a slash at the end.
+/// A vector as somebody types it: the metrics in another order, in lower case, with spaces and a
+/// slash at the end.
 fn typed(text: &str, dice: &mut Dice) -> String {
     let mut parts: Vec<&str> = text.split('/').collect();
     for place in (2..parts.len()).rev() {
@@ -273,7 +275,7 @@ fn published_scores_are_met() {
 }
 
 proptest! {
-    /// A graver value of a base metric never lowers the score of v3.1.
+    /// A more severe value of a base metric never lowers the score of v3.1.
     #[test]
     fn a_graver_metric_never_scores_less(choices in proptest::collection::vec(0_usize..12, V3_BASE), which in 5_usize..8) {
         let mut choices = choices;

@@ -57,7 +57,7 @@ fn the_catalogue_says_since_when_and_what_is_known() {
 }
 
 #[test]
-fn half_a_catalogue_is_none() {
+fn a_partial_catalogue_is_refused() {
     let wanted = ids(&["CVE-2022-24834"]);
     let rows = [
         (KEV.replace("\"count\": 2", "\"count\": 3"), "says that it has 3 entries, and has 2"),

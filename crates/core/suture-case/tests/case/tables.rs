@@ -1,4 +1,5 @@
-//! The decision tables: as many rows as published, whole, monotone, and the rows of CERT/CC's own package.
+//! The decision tables: as many rows as published, whole, monotone, and the rows of CERT/CC's own
+//! package.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -88,7 +89,8 @@ fn each_combination_of_answers_is_decided_by_its_row() {
     }
 }
 
-/// One answer less never makes it less urgent, and an answer that is named as open can change the outcome.
+/// One answer less never makes it less urgent, and an answer that is named as open can change the
+/// outcome.
 #[test]
 fn a_missing_answer_never_buys_time() {
     let order = |table: &Table, key: &str| table.outcomes.iter().position(|outcome| outcome.key == key);

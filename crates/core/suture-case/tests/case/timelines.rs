@@ -33,7 +33,7 @@ pub(crate) fn sample() -> Timeline {
 }
 
 #[test]
-fn what_is_appended_is_read_again() {
+fn appended_events_round_trip() {
     let timeline = sample();
     assert_eq!(Timeline::parse(timeline.text()).unwrap(), timeline);
     assert_eq!(Timeline::parse("").unwrap(), Timeline::default());
@@ -62,7 +62,7 @@ fn a_clock_that_went_back_does_not_turn_the_order() {
 }
 
 #[test]
-fn what_was_done_to_a_line_is_named() {
+fn tampering_is_reported() {
     let text = sample().text().to_owned();
     let lines: Vec<&str> = text.lines().collect();
     let join = |lines: &[&str]| lines.join("\n") + "\n";
@@ -87,8 +87,8 @@ fn what_was_done_to_a_line_is_named() {
 }
 
 proptest! {
-    /// Whatever byte of any line but the last is changed is found; in the last line a change that still reads as an act is for the
-    /// audit log to find.
+    /// Any changed byte before the last line is detected. A well-formed change to the last line is
+    /// left to the audit log.
     #[test]
     fn a_changed_byte_is_found(at in 0_usize..10_000, to in any::<u8>()) {
         let text = sample().text().to_owned();
