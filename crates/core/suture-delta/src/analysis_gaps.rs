@@ -1,11 +1,11 @@
-//! What of a delta may lead to marked code without a path in its report: what nobody has looked for is not
-//! taken for harmless.
+//! Gaps in the impact analysis: ways in which a delta may reach marked code without a reported
+//! path.
 
 use crate::model::Delta;
 use crate::report::{Report, Way};
 
 impl Report {
-    /// What was not followed from the change to the marks, a sentence each; nothing where there are no marks.
+    /// One sentence for each gap in the analysis from the change to the marks. Empty without marks.
     pub fn unseen(&self) -> Vec<String> {
         if !self.has_marks() {
             return Vec::new();
@@ -28,23 +28,23 @@ impl Report {
         unseen
     }
 
-    /// Whether anything was looked for. Deltas of the first format name no groups.
+    /// Whether any marks were searched for. Deltas of the first format name no groups.
     fn has_marks(&self) -> bool {
         self.none_critical.is_none() && !(self.marked.is_empty() && self.critical.is_empty())
     }
 }
 
 impl Delta {
-    /// The same for the whole delta: an object that it overwrites, and of which the report says nothing, too.
+    /// The gaps of the report, plus each overwritten object whose readers the report does not list.
     pub fn unseen(&self) -> Vec<String> {
         let report = &self.meta.report;
         let mut unseen = report.unseen();
         if !report.has_marks() {
             return unseen;
         }
-        let is_told = |name: &str| report.readers.iter().any(|readers| readers.object == name);
-        let untold = self.meta.overwrites.iter().filter(|object| !is_told(&object.name));
-        unseen.extend(untold.map(|object| of_object(&object.name)));
+        let is_reported = |name: &str| report.readers.iter().any(|readers| readers.object == name);
+        let unreported = self.meta.overwrites.iter().filter(|object| !is_reported(&object.name));
+        unseen.extend(unreported.map(|object| of_object(&object.name)));
         unseen.dedup();
         unseen
     }

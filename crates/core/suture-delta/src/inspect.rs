@@ -1,6 +1,6 @@
 //! Reports and deltas as people read them.
 //!
-//! Written on a [`Page`], so that nothing in a stranger's delta can act on the terminal.
+//! Written on a [`Page`], so that nothing in an untrusted delta can act on the terminal.
 //!
 //! ```text
 //!  Report ─► report()      verdict, functions, data, impact, critical marks, refusals, notes
@@ -22,7 +22,7 @@ use suture_text::page::{Look, Page};
 pub use disassembly::{Change, DisassemblyError, FunctionCode, Line, Pair, code, disassemble};
 pub use document::{Document, document};
 
-/// What a comparison found, the verdict first.
+/// Renders the report of a comparison, starting with the verdict.
 pub fn report(report: &Report, look: &Look) -> String {
     let mut text = Page::new(*look);
     findings::verdict(report, &mut text);
@@ -38,7 +38,7 @@ pub fn report(report: &Report, look: &Look) -> String {
     text.finish()
 }
 
-/// What a delta contains and does. `file_len` is the length of its file in bytes.
+/// Renders what a delta contains and does. `file_len` is the length of its file in bytes.
 pub fn delta(delta: &Delta, id: &DeltaId, file_len: usize, look: &Look) -> String {
     let report = &delta.meta.report;
     let mut text = Page::new(*look);

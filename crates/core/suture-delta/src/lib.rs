@@ -1,11 +1,11 @@
-//! The delta: what replaces code and data of one build in a running process, as a value and as a file.
+//! The delta, as a value and as a file: the code and data that patch one build in a process.
 //!
 //! ```text
 //!  model     the delta as a value              report, refusal   what the comparison of two builds has found
 //!  format    its file: write, read, validate   inspect           both as pages for people
 //! ```
 //!
-//! Pure: bytes and values in, values out.
+//! The crate does no I/O.
 #![forbid(unsafe_code)]
 
 mod analysis_gaps;
@@ -15,6 +15,7 @@ pub mod model;
 pub mod probes;
 pub mod refusal;
 pub mod report;
+mod schema;
 
 pub use model::Delta;
 pub use refusal::{Refusal, RefusalCode};

@@ -1,34 +1,39 @@
-//! The delta as a value: what changes one build, and how each reference resolves in the old build.
+//! The delta as a value: the changes to one build, and how each reference resolves in it.
 //!
-//! This is the hinge of the whole project: the comparison produces it, [`format`](crate::format)
-//! writes it as an ELF relocatable file that a reviewer can read with ordinary tools, and patching
-//! links it into a live process. Everything that can be decided from the two builds is decided here;
-//! what is left for patching is arithmetic on addresses that only the process knows.
+//! The comparison produces it, [`format`](crate::format) writes it as an ELF relocatable file that
+//! a reviewer can read with ordinary tools, and patching links it into a live process. Everything
+//! that can be decided from the two builds is decided here. The patcher only does arithmetic on
+//! addresses that only the process knows.
 //!
-//! Addresses named `address` are link-time virtual addresses of the **old** build (as `readelf` shows
-//! them). The patching adds the load bias of the module.
+//! Addresses named `address` are link-time virtual addresses of the **old** build (as `readelf`
+//! shows them). The patcher adds the load bias of the module.
 
 use serde::{Deserialize, Serialize};
 
 use crate::report::Report;
+pub use crate::schema::{
+    SCHEMA, SCHEMA_ENTERED, SCHEMA_EXPECTED, SCHEMA_EXPORTS, SCHEMA_FOLLOWED, SCHEMA_MARKED,
+    SCHEMA_MARKS_TOLD, SCHEMA_NEWEST, SCHEMA_OWN_UNWINDER,
+};
 
-/// What changes one build.
+/// The changes to one build.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Delta {
-    /// What the delta is for and what it does to the old build.
+    /// The builds that the delta is for, and its changes to the old one.
     pub meta: Meta,
-    /// New code and data, in the order in which they stand in the file.
+    /// New code and data, in file order.
     pub sections: Vec<Section>,
-    /// Names for places in `sections`. Relocations and the metadata speak of them by index.
+    /// Names for places in `sections`. Relocations and the metadata refer to them by index.
     pub symbols: Vec<Symbol>,
-    /// What the sections refer to outside the delta.
+    /// References from the sections to targets outside the delta.
     pub references: Vec<Reference>,
 }
 
 /// Metadata: the JSON document in `.suture.meta`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Meta {
-    /// Version of this document; readers refuse versions they do not know. That of its content: [`Report::schema`].
+    /// Version of this document; readers refuse versions they do not know. See also
+    /// [`Report::schema`].
     pub schema: u32,
     /// Name and version of the tool that made the delta.
     pub tool: String,
@@ -47,18 +52,19 @@ pub struct Meta {
     /// Functions of the delta that run inside the process around an operation.
     #[serde(default)]
     pub hooks: Hooks,
-    /// Address of `__register_frame_info` in the old build, if the unwinder of libgcc is part of it (`-static`, `-static-libgcc`) and has
-    /// to be told of the delta's frames.
+    /// Address of `__register_frame_info` in the old build, if the unwinder of libgcc is part of it
+    /// (`-static`, `-static-libgcc`) and the delta's frames must be registered with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub register_frames: Option<u64>,
-    /// Symbols that the new library has for other modules and the old one has not. Patches of other modules can use them.
+    /// Symbols that the new library exports and the old one does not. Patches of other modules can
+    /// use them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exports: Vec<Export>,
-    /// What a person wants to know: changes, impact, verdict.
+    /// The report for reviewers: changes, impact and verdict.
     pub report: Report,
 }
 
-/// A symbol that a patched library has for other modules.
+/// A symbol that a patched library exports.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Export {
     /// Symbol name.
@@ -70,36 +76,14 @@ pub struct Export {
     pub target: Target,
 }
 
-/// The version of [`Meta`] and of the file format, unless the report has what came later.
-pub const SCHEMA: u32 = 1;
-/// The version of a delta whose report names the groups of marks that were looked for.
-pub const SCHEMA_MARKED: u32 = 2;
-/// The version of a delta whose report has patterns that match nothing, or says why nothing is critical.
-pub const SCHEMA_MARKS_TOLD: u32 = 3;
-/// The version of a delta whose report says what was followed from the change to the marks, or who refers to data that changes.
-pub const SCHEMA_FOLLOWED: u32 = 4;
-
-/// The version of a delta for a build with an unwinder of its own.
-pub const SCHEMA_OWN_UNWINDER: u32 = 5;
-/// The version of a delta that says what the constants hold that it changes, what the process must not have, or which resolvers are
-/// called.
-pub const SCHEMA_EXPECTED: u32 = 6;
-/// The version of a delta with a jump behind a function's first instruction, or with code that counts from the global offset table to
-/// what comes with the delta.
-pub const SCHEMA_ENTERED: u32 = 7;
-/// The version of a delta for a library that has more symbols for other modules than before.
-pub const SCHEMA_EXPORTS: u32 = 8;
-/// The newest version.
-pub const SCHEMA_NEWEST: u32 = SCHEMA_EXPORTS;
-
 /// Length of the longest instruction, in bytes.
 pub const INSTRUCTION_LEN_MAX: u64 = 15;
 /// The reference by which a delta names the global offset table of the old build.
 pub const OFFSET_TABLE: &str = "_GLOBAL_OFFSET_TABLE_";
 
 impl Delta {
-    /// The version of this delta: each has the lowest that has all its keys, so that a delta without the later ones is read
-    /// by earlier versions too, and has one spelling.
+    /// The lowest version that can express this delta. Using it lets older releases read the delta
+    /// and keeps the encoding canonical.
     pub fn lowest_schema(&self) -> u32 {
         let is_late = |reference: &Reference| {
             matches!(reference.resolution, Resolution::Absent { .. } | Resolution::Chosen { .. })
@@ -133,12 +117,12 @@ impl Delta {
     }
 }
 
-/// Which build.
+/// Identifies a build.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BuildRef {
     /// GNU build-id, lower-case hex.
     pub build_id: String,
-    /// File name without directories, for people.
+    /// File name without directories, for display.
     pub name: String,
     /// How the kernel or the loader maps it.
     pub kind: BuildKind,
@@ -176,36 +160,37 @@ pub struct Site {
     pub name: String,
     /// Name as in the symbol table.
     pub symbol: String,
-    /// Entry of the old function: calls and function pointers go on meaning this address.
+    /// Entry of the old function: calls and function pointers keep using this address.
     pub address: u64,
-    /// Where the five bytes `e9 rel32` are written: `address`, behind an `endbr64`, or behind another first instruction if there is
-    /// [`Site::entered`].
+    /// Where the five bytes `e9 rel32` are written: `address`, after an `endbr64`, or after another
+    /// first instruction if there is [`Site::entered`].
     pub jump_address: u64,
     /// The bytes that the old build has at `jump_address`, hex; at least [`JUMP_LEN`] of them, read
     /// back and compared before anything is written.
     pub expected: String,
     /// The old function with all its fragments (`.cold`, `.part`) and padding that the jump covers.
-    /// No thread may stand in one of these or return into one while the function is switched.
+    /// No thread may be in one of these or return into one while the function is switched.
     pub ranges: Vec<Range>,
-    /// The same of earlier patches: their code for this function, where this patch replaces that.
+    /// The code of base patches for this function, to which the same rule applies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub below: Vec<PatchCode>,
-    /// Symbol (index into [`Delta::symbols`]) of the new code: where the jump goes while the patch is on.
+    /// Symbol (index into [`Delta::symbols`]) of the new code: where the jump goes while the patch
+    /// is on.
     pub code: u32,
-    /// Where the jump goes instead if it stands behind the function's first instruction, which has run then.
+    /// The jump target instead of `code` if the jump follows the function's first instruction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entered: Option<Entered>,
-    /// Symbol of the stub: where the jump goes during the switch. The stub tests the patch's switch
+    /// Symbol of the trampoline: where the jump goes during the switch. It tests the patch's switch
     /// byte ([`Resolution::Switch`]) and goes on to the new code or to the old behaviour, so that a
-    /// patcher killed between two writes leaves the process wholly on one side.
+    /// patcher killed between two writes leaves the process running only old or only new code.
     pub stub: u32,
 }
 
 /// Where new code begins for a thread that has run the old function's first instruction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entered {
-    /// Symbol (index into [`Delta::symbols`]) of the new code, which begins with that instruction too, or of code that takes back what
-    /// the instruction did.
+    /// Symbol (index into [`Delta::symbols`]) of the new code, which begins with that instruction
+    /// too, or of code that undoes what the instruction did.
     pub symbol: u32,
     /// Distance from its beginning.
     pub offset: u64,
@@ -225,15 +210,15 @@ pub struct PatchCode {
 /// Length of the jump written at a [`Site`], in bytes: `e9 rel32`.
 pub const JUMP_LEN: usize = 5;
 
-/// Bytes of an object of the old build that are replaced where they stand.
+/// Bytes of an object of the old build that are replaced in place.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Overwrite {
     /// Name of the object.
     pub name: String,
     /// Address of the first byte.
     pub address: u64,
-    /// Symbol (index into [`Delta::symbols`]) of the new content, which travels in a section of kind
-    /// [`SectionKind::Template`] and is relocated like any other.
+    /// Symbol (index into [`Delta::symbols`]) of the new content, which is stored in a section of
+    /// kind [`SectionKind::Template`] and is relocated like any other.
     pub content: u32,
     /// Number of bytes.
     pub size: u64,
@@ -245,19 +230,21 @@ pub struct Overwrite {
     pub expected: Option<Expected>,
 }
 
-/// What a constant of the old build holds in a process: read and compared before anything is written.
+/// The expected content of a constant of the old build, checked before anything is written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expected {
-    /// Symbol (index into [`Delta::symbols`]) of the content, in a section of kind [`SectionKind::Template`] whose relocations are
-    /// all [`RelocationKind::Abs64`] and speak of places in the old build ([`Resolution::Image`]).
+    /// Symbol (index into [`Delta::symbols`]) of the content, in a section of kind
+    /// [`SectionKind::Template`] whose relocations are all [`RelocationKind::Abs64`] and refer to
+    /// places in the old build ([`Resolution::Image`]).
     pub content: u32,
-    /// Offsets of the words, 8 bytes each or as many as there are, that hold what the loader has found by name; ascending. They are
-    /// not compared.
+    /// Sorted offsets of the words that the loader fills by symbol lookup, which are not compared.
+    /// Each has 8 bytes, or fewer at the end of the object.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub open: Vec<u64>,
 }
 
-/// Symbols (indices into [`Delta::symbols`]) of hook functions, `int hook(void)`; a result other than 0 stops the operation.
+/// Symbols (indices into [`Delta::symbols`]) of hook functions, `int hook(void)`; a result other
+/// than 0 stops the operation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hooks {
     /// `suture_pre_apply`
@@ -279,7 +266,7 @@ pub struct Hooks {
 pub struct Section {
     /// `.text.NAME`, `.rodata.NAME`, …
     pub name: String,
-    /// Which part of the patch's patch image it goes to.
+    /// Which part of the patch image it goes to.
     pub kind: SectionKind,
     /// Alignment in bytes, a power of two.
     pub align: u64,
@@ -287,19 +274,19 @@ pub struct Section {
     pub data: Vec<u8>,
     /// Size in bytes: `data.len()`, or the number of zero bytes.
     pub size: u64,
-    /// What to add in, ascending by offset.
+    /// Its relocations, sorted by offset.
     pub relocations: Vec<Relocation>,
 }
 
-/// What a section holds, hence the protection of its memory.
+/// The kind of a section's content, which determines its memory protection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SectionKind {
     /// Code: readable and executable.
     Text,
     /// Constants, GOT slots, exception tables: read-only once relocated.
     ReadOnly,
-    /// `.eh_frame`: read-only; registered with the process's unwinder. At most one such section, and
-    /// it ends with the zero terminator.
+    /// `.eh_frame`: read-only; registered with the process's unwinder. At most one such section,
+    /// and it ends with the zero terminator.
     Frames,
     /// Initialised writable data, new in this patch.
     Data,
@@ -324,7 +311,7 @@ pub struct Symbol {
     pub kind: SymbolKind,
 }
 
-/// What a symbol names.
+/// The type of a symbol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SymbolKind {
     /// Code.
@@ -338,11 +325,11 @@ pub enum SymbolKind {
 pub struct Relocation {
     /// Offset in the section.
     pub offset: u64,
-    /// What is stored.
+    /// The relocation type.
     pub kind: RelocationKind,
-    /// What it speaks of: S.
+    /// The target, S.
     pub target: Target,
-    /// Added to S: A. Other than in a linked build this is the plain ELF addend, so a call has -4.
+    /// Added to S: A. Unlike in a linked build this is the plain ELF addend, so a call has -4.
     pub addend: i64,
 }
 
@@ -359,12 +346,12 @@ pub enum RelocationKind {
     Pc32,
     /// `R_X86_64_PC64`: S + A - P.
     Pc64,
-    /// `R_X86_64_GOTOFF64`: S + A - GOT. The table is that of the old build, for which the delta has a reference
-    /// named [`OFFSET_TABLE`].
+    /// `R_X86_64_GOTOFF64`: S + A - GOT. The table is that of the old build, for which the delta
+    /// has a reference named [`OFFSET_TABLE`].
     OffsetTable64,
 }
 
-/// What a relocation speaks of.
+/// The target of a relocation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Target {
@@ -392,16 +379,16 @@ pub enum Resolution {
         /// Link-time address in the old build.
         address: u64,
     },
-    /// A symbol that the old build does not import, or that it exports itself and leaves to the process; looked up as the dynamic
-    /// linker would for the patched module.
+    /// A symbol that the old build does not import, or an interposable one that it exports. It is
+    /// looked up as the dynamic linker would for the patched module.
     Import {
         /// Symbol name.
         symbol: String,
         /// Symbol version, such as `GLIBC_2.34`; absent: the default version.
         version: Option<String>,
     },
-    /// The value (not an address) to add to the thread pointer to reach `offset` in the TLS block of the
-    /// module: for shared libraries, where it is known only at run time.
+    /// The value (not an address) to add to the thread pointer to reach `offset` in the TLS block
+    /// of the module: for shared libraries, where it is known only at run time.
     TlsOffset {
         /// Offset in the module's TLS segment.
         offset: u64,
@@ -413,22 +400,23 @@ pub enum Resolution {
         /// Address of a word of the old build that the dynamic linker filled with the index.
         anchor_address: u64,
     },
-    /// If something refers to it: a weak symbol that the new build asks for and its linker has found nowhere. It is what the process has,
-    /// as with [`Resolution::Import`], or 0.
+    /// If the delta refers to it: a weak symbol that is undefined in the new build. It resolves as
+    /// [`Resolution::Import`] does, or to 0.
     ///
-    /// If nothing refers to it: no place. No other module may have it that the patched one would find first: a variable that comes with
-    /// the delta, of which all modules use one (of a template, or in an inline function), or a thread-local one that the old build
-    /// leaves to the process and has no word for.
+    /// Otherwise it is a precondition: no other module may interpose the symbol. This is used for a
+    /// new variable that all modules share (in a template or inline function). It is also used for
+    /// an interposable thread-local variable without a GOT slot in the old build.
     Absent {
         /// Symbol name.
         symbol: String,
         /// Symbol version.
         version: Option<String>,
     },
-    /// The function that an indirect one (`STT_GNU_IFUNC`) stands for: what its resolver gives when it is called in the process. Only
-    /// whole words of the delta's own hold it.
+    /// The result of calling an `STT_GNU_IFUNC` resolver in the process. It can only be stored in a
+    /// whole word of the delta.
     Chosen {
-        /// The resolver: a function of the delta, or a reference of kind [`Resolution::Image`] or [`Resolution::Patch`].
+        /// The resolver: a function of the delta, or a reference of kind [`Resolution::Image`] or
+        /// [`Resolution::Patch`].
         by: Target,
     },
     /// The switch byte of this patch: 0 while off, 1 while on.

@@ -2,8 +2,8 @@
 
 use crate::model::Site;
 
-/// Functions whose first instruction gives way to the jump: a probe that is set there later runs what the file has, and goes on in the
-/// middle of the jump.
+/// Warns of functions whose first instruction the jump replaces. A uprobe set there later executes
+/// the instruction from the file and continues in the middle of the jump.
 #[must_use]
 pub fn closed_to_probes(sites: &[Site]) -> Option<String> {
     const NAMED_MAX: usize = 3;

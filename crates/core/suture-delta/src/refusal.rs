@@ -1,4 +1,5 @@
-//! Why a change can't be carried as a hot patch: one reason type for report, command line, API and page.
+//! Why a change can't be carried as a hot patch: one reason type for report, command line, API and
+//! page.
 
 use std::fmt;
 
@@ -17,9 +18,9 @@ pub struct Refusal {
     /// Line, 0 if unknown.
     #[serde(default)]
     pub line: u32,
-    /// What was found, one sentence.
+    /// The finding, in one sentence.
     pub message: String,
-    /// What the author can do, one sentence.
+    /// Advice for the author, in one sentence.
     pub help: String,
 }
 
@@ -50,7 +51,7 @@ pub enum RefusalCode {
     InitialiserChanged,
     /// A writable object changed its size.
     DataResized,
-    /// A constant that other modules may refer to grew, so that it does not fit where they know it.
+    /// A constant that other modules may refer to grew, so that it does not fit at its old address.
     ConstantGrown,
     /// The layout of a type that lives in the process changed.
     TypeLayoutChanged,
@@ -58,7 +59,7 @@ pub enum RefusalCode {
     VtableChanged,
     /// A thread-local variable is new, gone, resized or differently initialised.
     TlsChanged,
-    /// A changed function is too short for the jump and has no room behind it.
+    /// A changed function is too short for the jump and has no room after it.
     FunctionTooShort,
     /// The entry of a changed function is on two pages, so the jump can't be written in one step.
     EntryStraddlesPage,
@@ -66,7 +67,7 @@ pub enum RefusalCode {
     InitChanged,
     /// A changed function that threads never leave while the program lives.
     NeverReturns,
-    /// The new build does not fit on the patches that it is to stand on.
+    /// The new build is incompatible with its base patches.
     StackMismatch,
     /// A reference of changed code that has no certain meaning in the old build.
     UnresolvedReference,
@@ -74,7 +75,7 @@ pub enum RefusalCode {
     UnsupportedRelocation,
     /// The data of a compiler's instrumentation (a sanitizer, coverage) differs.
     InstrumentedBuild,
-    /// The unwinder that is part of a build can't be told of frames.
+    /// Frames can't be registered with the unwinder that is linked into the build.
     UnwinderClosed,
     /// Bytes differ that belong to no function, no object and no constant that something refers to.
     UnownedBytes,

@@ -1,11 +1,11 @@
-//! What a comparison found, as people and scripts read it: the document behind `suture diff --json`.
+//! The result of a comparison: the document that `suture diff --json` prints.
 //!
-//! Keys may be added; those here stay (DESIGN §8).
+//! Keys may be added, but existing keys stay.
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{SCHEMA, SCHEMA_FOLLOWED, SCHEMA_MARKED, SCHEMA_MARKS_TOLD};
 use crate::refusal::Refusal;
+use crate::schema::{SCHEMA, SCHEMA_FOLLOWED, SCHEMA_MARKED, SCHEMA_MARKS_TOLD};
 
 /// The judgement on a pair of builds, with everything it rests on.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,18 +22,22 @@ pub struct Report {
     pub removed: Vec<FunctionRef>,
     /// Objects that are new, changed or resized.
     pub data: Vec<DataChange>,
-    /// Who refers to the objects that get a new value where they stand: that changes what these functions do.
+    /// The functions that refer to objects changed in place, and whose behaviour therefore changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub readers: Vec<Readers>,
-    /// Consensus-critical, serialisation or protocol symbols that the change can reach or be reached from.
+    /// Consensus-critical, serialisation or protocol symbols that the change can reach or be
+    /// reached from.
     pub critical: Vec<CriticalPath>,
-    /// What was followed from the change to the marks. What was not may lead to marked code that is not in `critical`.
+    /// The kinds of edges followed from the change to the marks. Other kinds may lead to marked
+    /// code that is not in `critical`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub followed: Vec<Way>,
-    /// The groups of marks in `suture.toml` that were looked for. If there are none, that `critical` is empty says nothing.
+    /// The groups of marks in `suture.toml` that were looked for. If there are none, an empty
+    /// `critical` is inconclusive.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub marked: Vec<String>,
-    /// Patterns of `suture.toml` that match nothing in either build: what they were to find is not looked for.
+    /// Patterns of `suture.toml` that match nothing in either build, so their intended targets are
+    /// not checked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unmatched: Vec<Unmatched>,
     /// Why nothing of the program is critical, where `suture.toml` says so.
@@ -41,7 +45,7 @@ pub struct Report {
     pub none_critical: Option<String>,
     /// Why it can't be hot; empty if it can.
     pub refusals: Vec<Refusal>,
-    /// Who calls the changed functions, up to the roots.
+    /// The callers of the changed functions, up to the roots.
     #[serde(default)]
     pub impact: Vec<Impact>,
     /// Things that are no reason to refuse, but that a reviewer should know.
@@ -91,7 +95,7 @@ pub struct ChangedFunction {
     pub old_size: u64,
     /// Size in the new build.
     pub new_size: u64,
-    /// What differs, for people: "code", "constant it refers to", "exception table", …
+    /// The part that differs, for display: "code", "constant it refers to", "exception table", …
     #[serde(default)]
     pub why: String,
 }
@@ -122,15 +126,15 @@ pub struct DataChange {
     pub change: String,
     /// Whether the program may write to it.
     pub writable: bool,
-    /// What happens to it: `carried`, `in-place`, `keep`, `overwrite`, `refused`.
+    /// Its treatment: `carried`, `in-place`, `keep`, `overwrite` or `refused`.
     pub action: String,
-    /// Size in the old build, bytes; 0 if new.
+    /// Size in the old build, in bytes; 0 if new.
     pub old_size: u64,
-    /// Size in the new build, bytes; 0 if removed.
+    /// Size in the new build, in bytes; 0 if removed.
     pub new_size: u64,
 }
 
-/// Who refers to one object, in either build.
+/// The functions that refer to one object, in either build.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Readers {
     /// The object, demangled.
@@ -141,7 +145,7 @@ pub struct Readers {
     pub complete: bool,
 }
 
-/// What leads from a change to what is marked.
+/// A kind of edge from a change to marked code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Way {
@@ -149,7 +153,7 @@ pub enum Way {
     Calls,
     /// Calls in functions that are new, hooks among them.
     New,
-    /// References to objects that get a new value where they stand.
+    /// References to objects that get a new value in place.
     Data,
     /// Copies of inlined functions, which only debug information shows.
     Inlined,
@@ -168,16 +172,18 @@ pub struct CriticalPath {
     pub pattern: String,
     /// Call path between the two, caller first.
     pub path: Vec<String>,
-    /// The object that changes, demangled, where `function` counts as changed because it refers to that.
+    /// The object that changes, demangled, where `function` counts as changed because it refers to
+    /// that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reads: Option<String>,
-    /// Whether the marked function is inlined into `function`, so that its code is part of what changes.
+    /// Whether the marked function is inlined into `function`, so that its code is part of what
+    /// changes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub inlined: bool,
 }
 
 impl CriticalPath {
-    /// The path for people, with `arrow` between a caller and what it calls.
+    /// The path for display, with `arrow` between a caller and what it calls.
     pub fn told(&self, arrow: &str) -> String {
         let mut told = self.path.join(arrow);
         if self.inlined {
@@ -201,14 +207,15 @@ pub struct Unmatched {
     pub line: u32,
 }
 
-/// Who reaches one changed function.
+/// The direct and indirect callers of one changed function.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Impact {
     /// The changed function, demangled.
     pub function: String,
     /// Direct callers, demangled.
     pub callers: Vec<String>,
-    /// Functions without callers from which it is reached: `main`, thread entries, exported functions.
+    /// Functions without callers from which it is reached: `main`, thread entries, exported
+    /// functions.
     pub roots: Vec<String>,
     /// Number of functions that reach it, directly or not.
     pub reached_from: usize,

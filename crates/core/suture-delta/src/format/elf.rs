@@ -1,4 +1,5 @@
-//! The four records of an ELF64 file, little-endian, as far as a delta uses them (gABI chapters 4 and 5).
+//! The four records of an ELF64 file, little-endian, as far as a delta uses them (gABI chapters 4
+//! and 5).
 
 use object::elf;
 

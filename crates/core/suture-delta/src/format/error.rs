@@ -1,4 +1,4 @@
-//! What can be wrong with a delta: with its file ([`FormatError`]) and with its content ([`Invalid`]).
+//! Errors in the file of a delta ([`FormatError`]) and in its content ([`Invalid`]).
 
 use std::fmt;
 
@@ -21,15 +21,15 @@ pub enum FormatError {
     /// Longer than any delta.
     #[error("the delta has {0} bytes, more than the {FILE_BYTES_MAX} allowed")]
     TooLong(usize),
-    /// More of something than any delta has.
+    /// A count exceeds its limit.
     #[error("the delta has more than {limit} {what}")]
     TooMany {
-        /// Of what.
+        /// The kind of item.
         what: &'static str,
         /// The limit.
         limit: usize,
     },
-    /// A part ends behind the end of the file.
+    /// A part ends after the end of the file.
     #[error("the delta is cut off: {0} ends behind the end of the file")]
     CutOff(String),
     /// A part that each delta has is not there.
@@ -40,7 +40,7 @@ pub enum FormatError {
     Damaged {
         /// Which part.
         place: String,
-        /// What is wrong with it.
+        /// A description of the problem.
         what: &'static str,
     },
     /// A section of text can't be read.
@@ -52,7 +52,7 @@ pub enum FormatError {
         line: usize,
         /// Byte in the line, from 1; 0 for the line as a whole.
         column: usize,
-        /// What is wrong.
+        /// A description of the problem.
         what: String,
     },
     /// Written by another version.
@@ -61,19 +61,19 @@ pub enum FormatError {
         /// The format of the file.
         found: u64,
     },
-    /// The file says the same as a delta would, but not in the same bytes.
+    /// The file is not in the canonical encoding.
     #[error("the delta has bytes that mean nothing, first at offset {offset:#x}")]
     NotCanonical {
-        /// Offset of the first such byte.
+        /// Offset of the first differing byte.
         offset: usize,
     },
-    /// The file could be read, but what it says can't be.
+    /// The file was parsed, but the delta is invalid.
     #[error("the delta is not valid: {0}")]
     Invalid(#[from] Invalid),
 }
 
 impl FormatError {
-    /// How to go on, one sentence.
+    /// Advice for the user, in one sentence.
     pub fn help(&self) -> &'static str {
         match self {
             Self::NotElf => "name the file that `suture diff -o FILE.delta` wrote",
@@ -100,14 +100,14 @@ impl FormatError {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{place}: {rule}")]
 pub struct Invalid {
-    /// Where.
+    /// The offending part.
     pub place: DeltaPart,
     /// Which rule.
     pub rule: Rule,
 }
 
 impl Invalid {
-    /// How to go on, one sentence.
+    /// Advice for the user, in one sentence.
     pub fn help(&self) -> &'static str {
         match self.rule {
             Rule::NotHot => "a change with this verdict needs a full update",
@@ -211,14 +211,14 @@ impl fmt::Display for DeltaPart {
     }
 }
 
-/// What is wrong in a line of JSON, without the place, of which only the caller knows the line.
+/// The text of a JSON error without its position, because only the caller knows the line.
 pub(super) fn json_fault(error: &serde_json::Error) -> String {
     let place = format!(" at line {} column {}", error.line(), error.column());
     let text = error.to_string();
     shown(text.strip_suffix(&place).unwrap_or(&text))
 }
 
-/// A foreign text as an error message may show it: no control characters, no endless line.
+/// Makes untrusted text safe for an error message: no control characters, bounded length.
 pub(super) fn shown(text: &str) -> String {
     const CHARS_MAX: usize = 160;
     let mut shown = clean(&text.chars().take(CHARS_MAX).collect::<String>());
@@ -228,7 +228,7 @@ pub(super) fn shown(text: &str) -> String {
     shown
 }
 
-/// What holds for every delta.
+/// The rules that every delta must satisfy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Rule {
@@ -238,10 +238,10 @@ pub enum Rule {
     /// Only a change that can be hot has a delta.
     #[error("the verdict on the change is not `hot`")]
     NotHot,
-    /// Named limits.
+    /// Counts stay within their limits.
     #[error("there are {count} {what}, more than the {limit} allowed")]
     TooMany {
-        /// Of what.
+        /// The kind of item.
         what: &'static str,
         /// How many.
         count: usize,
@@ -260,34 +260,34 @@ pub enum Rule {
     /// Delta ids are SHA-256 in hex.
     #[error("the id of a delta is 64 lower-case hex digits")]
     DeltaId,
-    /// A delta does not stand twice on the same other one.
+    /// No base patch is listed twice.
     #[error("the same delta is named twice")]
     DeltaIdTwice,
     /// A range has bytes in it.
     #[error("the range is empty")]
     EmptyRange,
-    /// What is in the old build lies in its image.
+    /// Addresses of the old build are inside its image.
     #[error("{0:#x} is outside the old build")]
     OutsideImage(u64),
-    /// Jumps are written at the entry or behind an `endbr64`.
+    /// Jumps are written at the entry or after an `endbr64`.
     #[error("the jump is neither at the entry nor 4 bytes behind it")]
     JumpAddress,
     /// There are as many bytes to compare as are written.
     #[error("the expected bytes are not lower-case hex of {JUMP_LEN} to 64 bytes")]
     Expected,
-    /// The patching looks for threads wherever it writes.
+    /// The stack check covers every byte of the jump.
     #[error("the jump is not wholly inside the ranges of the old function")]
     JumpNotCovered,
-    /// Two things are written to the same place.
+    /// Writes do not overlap.
     #[error("it changes bytes at {0:#x} that something else in this delta changes too")]
     Overlap(u64),
-    /// Indices point to something.
+    /// Indices are in range.
     #[error("there is no section {0}")]
     NoSection(u32),
-    /// Indices point to something.
+    /// Indices are in range.
     #[error("there is no symbol {0}")]
     NoSymbol(u32),
-    /// Indices point to something.
+    /// Indices are in range.
     #[error("there is no reference {0}")]
     NoReference(u32),
     /// Functions are in sections of code.
@@ -305,7 +305,7 @@ pub enum Rule {
     /// Each object has a content of its own.
     #[error("its content is that of something else too")]
     ContentTwice,
-    /// What a constant holds is known from the old build alone.
+    /// The expected content of a constant depends only on the old build.
     #[error(
         "what it is expected to hold does not follow from the old build alone, or is open where nothing is"
     )]
@@ -316,34 +316,34 @@ pub enum Rule {
     /// Zero-initialised sections have no bytes, all others have all of theirs.
     #[error("the size does not agree with the content")]
     Size,
-    /// All sections fit into the patch image of a patch.
+    /// All sections fit into a patch image.
     #[error("the sections take {0} bytes in a process, more than the {IMAGE_BYTES_MAX} allowed")]
     ImageTooLarge(u64),
     /// One unwind table.
     #[error("there is a second section of unwind information")]
     FramesTwice,
-    /// The unwinder finds an end.
+    /// The unwind table has a terminator.
     #[error("the unwind information does not end with four zero bytes")]
     FramesEnd,
-    /// Relocations are sorted and apart.
+    /// Relocations are sorted and do not overlap.
     #[error("it does not lie behind the relocation before it")]
     RelocationOrder,
-    /// What counts from the global offset table says where that is.
+    /// A delta with GOT-relative relocations has a reference to the GOT.
     #[error("it counts from the global offset table, which the delta does not name")]
     NoOffsetTable,
-    /// A thing lies in its section.
+    /// Symbols and relocations are inside their section.
     #[error("it reaches over the end of its section")]
     OutsideSection,
     /// Zero-initialised memory is zero.
     #[error("a zero-initialised section can't be relocated")]
     RelocatedBss,
-    /// What is exported is in the module.
+    /// Exported symbols belong to the patched module.
     #[error("it exports what is not in the patched module")]
     NotExportable,
     /// A name and version mean one symbol.
     #[error("the symbol is exported twice")]
     ExportedTwice,
-    /// A reference into another delta names one that this delta stands on.
+    /// A reference into another delta names a base patch.
     #[error("the delta that it refers to is not among those that this one stands on")]
     NotOnThatDelta,
 }

@@ -1,9 +1,8 @@
-//! The bytes of a file as a delta, or one clear error.
+//! Parses a delta file.
 //!
 //! Nothing is allocated from a size that the file claims before it is known to be there: parts are
-//! slices of the file, they follow one another, and names are read in the order of the table. What
-//! is accepted is then written again and compared, so this file only has to find its way, not to
-//! think of every field.
+//! slices of the file, they follow one another, and names are read in the order of the table. The
+//! result is re-encoded and compared with the file, so the parser need not check every field.
 
 use super::{
     FILE_BYTES_MAX, META_BYTES_MAX, META_SECTION, REFERENCES_MAX, REFS_SECTION, SECTIONS_MAX, SYMBOLS_MAX,
@@ -21,7 +20,7 @@ use crate::model::{
 /// The delta whose file has the content `bytes`.
 ///
 /// # Errors
-/// What is wrong with the file, and where; see [`FormatError`].
+/// A [`FormatError`] that names the defect and its location.
 pub fn read(bytes: &[u8]) -> Result<Delta, FormatError> {
     if bytes.len() > FILE_BYTES_MAX {
         return Err(FormatError::TooLong(bytes.len()));
@@ -43,25 +42,25 @@ pub fn is_one(bytes: &[u8]) -> bool {
     section_table(bytes).is_ok_and(|table| table.iter().any(|entry| entry.name == META_SECTION))
 }
 
-/// One line of the section table with what it speaks of.
-struct Entry<'a> {
+/// A section header with its name and content.
+struct FileSection<'a> {
     record: SectionRecord,
     name: &'a str,
     content: &'a [u8],
 }
 
-/// The file cut into what it is made of.
+/// The sections of the file, grouped by role.
 struct Parts<'t, 'a> {
-    sections: &'t [Entry<'a>],
+    sections: &'t [FileSection<'a>],
     refs: &'a [u8],
     meta: &'a [u8],
-    relocations: &'t [Entry<'a>],
+    relocations: &'t [FileSection<'a>],
     symbols: &'a [u8],
     strings: &'a [u8],
 }
 
 impl<'t, 'a> Parts<'t, 'a> {
-    fn find(table: &'t [Entry<'a>]) -> Result<Self, FormatError> {
+    fn find(table: &'t [FileSection<'a>]) -> Result<Self, FormatError> {
         let (sections, rest) = split_at_name(table, REFS_SECTION)?;
         if sections.len() > SECTIONS_MAX {
             return Err(FormatError::TooMany { what: "sections", limit: SECTIONS_MAX });
@@ -84,15 +83,15 @@ impl<'t, 'a> Parts<'t, 'a> {
 }
 
 fn split_at_name<'t, 'a>(
-    table: &'t [Entry<'a>],
+    table: &'t [FileSection<'a>],
     name: &'static str,
-) -> Result<(&'t [Entry<'a>], &'t [Entry<'a>]), FormatError> {
+) -> Result<(&'t [FileSection<'a>], &'t [FileSection<'a>]), FormatError> {
     let at = table.iter().position(|entry| entry.name == name).ok_or(FormatError::Missing(name))?;
     Ok(table.split_at(at))
 }
 
 /// The sections of the file but for the null section, with their names and contents.
-fn section_table(bytes: &[u8]) -> Result<Vec<Entry<'_>>, FormatError> {
+fn section_table(bytes: &[u8]) -> Result<Vec<FileSection<'_>>, FormatError> {
     let header = header(bytes)?;
     let len = usize::from(header.entry_count) * SECTION_LEN;
     let table = slice(bytes, header.table_offset, len as u64).ok_or_else(|| cut_off("the section table"))?;
@@ -113,7 +112,7 @@ fn section_table(bytes: &[u8]) -> Result<Vec<Entry<'_>>, FormatError> {
         }
         let content = slice(bytes, record.offset, size).ok_or_else(|| cut_off(&section(name)))?;
         free_from = record.offset + size;
-        entries.push(Entry { record, name, content });
+        entries.push(FileSection { record, name, content });
     }
     Ok(entries)
 }
@@ -134,8 +133,8 @@ fn header(bytes: &[u8]) -> Result<Header, FormatError> {
     Header::decode(header).ok_or(FormatError::NotADelta("an object file of another kind"))
 }
 
-/// A string table whose names are read in the order in which they stand, so that a small file can't
-/// claim the same long name a million times.
+/// A string table whose names are read sequentially, so that a small file can't claim the same long
+/// name a million times.
 struct Names<'a> {
     table: &'a [u8],
     at: usize,
@@ -178,7 +177,7 @@ fn read_meta(text: &[u8]) -> Result<Meta, FormatError> {
     serde_json::from_slice(text).map_err(damaged)
 }
 
-/// The delta's own symbols. Behind them in the table stand its references, and nothing else.
+/// The delta's own symbols. Only its references follow them in the table.
 fn read_symbols(table: &[u8], strings: &[u8], references: &[Reference]) -> Result<Vec<Symbol>, FormatError> {
     let (records, _) = table.as_chunks::<SYMBOL_LEN>();
     if records.len() > 1 + SYMBOLS_MAX + REFERENCES_MAX {
@@ -286,7 +285,7 @@ fn kind_of(record: &SectionRecord) -> Option<SectionKind> {
     kinds.into_iter().find(|kind| write::kind_and_flags(*kind) == (record.kind, record.flags))
 }
 
-/// There is one way to write a delta down: what was read must be what was written.
+/// Checks that the encoding is canonical: the file must equal the re-encoded delta.
 fn compare(found: &[u8], written: &[u8]) -> Result<(), FormatError> {
     if found == written {
         return Ok(());

@@ -1,5 +1,5 @@
-//! `.suture.refs`: where each reference to the old build is found, one line of JSON each, in the order
-//! of the symbol table. A first line names the layout.
+//! `.suture.refs`: where each reference to the old build is found, one line of JSON each, in the
+//! order of the symbol table. A first line names the layout.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,7 @@
-//! What holds for every delta, whoever made it. Checked before a delta is written and after one is read,
-//! so that patching may rely on it: every index points to something, everything lies inside what
-//! it belongs to, and no two writes into the old build meet.
+//! Validates a delta before it is written and after it is read.
+//!
+//! The patcher relies on the result: indices are in range, each item is inside its container, and
+//! writes into the old build do not overlap.
 
 use std::collections::BTreeSet;
 
@@ -134,7 +135,7 @@ impl Delta {
         check_name(&reference.name)?;
         let image = self.meta.old.image;
         match &reference.resolution {
-            // A symbol such as `_end` may name the first address behind the image.
+            // A symbol such as `_end` may name the first address after the image.
             Resolution::Image { address } if !image.contains(*address) && *address != image.end => {
                 Err(Rule::OutsideImage(*address))
             }
@@ -249,7 +250,7 @@ impl Delta {
         overwrite.expected.as_ref().map_or(Ok(()), |expected| self.check_expected(expected, overwrite))
     }
 
-    /// The template that is so many bytes of content, and nothing else.
+    /// Returns the template section of `content`. Both must have exactly `size` bytes.
     fn check_content(&self, content: u32, size: u64) -> Result<&Section, Rule> {
         let content = self.symbol(content)?;
         let section = self.section(content.section)?;
@@ -262,7 +263,7 @@ impl Delta {
         Ok(section)
     }
 
-    /// No template is the content of two things: reading a delta takes as long as the delta is.
+    /// No template is used twice, which keeps the work linear in the size of the delta.
     fn check_templates_apart(&self) -> Result<(), Invalid> {
         let mut used = BTreeSet::new();
         for (index, overwrite) in self.meta.overwrites.iter().enumerate() {
@@ -340,7 +341,7 @@ impl Delta {
         Ok(())
     }
 
-    /// Everything that is written into the old build: entries with what is compared there, and objects.
+    /// Checks that patch sites, with their expected bytes, and overwritten objects do not overlap.
     fn check_writes_apart(&self) -> Result<(), Invalid> {
         let sites = self.meta.sites.iter().enumerate().map(|(index, site)| {
             let end = site.jump_address.saturating_add(site.expected.len() as u64 / 2);
@@ -363,7 +364,7 @@ impl Delta {
     }
 
     fn check_code(&self, symbol: u32) -> Result<(), Rule> {
-        // A function symbol stands in a section of code: checked with the symbols.
+        // A function symbol is in a section of code: checked with the symbols.
         (self.symbol(symbol)?.kind == SymbolKind::Function).then_some(()).ok_or(Rule::NotCode)
     }
 

@@ -1,4 +1,5 @@
-//! A delta as the bytes of its file. The order of the parts is fixed, so the same delta gives the same bytes.
+//! A delta as the bytes of its file. The order of the parts is fixed, so the same delta yields the
+//! same bytes.
 //!
 //! ```text
 //!  header · sections of the delta · .suture.refs · .suture.meta · .rela… · .symtab · .strtab · .shstrtab · section table
@@ -66,7 +67,7 @@ pub(super) fn kind_and_flags(kind: SectionKind) -> (u32, u64) {
     }
 }
 
-/// The relocation type of the psABI that means what the model means.
+/// The psABI relocation type for `kind`.
 pub(super) fn relocation_type(kind: RelocationKind) -> u32 {
     match kind {
         RelocationKind::Abs64 => elf::R_X86_64_64.0,
@@ -224,8 +225,7 @@ impl File {
     }
 }
 
-/// Names stand one after the other in the order of what they name, each on its own: a reader that follows
-/// them never reads more than the table holds.
+/// Appends a name. Names are stored in order and never shared, so a reader reads each byte once.
 fn append_name(names: &mut Vec<u8>, name: &str) -> u32 {
     let offset = names.len() as u32;
     names.extend_from_slice(name.as_bytes());

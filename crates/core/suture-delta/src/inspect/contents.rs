@@ -1,4 +1,4 @@
-//! The parts of a delta that its report does not tell.
+//! Renders the parts of a delta that are not in its report.
 
 use std::collections::HashMap;
 

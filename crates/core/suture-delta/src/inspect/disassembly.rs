@@ -1,8 +1,8 @@
 //! New code beside the old code that it replaces, with what differs marked.
 //!
-//! A delta holds new code only; the old code is read from the build, if there is one at hand. Two
-//! instructions are the same if they do the same: places that a rebuild moves are compared by what is
-//! there, and jumps inside the function by that alone.
+//! A delta holds only new code, so old code is read from the build if it is available. Instructions
+//! are compared by meaning. Addresses that a rebuild moves are compared by their content, and all
+//! jump targets inside the function count as equal.
 
 mod listing;
 mod new_code;
@@ -40,10 +40,10 @@ pub struct FunctionCode {
     pub lines: Vec<Pair>,
 }
 
-/// An instruction of the old function and what stands in its place.
+/// An instruction of the old function and its counterpart in the new one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Pair {
-    /// How the two differ; `None` where no old code was at hand.
+    /// How the two differ; `None` where no old code was available.
     pub change: Option<Change>,
     /// The instruction of the old build.
     pub old: Option<Line>,
@@ -86,8 +86,9 @@ pub enum DisassemblyError {
     },
 }
 
-/// The code of the functions called `function` (exactly, or if there are none, with that in their names), or of all
-/// functions if it is empty. With `old`, the build that the delta is for, old code stands beside it.
+/// The code of the functions called `function` (exactly, or if there are none, with that in their
+/// names), or of all functions if it is empty. With `old`, the build that the delta is for, old
+/// code is beside it.
 ///
 /// # Errors
 /// There is no such function, or `old` is another build.
@@ -127,7 +128,7 @@ pub fn code(functions: &[FunctionCode], look: &Look) -> String {
 
 type Chosen<'d> = (u32, &'d Symbol, Option<&'d Site>);
 
-/// Functions of the delta but for stubs, which are shown when they are asked for by name.
+/// The functions that match `function`. Trampolines are included only when requested by name.
 fn chosen<'d>(delta: &'d Delta, function: &str) -> Result<Vec<Chosen<'d>>, DisassemblyError> {
     let functions = || {
         let all = (0_u32..).zip(&delta.symbols).filter(|(_, symbol)| symbol.kind == SymbolKind::Function);

@@ -14,7 +14,7 @@ pub(super) fn verdict(report: &Report, text: &mut Page) {
     };
     text.gap();
     text.prose(0, word, tone, &summary(report));
-    // A reason that a refusal gives stands there, with place and help.
+    // Reasons that repeat a refusal are printed with that refusal, its location and its help.
     let refused = |reason: &str| report.refusals.iter().any(|refusal| reason.contains(&refusal.message));
     for reason in report.reasons.iter().filter(|reason| !refused(reason)) {
         text.prose(INDENT, "·", Tone::Faint, reason);
@@ -89,7 +89,7 @@ pub(super) fn data(objects: &[DataChange], text: &mut Page) {
     text.table(&columns, rows.collect());
 }
 
-/// Who refers to the objects that change where they stand.
+/// Renders the functions that refer to objects changed in place.
 pub(super) fn readers(readers: &[Readers], text: &mut Page) {
     if readers.is_empty() {
         return;
@@ -119,7 +119,7 @@ pub(super) fn impact(impact: &[Impact], text: &mut Page) {
     }
 }
 
-/// Who reaches a function, in a sentence.
+/// Describes the callers of a function in one sentence.
 fn reach(impact: &Impact) -> String {
     let mut parts = Vec::new();
     if !impact.callers.is_empty() {
@@ -139,7 +139,7 @@ fn reach(impact: &Impact) -> String {
     if parts.is_empty() { "not called by anything in this build".to_owned() } else { parts.join("; ") }
 }
 
-/// Paths to what is marked, and what keeps the marks from saying anything.
+/// Renders the paths to marked code and the gaps in that analysis.
 pub(super) fn critical(report: &Report, text: &mut Page) {
     let paths = &report.critical;
     let unseen = report.unseen();

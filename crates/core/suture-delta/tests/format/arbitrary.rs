@@ -65,7 +65,7 @@ fn push(delta: &mut Delta, name: &str, kind: SectionKind, data: Vec<u8>, align_b
     });
 }
 
-/// Spreads relocations over the sections, one behind the other, to targets that may be spoken of.
+/// Spreads relocations over the sections, one after the other, to valid targets.
 fn relocate(delta: &mut Delta, picks: &[(u32, RelocationKind, i64)]) {
     let mapped: Vec<u32> = (0..)
         .zip(&delta.symbols)

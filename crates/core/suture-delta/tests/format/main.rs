@@ -17,7 +17,7 @@ fn everything_that_is_written_is_read() {
     assert_eq!(read(&bytes).unwrap(), delta);
 }
 
-/// What came later has the version with which it came, and is read as well.
+/// Each later feature raises the version to the one that introduced it, and can be read back.
 #[test]
 fn a_delta_has_the_lowest_version_that_says_it() {
     let mut delta = sample::everything();
@@ -57,7 +57,7 @@ fn a_delta_has_the_lowest_version_that_says_it() {
     assert!(!before.windows(6).any(|part| part == b"marked"), "an earlier version is as it was");
 }
 
-/// What counts from the global offset table makes a new version, and says where the table is.
+/// A GOT-relative relocation raises the version and needs a reference to the GOT.
 #[test]
 fn distances_from_the_offset_table() {
     let mut delta = sample::everything();
@@ -102,7 +102,7 @@ proptest! {
         prop_assert_eq!(write(&again).unwrap(), bytes);
     }
 
-    /// Whatever is read is what its bytes say: no two files with the same meaning.
+    /// The encoding is canonical: no two files decode to the same delta.
     #[test]
     fn a_changed_file_is_refused_or_means_something_else(
         (delta, changes) in arbitrary::delta().prop_flat_map(|delta| {

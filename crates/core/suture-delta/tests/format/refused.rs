@@ -210,7 +210,7 @@ fn a_format_of_the_future_says_so() {
     assert_eq!(read(&bytes), Err(FormatError::UnknownSchema { found: 9 }));
 }
 
-/// Names in the section table lead the reader to memory that is not there, at most once each.
+/// The section table may use each stored name only once.
 #[test]
 fn a_name_used_twice_is_refused() {
     let mut bytes = write(&everything()).unwrap();

@@ -1,5 +1,5 @@
-//! Disassembly of a delta, alone and beside the build that it is for: assembled and linked by the system's tools, so
-//! that the bytes are real and always the same.
+//! Disassembly of a delta, alone and beside the build that it is for: assembled and linked by the
+//! system's tools, so that the bytes are real and always the same.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! What people read: snapshots of reports, deltas and code.
+//! Snapshots of rendered reports, deltas and code.
 
 mod code;
 #[path = "../format/sample.rs"]
@@ -161,7 +161,7 @@ fn a_delta() {
     insta::assert_snapshot!(serde_json::to_string_pretty(&document).unwrap());
 }
 
-/// A delta from a stranger can't move the cursor or hide a line of the report.
+/// An untrusted delta can't move the cursor or hide a line of the report.
 #[test]
 fn foreign_text_is_shown_and_not_obeyed() {
     let mut delta = sample::everything();

@@ -1,4 +1,4 @@
-//! Decoding: one instruction, one line, with operands named by whoever knows them.
+//! Disassembles code into lines. The caller supplies the names of operands.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -15,12 +15,12 @@ use suture_text::page::clean;
 /// One instruction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Line {
-    /// Where it stands: a link-time address of the old build, an offset in a new function.
+    /// Its link-time address in the old build, or its offset in a new function.
     pub place: String,
     /// The instruction in Intel's syntax, its operands named.
     #[serde(rename = "instruction")]
     pub shown: String,
-    /// What an operand points to, such as a string.
+    /// The data that the operand points to, such as a string.
     pub remark: Option<String>,
     /// Equal for instructions that do the same.
     #[serde(skip)]
@@ -37,38 +37,38 @@ impl Line {
     }
 }
 
-/// How wide the places of `lines` are.
+/// The width of the address column for `lines`.
 pub(super) fn place_width<'l>(lines: impl Iterator<Item = &'l Line>) -> usize {
     lines.map(|line| line.place.len()).max().unwrap_or(0)
 }
 
-/// An operand that may be a place: a displacement or an immediate.
+/// An operand that may be an address: a displacement or an immediate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Field {
     /// Where its bytes are.
     pub(super) at: u64,
     /// Where the next instruction begins.
     pub(super) next: u64,
-    /// Its value; for a relative one the place that it leads to.
+    /// Its value, or the target address if it is relative.
     pub(super) value: u64,
-    /// Whether it counts from the next instruction.
+    /// Whether it is relative to the next instruction.
     pub(super) relative: bool,
     /// How many bytes the instruction reads or writes there; 0 if it only takes the address.
     pub(super) access_len: u64,
 }
 
-/// What an operand means.
+/// The symbolic form of an operand.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Operand {
     /// Its name.
     pub(super) shown: String,
     /// Equal for operands that mean the same.
     pub(super) key: String,
-    /// What is there.
+    /// The data that the operand points to, such as a string.
     pub(super) remark: Option<String>,
 }
 
-/// Knows what operands of a piece of code mean.
+/// Resolves the operands of a piece of code to names.
 pub(super) trait Operands {
     /// The meaning of `field`; `None` if it is just a number.
     fn operand(&self, field: Field) -> Option<Operand>;
@@ -76,7 +76,7 @@ pub(super) trait Operands {
     fn place(&self, ip: u64) -> String;
 }
 
-/// The instructions of `code`, which stands at `ip`; padding at the end is left out.
+/// The instructions of `code`, which is at `ip`; padding at the end is left out.
 pub(super) fn lines(code: &[u8], ip: u64, operands: &dyn Operands) -> Vec<Line> {
     let mut decoder = Decoder::with_ip(64, code, ip, DecoderOptions::NONE);
     let mut writer = Writer::new();

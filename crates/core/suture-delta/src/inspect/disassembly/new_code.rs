@@ -6,7 +6,7 @@ use crate::model::{
     Delta, Reference, Relocation, RelocationKind, Resolution, Section, SectionKind, Symbol, Target,
 };
 
-/// The delta, and the old build if it is at hand, to compare with.
+/// The delta, and the old build if it is available, to compare with.
 pub(super) struct NewCode<'a> {
     pub(super) delta: &'a Delta,
     pub(super) old: Option<&'a OldCode<'a>>,
@@ -96,7 +96,8 @@ impl Operands for Body<'_> {
         let found = relocations.binary_search_by_key(&field.at, |relocation| relocation.offset);
         if let Some(relocation) = found.ok().and_then(|index| relocations.get(index)) {
             let addend = match relocation.kind {
-                // The field counts from the end of the instruction, the relocation from its own place.
+                // The field is relative to the end of the instruction, the relocation from its own
+                // place.
                 RelocationKind::Pc32 | RelocationKind::Pc64 => {
                     relocation.addend.wrapping_add(field.next.wrapping_sub(field.at) as i64)
                 }

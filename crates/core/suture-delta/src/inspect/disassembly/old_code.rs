@@ -10,11 +10,11 @@ use suture_text::page::clean;
 
 /// Longest string that is shown beside an instruction, in bytes.
 const STRING_BYTES_MAX: u64 = 60;
-/// Shorter texts are as likely numbers.
+/// Minimum length of a string. Shorter ones are as likely to be numbers.
 const STRING_BYTES_MIN: usize = 3;
-/// Symbols may lie inside others: this many before an address are asked whether they cover it.
+/// Symbols may nest, so this many before an address are checked for covering it.
 const NEIGHBOURS: usize = 8;
-/// What a jump inside its own function is compared by.
+/// The comparison key of a jump within its own function.
 pub(super) const INSIDE: &str = "inside";
 
 /// The old build, with the names that the delta has for places in it.
@@ -39,7 +39,7 @@ impl<'a> OldCode<'a> {
         site.ranges.iter().filter_map(code).flat_map(|(start, code)| lines(code, start, &body)).collect()
     }
 
-    /// What is at `address`, of which an instruction accesses `access_len` bytes.
+    /// Describes what is at `address`, of which an instruction accesses `access_len` bytes.
     pub(super) fn place(&self, address: u64, access_len: u64) -> Operand {
         let string = self.string(address);
         let constant = self.constant(address, access_len);

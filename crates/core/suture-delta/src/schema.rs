@@ -1,0 +1,22 @@
+//! The versions of the delta format.
+
+/// The first version of the metadata and file format, used if a delta needs no later feature.
+pub const SCHEMA: u32 = 1;
+/// The version of a delta whose report names the groups of marks that were looked for.
+pub const SCHEMA_MARKED: u32 = 2;
+/// The version of a delta whose report has patterns that match nothing, or says why nothing is
+/// critical.
+pub const SCHEMA_MARKS_TOLD: u32 = 3;
+/// The version of a delta whose report lists the analyses performed or the readers of changed data.
+pub const SCHEMA_FOLLOWED: u32 = 4;
+/// The version of a delta for a build with an unwinder of its own.
+pub const SCHEMA_OWN_UNWINDER: u32 = 5;
+/// The version of a delta with expected content of constants, absent symbols or IFUNC resolvers.
+pub const SCHEMA_EXPECTED: u32 = 6;
+/// The version of a delta with a jump after a function's first instruction, or with GOT-relative
+/// relocations.
+pub const SCHEMA_ENTERED: u32 = 7;
+/// The version of a delta that adds exports to a library.
+pub const SCHEMA_EXPORTS: u32 = 8;
+/// The newest version.
+pub const SCHEMA_NEWEST: u32 = SCHEMA_EXPORTS;
