@@ -1,4 +1,4 @@
-//! Code under construction: bytes, and what patching adds to them when it knows where things are.
+//! Code under construction: bytes, and the relocations that the patcher applies to them.
 
 use iced_x86::{Encoder, IcedError, Instruction, Register};
 
@@ -11,16 +11,16 @@ pub(crate) struct Assembly {
     pub(crate) relocations: Vec<Relocation>,
 }
 
-/// What an instruction has in a field of 32 bits.
+/// The relocated value of a 32-bit instruction field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Value {
     pub(crate) kind: RelocationKind,
     pub(crate) target: Target,
-    /// Distance of what is meant from the target.
+    /// Offset from `target`.
     pub(crate) distance: i64,
 }
 
-/// What an instruction has in its fields, where that is not known yet.
+/// The fields of an instruction that need relocation.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Values {
     pub(crate) displacement: Option<Value>,
@@ -33,7 +33,7 @@ impl Assembly {
         self.relocations.push(Relocation { offset: offset as u64, kind, target, addend });
     }
 
-    /// Appends a distance to `target` plus `distance`, relative to its own end.
+    /// Appends a `rel32` field that points to `target` plus `distance`.
     pub(crate) fn pc32(&mut self, target: Target, distance: i64) {
         self.relocate(self.bytes.len(), target, distance - 4);
         self.bytes.extend_from_slice(&[0; 4]);
@@ -45,7 +45,7 @@ impl Assembly {
         instruction: &Instruction,
         Values { displacement, immediate }: Values,
     ) -> Result<(), IcedError> {
-        /// Where it is said to stand, so that the distance of an operand from it can be encoded at all.
+        /// A dummy address, needed to encode RIP-relative operands.
         const PLACE: u64 = 0x1000;
         let mut instruction = *instruction;
         if instruction.memory_base() == Register::RIP {

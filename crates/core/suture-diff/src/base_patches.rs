@@ -1,15 +1,15 @@
-//! A patch on top of patches: what of a new build a patched process has already.
+//! Stacked patches: finds the parts of a new build that the base patches already provide.
 //!
-//! A fix that comes after others is built from a source that has them all. Its delta is made between the build
-//! that was started and the newest one, and then everything that the earlier deltas brought is taken out
-//! again: functions that they replaced in the same way, new functions, and above all new variables, which
-//! live in the patch images of those patches and must not be doubled. What remains refers to the earlier patches by
-//! their ids, so that patching can insist on them.
+//! A later fix is built from a source that contains all earlier fixes. Its delta is first made
+//! between the running build and the newest one. Everything that the base patches provide is then
+//! removed: identically replaced functions, new functions and new variables. Those variables live
+//! in the base patch images and must not be duplicated. The remaining delta refers to the base
+//! patches by id, so that the patcher can require them.
 //!
 //! ```text
 //!  old build ──┐
 //!              ├─► full delta ──┐
-//!  newest build┘                ├─► Standing ─► the delta of the last step
+//!  newest build┘                ├─► BasePatches ─► the delta of the last step
 //!  earlier deltas, oldest first ┘
 //! ```
 
@@ -23,24 +23,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use suture_elf::Build;
 
 use crate::names;
-use crate::options::Options;
+use crate::options::{Earlier, Options};
 use crate::side::EntityId;
-use suture_delta::format::DeltaId;
 use suture_delta::model::{Delta, Entered, PatchCode, SymbolKind};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use alike::Alike;
 
-/// A patch that the process has when the new one comes.
-#[derive(Debug, Clone)]
-pub struct Earlier {
-    /// What it is called.
-    pub id: DeltaId,
-    /// What it does.
-    pub delta: Delta,
-}
-
-/// A place in the patch image of an earlier patch.
+/// A symbol in the patch image of a base patch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Provided {
     /// Id of the patch, hex.
@@ -49,30 +39,30 @@ pub(crate) struct Provided {
     pub(crate) symbol: u32,
 }
 
-/// Where the calls of a function of the old build go before the new patch comes.
+/// The topmost replacement of an old function among the base patches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Top {
     /// The code that runs.
     pub(crate) code: Provided,
-    /// How far behind the entry, or its `endbr64`, the jump to it stands.
+    /// Offset of the patch site from the function's entry, or from the end of its `endbr64`.
     pub(crate) behind: u64,
-    /// Where the jump goes: so far behind the beginning of this.
+    /// The jump goes to this symbol plus `offset`.
     pub(crate) entered: Provided,
     pub(crate) offset: u64,
-    /// All of it, that no thread may be in while it is replaced.
+    /// All its code ranges. No thread may be in them while it is replaced.
     pub(crate) ranges: Vec<PatchCode>,
 }
 
-/// What a new patch stands on.
+/// The code and data that the base patches provide to a new patch.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Standing {
+pub(crate) struct BasePatches {
     provided: BTreeMap<EntityId, Provided>,
     places: BTreeMap<EntityId, (usize, u32, u64)>,
     tops: BTreeMap<u64, Top>,
     settled_data: BTreeSet<u64>,
 }
 
-/// The delta that would bring everything, and where the functions and objects of the new build are in it.
+/// The delta as it would be without base patches, and its symbol for each included entity.
 pub(crate) struct Full<'a> {
     pub(crate) delta: &'a Delta,
     pub(crate) carried: &'a BTreeMap<EntityId, u32>,
@@ -80,11 +70,11 @@ pub(crate) struct Full<'a> {
     pub(crate) whole: &'a dyn Fn(EntityId) -> Vec<EntityId>,
 }
 
-impl Standing {
-    /// What of `full` the patches `below` have brought.
+impl BasePatches {
+    /// Finds the parts of `full` that the base patches `below` provide.
     ///
     /// # Errors
-    /// Why the new build can't stand on them.
+    /// Returns refusals if the new build is incompatible with the base patches.
     pub(crate) fn find(full: &Full<'_>, below: &[Earlier], options: &Options) -> Result<Self, Vec<Refusal>> {
         let tops = tops(below);
         let mut refusals = undone(full.delta, below);
@@ -110,12 +100,12 @@ impl Standing {
         Ok(Self { provided, places, tops, settled_data })
     }
 
-    /// Where a function or an object of the new build is already.
+    /// The base patch symbol that provides a function or object of the new build.
     pub(crate) fn provided(&self, id: EntityId) -> Option<&Provided> {
         self.provided.get(&id)
     }
 
-    /// Where in the earlier patches that is: which of them, in which of its sections, and how far from the beginning of that.
+    /// The location of a provided entity: base patch index, section index and offset.
     pub(crate) fn place(&self, id: EntityId) -> Option<(usize, u32, u64)> {
         self.places.get(&id).copied()
     }
@@ -131,7 +121,7 @@ impl Standing {
     }
 }
 
-/// Whether the patches can be in one process together, and `old` be the build that they are for.
+/// Checks that the base patches form a stack and were made for the build `old`.
 pub(crate) fn preconditions(old: &Build<'_>, below: &[Earlier]) -> Vec<Refusal> {
     let mut refusals = Vec::new();
     let build_id = old.build_id().map(hex::encode).unwrap_or_default();
@@ -161,7 +151,7 @@ pub(crate) fn preconditions(old: &Build<'_>, below: &[Earlier]) -> Vec<Refusal> 
     refusals
 }
 
-/// What the author decided for the earlier patches holds on.
+/// Adds the author's `--data` decisions from the base patches to `options`.
 pub(crate) fn inherit(options: &Options) -> Options {
     let mut options = options.clone();
     for change in options.below.iter().flat_map(|earlier| &earlier.delta.meta.report.data) {
@@ -213,7 +203,7 @@ fn tops(below: &[Earlier]) -> BTreeMap<u64, Top> {
     tops
 }
 
-/// What earlier patches changed and the newest build has as the oldest.
+/// Refuses changes of base patches that the newest build has undone.
 fn undone(full: &Delta, below: &[Earlier]) -> Vec<Refusal> {
     let help = "revert that patch first, or build from a source that still has its fix";
     let sites: BTreeSet<u64> = full.meta.sites.iter().map(|site| site.address).collect();

@@ -1,11 +1,11 @@
-//! The judgement: hot patch or full update, with the reasons in one line each.
+//! The verdict: hot patch or full update, with one line per reason.
 
 use std::collections::BTreeSet;
 
 use suture_delta::report::{Report, Verdict};
 
-/// Judges what a comparison found: a single refusal makes it a full update. Otherwise it can be hot, and the
-/// reasons say what is replaced, what of it is marked as critical, and what only pointers reach.
+/// Returns the verdict for a report. A single refusal requires a full update. For a hot patch, the
+/// reasons summarise replaced functions, critical paths, and functions reached only by pointer.
 pub fn classify(report: &Report) -> (Verdict, Vec<String>) {
     if !report.refusals.is_empty() {
         let reason = |refusal: &suture_delta::refusal::Refusal| {

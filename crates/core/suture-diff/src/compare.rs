@@ -7,24 +7,23 @@ mod describe;
 mod emission;
 mod exports;
 mod instrumented;
-pub(crate) mod lasting;
 mod layouts;
+pub(crate) mod never_returns;
 pub(crate) mod preconditions;
 mod stale_pointers;
 mod vtables;
 
 use suture_elf::Build;
-use suture_elf::debug::DebugInfo;
 
-use crate::base_patches::{self, Full, Standing};
+use crate::base_patches::{self, BasePatches, Full};
 use crate::classify::classify;
 use crate::data;
-use crate::equivalence::{self, Same};
+use crate::equivalence::{self, Changed, Same};
 use crate::matching;
 use crate::names;
 use crate::options::Options;
 use crate::owned;
-use crate::side::{EntityId, EntityKind, Side};
+use crate::side::{EntityKind, Side};
 use suture_delta::model::Delta;
 use suture_delta::probes;
 use suture_delta::refusal::{Refusal, RefusalCode};
@@ -32,18 +31,20 @@ use suture_delta::report::Report;
 
 use emission::Order;
 
-/// What came of a comparison.
+pub use crate::debug_pair::Debug;
+
+/// The result of a comparison.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Comparison {
-    /// The judgement.
+    /// The verdict and the findings.
     pub report: Report,
     /// The delta; `None` if the change was refused.
     pub delta: Option<Delta>,
 }
 
 impl Comparison {
-    /// Names the cause where the change was refused because debug information could not be read: `cause` says of which
-    /// build, and why.
+    /// Sets the text of the refusal for unreadable debug information, if there is one. `cause`
+    /// names the build and the error.
     #[must_use]
     pub fn because_unreadable(mut self, cause: &str, help: &str) -> Self {
         let is_meant =
@@ -54,18 +55,6 @@ impl Comparison {
         }
         self
     }
-}
-
-/// Debug information of the two builds, as far as it can be read.
-///
-/// Without it a difference of line numbers counts as a change, and a change whose types are not known is
-/// refused.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Debug<'a, 'd> {
-    /// Of the old build.
-    pub old: Option<&'a DebugInfo<'d>>,
-    /// Of the new build.
-    pub new: Option<&'a DebugInfo<'d>>,
 }
 
 /// Compares two builds of one program.
@@ -103,19 +92,19 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     refusals.extend(pointed_to);
     refusals.extend(owned::compare(&same, &work.changed));
     report.notes.extend(layouts.notes);
-    let lasting = lasting::compare(&same, &work.changed);
-    refusals.extend(lasting.refusals);
-    report.notes.extend(lasting.notes);
-    let standing = if options.below.is_empty() || !refusals.is_empty() {
-        Standing::default()
+    let never_returns = never_returns::compare(&same, &work.changed);
+    refusals.extend(never_returns.refusals);
+    report.notes.extend(never_returns.notes);
+    let base = if options.below.is_empty() || !refusals.is_empty() {
+        BasePatches::default()
     } else {
-        stand(&same, &mut work, options).unwrap_or_else(|found| {
+        subtract_base_patches(&same, &mut work, options).unwrap_or_else(|found| {
             refusals.extend(found);
-            Standing::default()
+            BasePatches::default()
         })
     };
     describe::functions(&same, &work.changed, &mut report);
-    describe::without_provided(&same, &standing, &mut report);
+    describe::without_provided(&same, &base, &mut report);
     let is_idle = work.changed.is_empty() && work.overwrites.is_empty();
     if is_idle && refusals.is_empty() && exports::find(&same).is_empty() {
         refusals.push(no_difference(&report, options));
@@ -123,7 +112,7 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     let mut emitted = None;
     if refusals.is_empty() {
         let Work { changed, overwrites } = &work;
-        match emission::emit(&same, Order { changed, overwrites, standing: &standing, options }) {
+        match emission::emit(&same, Order { changed, overwrites, base: &base, options }) {
             Ok(found) => emitted = Some(found),
             Err(found) => refusals = found,
         }
@@ -142,23 +131,27 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     Comparison { report, delta: Some(delta) }
 }
 
-/// What a delta has to carry.
+/// The changes that a delta must include.
 struct Work {
     changed: Vec<Changed>,
     overwrites: Vec<data::Overwritten>,
 }
 
-/// Takes out of `work` what earlier patches have brought.
-fn stand(same: &Same<'_, '_, '_>, work: &mut Work, options: &Options) -> Result<Standing, Vec<Refusal>> {
+/// Removes from `work` everything that the base patches already provide.
+fn subtract_base_patches(
+    same: &Same<'_, '_, '_>,
+    work: &mut Work,
+    options: &Options,
+) -> Result<BasePatches, Vec<Refusal>> {
     let Work { changed, overwrites } = work;
-    let order = Order { changed, overwrites, standing: &Standing::default(), options };
+    let order = Order { changed, overwrites, base: &BasePatches::default(), options };
     let emission::Emitted { delta, carried, .. } = emission::emit(same, order)?;
     let whole = |id| same.new.with_fragments(same.new.whole(id)).collect();
     let full = Full { delta: &delta, carried: &carried, whole: &whole };
-    let standing = Standing::find(&full, &options.below, options)?;
-    changed.retain(|(_, new, _)| standing.provided(*new).is_none());
-    overwrites.retain(|object| !standing.has_content(same.old.entity(object.pair().0).address));
-    Ok(standing)
+    let base = BasePatches::find(&full, &options.below, options)?;
+    changed.retain(|(_, new, _)| base.provided(*new).is_none());
+    overwrites.retain(|object| !base.has_content(same.old.entity(object.pair().0).address));
+    Ok(base)
 }
 
 fn refused(mut report: Report, refusals: Vec<Refusal>) -> Comparison {
@@ -188,9 +181,6 @@ fn no_difference(report: &Report, options: &Options) -> Refusal {
     };
     whole(RefusalCode::NoDifference, message, "check that the new build was made from the fixed source")
 }
-
-/// A function whose behaviour differs: old, new, and why.
-pub(crate) type Changed = (EntityId, EntityId, &'static str);
 
 fn changed_functions(same: &Same<'_, '_, '_>) -> Vec<Changed> {
     let mut changed: Vec<Changed> = Vec::new();

@@ -12,17 +12,17 @@
 //! files = ["src/net/wire.c"]
 //! ```
 //!
-//! A project of which nothing is critical says so, and why; that nobody has marked anything says nothing:
+//! A project with no critical code must state that, with a reason. Missing marks imply nothing:
 //!
 //! ```toml
 //! [critical]
 //! none = "a single server, whose answers no other node repeats"
 //! ```
 //!
-//! Patterns are globs in which `*` also stands for `/` and `::`; one mark too many makes a reviewer look
-//! once more, one too few hides what matters. Functions are matched by their demangled and their linkage
-//! name, clones and inlined copies by those of what they were made from; files by their path or any end of it:
-//! that of the unit, and that in which the function is written.
+//! Patterns are globs in which `*` also matches `/` and `::`. An extra match only costs review
+//! time, while a missing one hides a risk. Functions match by demangled or linkage name. Clones and
+//! inlined copies match by the names of their original. File patterns match any path suffix of the
+//! compilation unit or of the file that defines the function.
 
 mod marked;
 mod paths;
@@ -37,9 +37,9 @@ pub use paths::{Start, critical_paths};
 /// The one table of the file.
 const CRITICAL: &str = "critical";
 
-/// The group of the patterns that stand directly under `[critical]`.
+/// The group of the patterns directly under `[critical]`.
 const CONSENSUS: &str = "consensus";
-/// Most patterns that are read.
+/// Maximum number of patterns.
 pub const PATTERNS_MAX: usize = 10_000;
 /// Longest reason why nothing is critical, in bytes.
 const NONE_BYTES_MAX: usize = 1_000;
@@ -70,13 +70,13 @@ pub struct MarksError {
     pub line: usize,
     /// Column, from 1, in characters.
     pub column: usize,
-    /// What is wrong.
+    /// The description of the error.
     pub what: String,
 }
 
 impl Marks {
-    /// Reads the text of a `suture.toml`. What stands beside `[critical]`, and a group without patterns, would be a
-    /// mark that nobody looks for.
+    /// Parses a `suture.toml`. Other tables than `[critical]` and empty groups are errors, because
+    /// they would silently mark nothing.
     pub fn parse(text: &str) -> Result<Self, MarksError> {
         let mut marks = Self::default();
         let document = DeTable::parse(text).map_err(|error| {

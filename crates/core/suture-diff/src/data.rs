@@ -1,45 +1,44 @@
 //! Data: what is new, what changed, and what may be done about it.
 //!
-//! Live state is never silently overwritten. A constant that changed is replaced where it stands if it
-//! fits; one that grew becomes a new object, and the code that refers to it changed with it: but not that of
-//! other modules, so that one that they may refer to is refused. What the program may write keeps its value
-//! unless the author says otherwise.
+//! Live state is never silently overwritten. A changed constant is replaced in place if it fits. A
+//! grown one becomes a new object, and the code that refers to it counts as changed. Other modules
+//! can't be updated, so a grown exported constant is refused. A writable object keeps its value
+//! unless the author decides otherwise.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use suture_elf::relocations::kind;
 use suture_elf::{Build, Relocation as Relocated, Slot};
 
-use crate::compare::Debug;
+use crate::debug_pair::Debug;
 use crate::emit::Emitter;
 use crate::equivalence::Same;
-use crate::matching::Pairs;
 use crate::names;
-use crate::options::{DataAction, Options};
-use crate::referent;
+use crate::options::{DataAction, Options, decision};
+use crate::pairs::Pairs;
 use crate::side::{Entity, EntityId, EntityKind, Side, TlsVariable};
 use suture_delta::format::TEMPLATE_PREFIX;
 use suture_delta::model::{Expected, Overwrite, Relocation, RelocationKind, SectionKind, SymbolKind};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::DataChange;
 
-/// What the comparison of the data found.
+/// The result of the data comparison.
 pub(crate) struct Objects {
     pub(crate) changes: Vec<DataChange>,
     pub(crate) overwrites: Vec<Overwritten>,
-    /// Constants, old and new, that don't fit where they stood and get a place of their own.
+    /// Constants (old, new) that can't be replaced in place and get a new address.
     pub(crate) grown: Vec<(EntityId, EntityId)>,
     pub(crate) refusals: Vec<Refusal>,
 }
 
-/// An object that gets a new value where it stands.
+/// An object that is overwritten in place.
 pub(crate) struct Overwritten {
     old: EntityId,
     new: EntityId,
 }
 
-/// Compares all objects. Constants that don't fit where they stood are separated from their old selves, so that
-/// what points to them differs too.
+/// Compares all objects. Grown constants are unpaired, so that everything that points to them
+/// differs too.
 pub(crate) fn compare<'d>(
     old: &Side<'_, 'd>,
     new: &Side<'_, 'd>,
@@ -55,8 +54,7 @@ pub(crate) fn compare<'d>(
         let mut grown = Vec::new();
         let same = Same::new((old, new), pairs, debug, &ignored);
         for (id, entity) in (0..).zip(&new.entities) {
-            let is_other =
-                entity.kind != EntityKind::Object || entity.imported || referent::is_content(new, id);
+            let is_other = entity.kind != EntityKind::Object || entity.imported || new.is_content(id);
             if is_other || settled.contains(&id) {
                 continue;
             }
@@ -69,7 +67,7 @@ pub(crate) fn compare<'d>(
                 Some(partner) if entity.writable && !old.entity(partner).writable => {
                     found.becomes_writable(old, (partner, entity, id), &mut grown);
                 }
-                Some(partner) if tell_numbers((old, partner), (new, id)) => {}
+                Some(partner) if differ_by_lambda_number((old, partner), (new, id)) => {}
                 Some(partner) if same.data_differs(partner, id) => {
                     found.changed(old, new, (partner, id), options, &mut grown);
                 }
@@ -89,7 +87,8 @@ pub(crate) fn compare<'d>(
 }
 
 impl Objects {
-    /// New code may write to what stands in read-only memory: it gets an object of its own.
+    /// Handles a constant that became writable. The old one is in read-only memory, so a new object
+    /// is needed.
     fn becomes_writable(
         &mut self,
         old: &Side<'_, '_>,
@@ -190,19 +189,19 @@ impl Overwritten {
         old.entity(self.old).writable
     }
 
-    /// Puts the new content into a template section and says where it goes.
+    /// Puts the new content into a template section and returns the overwrite record.
     pub(crate) fn emit(&self, emitter: &mut Emitter<'_, '_, '_, '_>) -> Overwrite {
         let (before, after) = (emitter.same.old.entity(self.old), emitter.same.new.entity(self.new));
         let (address, size, name, writable) =
             (before.address, before.size.min(after.size), after.name.to_owned(), before.writable);
         let section = format!(".suture.template.{name}");
-        let content = emitter.promise(&section, &name, SectionKind::Template, SymbolKind::Object, size, 8);
+        let content = emitter.reserve(&section, &name, SectionKind::Template, SymbolKind::Object, size, 8);
         emitter.fill_object(self.new, content);
         let expected = (!writable).then(|| self.expected(emitter, size));
         Overwrite { name: names::demangle(&name), address, content, size, writable, expected }
     }
 
-    /// What the first `size` bytes of a constant of the old build are in a process.
+    /// The expected run-time content of the first `size` bytes of the old constant.
     fn expected(&self, emitter: &mut Emitter<'_, '_, '_, '_>, size: u64) -> Expected {
         let old = emitter.same.old;
         let (name, start) = (old.entity(self.old).name, old.entity(self.old).address);
@@ -221,17 +220,17 @@ impl Overwritten {
             relocations.push(Relocation { offset, kind: RelocationKind::Abs64, target, addend: 0 });
         }
         let section = format!("{TEMPLATE_PREFIX}old.{name}");
-        let content = emitter.promise(&section, name, SectionKind::Template, SymbolKind::Object, size, 8);
+        let content = emitter.reserve(&section, name, SectionKind::Template, SymbolKind::Object, size, 8);
         emitter.fill(content, data, relocations);
         Expected { content, open }
     }
 }
 
-/// The words among `size` bytes at `start` that are not in a process what they are in the file, each with the address of the build
-/// that it holds, if it does and nobody has to be asked for it. Ascending.
+/// The relocated words in `size` bytes at `start`. Each maps to the address that it holds, or to
+/// `None` if that depends on a run-time lookup.
 fn loaded_words(build: &Build<'_>, start: u64, size: u64) -> BTreeMap<u64, Option<u64>> {
     let end = start.saturating_add(size);
-    // Where the loader is told of addresses in another way (`DT_RELR`), the linker's own relocations are left.
+    // Packed relative relocations (`DT_RELR`) are found through the linker's static relocations.
     let is_address = |relocation: &&Relocated| {
         let symbol = build.symbols().get(relocation.symbol as usize);
         relocation.kind == kind::ABS64 && symbol.is_some_and(|symbol| symbol.section.is_some())
@@ -245,9 +244,12 @@ fn loaded_words(build: &Build<'_>, start: u64, size: u64) -> BTreeMap<u64, Optio
     words
 }
 
-/// Whether two names of one type differ by the number of a lambda alone, and nobody compares them: the type is seen in one file only, which the
-/// star in front says to `std::type_info::operator==`.
-fn tell_numbers((old, before): (&Side<'_, '_>, EntityId), (new, after): (&Side<'_, '_>, EntityId)) -> bool {
+/// Whether two type names differ only in a lambda number and are never compared as strings. A
+/// leading `*` marks a type as file-local for `std::type_info::operator==`.
+fn differ_by_lambda_number(
+    (old, before): (&Side<'_, '_>, EntityId),
+    (new, after): (&Side<'_, '_>, EntityId),
+) -> bool {
     let is_own = |side: &Side<'_, '_>, id: EntityId| {
         let starts = side.bytes(id).is_some_and(|name| name.starts_with(b"*"));
         starts && names::is_type_name(side.entity(id).name)
@@ -255,7 +257,7 @@ fn tell_numbers((old, before): (&Side<'_, '_>, EntityId), (new, after): (&Side<'
     old.entity(before).names != new.entity(after).names && is_own(old, before) && is_own(new, after)
 }
 
-/// A new guard of a variable that lives in the process: the first to come by would initialise it once more.
+/// Refuses a new guard for a live variable, which would be initialised again on its next use.
 fn guards_old(new: &Side<'_, '_>, pairs: &Pairs, guard: &Entity<'_>) -> Option<Refusal> {
     let guarded = names::guarded(guard.name)?;
     let id = (0..).zip(&new.entities).find(|(_, entity)| entity.names.contains(&guarded.as_str()))?.0;
@@ -268,7 +270,8 @@ fn guards_old(new: &Side<'_, '_>, pairs: &Pairs, guard: &Entity<'_>) -> Option<R
     ))
 }
 
-/// A new object in a section that code goes through from `__start_NAME` to `__stop_NAME`: in the process the section is as long as it was.
+/// Refuses a new object in a linker set (`__start_NAME` to `__stop_NAME`). The section can't grow
+/// in the process.
 fn joins_a_set(new: &Side<'_, '_>, entity: &Entity<'_>) -> Option<Refusal> {
     let section = new.build.section_at(entity.address)?;
     let begin = format!("__start_{}", section.name);
@@ -288,12 +291,6 @@ fn joins_a_set(new: &Side<'_, '_>, entity: &Entity<'_>) -> Option<Refusal> {
 fn is_exported(side: &Side<'_, '_>, entity: &Entity<'_>) -> bool {
     let mut symbols = side.build.dynamic_symbols().iter();
     symbols.any(|symbol| symbol.section.is_some() && symbol.address == entity.address)
-}
-
-/// What the author says about an object.
-pub(crate) fn decision(options: &Options, entity: &Entity<'_>) -> Option<DataAction> {
-    let by_symbol = entity.names.iter().find_map(|name| options.data.get(*name));
-    by_symbol.or_else(|| options.data.get(&names::demangle(entity.name))).copied()
 }
 
 fn change(entity: &Entity<'_>, change: &str, action: &str, old_size: u64, new_size: u64) -> DataChange {
@@ -320,7 +317,7 @@ pub(crate) fn refusal(code: RefusalCode, entity: &Entity<'_>, message: &str, hel
     }
 }
 
-/// Threads that run have the old block; no variable can be added to it or change its place.
+/// Refuses new or changed thread-local variables, because running threads keep the old TLS block.
 fn tls(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
     let refusal = |name: &str, what: &str| Refusal {
         code: RefusalCode::TlsChanged,
@@ -346,7 +343,7 @@ fn tls(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
     refusals
 }
 
-/// Where the initial value of a thread-local variable stands, and the value unless it is zero.
+/// The address of a thread-local variable's initial value, and its bytes if they are in the file.
 fn initial<'d>(side: &Side<'_, 'd>, variable: &TlsVariable<'_>) -> (u64, Option<&'d [u8]>) {
     let Some(segment) = side.build.tls_segment() else { return (0, None) };
     let address = segment.address + variable.offset;

@@ -1,46 +1,46 @@
-//! All ways through a function's code, instruction by instruction, until nothing new is learnt.
+//! Data-flow analysis of a function's instructions, iterated to a fixed point.
 //!
-//! Forward data flow over a lattice of finite height (Kildall, "A unified approach to global program
-//! optimization", 1973). Where control may come from who knows where (landing pads of exceptions, the cases of a
-//! jump table) an instruction is entered with all that holds anywhere.
+//! Forward data flow over a lattice of finite height (Kildall, "A unified approach to global
+//! program optimization", 1973). Instructions with unknown predecessors (landing pads, jump table
+//! cases) start with the join of all states.
 
 use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpAccess};
 
 use crate::fields::is_near_branch;
 use crate::side::{EntityId, Side};
 
-/// What is known before an instruction.
-pub(crate) trait State: Clone + PartialEq {
-    /// What holds whichever of two ways was taken.
+/// The abstract state before an instruction.
+pub(crate) trait Lattice: Clone + PartialEq {
+    /// Merges the states of two paths.
     fn join(&self, other: &Self) -> Self;
 }
 
 /// An instruction, and where it goes.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Place<'c> {
+pub(crate) struct ProgramPoint<'c> {
     pub(crate) instruction: &'c Instruction,
     /// The target of its branch, if that is not in this piece of code.
     pub(crate) outside: Option<u64>,
 }
 
-/// The instructions of a function, and what is known before each; `None` before those that nothing leads to.
+/// The instructions of a function and the state before each. Unreachable ones have `None`.
 pub(crate) struct Known<S> {
     pub(crate) code: Vec<Instruction>,
     pub(crate) before: Vec<Option<S>>,
 }
 
 impl<S> Known<S> {
-    /// The instructions that something leads to, each with what is known before it.
-    pub(crate) fn places(&self) -> impl Iterator<Item = (Place<'_>, &S)> {
+    /// The reachable instructions, each with the state before it.
+    pub(crate) fn places(&self) -> impl Iterator<Item = (ProgramPoint<'_>, &S)> {
         let reached = self.code.iter().zip(&self.before);
         reached.filter_map(|(instruction, before)| {
             let outside = target(instruction).filter(|at| index_of(&self.code, *at).is_none());
-            Some((Place { instruction, outside }, before.as_ref()?))
+            Some((ProgramPoint { instruction, outside }, before.as_ref()?))
         })
     }
 }
 
-/// Where the branch leads that an instruction is, if it says so.
+/// The target of a direct branch.
 fn target(instruction: &Instruction) -> Option<u64> {
     is_near_branch(instruction).then(|| instruction.near_branch_target())
 }
@@ -49,55 +49,56 @@ fn index_of(code: &[Instruction], address: u64) -> Option<usize> {
     code.binary_search_by_key(&address, Instruction::ip).ok()
 }
 
-/// Follows the code of `function` from what is known at its `entry`. `step` says what is known behind an instruction; where it
-/// says `None` there is no answer at all, as if the code is not in the file.
-pub(crate) fn follow<S: State>(
+/// Analyses `function` from the state `entry`, with `step` as the transfer function. Returns `None`
+/// if `step` does, or if the code is not in the file.
+pub(crate) fn follow<S: Lattice>(
     side: &Side<'_, '_>,
     function: EntityId,
     entry: &S,
-    mut step: impl FnMut(Place<'_>, &S) -> Option<S>,
+    mut step: impl FnMut(ProgramPoint<'_>, &S) -> Option<S>,
 ) -> Option<Known<S>> {
     let bytes = side.bytes(function)?;
     let decoder = Decoder::with_ip(64, bytes, side.entity(function).address, DecoderOptions::NONE);
     let code: Vec<Instruction> = decoder.into_iter().collect();
-    let mut ways = Ways { before: vec![None; code.len()], open: Vec::new() };
+    let mut worklist = Worklist { before: vec![None; code.len()], open: Vec::new() };
     let mut anywhere = entry.clone();
-    ways.enter(0, entry);
+    worklist.enter(0, entry);
     let jumps_anywhere = code.iter().any(|one| one.flow_control() == FlowControl::IndirectBranch);
     loop {
-        while let Some(index) = ways.open.pop() {
-            let Some(state) = ways.before[index].clone() else { continue };
+        while let Some(index) = worklist.open.pop() {
+            let Some(state) = worklist.before[index].clone() else { continue };
             let instruction = &code[index];
             let target = target(instruction);
             let inside = target.and_then(|at| index_of(&code, at));
-            let after = step(Place { instruction, outside: target.filter(|_| inside.is_none()) }, &state)?;
+            let after =
+                step(ProgramPoint { instruction, outside: target.filter(|_| inside.is_none()) }, &state)?;
             anywhere = anywhere.join(&after);
             if goes_on(instruction) {
-                ways.enter(index + 1, &after);
+                worklist.enter(index + 1, &after);
             }
             if let Some(target) = inside.filter(|_| instruction.flow_control() != FlowControl::Call) {
-                ways.enter(target, &after);
+                worklist.enter(target, &after);
             }
         }
         for (index, instruction) in code.iter().enumerate() {
-            let is_way_in = ways.before[index].is_none() && !is_padding(instruction);
+            let is_way_in = worklist.before[index].is_none() && !is_padding(instruction);
             if is_way_in || jumps_anywhere {
-                ways.enter(index, &anywhere);
+                worklist.enter(index, &anywhere);
             }
         }
-        if ways.open.is_empty() {
-            return Some(Known { code, before: ways.before });
+        if worklist.open.is_empty() {
+            return Some(Known { code, before: worklist.before });
         }
     }
 }
 
-struct Ways<S> {
+struct Worklist<S> {
     before: Vec<Option<S>>,
     open: Vec<usize>,
 }
 
-impl<S: State> Ways<S> {
-    /// Notes that the instruction with this index is reached with this knowledge.
+impl<S: Lattice> Worklist<S> {
+    /// Merges `state` into the state before an instruction, and queues it if that changed.
     fn enter(&mut self, index: usize, state: &S) {
         let Some(known) = self.before.get_mut(index) else { return };
         let merged = known.as_ref().map_or_else(|| state.clone(), |known| known.join(state));
@@ -108,7 +109,7 @@ impl<S: State> Ways<S> {
     }
 }
 
-/// Whether it does nothing but fill what is between two ways: nobody jumps there.
+/// Whether the instruction is padding, and so not a jump target.
 fn is_padding(instruction: &Instruction) -> bool {
     matches!(instruction.mnemonic(), Mnemonic::Nop | Mnemonic::Int3)
 }
@@ -120,13 +121,13 @@ fn goes_on(instruction: &Instruction) -> bool {
     )
 }
 
-/// Whether something is read, if only at times.
+/// Whether the access may read.
 pub(crate) fn reads(access: OpAccess) -> bool {
     use OpAccess::{CondRead, Read, ReadCondWrite, ReadWrite};
     matches!(access, Read | CondRead | ReadWrite | ReadCondWrite)
 }
 
-/// Whether something is written, if only at times.
+/// Whether the access may write.
 pub(crate) fn writes(access: OpAccess) -> bool {
     use OpAccess::{CondWrite, ReadCondWrite, ReadWrite, Write};
     matches!(access, Write | CondWrite | ReadWrite | ReadCondWrite)

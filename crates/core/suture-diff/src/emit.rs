@@ -1,9 +1,9 @@
-//! From changed functions to sections, symbols, relocations and references: what a linker's input looks like.
+//! Turns changed functions back into linker input: sections, symbols, relocations and references.
 //!
-//! New code is taken from the new build as it was linked; each field in it becomes a relocation again.
-//! What exists in the old build is referred to there: functions by their *old* entry, replaced or not, so
-//! that a function's address stays what it was and one switch decides for all; objects where their live
-//! state is. Only what the old build does not have travels.
+//! New code is copied from the linked new build, and each field becomes a relocation again.
+//! References to existing objects go to their live state. References to existing functions go to
+//! their *old* entry, even if replaced. Thus function addresses are stable and one switch controls
+//! all calls. The delta includes only what the old build lacks.
 
 mod adjacent;
 mod interposition;
@@ -19,8 +19,8 @@ mod weak;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
-use crate::base_patches::{Provided, Standing};
-use crate::equivalence::{Same, extent, travelling};
+use crate::base_patches::{BasePatches, Provided};
+use crate::equivalence::{Same, extent, included_len, old_place};
 use crate::fields::{self, Field, Form};
 use crate::frames::Aside;
 use crate::referent::{self, Meaning};
@@ -31,7 +31,7 @@ use suture_delta::model::{
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use adjacent::Member;
-use one_past_end::Sure;
+use one_past_end::Resolved;
 
 /// Sections under construction.
 pub(crate) struct Emitter<'s, 'a, 'b, 'd> {
@@ -42,47 +42,47 @@ pub(crate) struct Emitter<'s, 'a, 'b, 'd> {
     pub(crate) symbols: Vec<Symbol>,
     pub(crate) references: Vec<Reference>,
     pub(crate) refusals: Vec<Refusal>,
-    /// What the process has already.
-    pub(crate) standing: &'s Standing,
+    /// The code and data that base patches provide.
+    pub(crate) base: &'s BasePatches,
     reference_ids: BTreeMap<(String, String), u32>,
     carried: BTreeMap<EntityId, u32>,
     contents: BTreeMap<u64, u32>,
     made: BTreeMap<String, u32>,
     queue: VecDeque<Work>,
-    /// Objects that travel, each with what begins where it ends.
+    /// Pairs of included objects that must stay adjacent.
     side_by_side: BTreeSet<(Member, Member)>,
     /// Copies of constants that the process has already, with their symbols.
     doubled: BTreeMap<EntityId, u32>,
-    /// How often the new build refers to each address; nothing until somebody asks.
+    /// How often the new build refers to each address. Computed on first use.
     uses: Option<HashMap<u64, u32>>,
     /// Copies of old functions: which, and their symbols.
     pub(crate) copies: Vec<(EntityId, u32)>,
-    /// Code in front of functions: which, its symbol, and its place on the stack.
+    /// Entry adapters that restore the stack pointer: function, symbol and unwind description.
     pub(crate) entered: Vec<(EntityId, u32, Aside)>,
-    /// Detours behind the code of each symbol.
-    detours: BTreeMap<u32, Vec<Aside>>,
+    /// The thunks appended to the code of each symbol.
+    thunks: BTreeMap<u32, Vec<Aside>>,
 }
 
-/// What is still to be filled: a symbol has been promised.
+/// A reserved symbol whose section is still to be filled.
 #[derive(Debug, Clone, Copy)]
 enum Work {
     Entity(EntityId, u32),
     Content(u64, u32),
 }
 
-/// Where a value comes from: a target and a distance from it.
-type Place = (Target, i64);
+/// A relocation target and an offset from it.
+type TargetOffset = (Target, i64);
 
 impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
     pub(crate) fn new(
         same: &'s Same<'a, 'b, 'd>,
         replaced: BTreeSet<EntityId>,
-        standing: &'s Standing,
+        base: &'s BasePatches,
     ) -> Self {
         Self {
             same,
             replaced,
-            standing,
+            base,
             sections: Vec::new(),
             symbols: Vec::new(),
             references: Vec::new(),
@@ -97,11 +97,11 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
             uses: None,
             copies: Vec::new(),
             entered: Vec::new(),
-            detours: BTreeMap::new(),
+            thunks: BTreeMap::new(),
         }
     }
 
-    /// Emits all that has been asked for, and what that refers to in turn.
+    /// Emits all queued symbols and, transitively, their referents.
     pub(crate) fn finish_queue(&mut self) {
         while let Some(work) = self.queue.pop_front() {
             match work {
@@ -111,7 +111,7 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
         }
     }
 
-    /// The symbol in the delta of a function or object of the new build, which will travel.
+    /// Includes a function or object of the new build in the delta, and returns its symbol.
     pub(crate) fn carry(&mut self, id: EntityId) -> u32 {
         if let Some(symbol) = self.carried.get(&id) {
             return *symbol;
@@ -128,30 +128,30 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
         let align = self.alignment(entity.address);
         let name = entity.name.to_owned();
         let size = entity.size;
-        let symbol = self.promise(&format!("{prefix}.{name}"), &name, section_kind, symbol_kind, size, align);
+        let symbol = self.reserve(&format!("{prefix}.{name}"), &name, section_kind, symbol_kind, size, align);
         self.carried.insert(id, symbol);
         self.queue.push_back(Work::Entity(id, symbol));
         symbol
     }
 
-    /// The symbol in the delta of a constant without a name.
+    /// The symbol in the delta of an unnamed constant.
     fn carry_content(&mut self, address: u64) -> u32 {
         if let Some(symbol) = self.contents.get(&address) {
             return *symbol;
         }
         let number = self.contents.len();
-        let size = travelling(self.same.new, address, extent(self.same.new, address));
+        let size = included_len(self.same.new, address, extent(self.same.new, address));
         let align = self.alignment(address);
         let name = format!(".Lconstant.{number}");
         let section = format!(".rodata.suture.{number}");
-        let symbol = self.promise(&section, &name, SectionKind::ReadOnly, SymbolKind::Object, size, align);
+        let symbol = self.reserve(&section, &name, SectionKind::ReadOnly, SymbolKind::Object, size, align);
         self.contents.insert(address, symbol);
         self.queue.push_back(Work::Content(address, symbol));
         symbol
     }
 
-    /// A section of its own, to be filled, and its symbol.
-    pub(crate) fn promise(
+    /// Adds an empty section to be filled later, and returns its symbol.
+    pub(crate) fn reserve(
         &mut self,
         section: &str,
         name: &str,
@@ -179,7 +179,7 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
         self.symbols.len() as u32 - 1
     }
 
-    /// Fills the section of a promised symbol.
+    /// Fills the section of a reserved symbol.
     pub(crate) fn fill(&mut self, symbol: u32, data: Vec<u8>, mut relocations: Vec<Relocation>) {
         relocations.sort_by_key(|relocation| relocation.offset);
         let index = self.symbols[symbol as usize].section as usize;
@@ -193,7 +193,7 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
     fn fill_entity(&mut self, id: EntityId, symbol: u32) {
         let entity = self.same.new.entity(id);
         if entity.kind != EntityKind::Object
-            && let Some(why) = fields::unreadable(self.same.new, id)
+            && let Some(why) = self.same.new.unreadable(id)
         {
             return self.refuse_code(RefusalCode::UnreadableCode, entity.name, &why);
         }
@@ -202,11 +202,11 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
             return self.refuse_code(RefusalCode::UnreadableCode, entity.name, why);
         }
         let Some(bytes) = self.same.new.bytes(id) else { return };
-        let fields = fields::of_entity(self.same.new, id);
+        let fields = self.same.new.fields(id);
         self.fill_with_fields(symbol, (entity.name, entity.address), bytes, &fields, Some(id));
     }
 
-    /// Fills a promised symbol with what an object of the new build holds at start.
+    /// Fills a reserved symbol with the initial value of an object of the new build.
     pub(crate) fn fill_object(&mut self, id: EntityId, symbol: u32) {
         self.fill_entity(id, symbol);
     }
@@ -218,8 +218,8 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
         self.fill_with_fields(symbol, ("a constant", address), bytes, &fields, None);
     }
 
-    /// The bytes of what has this name and stands at this address of the new build; `owner` is the function or object whose they
-    /// are, if it has one.
+    /// Fills `symbol` with `bytes` from `address` of the new build, and turns `fields` into
+    /// relocations. `owner` is the entity that the bytes belong to, if any.
     fn fill_with_fields(
         &mut self,
         symbol: u32,
@@ -249,16 +249,16 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
                 }
             };
             let value = match meaning {
-                Ok(Sure::Means(meaning)) => {
+                Ok(Resolved::Means(meaning)) => {
                     self.check_unnamed(field, owner, meaning).and_then(|()| self.value(field, word, meaning))
                 }
-                Ok(Sure::Copied(symbol)) => Ok(Value::Place((Target::Symbol(symbol), 0))),
+                Ok(Resolved::Copied(symbol)) => Ok(Value::TargetOffset((Target::Symbol(symbol), 0))),
                 Err(why) => Err(why),
             };
             let range = field.offset as usize..field.offset as usize + usize::from(field.len);
             let room = &mut data[range];
             match value {
-                Ok(Value::Place((target, distance))) => {
+                Ok(Value::TargetOffset((target, distance))) => {
                     room.fill(0);
                     relocations.push(relocation(field, target, distance));
                 }
@@ -272,15 +272,15 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
         self.fill(symbol, data, relocations);
     }
 
-    /// What the field at the address `word` of the new build gets, which means this by itself.
+    /// The value for the field at address `word` of the new build, which refers to `meaning`.
     fn value(&mut self, field: &Field, word: u64, meaning: Meaning<'d>) -> Result<Value, String> {
         if field.form == Form::ToOffsetTable {
             return self.distance_to_table(field, word, meaning);
         }
-        if let Some(place) = self.asked(field, word) {
+        if let Some(place) = self.interposable(field, word) {
             return self.in_form(field, place);
         }
-        if let Some(value) = self.nobodys(field, word) {
+        if let Some(value) = self.undefined_weak(field, word) {
             return Ok(value);
         }
         if field.form == Form::TlsOffset {
@@ -292,9 +292,9 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
             {
                 Ok(Value::Number(number))
             }
-            // Code that uses a weak symbol that nobody defines finds out before that its address is 0, and never comes here.
+            // Code tests an undefined weak symbol for 0 first, so this access never executes.
             Meaning::Plain(0) if field.accesses && field.form != Form::FromOffsetTable => {
-                Ok(Value::Place((self.nowhere(), 0)))
+                Ok(Value::TargetOffset((self.trap(), 0)))
             }
             meaning => {
                 let place = self.place(meaning, field.form)?;
@@ -303,7 +303,7 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
         }
     }
 
-    fn place(&mut self, meaning: Meaning<'d>, form: Form) -> Result<Place, String> {
+    fn place(&mut self, meaning: Meaning<'d>, form: Form) -> Result<TargetOffset, String> {
         match meaning {
             Meaning::Entity(id, distance) => Ok(self.entity_place(id, distance)),
             Meaning::Import(import, distance) => Ok((self.import(import, form), distance)),
@@ -339,17 +339,18 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
         found.is_some_and(|reference| matches!(reference.resolution, Resolution::Image { .. }))
     }
 
-    pub(crate) fn entity_place(&mut self, id: EntityId, distance: i64) -> Place {
+    pub(crate) fn entity_place(&mut self, id: EntityId, distance: i64) -> TargetOffset {
         let entity = self.same.new.entity(id);
         let is_code = entity.kind != EntityKind::Object;
         if is_code && self.replaced.contains(&id) {
-            // The entry of a replaced function is its old one; a place inside it is in the new code.
+            // The entry of a replaced function is its old one; a place inside it is in the new
+            // code.
             return match self.same.pairs.old_of(id).filter(|_| distance == 0 && entity.parent.is_none()) {
                 Some(old) => (self.old_entity(old), 0),
                 None => (self.new_entity(id), distance),
             };
         }
-        if referent::is_content(self.same.new, id) {
+        if self.same.new.is_content(id) {
             return (Target::Symbol(self.carry_content(entity.address)), distance);
         }
         let target = match self.same.pairs.old_of(id) {
@@ -363,30 +364,30 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
         (target, distance)
     }
 
-    /// What the old build does not have: it travels, unless an earlier patch has brought it.
+    /// The target for a new entity. It is included in the delta unless a base patch provides it.
     fn new_entity(&mut self, id: EntityId) -> Target {
-        match self.standing.provided(id) {
+        match self.base.provided(id) {
             Some(provided) => self.provided(self.same.new.entity(id).name, provided),
             None => Target::Symbol(self.carry(id)),
         }
     }
 
-    /// A place in the patch image of an earlier patch.
+    /// A symbol in the patch image of a base patch.
     pub(crate) fn provided(&mut self, name: &str, provided: &Provided) -> Target {
         let Provided { id, symbol } = provided.clone();
         self.reference(name, Resolution::Patch { id, symbol })
     }
 
-    /// Which functions and objects of the new build travel, with their symbols.
+    /// The included functions and objects of the new build, with their symbols.
     pub(crate) fn carried(&self) -> BTreeMap<EntityId, u32> {
         self.carried.clone()
     }
 
-    fn after(&mut self, id: EntityId, distance: i64) -> Result<Place, String> {
+    fn after(&mut self, id: EntityId, distance: i64) -> Result<TargetOffset, String> {
         let (name, size) = (self.same.new.entity(id).name, self.same.new.entity(id).size);
         let is_code = self.same.new.entity(id).kind != EntityKind::Object;
         if let Some(symbol) = self.carried.get(&id).filter(|_| is_code && distance == 0) {
-            // Compilers that do not optimise leave branches to behind a function that nothing ever takes.
+            // Unoptimised code may have dead branches to the end of a function.
             return Ok((Target::Symbol(*symbol), size as i64));
         }
         let old = self.same.pairs.old_of(id).ok_or_else(|| format!("memory without a name behind {name}"))?;
@@ -402,10 +403,10 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
         Ok((self.image(&format!("{name}+end"), place), 0))
     }
 
-    /// A place without a name in a section that has nothing else before it.
-    fn inside(&mut self, section: &str, distance: u64) -> Result<Place, String> {
+    /// Resolves an unnamed address that precedes all entities of its section.
+    fn inside(&mut self, section: &str, distance: u64) -> Result<TargetOffset, String> {
         let meaning = Meaning::Inside(section, distance);
-        let place = referent::old_place(self.same, meaning);
+        let place = old_place(self.same, meaning);
         let place = place.filter(|place| referent::by_address(self.same.old, *place) == meaning).ok_or_else(
             || {
                 format!(
@@ -421,7 +422,7 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
         self.image(entity.name, entity.address)
     }
 
-    /// A place of the old build.
+    /// A reference to an address in the old build.
     pub(crate) fn image(&mut self, name: &str, address: u64) -> Target {
         self.reference(name, Resolution::Image { address })
     }
@@ -444,7 +445,7 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
         Ok(self.image(name, address))
     }
 
-    /// The alignment that an address of the new build shows: its section's, as far as the address has it.
+    /// The alignment of an address of the new build, at most that of its section.
     fn alignment(&self, address: u64) -> u64 {
         let section = self.same.new.build.section_at(address).map_or(1, |section| section.align.max(1));
         let own = 1 << address.trailing_zeros().min(12);
@@ -452,9 +453,9 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
     }
 }
 
-/// What a field gets.
+/// The value to store in a field.
 enum Value {
-    Place(Place),
+    TargetOffset(TargetOffset),
     Number(u64),
 }
 
@@ -474,7 +475,7 @@ fn relocation(field: &Field, target: Target, distance: i64) -> Relocation {
             (kind, distance + i64::from(field.offset))
         }
         Form::FromOffsetTable => (RelocationKind::OffsetTable64, distance),
-        // No relocation comes of a field that is refused.
+        // Unsupported fields are refused before they get here.
         Form::ToOffsetTable | Form::Unsupported(_) => (RelocationKind::Pc64, distance),
     };
     Relocation { offset: u64::from(field.offset), kind, target, addend }

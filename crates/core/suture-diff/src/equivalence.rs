@@ -1,6 +1,6 @@
 //! Whether two functions, two constants, two references are the same.
 //!
-//! "Same" is claimed only where it is shown; everything that can't be shown is a difference.
+//! Anything that can't be proven equal counts as different.
 
 mod content;
 mod extent;
@@ -15,15 +15,15 @@ use suture_elf::debug::DebugInfo;
 use suture_elf::frames::Pointer;
 use suture_elf::{Import, Slot};
 
-use crate::compare::Debug;
+use crate::debug_pair::Debug;
 use crate::fields::{self, Field, Form};
-use crate::matching::Pairs;
 use crate::names;
 use crate::one_past_end::{self, Reading, Types};
+use crate::pairs::Pairs;
 use crate::referent::{self, Meaning};
 use crate::side::{EntityId, EntityKind, Side};
 
-pub(crate) use extent::{extent, travelling};
+pub(crate) use extent::{extent, included_len};
 pub(crate) use start::is_start_code;
 
 /// Two builds, side by side.
@@ -38,9 +38,9 @@ pub(crate) struct Same<'a, 'b, 'd> {
     copies: RefCell<HashMap<(EntityId, EntityId), bool>>,
 }
 
-/// Why a function counts as changed whose code is the same.
+/// The reason reported for a function that differs only in a referenced constant.
 pub(crate) const CONTENT: &str = "a constant it refers to";
-/// Longest constant without a name that is compared as a whole, bytes.
+/// Longest constant without a name that is compared as a whole, in bytes.
 const CONTENT_LEN_MAX: u64 = 1 << 20;
 
 impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
@@ -62,7 +62,7 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
         if a.len() != b.len() {
             return Some("code");
         }
-        let (x, y) = (fields::of_code(self.old, old), fields::of_code(self.new, new));
+        let (x, y) = (self.old.code_fields(old), self.new.code_fields(new));
         if !same_places(&x, &y) || !self.same_instructions(old, new, a, b, &x) {
             return Some("code");
         }
@@ -98,17 +98,18 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
             (Pointer::Direct(a), Pointer::Direct(b)) => {
                 self.same_meaning(referent::by_address(self.old, a), referent::by_address(self.new, b), 0)
             }
-            // The word may be a named object or a slot of the global offset table: what it will hold counts.
+            // The word may be a named object or a slot of the global offset table: what it will
+            // hold counts.
             (Pointer::Slot(a), Pointer::Slot(b)) => self.same_slot(a, b, 0),
             _ => false,
         }
     }
 
-    /// Whether the bytes outside the fields are the same, but for line numbers: an immediate that is the number
-    /// of one of the function's own lines in the old build, and the number of that line in the new one.
+    /// Whether the bytes outside the fields are equal, ignoring shifted line numbers. An immediate
+    /// may differ if it names the same source line of the function in each build.
     ///
-    /// The line of the very instruction is not asked for: a compiler moves the instruction that loads
-    /// `__LINE__` to where it likes, and then gives it the line of its neighbours.
+    /// The instruction's own line is not used. Compilers move the load of `__LINE__` freely and
+    /// attribute it to a neighbouring line.
     fn same_instructions(&self, old: EntityId, new: EntityId, a: &[u8], b: &[u8], fields: &[Field]) -> bool {
         let mut differing = differences(a, b, fields).peekable();
         if differing.peek().is_none() {
@@ -132,7 +133,7 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
             let from = start + constants.immediate_offset();
             let immediate = from..from + constants.immediate_size();
             let here: Vec<usize> = std::iter::from_fn(|| differing.next_if(|at| *at < end)).collect();
-            // What is compared with, or added, is no line that somebody is told.
+            // An operand of a comparison or addition is never treated as a line number.
             let explained = constants.has_immediate()
                 && matches!(instruction.mnemonic(), Mnemonic::Mov | Mnemonic::Push)
                 && here.iter().all(|at| immediate.contains(at))
@@ -166,10 +167,10 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
     /// Whether two fields at the same place mean the same.
     pub(crate) fn same_field(&self, old: &Field, new: &Field) -> bool {
         self.same_meaning(referent::meaning(self.old, old), referent::meaning(self.new, new), 0)
-            && self.is_asked_alike(old.address, new.address)
+            && self.same_interposition(old.address, new.address)
     }
 
-    /// Whether two fields of code mean the same by what the code does with them.
+    /// Whether two code fields have the same referent after one-past-the-end analysis.
     fn same_reading(
         &self,
         (old, x, a): (EntityId, &[Field], &Field),
@@ -187,7 +188,8 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
         match (old, new) {
             (Meaning::Entity(a, x), Meaning::Entity(b, y)) => self.same_entity((a, x), (b, y), depth),
             (Meaning::Import(a, x), Meaning::Import(b, y)) => a.name == b.name && x == y,
-            // A program that uses an object directly has a copy of it; one that only points to it has none.
+            // A program that uses an object directly has a copy of it; one that only points to it
+            // has none.
             (Meaning::Entity(a, x), Meaning::Import(b, y)) => copy_of(self.old, a) == Some(b.name) && x == y,
             (Meaning::Import(a, x), Meaning::Entity(b, y)) => copy_of(self.new, b) == Some(a.name) && x == y,
             (Meaning::Slot(a), Meaning::Slot(b)) => self.same_slot(a, b, depth),
@@ -204,10 +206,10 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
                 depth + 1,
             ),
             (Meaning::Anonymous(a, x), Meaning::Anonymous(b, y)) => self.same_constant((a, x), (b, y), depth),
-            (Meaning::Anonymous(a, x), Meaning::Entity(b, y)) if referent::is_content(self.new, b) => {
+            (Meaning::Anonymous(a, x), Meaning::Entity(b, y)) if self.new.is_content(b) => {
                 self.same_constant((a, x), (self.new.entity(b).address, y), depth)
             }
-            (Meaning::Entity(a, x), Meaning::Anonymous(b, y)) if referent::is_content(self.old, a) => {
+            (Meaning::Entity(a, x), Meaning::Anonymous(b, y)) if self.old.is_content(a) => {
                 self.same_constant((self.old.entity(a).address, x), (b, y), depth)
             }
             _ => false,
@@ -215,15 +217,15 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
     }
 
     fn same_entity(&self, (a, x): (EntityId, i64), (b, y): (EntityId, i64), depth: u32) -> bool {
-        if referent::is_content(self.old, a) && referent::is_content(self.new, b) {
+        if self.old.is_content(a) && self.new.is_content(b) {
             let (a, b) = (self.old.entity(a).address, self.new.entity(b).address);
             return self.same_constant((a, x), (b, y), depth);
         }
         x == y && (self.pairs.old_of(b) == Some(a) || self.does_the_same(a, b))
     }
 
-    /// Whether two constants without names are the same, given by where they begin and a distance from there. From that
-    /// place the code may count on or back.
+    /// Whether two unnamed constants, each given as start and offset, are equal. Code may index in
+    /// both directions from the offset.
     fn same_constant(&self, (a, x): (u64, i64), (b, y): (u64, i64), depth: u32) -> bool {
         if x == y {
             return self.same_content(a, b, depth);
@@ -237,10 +239,11 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
             && self.same_content(a.wrapping_add_signed(x), b.wrapping_add_signed(y), depth)
     }
 
-    /// Whether two Rust functions do the same, and the old one goes on doing it: codegen units have copies of their own of an instance, and a
-    /// caller may have got another; the compiler folds functions that do the same, and one name or another is left.
+    /// Whether two Rust functions are equivalent and the old one is unchanged. A caller may switch
+    /// between copies of an instance in different codegen units. The compiler also folds identical
+    /// functions and keeps an arbitrary name.
     ///
-    /// A copy that calls itself in a circle with others counts as different.
+    /// Mutually recursive copies count as different.
     fn does_the_same(&self, a: EntityId, b: EntityId) -> bool {
         let (x, y) = (self.old.entity(a), self.new.entity(b));
         let is_copy = x.kind == EntityKind::Function
@@ -260,19 +263,19 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
         same
     }
 
-    /// Whether two slots are filled with the same.
+    /// Whether two slots resolve to the same referent.
     pub(crate) fn same_slot(&self, old: u64, new: u64, depth: u32) -> bool {
         let (a, b) = (self.old.build, self.new.build);
         match (a.slot(old), b.slot(new)) {
             (Some(Slot::Import(a, x)), Some(Slot::Import(b, y))) => a.name == b.name && x == y,
             (Some(Slot::TlsOffset(a)), Some(Slot::TlsOffset(b)))
             | (Some(Slot::TlsDescriptor(a)), Some(Slot::TlsDescriptor(b))) => {
-                self.asked_by_old(old) == self.asked_variable(new) && self.same_variable(a, b, depth)
+                self.interposable_in_old(old) == self.interposable_tls(new) && self.same_variable(a, b, depth)
             }
-            // Offset 0 may mean the whole block, from which code counts on by itself.
+            // Offset 0 may mean the whole block, to which the code adds its own offsets.
             (Some(Slot::TlsPair(a)), Some(Slot::TlsPair(b))) => {
                 (a == Ok(0)) == (b == Ok(0))
-                    && self.asked_by_old(old) == self.asked_variable(new)
+                    && self.interposable_in_old(old) == self.interposable_tls(new)
                     && self.same_variable(a, b, depth)
             }
             _ => {
@@ -282,7 +285,7 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
                     _ => referent::held(side, slot),
                 };
                 let (x, y) = (held(self.old, old), held(self.new, new));
-                self.asked_by_old(old) == self.asked(new)
+                self.interposable_in_old(old) == self.interposable(new)
                     && x.zip(y).is_some_and(|(x, y)| self.same_meaning(x, y, depth + 1))
             }
         }
@@ -301,7 +304,7 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
         }
     }
 
-    /// Why two objects differ in what they hold at start, or `None` if they do not.
+    /// Whether the initial values of two objects differ.
     pub(crate) fn data_differs(&self, old: EntityId, new: EntityId) -> bool {
         let (x, y) = (self.old.entity(old), self.new.entity(new));
         if x.size != y.size {
@@ -315,8 +318,8 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
             || self.leads_into_changed(new)
     }
 
-    /// Whether an object of the new build holds addresses of places in the middle of functions that change: they may be as far from the
-    /// entry as they were, and are still in other code.
+    /// Whether an object of the new build points into the middle of a changed function. Even at the
+    /// same offset, that is different code.
     fn leads_into_changed(&self, new: EntityId) -> bool {
         let entity = self.new.entity(new);
         let fields = fields::of_data(self.new.build, entity.address, entity.size, false);
@@ -340,8 +343,8 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
             || self.old.with_fragments(old).any(|piece| self.pairs.new_of(piece).is_none())
     }
 
-    /// Whether what stands at two places (address and whether it is writable) differs in its first `size`
-    /// bytes; no bytes are zeros.
+    /// Whether the first `size` bytes at two locations differ. Each is given as address,
+    /// writability and bytes, where `None` means zeros.
     pub(crate) fn contents_differ(
         &self,
         ((old, old_writable), a): ((u64, bool), Option<&[u8]>),
@@ -384,7 +387,7 @@ fn is_moved_line(lines: &[(u64, u64)], a: u64, b: u64) -> bool {
     nearest != 0 && a - nearest <= STATEMENT_LINES_MAX && of_nearest.copied().any(|pair| moved_alike(&pair))
 }
 
-/// Whether two lists of fields stand at the same places in the same form.
+/// Whether two lists of fields have the same offsets, lengths and forms.
 pub(crate) fn same_places(old: &[Field], new: &[Field]) -> bool {
     old.len() == new.len()
         && old.iter().zip(new).all(|(a, b)| a.offset == b.offset && a.len == b.len && a.form == b.form)
@@ -403,4 +406,21 @@ fn differences<'s>(a: &'s [u8], b: &'s [u8], fields: &'s [Field]) -> impl Iterat
             x != y && fields.get(next).is_none_or(|field| *at < field.offset as usize)
         })
         .map(|(at, _)| at)
+}
+
+/// A function whose behaviour differs: old, new, and why.
+pub(crate) type Changed = (EntityId, EntityId, &'static str);
+
+/// The old build's address for an unnamed location of the new build, if it has one.
+pub(crate) fn old_place(same: &Same<'_, '_, '_>, meaning: Meaning<'_>) -> Option<u64> {
+    match meaning {
+        Meaning::After(id, distance) => {
+            let old = same.old.entity(same.pairs.old_of(id)?);
+            Some((old.address + old.size).wrapping_add_signed(distance))
+        }
+        Meaning::Inside(section, distance) => {
+            Some(same.old.build.section(section)?.address.wrapping_add(distance))
+        }
+        _ => None,
+    }
 }

@@ -1,18 +1,17 @@
-//! Fields: the bytes of a function or an object that hold an address or an offset the linker computed.
+//! Fields: the bytes of a function or an object that hold an address or an offset the linker
+//! computed.
 //!
-//! In code the decoded instruction says *where* a field is and what address it means; the relocation at
-//! that place, if it names a symbol, says *what* was meant. The linker rewrites instructions (relaxed GOT
-//! and TLS accesses) and leaves the old relocation type, so the type alone is never trusted.
+//! In code, the decoded instruction gives a field's position and target address. The relocation
+//! there, if it names a symbol, gives the intended referent. Linkers relax GOT and TLS accesses but
+//! keep the old relocation type, so the type alone is never trusted.
 //!
-//! Which types there are, and what each stores, says one table: [`suture_elf::relocations::types`]. A type
-//! that is not carried over becomes a field that nothing can be made of, and its function is refused.
+//! [`suture_elf::relocations::types`] lists the relocation types and their values. Any type that
+//! can't be emitted yields [`Form::Unsupported`], and its function is refused.
 
 use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpKind, Register};
 use suture_elf::relocations::kind;
 use suture_elf::relocations::types::{self, Stored};
 use suture_elf::{Build, Relocation, Slot, SymbolKind};
-
-use crate::side::{EntityId, EntityKind, Side};
 
 /// A field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,25 +20,26 @@ pub(crate) struct Field {
     pub(crate) offset: u32,
     /// Length in bytes.
     pub(crate) len: u8,
-    /// What is stored.
+    /// The encoding of the value.
     pub(crate) form: Form,
-    /// The address that is meant; for [`Form::TlsOffset`] the offset from the thread pointer. What another
-    /// module provides has no address here: its symbol says what it is, and this is the distance from it.
+    /// The target address. For [`Form::TlsOffset`], the offset from the thread pointer. For an
+    /// import, the offset from its symbol.
     pub(crate) address: u64,
-    /// Symbol of the relocation there, unless it says nothing.
+    /// The relocation's symbol, if it has a meaningful name.
     pub(crate) symbol: Option<u32>,
     /// Section to which the relocation there is relative, if it is.
     pub(crate) section: Option<u32>,
-    /// Where the constant without a name begins that the relocation there is relative to, if it is: the address may be
-    /// that of its end, from which the code counts back.
+    /// The start of the unnamed constant that the relocation is relative to, if any. `address` may
+    /// be its end, from which the code indexes backwards.
     pub(crate) label: Option<u64>,
-    /// Whether the instruction reads or writes just there, and does not only take the address.
+    /// Whether the instruction accesses the address, rather than only taking it.
     pub(crate) accesses: bool,
-    /// Offset of the end of the instruction, to which [`Form::Relative`] is relative; 0 where it is relative to the field.
+    /// Offset of the end of the instruction, to which [`Form::Relative`] is relative; 0 where it is
+    /// relative to the field.
     pub(crate) end: u32,
 }
 
-/// What a field stores.
+/// The encoding of a field's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
     /// Distance from the end of the instruction.
@@ -54,51 +54,29 @@ pub(crate) enum Form {
     Absolute32Signed,
     /// The distance of a thread-local variable from the thread pointer, in 4 bytes.
     TlsOffset,
-    /// Distance from the beginning of the table in which it stands.
+    /// Distance from the start of the containing table.
     TableRelative,
     /// Distance from the global offset table.
     FromOffsetTable,
     /// Distance to the global offset table from the address that is meant.
     ToOffsetTable,
-    /// What the comparison can't carry over: a relocation of this type. The field has no length, so that its bytes are
-    /// compared as they are.
+    /// A relocation of this unsupported type. The field has length 0, so its bytes are compared
+    /// literally.
     Unsupported(u32),
 }
 
-/// The fields of a function's code, ascending. Branches inside it are none.
-pub(crate) fn of_code(side: &Side<'_, '_>, id: EntityId) -> Vec<Field> {
-    let entity = side.entity(id);
-    let Some(bytes) = side.bytes(id) else { return Vec::new() };
-    let own = entity.address..entity.address + entity.size;
-    let relocations = side.build.relocations_in(own.start, own.end);
-    let mut scan =
-        Scan { build: side.build, own, relocations, next: 0, tls_symbol: None, fields: Vec::new() };
-    let mut decoder = Decoder::with_ip(64, bytes, entity.address, DecoderOptions::NONE);
+/// The fields of the code `bytes` at `address`, ascending. Internal branches are not fields.
+pub(crate) fn of_instructions(build: &Build<'_>, address: u64, bytes: &[u8]) -> Vec<Field> {
+    let own = address..address + bytes.len() as u64;
+    let relocations = build.relocations_in(own.start, own.end);
+    let mut scan = Scan { build, own, relocations, next: 0, tls_symbol: None, fields: Vec::new() };
+    let mut decoder = Decoder::with_ip(64, bytes, address, DecoderOptions::NONE);
     let mut instruction = Instruction::default();
     while decoder.can_decode() {
         decoder.decode_out(&mut instruction);
         scan.instruction(&decoder, &instruction);
     }
     scan.fields
-}
-
-/// The fields of a function or an object, ascending.
-pub(crate) fn of_entity(side: &Side<'_, '_>, id: EntityId) -> Vec<Field> {
-    let entity = side.entity(id);
-    match entity.kind {
-        EntityKind::Object => of_data(side.build, entity.address, entity.size, false),
-        EntityKind::Function | EntityKind::Resolver => of_code(side, id),
-    }
-}
-
-/// Why what a function refers to, and where it goes, can't be told, if so: an instruction that can't be decoded hides
-/// where those behind it begin.
-pub(crate) fn unreadable(side: &Side<'_, '_>, id: EntityId) -> Option<String> {
-    let address = side.entity(id).address;
-    let Some(bytes) = side.bytes(id) else { return Some("its code is not in the file".to_owned()) };
-    let decoder = Decoder::with_ip(64, bytes, address, DecoderOptions::NONE);
-    let found = decoder.into_iter().find(Instruction::is_invalid)?;
-    Some(format!("its code can't be decoded at offset {:#x}", found.ip() - address))
 }
 
 struct Scan<'a, 'd> {
@@ -161,15 +139,16 @@ impl Scan<'_, '_> {
         from..self.next
     }
 
-    /// What the relocation of an operand says. Linkers that turn a jump through a slot into a plain one leave it at the
-    /// operand's old place, one byte further.
+    /// The referent named by an operand's relocation. When a linker relaxes a jump through a slot,
+    /// the relocation stays at the old operand, one byte further.
     fn named_at(&self, mine: &std::ops::Range<usize>, operand: &std::ops::Range<u32>) -> Named {
         let offset = |r: &&Relocation| operand.contains(&((r.address - self.own.start) as u32));
         let relocation = self.relocations[mine.clone()].iter().find(offset);
         relocation.map_or_else(Named::default, |r| Named::by(self.build, r.symbol))
     }
 
-    /// A relaxed general-dynamic access keeps its symbol in the relocation of the first instruction.
+    /// A relaxed general-dynamic access keeps its symbol in the relocation of the first
+    /// instruction.
     fn remember_tls(&mut self, mine: &std::ops::Range<usize>) {
         for relocation in &self.relocations[mine.clone()] {
             if matches!(relocation.kind, kind::TLSGD | kind::TLSLD) {
@@ -178,7 +157,7 @@ impl Scan<'_, '_> {
         }
     }
 
-    /// What a relocation says of an instruction, other than of the operand that is `taken` already.
+    /// Records the field for a relocation outside the operand that is already `taken`.
     fn other(
         &mut self,
         relocation: Relocation,
@@ -197,78 +176,80 @@ impl Scan<'_, '_> {
         };
         let place = if taken.contains(&offset) {
             let is_known = types::find(relocation.kind).is_some_and(|known| known.stored != Stored::Loader);
-            if is_known { Place::Nothing } else { Place::Unsupported }
+            if is_known { Relocated::Nothing } else { Relocated::Unsupported }
         } else {
             self.place(relocation, operand)
         };
         let (form, len, address) = match place {
-            Place::Nothing => return,
-            Place::Unsupported => (Form::Unsupported(relocation.kind), 0, 0),
-            Place::Holds(form, len, address) => (form, len, address),
+            Relocated::Nothing => return,
+            Relocated::Unsupported => (Form::Unsupported(relocation.kind), 0, 0),
+            Relocated::Holds(form, len, address) => (form, len, address),
         };
         let Named { mut symbol, section, label } = Named::by(self.build, relocation.symbol);
         if form == Form::TlsOffset && is_relaxed_call(relocation.kind) {
             symbol = self.tls_symbol.take();
         }
-        // A register may lead back into what ends there.
+        // With a register added, the access may be to the object that ends at this address.
         let is_alone = [instruction.memory_base(), instruction.memory_index()] == [Register::None; 2];
         let accesses = operand.displacement && is_alone && instruction.mnemonic() != Mnemonic::Lea;
-        // The distance of 64 bits counts from its own place.
+        // A 64-bit distance is relative to the field itself.
         let end = if form == Form::Relative { 0 } else { end };
         self.fields.push(Field { offset, len, form, address, symbol, section, label, accesses, end });
     }
 
-    /// What stands at the place of a relocation.
-    fn place(&mut self, relocation: Relocation, operand: Operand) -> Place {
-        let Some(known) = types::find(relocation.kind) else { return Place::Unsupported };
+    /// The decoded value at a relocation's address.
+    fn place(&mut self, relocation: Relocation, operand: Operand) -> Relocated {
+        let Some(known) = types::find(relocation.kind) else { return Relocated::Unsupported };
         let is_operand = operand.immediate || operand.displacement;
         let may_be_relaxed = self.tls_symbol.is_some() && operand.goes_on;
         let form = match known.stored {
-            Stored::Nothing | Stored::Size => return Place::Nothing,
+            Stored::Nothing | Stored::Size => return Relocated::Nothing,
             Stored::Address | Stored::Short if is_number(self.build, relocation.symbol) => {
-                return Place::Nothing;
+                return Relocated::Nothing;
             }
             Stored::Address => absolute(known.number),
             // A relaxed GOT load: the address itself, where the distance to its slot was.
             Stored::SlotDistance if operand.immediate && known.len == 4 => Form::Absolute32Signed,
-            // Relaxed general-dynamic: where the call of `__tls_get_addr` was, the offset stands now.
+            // Relaxed general-dynamic: the offset replaces the call of `__tls_get_addr`.
             Stored::Distance | Stored::SlotDistance if known.len == 4 && may_be_relaxed => {
                 // Relaxed local-dynamic: the thread pointer itself, and the offsets come later.
                 if word(self.build, relocation.address, 4) == Some(0) {
                     self.tls_symbol = None;
-                    return Place::Nothing;
+                    return Relocated::Nothing;
                 }
                 Form::TlsOffset
             }
             Stored::ThreadSlot if matches!(known.number, kind::TLSGD | kind::TLSLD) => {
                 self.tls_symbol = Some(relocation.symbol);
-                return Place::Nothing;
+                return Relocated::Nothing;
             }
             Stored::ThreadOffset | Stored::ThreadSlot => Form::TlsOffset,
-            Stored::FromTable if may_be_relaxed && !operand.immediate => return Place::Unsupported,
+            Stored::FromTable if may_be_relaxed && !operand.immediate => return Relocated::Unsupported,
             Stored::Distance
             | Stored::SlotDistance
             | Stored::FromTable
             | Stored::SlotFromTable
             | Stored::TableDistance => {
                 let is_certain = is_operand || is_plain_distance(self.build, relocation);
-                return if is_certain { by_formula(self.build, relocation) } else { Place::Unsupported };
+                return if is_certain { by_formula(self.build, relocation) } else { Relocated::Unsupported };
             }
-            Stored::Short | Stored::ShortDistance | Stored::Loader => return Place::Unsupported,
+            Stored::Short | Stored::ShortDistance | Stored::Loader => return Relocated::Unsupported,
         };
         if form == Form::TlsOffset && !is_operand {
             self.tls_symbol = Some(relocation.symbol);
-            return Place::Nothing;
+            return Relocated::Nothing;
         }
-        let Some(value) = word(self.build, relocation.address, known.len) else { return Place::Unsupported };
+        let Some(value) = word(self.build, relocation.address, known.len) else {
+            return Relocated::Unsupported;
+        };
         match form {
-            Form::Absolute32 => Place::Holds(form, 4, u64::from(value as u32)),
-            _ => Place::Holds(form, known.len, value as u64),
+            Form::Absolute32 => Relocated::Holds(form, 4, u64::from(value as u32)),
+            _ => Relocated::Holds(form, known.len, value as u64),
         }
     }
 }
 
-/// Which part of an instruction a relocation is of.
+/// The part of an instruction that a relocation applies to.
 #[derive(Debug, Clone, Copy)]
 struct Operand {
     immediate: bool,
@@ -277,14 +258,14 @@ struct Operand {
     goes_on: bool,
 }
 
-/// What stands at the place of a relocation.
+/// The decoded value at a relocation's address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum Relocated {
     /// No address, and no offset that changes with a variable's place.
     Nothing,
-    /// Something that can't be carried over.
+    /// An unsupported relocation.
     Unsupported,
-    /// A field of this form and length that means this.
+    /// A field: form, length and target address.
     Holds(Form, u8, u64),
 }
 
@@ -302,7 +283,7 @@ fn absolute(kind: u32) -> Form {
     }
 }
 
-/// Whether a symbol is a number that has a name, and neither a place nor something that the build lacks.
+/// Whether a symbol is an absolute number, rather than an address or an undefined symbol.
 fn is_number(build: &Build<'_>, symbol: u32) -> bool {
     let found = build.symbols().get(symbol as usize).filter(|found| found.absolute);
     // Linkers give labels such as `_end` as numbers too.
@@ -320,7 +301,7 @@ fn word(build: &Build<'_>, address: u64, len: u8) -> Option<i64> {
     Some((value << unused) as i64 >> unused)
 }
 
-/// Whether the distance of a symbol of the build stands at the place of a relocation, as if no linker had changed anything.
+/// Whether the relocated bytes hold the unrelaxed distance to a symbol of the build.
 fn is_plain_distance(build: &Build<'_>, relocation: Relocation) -> bool {
     let found = types::find(relocation.kind).filter(|known| known.stored == Stored::Distance);
     let value = found.and_then(|known| word(build, relocation.address, known.len));
@@ -329,8 +310,8 @@ fn is_plain_distance(build: &Build<'_>, relocation: Relocation) -> bool {
     meant.is_some() && meant == value.map(|value| relocation.address.wrapping_add_signed(value))
 }
 
-/// What a relocation means that is relative to its own place, or to the global offset table, by the formula of its type.
-fn by_formula(build: &Build<'_>, relocation: Relocation) -> Place {
+/// Decodes a PC-relative or GOT-relative relocation by the formula of its type.
+fn by_formula(build: &Build<'_>, relocation: Relocation) -> Relocated {
     let Relocation { address: place, addend, .. } = relocation;
     let found = types::find(relocation.kind).and_then(|known| {
         let value = word(build, place, known.len)?;
@@ -349,25 +330,25 @@ fn by_formula(build: &Build<'_>, relocation: Relocation) -> Place {
             }
             _ => return None,
         };
-        Some(Place::Holds(form, known.len, address))
+        Some(Relocated::Holds(form, known.len, address))
     });
-    found.unwrap_or(Place::Unsupported)
+    found.unwrap_or(Relocated::Unsupported)
 }
 
-/// The fields of `size` bytes of data at `address`, ascending. With `table`, entries relative to the
-/// beginning of the data are looked for: a jump table, or a table of strings.
+/// The fields of `size` bytes of data at `address`, ascending. With `table`, entries relative to
+/// the beginning of the data are looked for: a jump table, or a table of strings.
 pub(crate) fn of_data(build: &Build<'_>, address: u64, size: u64, table: bool) -> Vec<Field> {
     let mut fields = Vec::new();
     for relocation in build.relocations_in(address, address.saturating_add(size)) {
         let offset = (relocation.address - address) as u32;
         let Named { symbol, section, label } = Named::by(build, relocation.symbol);
         let (form, len, meant) = match in_data(build, *relocation) {
-            Place::Nothing => continue,
-            Place::Unsupported => (Form::Unsupported(relocation.kind), 0, 0),
-            Place::Holds(Form::Relative, len, meant) if table => {
+            Relocated::Nothing => continue,
+            Relocated::Unsupported => (Form::Unsupported(relocation.kind), 0, 0),
+            Relocated::Holds(Form::Relative, len, meant) if table => {
                 (Form::TableRelative, len, meant.wrapping_sub(u64::from(offset)))
             }
-            Place::Holds(form, len, meant) => (form, len, meant),
+            Relocated::Holds(form, len, meant) => (form, len, meant),
         };
         let (address, accesses, end) = (meant, false, 0);
         fields.push(Field { offset, len, form, address, symbol, section, label, accesses, end });
@@ -375,39 +356,39 @@ pub(crate) fn of_data(build: &Build<'_>, address: u64, size: u64, table: bool) -
     fields
 }
 
-/// What stands at the place of a relocation of data.
-fn in_data(build: &Build<'_>, relocation: Relocation) -> Place {
-    let Some(known) = types::find(relocation.kind) else { return Place::Unsupported };
+/// Decodes the value at a data relocation.
+fn in_data(build: &Build<'_>, relocation: Relocation) -> Relocated {
+    let Some(known) = types::find(relocation.kind) else { return Relocated::Unsupported };
     match known.stored {
-        Stored::Nothing | Stored::Size => Place::Nothing,
-        Stored::Address | Stored::Short if is_number(build, relocation.symbol) => Place::Nothing,
+        Stored::Nothing | Stored::Size => Relocated::Nothing,
+        Stored::Address | Stored::Short if is_number(build, relocation.symbol) => Relocated::Nothing,
         Stored::Address if known.len == 8 => {
             let target = match build.slot(relocation.address) {
                 Some(Slot::Import(_, distance)) => distance as u64,
                 _ => pointer(build, relocation.address).unwrap_or(0),
             };
-            Place::Holds(Form::Absolute, 8, target)
+            Relocated::Holds(Form::Absolute, 8, target)
         }
         Stored::Address => {
-            let Some(value) = word(build, relocation.address, 4) else { return Place::Nothing };
+            let Some(value) = word(build, relocation.address, 4) else { return Relocated::Nothing };
             let form = absolute(known.number);
             let value = if form == Form::Absolute32 { u64::from(value as u32) } else { value as u64 };
-            Place::Holds(form, 4, value)
+            Relocated::Holds(form, 4, value)
         }
         Stored::TableDistance
         | Stored::ThreadOffset
         | Stored::ThreadSlot
         | Stored::Short
         | Stored::ShortDistance
-        | Stored::Loader => Place::Unsupported,
+        | Stored::Loader => Relocated::Unsupported,
         Stored::Distance | Stored::SlotDistance | Stored::FromTable | Stored::SlotFromTable => {
             by_formula(build, relocation)
         }
     }
 }
 
-/// The address of the build that the word at `address` will hold at run time; `None` if it will hold
-/// something of another module.
+/// The address of the build that the word at `address` will hold at run time; `None` if it will
+/// hold something of another module.
 pub(crate) fn pointer(build: &Build<'_>, address: u64) -> Option<u64> {
     match build.slot(address) {
         Some(Slot::Address(target) | Slot::Resolver(target)) => Some(target),
@@ -416,14 +397,14 @@ pub(crate) fn pointer(build: &Build<'_>, address: u64) -> Option<u64> {
     }
 }
 
-/// What a relocation says of what is meant.
+/// The referent that a relocation names.
 #[derive(Debug, Clone, Copy, Default)]
 struct Named {
     /// A symbol with a name.
     symbol: Option<u32>,
     /// The section that a section's symbol stands for.
     section: Option<u32>,
-    /// Address of a compiler's label (`.LC3`), whose name says nothing.
+    /// The address of a compiler-generated label such as `.LC3`.
     label: Option<u64>,
 }
 

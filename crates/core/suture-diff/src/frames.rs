@@ -1,12 +1,12 @@
 //! Emission of unwind rules and exception tables for the code that a delta carries.
 //!
-//! The rules of the new build are written down again: instructions, call sites, actions and exception
-//! specifications are copied, for they speak only of offsets in the function; every address becomes a
-//! relocation, relative to its place, so that the patch's patch image may be anywhere near the old build. Without
-//! them an exception that passes new code would end the process.
+//! The new build's rules are re-encoded. Instructions, call sites, actions and exception
+//! specifications hold only function offsets and are copied. Every address becomes a PC-relative
+//! relocation, so the patch image may be anywhere near the old build. Without these rules, an
+//! exception through new code would end the process.
 //!
-//! Code is added piece by piece, as the emission finds that it has to travel, because an exception table
-//! may name type information that is new as well and brings code of its own.
+//! Code is added incrementally, because an exception table may name new type information that pulls
+//! in more code.
 
 mod number;
 mod table;
@@ -38,22 +38,22 @@ const NOP: u8 = 0;
 pub struct Piece<'n> {
     /// Linkage name.
     pub name: &'n str,
-    /// Where it stands in the build that it is from.
+    /// Its address range in the build that it comes from.
     pub range: Range,
     /// Its symbol in the delta, at its first byte.
     pub code: u32,
 }
 
-/// Code behind a piece, to which an instruction in the middle of it goes and which comes back.
+/// Out-of-line code, such as a thunk, that an instruction of a piece branches to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Aside {
-    /// Where that instruction stands in the build that the piece is from.
+    /// The address of that instruction in the piece's build.
     pub from: u64,
     /// Offsets from the first byte of the piece.
     pub range: Range,
-    /// From which offset in it on the stack pointer is how many bytes below where it was at the instruction; ascending.
+    /// Ascending pairs of code offset and extra stack depth in bytes, relative to that instruction.
     pub depths: Vec<(u32, u64)>,
-    /// Whether it is called, so that where it comes back to is on the stack.
+    /// Whether it is entered by a call, with a return address on the stack.
     pub is_called: bool,
 }
 
@@ -66,17 +66,17 @@ pub struct Origin<'a, 'd> {
     pub frames: &'a Frames<'d>,
 }
 
-/// What the rules refer to, and where what is emitted goes.
+/// Resolves the references of unwind rules and receives the emitted exception tables.
 pub trait Outside {
-    /// Where the thing that `pointer` of the origin names is for the delta: a personality routine, type
-    /// information, or for [`Pointer::Slot`] a word that holds its address. With the distance from there.
-    /// An error says why it has no place.
+    /// Resolves `pointer` of the origin to a target and offset, or returns the reason why it can't.
+    /// It names a personality routine or type information or, for [`Pointer::Slot`], a word with
+    /// that address.
     fn resolve(&mut self, pointer: Pointer) -> Result<(Target, i64), String>;
 
     /// Where the code at `address` of the origin is in the delta, with the distance from there.
     fn code(&mut self, address: u64) -> Result<(Target, i64), String>;
 
-    /// Takes an exception table for the code named `name`, and gives the symbol of its first byte.
+    /// Adds the exception table of the code named `name`, and returns its symbol.
     fn place_table(&mut self, name: &str, table: Section) -> Target;
 
     /// Whether that may be further away than 32 bits reach.
@@ -92,7 +92,7 @@ pub enum UnwindError {
     /// The rules of the origin can't be read.
     #[error(transparent)]
     Unreadable(#[from] FrameError),
-    /// What the rules refer to has no place.
+    /// A reference in the rules can't be resolved.
     #[error("the unwind rules of {name} refer to {address:#x}, which has no certain meaning: {why}")]
     Unresolved {
         /// The code.
@@ -102,7 +102,7 @@ pub enum UnwindError {
         /// Why.
         why: String,
     },
-    /// The rules cover more than the code that travels, and can't be cut.
+    /// The rules cover more than the included code, and can't be split.
     #[error("the unwind rules of {name} begin before it, at {start:#x}")]
     BeginBefore {
         /// The code.
@@ -120,7 +120,7 @@ pub struct Rules<'d> {
     common: HashMap<Common<'d>, usize>,
 }
 
-/// What makes two entries share their common part.
+/// The properties that two FDEs must have in common to share a CIE.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Common<'d> {
     code_align: u64,
@@ -151,7 +151,7 @@ impl<'d> Rules<'d> {
         Ok(())
     }
 
-    /// Adds the rules of code beside a piece: there is no exception that it could catch.
+    /// Adds the rules for a piece's out-of-line code, which never catches exceptions.
     pub fn add_aside(
         &mut self,
         Origin { frames, .. }: Origin<'_, 'd>,
@@ -241,7 +241,7 @@ impl<'d> Rules<'d> {
         Ok(())
     }
 
-    /// Offset of the common part that fits.
+    /// The offset of a matching CIE, which is added if needed.
     fn common(&mut self, cie: &Cie<'d>, personality: Option<(u8, Target, i64)>, has_table: bool) -> usize {
         let key = Common {
             code_align: cie.code_align,
@@ -313,7 +313,7 @@ fn resolve(
     outside.resolve(pointer).map_err(unresolved)
 }
 
-/// Encoding, place and distance of the routine that reads the exception table.
+/// Encoding, target and offset of the personality routine.
 fn personality(
     piece: &Piece<'_>,
     pointer: Pointer,

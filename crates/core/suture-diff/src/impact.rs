@@ -1,11 +1,12 @@
-//! Who calls whom in a build, and hence who is touched when a function changes.
+//! The call graph of a build, used to find the functions that a change affects.
 //!
-//! Calls and jumps from one function to another are read from the code and are exact, through linkage
-//! stubs and slots of the offset table too. A function whose address is taken, by code or by data, may be
-//! called by pointer from anywhere; where from can't be said, so that no call path leads through pointers.
+//! Direct calls and jumps are decoded exactly, also through PLT stubs and GOT slots. An
+//! address-taken function may be called from anywhere. Those callers are unknown, so no call path
+//! goes through a pointer.
 //!
-//! Copies of inlined functions can be nodes too: what such a copy calls is called by its function, which is
-//! called by the function that the copy is in, its *host*. Who asks who calls whom is told hosts.
+//! Inlined copies can be nodes too. The function that contains a copy is its *host*. The host
+//! counts as calling the copy, and the copy makes the calls in its code. Caller queries return
+//! hosts.
 
 mod inlined;
 mod reach;
@@ -22,7 +23,8 @@ use suture_delta::report::Impact;
 use inlined::Copies;
 use scan::Scan;
 
-/// The call graph of one build. Its nodes are the functions, by their index, and behind them the copies.
+/// The call graph of one build. Its nodes are the functions, by their index, and after them the
+/// copies.
 #[derive(Debug)]
 pub struct CallGraph<'d> {
     functions: Vec<Function<'d>>,
@@ -46,7 +48,7 @@ struct Function<'d> {
     exported: bool,
 }
 
-/// For each function others, ascending.
+/// Sorted adjacency lists, one per node.
 #[derive(Debug, Default)]
 struct Edges {
     starts: Vec<u32>,
@@ -104,7 +106,8 @@ impl<'d> CallGraph<'d> {
         graph
     }
 
-    /// Who reaches the function at `address`; `None` if there is no function.
+    /// The direct and indirect callers of the function at `address`, or `None` if there is no
+    /// function.
     pub fn impact(&self, address: u64) -> Option<Impact> {
         let function = self.at(address)?;
         let data = self.functions.get(function as usize)?;
@@ -146,7 +149,8 @@ impl<'d> CallGraph<'d> {
         named.filter_map(|(index, name)| Some((index, name, self.functions.get(index as usize)?.address)))
     }
 
-    /// The nodes that are copies, each with the index of its function among those that were inlined.
+    /// The nodes that are copies, each with the index of its function among those that were
+    /// inlined.
     pub(crate) fn copies(&self) -> impl Iterator<Item = (u32, u32)> + '_ {
         (self.functions.len() as u32..).zip(self.copies.functions())
     }
@@ -188,7 +192,8 @@ impl<'d> CallGraph<'d> {
 
 type Extent = (u64, u64, u32);
 
-/// Functions, aliases and split-off parts joined; the names that are not shown; and where their code is.
+/// Returns the functions, their aliases and their code extents. Split-off parts belong to their
+/// parents.
 fn functions<'d>(build: &Build<'d>) -> (Vec<Function<'d>>, Vec<(u32, &'d str)>, Vec<Extent>) {
     let exported: HashSet<u64> = build
         .dynamic_symbols()
@@ -238,7 +243,7 @@ fn join_parts(functions: &[Function<'_>], extents: &mut [Extent]) {
         (0..).zip(functions).map(|(index, function)| ((function.name, function.file), index)).collect();
     for (function, extent) in functions.iter().zip(extents) {
         let Some(parent) = names::fragment_parent(function.name) else { continue };
-        // A part is local, so that it alone has a file if the function is global.
+        // A part is always local, so it has a file even if its global parent has none.
         let found = by_name.get(&(parent, function.file)).or_else(|| by_name.get(&(parent, None)));
         extent.2 = found.copied().unwrap_or(extent.2);
     }

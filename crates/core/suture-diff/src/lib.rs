@@ -1,15 +1,15 @@
-//! The comparison of two builds: what changed, whether a running process can be patched, and the delta for it.
+//! Compares two builds, decides whether a running process can be patched, and makes the delta.
 //!
 //! ```text
-//!  old build ─► side ─┐                                               ┌─► report    (what changed, what it touches)
+//!  old build ─► side ─┐                                               ┌─► report
 //!                     ├─► matching ─► equivalence ─► compare ─► emit ─┼─► delta
 //!  new build ─► side ─┘     types, data, impact ────────┘             └─► refusals
 //! ```
 //!
-//! The comparison works on the files that the linker wrote, never on objects or sources, so that it
-//! holds for any language, build system, static library and link-time optimisation. What it may not
-//! miss is a change: when in doubt a function counts as changed, because one too many is harmless
-//! and one too few is a hole that stays open.
+//! The comparison reads linked files, never objects or sources. It therefore works with any
+//! language, build system, static library and link-time optimisation. It must never miss a change,
+//! so an uncertain function counts as changed. An extra replacement is harmless, but a missed one
+//! leaves a vulnerability open.
 //!
 //! Pure: bytes and values in, values out.
 #![forbid(unsafe_code)]
@@ -25,8 +25,10 @@ pub mod types;
 
 mod assembly;
 mod base_patches;
+mod closure_names;
 mod data;
 mod dataflow;
+mod debug_pair;
 mod emit;
 mod equivalence;
 mod fields;
@@ -34,12 +36,13 @@ mod matching;
 mod names;
 mod one_past_end;
 mod owned;
+mod pairs;
 mod range_thunk;
 mod referent;
 mod side;
 mod trampoline;
+mod units;
 mod xrefs;
 
-pub use base_patches::Earlier;
 pub use compare::{Comparison, Debug, compare};
-pub use options::{DataAction, Options};
+pub use options::{DataAction, Earlier, Options};

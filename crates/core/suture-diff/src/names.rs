@@ -1,8 +1,8 @@
-//! Names: the part that survives rebuilding, and the form that people read.
+//! Symbol names: stable keys and demangling.
 //!
-//! Compilers number what they split, clone or make local (`.constprop.0`, `.part.0`, `buf.1`), rustc adds
-//! hashes that change with the crate's version or the partition of codegen units. What is left is the key
-//! by which old and new are paired; equal keys are told apart by what they hold.
+//! Compilers number split, cloned and local symbols (`.constprop.0`, `.part.0`, `buf.1`). rustc
+//! adds hashes that change with the crate version or the codegen units. The rest of the name is the
+//! key for matching. Entities with equal keys are distinguished by content.
 
 use std::fmt::{self, Write};
 
@@ -10,12 +10,13 @@ use suture_elf::linkage_name::without_llvm_suffix;
 
 pub(crate) use suture_elf::demangle;
 
-/// What a linkage name says once numbers and hashes are taken away.
+/// A linkage name without numbers and hashes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Key {
     /// Name without suffixes.
     pub(crate) base: String,
-    /// Suffixes that name a kind of clone, without their numbers: `constprop`, `part`, `isra`, `cold`.
+    /// Suffixes that name a kind of clone, without their numbers: `constprop`, `part`, `isra`,
+    /// `cold`.
     pub(crate) clones: Vec<&'static str>,
 }
 
@@ -33,10 +34,10 @@ pub(crate) fn key(name: &str) -> Key {
     Key { base, clones }
 }
 
-/// The path that a name of rustc's newer kind (RFC 2603) spells, with what it is an instance of. The name has numbers besides, by which implementations
-/// and what has one name in a function are told apart: one more in front, and each has that of its neighbour.
+/// The path and generic arguments of a Rust v0 name (RFC 2603). Disambiguators of `impl` blocks and
+/// same-named items are dropped, because an insertion shifts them.
 fn path_of_rust(name: &str) -> Option<String> {
-    /// A name that refers back to parts of itself may be told at any length.
+    /// Limit the expansion factor: back references can make the output arbitrarily long.
     const LEN_MAX: usize = 8;
     struct Limited(String, usize);
     impl Write for Limited {
@@ -52,12 +53,12 @@ fn path_of_rust(name: &str) -> Option<String> {
     Some(text.0)
 }
 
-/// The linkage name of what a clone or a part was made from; of anything else its own.
+/// The linkage name of the original of a clone or part. Other names are returned unchanged.
 pub(crate) fn original(name: &str) -> &str {
     strip_clones(name, &mut Vec::new())
 }
 
-/// The name without what compilers add to those of clones, which is put into `clones`, the last first.
+/// Strips the clone suffixes from a name and appends them to `clones`, last first.
 fn strip_clones<'n>(name: &'n str, clones: &mut Vec<&'static str>) -> &'n str {
     let mut base = without_llvm_suffix(name);
     while let Some((head, tail)) = base.rsplit_once('.') {
@@ -73,7 +74,7 @@ fn strip_clones<'n>(name: &'n str, clones: &mut Vec<&'static str>) -> &'n str {
     base
 }
 
-/// Whether rustc made the name, of a path and what it is an instance of: then it says all about what it names.
+/// Whether the name is mangled by rustc, and so identifies both path and instance.
 pub(crate) fn is_rust(name: &str) -> bool {
     let name = without_llvm_suffix(name);
     name.starts_with("_R") || strip_rust_hash(name).len() < name.len()
@@ -86,7 +87,7 @@ pub(crate) fn is_thunk(name: &str) -> bool {
 
 /// Name of the function of which this is a fragment, as the compiler spelled it.
 pub(crate) fn fragment_parent(name: &str) -> Option<&str> {
-    // Asked of every name many times, and true of few.
+    // Fast path: this is called often for every name, and few match.
     if !name.ends_with(|last: char| last == 'd' || last.is_ascii_digit()) {
         return None;
     }
@@ -94,8 +95,8 @@ pub(crate) fn fragment_parent(name: &str) -> Option<&str> {
     (tail.is_empty() || tail.strip_prefix('.').is_some_and(is_number)).then_some(head)
 }
 
-/// Whether the name stands for content and not for an identity: rustc's and LLVM's names of anonymous
-/// constants, and labels of the assembler, which some linkers keep.
+/// Whether the name stands for content and not for an identity: rustc's and LLVM's names of
+/// anonymous constants, and labels of the assembler, which some linkers keep.
 pub(crate) fn is_content(name: &str) -> bool {
     name.starts_with(".L")
         || name.starts_with("anon.")
@@ -107,11 +108,12 @@ pub(crate) fn is_content(name: &str) -> bool {
         || name.starts_with("vtable.")
 }
 
-/// A number in the start-up code of glibc, in front of the constants of many programs. Only the C library looks at it, by its name;
-/// mold says that one file alone sees it.
+/// A constant in glibc's start-up code that precedes the constants of many programs. Only the C
+/// library reads it, by name. mold marks it as local.
 pub(crate) const START_MARK: &str = "_IO_stdin_used";
 
-/// Whether it is a table that the linker makes for the loader, and no object of the program. gold gives them a size.
+/// Whether it is a table that the linker makes for the loader, and no object of the program. gold
+/// gives them a size.
 pub(crate) fn is_of_linker(name: &str) -> bool {
     matches!(name, "_DYNAMIC" | "_GLOBAL_OFFSET_TABLE_" | "_PROCEDURE_LINKAGE_TABLE_")
 }
@@ -133,12 +135,14 @@ pub(crate) fn is_type_name(name: &str) -> bool {
     name.starts_with("_ZTS")
 }
 
-/// Whether it is what a C++ compiler makes for a class: its table, its type information, the name in that. It is called by its address.
+/// Whether it is a C++ vtable, type information or type name. Code never takes the end address of
+/// these.
 pub(crate) fn is_of_class(name: &str) -> bool {
     is_class_table(name) || name.starts_with("_ZTI") || is_type_name(name)
 }
 
-/// Whether it tells if a static local has been initialised; it stands behind that, and is called by its address.
+/// Whether it is the guard of a static local. A guard follows its variable, and its address always
+/// means the guard.
 pub(crate) fn is_guard(name: &str) -> bool {
     name.starts_with("_ZGV")
 }
@@ -155,7 +159,8 @@ pub(crate) fn class_of_table(name: &str) -> Option<String> {
     class.strip_suffix(")}").map(str::to_owned)
 }
 
-/// Whether two linkage names are the same, but for the number that LLVM gives a local function when it makes it known to other modules.
+/// Whether two linkage names are the same, except for the number that LLVM gives a local function
+/// when it makes it known to other modules.
 pub(crate) fn same_linkage(a: &str, b: &str) -> bool {
     without_llvm_suffix(a) == without_llvm_suffix(b)
 }
@@ -164,8 +169,8 @@ fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// What tells entities of one name in one C++ function apart (Itanium C++ ABI, 5.1.6): `_0`, or `__12_`. One more among them, and each
-/// of those behind it has the number of its neighbour.
+/// Strips the discriminator of same-named entities in a C++ function: `_0` or `__12_` (Itanium C++
+/// ABI, 5.1.6). An insertion shifts these numbers.
 fn strip_discriminator(name: &str) -> &str {
     let Some(rest) = name.strip_prefix("_ZZ").or_else(|| name.strip_prefix("_ZGVZ")) else { return name };
     let (head, number) = match rest.strip_suffix('_') {
@@ -192,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_compilers_add_is_set_aside() {
+    fn keys_ignore_compiler_suffixes() {
         let base = |name| key(name).base;
         assert_eq!(base("buf.0"), "buf");
         assert_eq!(base("__func__.17"), "__func__");

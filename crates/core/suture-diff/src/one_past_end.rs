@@ -1,10 +1,13 @@
-//! Addresses that end one object and begin another: which of the two is meant.
+//! Decides whether an address means the end of one object or the start of the next.
 //!
-//! A loop over a table compares with the table's end, or with what lies before its beginning. An assembler names a symbol that
-//! other files do not see by its section alone, and the linker leaves of that an address, at which most often something
-//! else begins. What the code does with the address says what it means: what is compared with places in a table is
-//! its end, for pointers into different objects are not compared (C11, 6.5.8); what is read through it begins there. Where the
-//! code says neither, both are said to be possible.
+//! A loop over an array compares with its end, or with the address before its start. Assemblers
+//! relocate local symbols by section, so only an address remains, where another object usually
+//! starts. The use of the address decides:
+//!
+//! - If it is compared with pointers into an array, it belongs to that array. Pointers into
+//!   different objects are not compared (C11, 6.5.8).
+//! - If code reads through it, it means the object that starts there.
+//! - Otherwise both readings are reported.
 
 mod machine;
 mod only_read;
@@ -29,33 +32,33 @@ use value::{Roots, Shift, Value};
 
 pub(crate) use types::Types;
 
-/// How many objects before an address may end there; they nest by a few.
+/// How many preceding objects are checked for ending at an address. Objects may nest.
 const ENDING_MAX: usize = 4;
 /// The longest function that is followed, in bytes.
 const FOLLOWED_MAX: u64 = 1 << 17;
 
-/// What a field means.
+/// The interpretation of a field.
 #[derive(Debug, Clone)]
 pub(crate) enum Reading<'d> {
-    /// This.
+    /// Exactly one referent.
     Certain(Meaning<'d>),
     /// One of several.
-    Either(Doubt<'d>),
+    Either(Candidates<'d>),
 }
 
-/// What a field may mean.
+/// The possible referents of a field.
 #[derive(Debug, Clone)]
-pub(crate) struct Doubt<'d> {
-    /// What stands there.
+pub(crate) struct Candidates<'d> {
+    /// The referent at the address itself.
     pub(crate) plain: Meaning<'d>,
-    /// Of these objects the end, or the place before.
+    /// Objects for which the address is one past the end, or one before the start.
     pub(crate) others: Vec<EntityId>,
-    /// In how many words the function may give something back at most so that it does nothing with it but read; `None` if it does
-    /// something else.
+    /// `Some(n)` if the function only reads through the address, provided that its result has at
+    /// most `n` words.
     pub(crate) only_read: Option<usize>,
 }
 
-/// What `field` means, one of the `fields` of `owner`, a function or object, or of a constant without a name.
+/// Interprets `field`, one of the `fields` of `owner` or of an unnamed constant.
 pub(crate) fn reading<'d>(
     side: &Side<'_, 'd>,
     types: Types<'_, 'd>,
@@ -70,14 +73,14 @@ pub(crate) fn reading<'d>(
     }
     let is_code = |id: &EntityId| side.entity(*id).kind != EntityKind::Object;
     let Some(owner) = owner.filter(is_code) else {
-        // Tables have more addresses of objects than of their ends, which stand beside those of the beginnings.
+        // End addresses are rare in data, and come with another pointer to the same object.
         let both =
             neighbours(side, types, field.address, None).filter(|id| refers_to(side, fields, field, *id));
         let others: Vec<EntityId> = both.collect();
         return if others.is_empty() {
             Reading::Certain(plain)
         } else {
-            Reading::Either(Doubt { plain, others, only_read: None })
+            Reading::Either(Candidates { plain, others, only_read: None })
         };
     };
     if is_own_table(side, owner, fields, field) {
@@ -90,20 +93,20 @@ pub(crate) fn reading<'d>(
     }
     let mut objects = vec![side.area(field.address)];
     objects.extend(others.iter().map(|id| range(side.entity(*id))));
-    let question = Question { fields, field, objects, types };
-    match question.answer(side, owner) {
+    let analysis = AddressAnalysis { fields, field, objects, types };
+    match analysis.answer(side, owner) {
         Ok(0) => Reading::Certain(plain),
         Ok(number) => {
             let meant = others[number - 1];
             let distance = field.address.wrapping_sub(side.entity(meant).address) as i64;
             Reading::Certain(Meaning::Entity(meant, distance))
         }
-        Err(only_read) => Reading::Either(Doubt { plain, others, only_read }),
+        Err(only_read) => Reading::Either(Candidates { plain, others, only_read }),
     }
 }
 
-/// Whether it leads to the beginning of a table that clang has made for this very function, and no other field does: without a use
-/// there would be no table.
+/// Whether `field` is the only reference to a table that clang generated for this function. It must
+/// mean the table, which would not exist if unused.
 fn is_own_table(side: &Side<'_, '_>, owner: EntityId, fields: &[Field], field: &Field) -> bool {
     let Some(table) = side.at(field.address).map(|id| side.entity(id)) else { return false };
     let user = names::table_user(table.name).filter(|_| table.address == field.address);
@@ -111,12 +114,12 @@ fn is_own_table(side: &Side<'_, '_>, owner: EntityId, fields: &[Field], field: &
         && fields.iter().filter(|other| range(table).contains(&other.address)).count() == 1
 }
 
-/// Whether it takes the address of what only its section was named of.
+/// Whether the field takes an address through a section-relative relocation.
 pub(crate) fn may_be_an_end(field: &Field) -> bool {
     is_address(field) && field.section.is_some()
 }
 
-/// Whether it takes an address, and does not read or write just there.
+/// Whether the field takes an address, rather than accessing it.
 fn is_address(field: &Field) -> bool {
     let is_address = matches!(
         field.form,
@@ -131,8 +134,9 @@ pub(crate) fn refers_to(side: &Side<'_, '_>, fields: &[Field], field: &Field, ob
     fields.iter().any(|other| other.address != field.address && range.contains(&other.address))
 }
 
-/// Objects that may be meant by an address though something else is there: that end at it, or tables whose first
-/// element it may be one before. `file` is the source of the function that refers to it: by sections only the objects of its own are named.
+/// The objects that end at `address`, and the arrays that start one element after it. `file` is the
+/// source of the referring function: section-relative relocations name only objects of the same
+/// file.
 pub(crate) fn neighbours<'s>(
     side: &'s Side<'_, '_>,
     types: Types<'s, '_>,
@@ -146,7 +150,7 @@ pub(crate) fn neighbours<'s>(
         object.kind == EntityKind::Object
             && object.local
             && own_file(object).is_none_or(|other| file.is_none_or(|file| other == file))
-            && !referent::is_content(side, *id as EntityId)
+            && !side.is_content(*id as EntityId)
             && !names::is_of_class(object.name)
             && object.name != names::START_MARK
             && if *id < next {
@@ -158,7 +162,8 @@ pub(crate) fn neighbours<'s>(
     (next.saturating_sub(ENDING_MAX)..end).filter(may_be_meant).map(|id| id as EntityId)
 }
 
-/// The source file of what only that file sees. What has several names may be of several: a linker folds what is alike.
+/// The source file of a local entity. `None` if it has several names, because the linker may have
+/// folded entities from several files.
 pub(crate) fn own_file<'d>(entity: &Entity<'d>) -> Option<&'d str> {
     entity.file.filter(|_| entity.names.len() == 1)
 }
@@ -167,31 +172,31 @@ fn range(entity: &Entity<'_>) -> Range<u64> {
     entity.address..entity.address.saturating_add(entity.size)
 }
 
-/// Which of several objects an address is of.
-struct Question<'f, 'd> {
+/// Determines which of several objects an address belongs to.
+struct AddressAnalysis<'f, 'd> {
     fields: &'f [Field],
-    /// The one in question.
+    /// The field being analysed.
     field: &'f Field,
-    /// The first is the one in which it is.
+    /// The candidates. The first contains the address.
     objects: Vec<Range<u64>>,
     types: Types<'f, 'd>,
 }
 
-/// What an instruction says.
+/// The evidence that one instruction provides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Said {
+enum Evidence {
     Nothing,
-    /// The address is of the object with this number.
+    /// The address belongs to the candidate with this index.
     Of(usize),
-    /// It is compared, with who knows what: what follows on one way does not hold on all.
+    /// It is compared with an unknown value, so a read on one path proves nothing for the others.
     Compared,
     /// The object with this number would be read through it.
     Read(usize),
 }
 
-impl Question<'_, '_> {
-    /// The number of the object, if the code of `owner` says one, and not now one and now the other; or else what [`Doubt`] says of
-    /// reading alone.
+impl AddressAnalysis<'_, '_> {
+    /// Returns the index of the candidate if all evidence in `owner` agrees. Otherwise the error
+    /// holds the value for [`Candidates::only_read`].
     fn answer(&self, side: &Side<'_, '_>, owner: EntityId) -> Result<usize, Option<usize>> {
         let entity = side.entity(owner);
         if entity.size > FOLLOWED_MAX || self.objects.len() > Roots::OBJECTS_MAX {
@@ -206,7 +211,8 @@ impl Question<'_, '_> {
         let Some(known) = known else { return Err(None) };
         let mut certain: Vec<usize> = self.read_at_once(&known.code, entity.address).into_iter().collect();
         let mut read = Vec::new();
-        // What is compared in a part that was split off, and where that comes back, is not seen.
+        // The analysis does not see comparisons in split-off parts, or where those parts jump back
+        // to.
         let mut is_clear = side.with_fragments(side.whole(owner)).count() == 1;
         let mut only_read = is_clear.then_some(usize::MAX);
         for (place, machine) in known.places() {
@@ -216,11 +222,11 @@ impl Question<'_, '_> {
                     only_read::keeps(side, machine, place, info.info(instruction), named(instruction));
                 Some(most.min(given?))
             });
-            match self.said(machine, instruction, info.info(instruction), named(instruction)) {
-                Said::Nothing => {}
-                Said::Of(number) => certain.push(number),
-                Said::Compared => is_clear = false,
-                Said::Read(number) => read.push(number),
+            match self.evidence(machine, instruction, info.info(instruction), named(instruction)) {
+                Evidence::Nothing => {}
+                Evidence::Of(number) => certain.push(number),
+                Evidence::Compared => is_clear = false,
+                Evidence::Read(number) => read.push(number),
             }
         }
         if is_clear || !certain.is_empty() {
@@ -230,7 +236,8 @@ impl Question<'_, '_> {
         first.filter(|first| certain.iter().all(|number| number == first)).ok_or(only_read)
     }
 
-    /// The object that is read behind the address's taking before the code can go two ways: no other way leads there without it.
+    /// The candidate that is read unconditionally: after the address is taken and before any
+    /// branch.
     fn read_at_once(&self, code: &[Instruction], start: u64) -> Option<usize> {
         let mut info = InstructionInfoFactory::new();
         let end = start + u64::from(self.field.end);
@@ -239,7 +246,7 @@ impl Question<'_, '_> {
         let mut machine = Machine::at_entry();
         for instruction in code[from..].iter().take_while(straight) {
             let (used, named) = (info.info(instruction), self.named(instruction, start));
-            if let Said::Read(number) = self.said(&machine, instruction, used, named) {
+            if let Evidence::Read(number) = self.evidence(&machine, instruction, used, named) {
                 return Some(number);
             }
             machine = machine.after(instruction, used, named);
@@ -247,7 +254,7 @@ impl Question<'_, '_> {
         None
     }
 
-    /// What the fields of an instruction name.
+    /// The address sources in an instruction's fields.
     fn named(&self, instruction: &Instruction, start: u64) -> Named {
         let end = (instruction.next_ip() - start) as u32;
         let from = self.fields.partition_point(|field| field.end < end);
@@ -272,7 +279,7 @@ impl Question<'_, '_> {
         if field.offset == self.field.offset {
             return Roots::HERE;
         }
-        // It may mean what comes behind, as the one in question may.
+        // This address is ambiguous too: it may mean the array that follows.
         if self.objects.iter().any(|object| self.types.is_one_before(field.address, object)) {
             return Roots::OTHER;
         }
@@ -288,18 +295,18 @@ impl Question<'_, '_> {
         }
     }
 
-    fn said(
+    fn evidence(
         &self,
         machine: &Machine,
         instruction: &Instruction,
         used: &InstructionInfo,
         named: Named,
-    ) -> Said {
+    ) -> Evidence {
         if matches!(instruction.mnemonic(), Mnemonic::Cmp | Mnemonic::Sub) {
             let operand = |number| machine.operand(instruction, number, named);
-            let said = self.compared(operand(0), operand(1));
-            if said != Said::Nothing {
-                return said;
+            let evidence = self.compared(operand(0), operand(1));
+            if evidence != Evidence::Nothing {
+                return evidence;
             }
         }
         let is_named = (0..instruction.op_count()).any(|n| instruction.op_kind(n) == OpKind::Memory);
@@ -315,15 +322,15 @@ impl Question<'_, '_> {
             });
         }
         let number = places.into_iter().filter_map(Value::here).find_map(|shift| self.read_at(shift));
-        number.map_or(Said::Nothing, Said::Read)
+        number.map_or(Evidence::Nothing, Evidence::Read)
     }
 
-    /// What it says that two values are compared, or that one is taken from the other.
-    fn compared(&self, a: Value, b: Value) -> Said {
+    /// The evidence from comparing or subtracting two values.
+    fn compared(&self, a: Value, b: Value) -> Evidence {
         let has = |value: Value| value.roots().has(Roots::HERE);
         let is_number = |value| matches!(value, Value::Number(_));
         if !(has(a) || has(b)) || is_number(a) || is_number(b) {
-            return Said::Nothing;
+            return Evidence::Nothing;
         }
         let object = match (a, b) {
             // Two places of one object, and neither the address itself.
@@ -331,7 +338,7 @@ impl Question<'_, '_> {
             | (Value::From(Roots::HERE, _), Value::From(Roots::HERE, Shift::Exact(by)))
                 if by != 0 =>
             {
-                return Said::Nothing;
+                return Evidence::Nothing;
             }
             (Value::From(Roots::HERE, Shift::Exact(by)), Value::From(Roots::AGAIN, _))
             | (Value::From(Roots::HERE, _), Value::From(Roots::AGAIN, Shift::Exact(by)))
@@ -346,10 +353,11 @@ impl Question<'_, '_> {
             }
             _ => None,
         };
-        object.map_or(Said::Compared, Said::Of)
+        object.map_or(Evidence::Compared, Evidence::Of)
     }
 
-    /// The object to which a place so many bytes from the address belongs, or of which it is the end.
+    /// The object to which a place so many bytes from the address belongs, or of which it is the
+    /// end.
     fn reached_by(&self, by: i64) -> Option<usize> {
         let address = self.field.address.wrapping_add_signed(by);
         let is_in = |object: &Range<u64>| object.contains(&address);

@@ -1,12 +1,15 @@
-//! What the author of a patch says about a comparison.
+//! The patch author's options for a comparison.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base_patches::Earlier;
 use crate::critical::Marks;
+use crate::names;
+use crate::side::Entity;
 use serde::{Deserialize, Serialize};
+use suture_delta::format::DeltaId;
+use suture_delta::model::Delta;
 
-/// What to do about a writable object whose initial value changed.
+/// The action for a writable object whose initial value changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DataAction {
@@ -16,21 +19,37 @@ pub enum DataAction {
     Overwrite,
 }
 
-/// What the author of a patch says.
+/// The patch author's options.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
     /// Decisions on writable objects, by symbol or demangled name.
     pub data: BTreeMap<String, DataAction>,
     /// Objects and functions whose differences mean nothing, such as build times.
     pub ignored_symbols: BTreeSet<String>,
-    /// Types whose layout changed and whose living values the patch's hooks convert, by name.
+    /// Types whose layout changed and whose live values the patch's hooks convert, by name.
     pub converted_types: BTreeSet<String>,
-    /// Types whose layout changed and whose living values new code can use as they are, by name, with the author's reason.
+    /// Types whose layout changed and whose live values new code can use as they are, by name,
+    /// with the author's reason.
     pub compatible_types: BTreeMap<String, String>,
-    /// Patches that the process has when this one comes, oldest first.
+    /// The base patches, oldest first.
     pub below: Vec<Earlier>,
-    /// What is marked as critical.
+    /// The patterns that mark critical code.
     pub marks: Marks,
     /// File names of the two builds, without directories.
     pub names: (String, String),
+}
+
+/// A base patch: one that is already applied when the new patch arrives.
+#[derive(Debug, Clone)]
+pub struct Earlier {
+    /// Its id.
+    pub id: DeltaId,
+    /// Its delta.
+    pub delta: Delta,
+}
+
+/// The author's `--data` decision for an object.
+pub(crate) fn decision(options: &Options, entity: &Entity<'_>) -> Option<DataAction> {
+    let by_symbol = entity.names.iter().find_map(|name| options.data.get(*name));
+    by_symbol.or_else(|| options.data.get(&names::demangle(entity.name))).copied()
 }

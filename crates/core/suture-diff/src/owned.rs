@@ -1,9 +1,10 @@
-//! Each byte of the program belongs to something that is compared.
+//! Ensures that every byte of the program is compared.
 //!
-//! Functions and objects have names, constants are found by those who refer to them, and the tables of loader and unwinder
-//! are compared by what they mean. What is left are the bytes of this module: data that only a label names, tables that the
-//! linker gathers from many files, code without a name. [`pieces`] finds them, [`inside`] refuses a change of functions
-//! into whose middle they lead, and [`bytes`] refuses what differs. docs/internals/comparison.md has the table of sections.
+//! Functions and objects are compared by name, constants through their users, and loader and unwind
+//! tables by meaning. This module handles the rest: data with only a label, linker-gathered tables
+//! and unnamed code. [`pieces`] finds these bytes, and [`bytes`] refuses differences in them.
+//! [`inside`] refuses changed functions that they point into. docs/internals/comparison.md has the
+//! table of sections.
 
 mod bytes;
 mod inside;
@@ -11,18 +12,18 @@ mod pieces;
 
 use suture_elf::Section;
 
-use crate::compare::Changed;
-use crate::equivalence::Same;
+use crate::equivalence::{Changed, Same};
 use suture_delta::refusal::Refusal;
 
 /// How the bytes of a section are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    /// By their meaning, where something refers to them: tables of the loader and the unwinder, linkage stubs, notes.
+    /// By their meaning, where something refers to them: tables of the loader and the unwinder, PLT
+    /// stubs, notes.
     Meaning,
     /// Function by function; the rest as pieces.
     Code,
-    /// Object by object, and constants by those who refer to them; the rest as pieces.
+    /// Object by object, and constants through their users. The rest is compared as pieces.
     Data,
     /// There are none in the file.
     Zeros,
@@ -61,7 +62,7 @@ impl Kind {
     }
 }
 
-/// A refusal for everything without an owner that the change would leave behind.
+/// Refuses changes that involve bytes outside any function, object or referenced constant.
 pub(crate) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Vec<Refusal> {
     let [old, new] = [same.old, same.new].map(pieces::pieces);
     let mut refusals = inside::code(same, changed);

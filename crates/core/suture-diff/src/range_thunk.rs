@@ -1,16 +1,17 @@
-//! Instructions whose operand is out of reach: what 32 bits can't name is found through a word that holds its address.
+//! Range-extension thunks: reach an operand beyond 32 bits through a slot that holds its address.
 //!
-//! A program that is the first to use an object of a library has a copy of it (`R_X86_64_COPY`), and its code names that by 32 bits.
-//! A process of the old build has no copy; all use the object in the library, anywhere in memory. Code that travels must keep its
-//! length, for jump tables, unwind rules and branches count in it. So an instruction is replaced where it stands if what does the same is
-//! no longer, and otherwise by a jump to a detour:
+//! An executable that starts using a library object gets a copy relocation (`R_X86_64_COPY`) and
+//! addresses the copy with 32 bits. A process of the old build has no copy, and the library's
+//! object may be anywhere. Instruction offsets must not change, because jump tables, unwind rules
+//! and branches depend on them. So an instruction is rewritten in place if the replacement fits,
+//! and otherwise becomes a jump to a thunk:
 //!
 //! ```text
-//!  mov  stderr(%rip), %rdi      jmp detour       detour:  mov  word(%rip), %rdi
+//!  mov  stderr(%rip), %rdi      jmp thunk        thunk:   mov  word(%rip), %rdi
 //!                                                         mov  (%rdi), %rdi
 //!                                                         jmp  behind
 //!
-//!  cmpl $1, optind(%rip)        jmp detour       detour:  lea  -128(%rsp), %rsp       the red zone belongs to the function
+//!  cmpl $1, optind(%rip)        jmp thunk        thunk:   lea  -128(%rsp), %rsp   skip the red zone
 //!                                                         push %rax
 //!                                                         mov  word(%rip), %rax
 //!                                                         cmpl $1, (%rax)
@@ -19,8 +20,8 @@
 //!                                                         jmp  behind
 //! ```
 //!
-//! None of what is added changes a flag. Registers are borrowed among those that a called function may change: unwinding does not
-//! need them.
+//! The added instructions preserve all flags. Scratch registers are caller-saved, so unwinding does
+//! not need them.
 
 use iced_x86::{
     Code, IcedError, Instruction, InstructionInfoFactory, MemoryOperand as Memory, Mnemonic, OpAccess,
@@ -33,17 +34,18 @@ use suture_delta::model::{Range, Relocation, RelocationKind, Target};
 
 /// `nop`
 const NOP: u8 = 0x90;
-/// `int3`, where nobody comes.
+/// `int3`, to fill unreachable bytes.
 const TRAP: u8 = 0xcc;
 /// `call rel32` and `jmp rel32`.
 const CALL: u8 = 0xe8;
 const JUMP: u8 = 0xe9;
-/// Length of either, bytes.
+/// Length of either, in bytes.
 const BRANCH_LEN: usize = 5;
 /// Length of the area below the stack pointer that belongs to the running function, in bytes.
 const RED_ZONE_LEN: i64 = 128;
 const WORD_LEN: i64 = 8;
-/// What may be borrowed; the first ones can be named beside `%ah` and its like. `%r10` may hold what a frame is found by.
+/// Scratch registers. The first ones can be encoded together with `%ah` and the like. `%r10` is
+/// excluded because it may hold the frame address.
 const BORROWED: [Register; 8] = [
     Register::RAX,
     Register::RCX,
@@ -54,51 +56,51 @@ const BORROWED: [Register; 8] = [
     Register::R9,
     Register::R11,
 ];
-/// What nobody relies on where a function is called, or left for another: the linkage stubs use it.
+/// A register that is dead at calls and tail calls, because PLT stubs may clobber it.
 const FREE_AT_CALLS: Register = Register::R11;
 
-/// What stands in a field of an instruction.
+/// The referent of an instruction field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Field {
-    /// Something that can be named there.
+    /// A target within 32-bit range.
     Near(Value),
     /// The address that this word holds.
     Far(Target),
 }
 
-/// What stands in the fields of an instruction whose values are not known yet.
+/// The relocated fields of an instruction.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Fields {
     pub(crate) displacement: Option<Field>,
     pub(crate) immediate: Option<Field>,
 }
 
-/// Does what an instruction does.
+/// Code that is equivalent to one instruction.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Detour {
+pub(crate) struct Thunk {
     pub(crate) code: Assembly,
-    pub(crate) way: Way,
-    /// From which offset on the stack pointer is so many bytes below where it was at the instruction; ascending.
+    pub(crate) way: Transfer,
+    /// Ascending pairs of code offset and extra stack depth in bytes, relative to the instruction.
     pub(crate) depths: Vec<(u32, u64)>,
 }
 
-/// How a detour is taken.
+/// How a thunk is entered and left.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Way {
-    /// By a jump; it comes back behind the instruction.
+pub(crate) enum Transfer {
+    /// By a jump. It jumps back to the next instruction.
     #[default]
     Around,
     /// By a jump; it does not come back.
     Away,
-    /// By a call; what it goes to comes back.
+    /// By a call. The thunk's jump target returns to the caller.
     Call,
 }
 
-/// What does the same as `instruction`, if that can be said. The fields that are not given have the values that they have.
-pub(crate) fn detour(instruction: &Instruction, fields: Fields) -> Option<Detour> {
+/// Builds a thunk for `instruction`, if possible. Fields that are not given keep their values.
+pub(crate) fn thunk(instruction: &Instruction, fields: Fields) -> Option<Thunk> {
     match instruction.mnemonic() {
-        Mnemonic::Call => branch(instruction, fields, Way::Call),
-        Mnemonic::Jmp => branch(instruction, fields, Way::Away),
+        Mnemonic::Call => branch(instruction, fields, Transfer::Call),
+        Mnemonic::Jmp => branch(instruction, fields, Transfer::Away),
         Mnemonic::Push => push(instruction, fields),
         _ if instruction.is_stack_instruction() => None,
         _ => plain(instruction, fields),
@@ -106,7 +108,7 @@ pub(crate) fn detour(instruction: &Instruction, fields: Fields) -> Option<Detour
 }
 
 impl Fields {
-    /// What can be put into the fields of an instruction.
+    /// The values that can be encoded directly.
     fn near(self) -> Values {
         let near = |field: Option<Field>| match field {
             Some(Field::Near(value)) => Some(value),
@@ -115,7 +117,7 @@ impl Fields {
         Values { displacement: near(self.displacement), immediate: near(self.immediate) }
     }
 
-    /// The words of the address and of the operand, if they are far away.
+    /// The slots for the displacement and the immediate, if they are out of range.
     fn far(self) -> (Option<Target>, Option<Target>) {
         let far = |field: Option<Field>| match field {
             Some(Field::Far(word)) => Some(word),
@@ -125,12 +127,12 @@ impl Fields {
     }
 }
 
-/// What is encoded, or `None` if it can't be.
+/// `None` if encoding failed.
 type Encoded = Option<()>;
 
-impl Detour {
-    /// Puts it in the place of the instruction in a function's code, or behind that, and then gives where. The instruction must have been
-    /// decoded at its offset.
+impl Thunk {
+    /// Writes the thunk over the instruction if it fits. Otherwise appends it to the code and
+    /// returns its location. The instruction must have been decoded with its offset as IP.
     pub(crate) fn put(
         self,
         instruction: &Instruction,
@@ -139,7 +141,7 @@ impl Detour {
     ) -> Option<Aside> {
         let Self { code, way, depths } = self;
         let (here, behind) = (instruction.ip() as usize, instruction.next_ip() as usize);
-        let fits = way == Way::Around && depths.is_empty() && code.bytes.len() <= instruction.len();
+        let fits = way == Transfer::Around && depths.is_empty() && code.bytes.len() <= instruction.len();
         let start = if fits { here } else { data.len() };
         let moved = |r: Relocation| Relocation { offset: r.offset + start as u64, ..r };
         relocations.extend(code.relocations.into_iter().map(moved));
@@ -149,16 +151,16 @@ impl Detour {
             return None;
         }
         data.extend(code.bytes);
-        if way == Way::Around {
+        if way == Transfer::Around {
             data.extend(branch_code(JUMP, data.len(), behind));
         }
-        // A call comes back to where it ends.
+        // A call must keep its original return address.
         let (opcode, at, rest) =
-            if way == Way::Call { (CALL, behind - BRANCH_LEN, NOP) } else { (JUMP, here, TRAP) };
+            if way == Transfer::Call { (CALL, behind - BRANCH_LEN, NOP) } else { (JUMP, here, TRAP) };
         data[here..behind].fill(rest);
         data[at..at + BRANCH_LEN].copy_from_slice(&branch_code(opcode, at, start));
         let range = Range { start: start as u64, end: data.len() as u64 };
-        Some(Aside { from: instruction.ip(), range, depths, is_called: way == Way::Call })
+        Some(Aside { from: instruction.ip(), range, depths, is_called: way == Transfer::Call })
     }
 
     fn encode(&mut self, instruction: Result<Instruction, IcedError>, values: Values) -> Encoded {
@@ -186,7 +188,7 @@ impl Detour {
         self.moves_stack(Instruction::with2(Code::Lea_r64_m, Register::RSP, there), by)
     }
 
-    /// Saves registers, below what the function has on the stack.
+    /// Saves registers below the red zone.
     fn borrow(&mut self, registers: &[Register], room: i64) -> Encoded {
         if registers.is_empty() {
             return Some(());
@@ -213,27 +215,27 @@ impl Detour {
     }
 }
 
-/// An operand in memory whose place is still to be said.
+/// A RIP-relative placeholder operand.
 fn some_place() -> Memory {
     Memory::with_base_displ(Register::RIP, 1)
 }
 
-/// What says that it is this word.
+/// The relocation that points the memory operand at `word`.
 fn at(word: Target) -> Values {
     let displacement = Some(Value { kind: RelocationKind::Pc32, target: word, distance: 0 });
     Values { displacement, immediate: None }
 }
 
 /// An instruction that goes on to the next, and leaves the stack pointer alone.
-fn plain(instruction: &Instruction, fields: Fields) -> Option<Detour> {
-    let mut detour = Detour::default();
+fn plain(instruction: &Instruction, fields: Fields) -> Option<Thunk> {
+    let mut thunk = Thunk::default();
     let result = result_register(instruction);
     let (address, operand) = fields.far();
     if let Some(word) = address_alone(instruction, fields) {
-        detour.load(result?, word)?;
-        return Some(detour);
+        thunk.load(result?, word)?;
+        return Some(thunk);
     }
-    // Half an address is none.
+    // A truncated address would be wrong.
     if instruction.mnemonic() == Mnemonic::Lea && !instruction.op0_register().is_gpr64() {
         return None;
     }
@@ -251,23 +253,23 @@ fn plain(instruction: &Instruction, fields: Fields) -> Option<Detour> {
     if !borrowed.is_empty() && uses_stack_pointer(instruction, fields) {
         return None;
     }
-    detour.borrow(&borrowed, 0)?;
+    thunk.borrow(&borrowed, 0)?;
     let mut moved = *instruction;
     if moved.memory_base() == Register::RSP {
-        moved.set_memory_displacement64(moved.memory_displacement64().wrapping_add(detour.depth()));
+        moved.set_memory_displacement64(moved.memory_displacement64().wrapping_add(thunk.depth()));
         moved.set_memory_displ_size(8);
     }
     if let Some((register, word)) = operand {
-        detour.load(register, word)?;
+        thunk.load(register, word)?;
         moved = with_register(&moved, register)?;
     }
     if let Some((register, word)) = pointer {
-        detour.load(register, word)?;
-        address_by(&mut detour, &mut moved, register)?;
+        thunk.load(register, word)?;
+        address_by(&mut thunk, &mut moved, register)?;
     }
-    detour.encode(Ok(moved), fields.near())?;
-    detour.give_back(&borrowed)?;
-    Some(detour)
+    thunk.encode(Ok(moved), fields.near())?;
+    thunk.give_back(&borrowed)?;
+    Some(thunk)
 }
 
 /// The word with the address, if an instruction does nothing but put that into a register.
@@ -283,7 +285,7 @@ fn address_alone(instruction: &Instruction, fields: Fields) -> Option<Target> {
 }
 
 /// Puts a register in the place of the displacement of an instruction's operand in memory.
-fn address_by(detour: &mut Detour, moved: &mut Instruction, pointer: Register) -> Encoded {
+fn address_by(thunk: &mut Thunk, moved: &mut Instruction, pointer: Register) -> Encoded {
     let (base, index) = (moved.memory_base(), moved.memory_index());
     match base {
         Register::None | Register::RIP => {}
@@ -295,7 +297,7 @@ fn address_by(detour: &mut Detour, moved: &mut Instruction, pointer: Register) -
         }
         base => {
             let sum = Memory::with_base_index(pointer, base);
-            detour.plain(Instruction::with2(Code::Lea_r64_m, pointer, sum))?;
+            thunk.plain(Instruction::with2(Code::Lea_r64_m, pointer, sum))?;
         }
     }
     moved.set_memory_base(pointer);
@@ -305,47 +307,47 @@ fn address_by(detour: &mut Detour, moved: &mut Instruction, pointer: Register) -
 }
 
 /// A call through a pointer that is far away, or a jump.
-fn branch(instruction: &Instruction, fields: Fields, way: Way) -> Option<Detour> {
+fn branch(instruction: &Instruction, fields: Fields, way: Transfer) -> Option<Thunk> {
     let word = fields.far().0?;
     let uses_it = |register: &Register| register.full_register() == FREE_AT_CALLS;
     if [instruction.memory_base(), instruction.memory_index()].iter().any(uses_it) {
         return None;
     }
-    let mut detour = Detour { way, ..Detour::default() };
+    let mut thunk = Thunk { way, ..Thunk::default() };
     let mut moved = *instruction;
     moved.set_code(Code::Jmp_rm64);
-    detour.load(FREE_AT_CALLS, word)?;
-    address_by(&mut detour, &mut moved, FREE_AT_CALLS)?;
-    detour.plain(Ok(moved))?;
-    Some(detour)
+    thunk.load(FREE_AT_CALLS, word)?;
+    address_by(&mut thunk, &mut moved, FREE_AT_CALLS)?;
+    thunk.plain(Ok(moved))?;
+    Some(thunk)
 }
 
 /// Something far away, or its address, is pushed.
-fn push(instruction: &Instruction, fields: Fields) -> Option<Detour> {
-    let mut detour = Detour::default();
+fn push(instruction: &Instruction, fields: Fields) -> Option<Thunk> {
+    let mut thunk = Thunk::default();
     let word = match fields.far() {
         (_, Some(word)) => {
-            detour.encode(Instruction::with1(Code::Push_rm64, some_place()), at(word))?;
-            detour.depths.push((detour.code.bytes.len() as u32, WORD_LEN as u64));
-            return Some(detour);
+            thunk.encode(Instruction::with1(Code::Push_rm64, some_place()), at(word))?;
+            thunk.depths.push((thunk.code.bytes.len() as u32, WORD_LEN as u64));
+            return Some(thunk);
         }
         (Some(word), None) if instruction.code() == Code::Push_rm64 => word,
         _ => return None,
     };
     let register = free_registers(instruction).next()?;
-    detour.borrow(&[register], WORD_LEN)?;
-    detour.load(register, word)?;
+    thunk.borrow(&[register], WORD_LEN)?;
+    thunk.load(register, word)?;
     let mut load = *instruction;
     load.set_code(Code::Mov_r64_rm64);
     load.set_op1_kind(OpKind::Memory);
     load.set_op0_kind(OpKind::Register);
     load.set_op0_register(register);
-    address_by(&mut detour, &mut load, register)?;
-    detour.plain(Ok(load))?;
+    address_by(&mut thunk, &mut load, register)?;
+    thunk.plain(Ok(load))?;
     let pushed = Memory::with_base_displ(Register::RSP, RED_ZONE_LEN + WORD_LEN);
-    detour.plain(Instruction::with2(Code::Mov_rm64_r64, pushed, register))?;
-    detour.give_back(&[register])?;
-    Some(detour)
+    thunk.plain(Instruction::with2(Code::Mov_rm64_r64, pushed, register))?;
+    thunk.give_back(&[register])?;
+    Some(thunk)
 }
 
 /// The general register, 64 bits wide, that an instruction writes as a whole and does not read.
@@ -370,7 +372,7 @@ fn free_registers(instruction: &Instruction) -> impl Iterator<Item = Register> +
     BORROWED.into_iter().filter(move |register| !used.contains(register))
 }
 
-/// Whether an instruction has to do with the stack pointer, other than that its operand in memory is a known distance from it.
+/// Whether an instruction uses the stack pointer other than as a base with a known displacement.
 fn uses_stack_pointer(instruction: &Instruction, fields: Fields) -> bool {
     let is_operand = |operand| {
         instruction.op_kind(operand) == OpKind::Register
@@ -380,7 +382,8 @@ fn uses_stack_pointer(instruction: &Instruction, fields: Fields) -> bool {
         || instruction.memory_base() == Register::RSP && fields.displacement.is_some()
 }
 
-/// The same instruction with a register in place of its immediate operand, which must be an address: 64 bits wide.
+/// The same instruction with a register in place of its immediate operand, which must be an
+/// address: 64 bits wide.
 fn with_register(instruction: &Instruction, register: Register) -> Option<Instruction> {
     let is_wide = match instruction.op0_kind() {
         OpKind::Register => instruction.op0_register().is_gpr64(),

@@ -1,10 +1,9 @@
-//! What stands between one build and a patch for it, before there is any fix: what `suture doctor` asks.
+//! Checks whether a single build can be patched, before any fix exists. Used by `suture doctor`.
 
 use suture_elf::Build;
 
-use crate::compare::{lasting, preconditions, whole};
+use crate::compare::{never_returns, preconditions, whole};
 use crate::equivalence;
-use crate::fields;
 use crate::names;
 use crate::side::{EntityKind, Side};
 use crate::trampoline;
@@ -13,15 +12,15 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 /// How ready a build is.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Readiness {
-    /// Without this no delta can be made for it.
+    /// Unmet requirements that prevent any delta.
     pub missing: Vec<Refusal>,
     /// How many functions it has.
     pub functions: usize,
-    /// Functions that can't be replaced in a process, each with the reason. What they call can.
+    /// Functions that can't be replaced, each with the reason. Their callees still can be.
     pub closed: Vec<Refusal>,
 }
 
-/// Looks for what would be in the way of a change of any function.
+/// Finds the obstacles to patching each function of `build`.
 pub fn examine(build: &Build<'_>) -> Readiness {
     let mut missing = preconditions::of_build("build", build);
     if build.relocations().is_empty() {
@@ -43,7 +42,7 @@ pub fn examine(build: &Build<'_>) -> Readiness {
         return Readiness { missing, ..Readiness::default() };
     }
     let side = Side::new(build);
-    let lasting = lasting::of_build(&side);
+    let never_returns = never_returns::of_build(&side);
     let mut functions = 0;
     let mut closed = Vec::new();
     for (id, entity) in (0..).zip(&side.entities) {
@@ -55,7 +54,7 @@ pub fn examine(build: &Build<'_>) -> Readiness {
             symbol: names::demangle(entity.name),
             ..whole(code, message, help)
         };
-        let why = if lasting.contains(&id) {
+        let why = if never_returns.contains(&id) {
             Some(named(
                 RefusalCode::NeverReturns,
                 "a thread that runs it never leaves it",
@@ -67,7 +66,7 @@ pub fn examine(build: &Build<'_>) -> Readiness {
                 "it runs only when the program starts",
                 "a fix of what it does needs a restart, or a hook",
             ))
-        } else if let Some(message) = fields::unreadable(&side, id) {
+        } else if let Some(message) = side.unreadable(id) {
             Some(named(RefusalCode::UnreadableCode, &message, "a fix of it needs a restart"))
         } else {
             trampoline::room_for_jump(&side, id, 0).err()

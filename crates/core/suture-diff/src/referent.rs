@@ -1,21 +1,21 @@
-//! What a field means: the same in both builds, wherever the linker has put things.
+//! Resolves fields to referents that don't depend on the linker's layout.
 
 use suture_elf::{BuildKind, Import, Section, Slot, SymbolKind};
 
-use crate::equivalence::Same;
 use crate::fields::{Field, Form};
-use crate::side::{EntityId, EntityKind, Side};
+use crate::side::{EntityId, Side};
 
-/// What a field refers to.
+/// The referent of a field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Meaning<'d> {
     /// A function or object, and the distance from its beginning.
     Entity(EntityId, i64),
-    /// A symbol of another module, reached through a linkage stub or by its address; and a distance.
+    /// A symbol of another module, reached through a PLT stub or by its address; and a distance.
     Import(Import<'d>, i64),
     /// A slot that the loader fills.
     Slot(u64),
-    /// A thread-local variable of this build (index into `Side::tls`), and the distance from its beginning.
+    /// A thread-local variable of this build (index into `Side::tls`), and the distance from its
+    /// beginning.
     Tls(usize, i64),
     /// A label that the linker defines, such as `_end`, and a distance.
     Label(&'d str, i64),
@@ -23,30 +23,33 @@ pub(crate) enum Meaning<'d> {
     SectionEnd(&'d str),
     /// A place in the unwind table of that name.
     UnwindTable(&'d str, u64),
-    /// The function that the resolver at this address of the build chooses when the program starts (`STT_GNU_IFUNC`).
+    /// The function that the resolver at this address of the build chooses when the program starts
+    /// (`STT_GNU_IFUNC`).
     Chosen(u64),
-    /// A constant without a name that begins at this address, and the distance from its beginning.
+    /// An unnamed constant that begins at this address, and the distance from its beginning.
     Anonymous(u64, i64),
-    /// A place in writable memory without a name: the entity before it and the distance from its end.
+    /// A place in writable memory without a name: the entity before it and the distance from its
+    /// end.
     After(EntityId, i64),
-    /// A place without a name in writable memory or code, before which its section has no entity: the section's name and the distance
-    /// from its beginning.
+    /// An unnamed address in writable memory or code, before its section's first entity: section
+    /// name and offset.
     Inside(&'d str, u64),
     /// A number, or an address outside the build.
     Plain(u64),
 }
 
-/// Sections in which an address is a position and no content: start-up code hands them to the unwinder.
+/// Sections whose addresses are compared by position, not content. Start-up code passes them to the
+/// unwinder.
 const UNWIND_TABLES: [&str; 2] = [".eh_frame", ".eh_frame_hdr"];
 
-/// What `field` of `side` refers to.
+/// The referent of `field` in `side`.
 pub(crate) fn meaning<'d>(side: &Side<'_, 'd>, field: &Field) -> Meaning<'d> {
     let build = side.build;
     let symbol = field.symbol.and_then(|index| Some((index, build.symbols().get(index as usize)?)));
     match field.form {
         Form::TlsOffset => return tls(side, field),
         Form::ToOffsetTable => return by_address(side, field.address),
-        // Its bytes are compared as they are; the rest is which symbol they were made from.
+        // The bytes are compared literally, so only the symbol remains to be compared.
         Form::Unsupported(_) => {
             let section = field.section.and_then(|index| build.sections().get(index as usize));
             let name = symbol.map(|(_, found)| found.name).or(section.map(|section| section.name));
@@ -67,7 +70,7 @@ pub(crate) fn meaning<'d>(side: &Side<'_, 'd>, field: &Field) -> Meaning<'d> {
         return Meaning::Slot(field.address);
     }
     match symbol {
-        // A stub of a form that nobody has read: it leads to what the relocation names.
+        // A PLT stub of an unknown form: use the symbol that the relocation names.
         Some((_, found))
             if !is_direct
                 && build.stub(field.address).is_none()
@@ -86,25 +89,11 @@ pub(crate) fn meaning<'d>(side: &Side<'_, 'd>, field: &Field) -> Meaning<'d> {
         Some((_, found)) if field.form == Form::Absolute => {
             Meaning::Import(import_named(found.name), field.address as i64)
         }
-        // A stub of what nobody has (a weak symbol in a static program): the loader fills no slot for it.
+        // The stub of an undefined weak symbol in a static executable has no loader-filled slot.
         Some((_, found)) if side.build.stub(field.address).is_some() => {
             Meaning::Import(import_named(found.name), 0)
         }
         _ => by_label(side, field).unwrap_or_else(|| by_address(side, field.address)),
-    }
-}
-
-/// Where the old build has a place without a name that the new one has, if it has it.
-pub(crate) fn old_place(same: &Same<'_, '_, '_>, meaning: Meaning<'_>) -> Option<u64> {
-    match meaning {
-        Meaning::After(id, distance) => {
-            let old = same.old.entity(same.pairs.old_of(id)?);
-            Some((old.address + old.size).wrapping_add_signed(distance))
-        }
-        Meaning::Inside(section, distance) => {
-            Some(same.old.build.section(section)?.address.wrapping_add(distance))
-        }
-        _ => None,
     }
 }
 
@@ -113,7 +102,7 @@ fn by_label<'d>(side: &Side<'_, 'd>, field: &Field) -> Option<Meaning<'d>> {
     let label = field.label?;
     let distance = field.address.wrapping_sub(label) as i64;
     match by_address(side, label) {
-        Meaning::Entity(id, inside) if is_content(side, id) => {
+        Meaning::Entity(id, inside) if side.is_content(id) => {
             Some(Meaning::Entity(id, inside.wrapping_add(distance)))
         }
         Meaning::Anonymous(base, _) => Some(Meaning::Anonymous(base, distance)),
@@ -121,7 +110,7 @@ fn by_label<'d>(side: &Side<'_, 'd>, field: &Field) -> Option<Meaning<'d>> {
     }
 }
 
-/// An undefined symbol of `.symtab`: linkers write the version behind the name there.
+/// An undefined symbol of `.symtab`: linkers write the version after the name there.
 pub(crate) fn import_named(name: &str) -> Import<'_> {
     let (name, version) = match name.split_once('@') {
         Some((name, version)) => (name, Some(version.trim_start_matches('@'))),
@@ -136,7 +125,7 @@ fn section_end<'d>(side: &Side<'_, 'd>, field: &Field) -> Option<Meaning<'d>> {
     (field.address == section.address + section.size).then_some(Meaning::SectionEnd(section.name))
 }
 
-/// What a stub of the procedure linkage table leads to, if there is one at the address.
+/// The target of the PLT stub at `address`, if there is one.
 fn through_stub<'d>(side: &Side<'_, 'd>, address: u64) -> Option<Meaning<'d>> {
     let slot = side.build.stub(address).and_then(|slot| side.build.slot(slot))?;
     Some(match slot {
@@ -149,7 +138,7 @@ fn through_stub<'d>(side: &Side<'_, 'd>, address: u64) -> Option<Meaning<'d>> {
     })
 }
 
-/// What an address of the build is, where no relocation says so.
+/// The referent at an address for which no relocation names a symbol.
 pub(crate) fn by_address<'d>(side: &Side<'_, 'd>, address: u64) -> Meaning<'d> {
     if let Some(meaning) = through_stub(side, address) {
         return meaning;
@@ -164,7 +153,7 @@ pub(crate) fn by_address<'d>(side: &Side<'_, 'd>, address: u64) -> Meaning<'d> {
     if !side.is_writable(address) && !section.is_code() {
         return Meaning::Anonymous(address, 0);
     }
-    // Between sections there is what their alignment asks for.
+    // Padding between sections varies, so only an entity of the same section can be the anchor.
     match side.before(address).filter(|id| side.entity(*id).address >= section.address) {
         Some(id) => {
             let before = side.entity(id);
@@ -174,10 +163,11 @@ pub(crate) fn by_address<'d>(side: &Side<'_, 'd>, address: u64) -> Meaning<'d> {
     }
 }
 
-/// What a slot holds of this build, put there by the loader or by the linker for good: an address, or the offset of a
-/// thread-local variable from the thread pointer.
+/// The referent in this build of a slot that the loader or linker fills. The slot holds an address
+/// or a thread-pointer offset.
 ///
-/// Where a program takes the address of an indirect function, lld has the address of its stub in the slot.
+/// Where a program takes the address of an indirect function, lld has the address of its stub in
+/// the slot.
 pub(crate) fn held<'d>(side: &Side<'_, 'd>, slot: u64) -> Option<Meaning<'d>> {
     match side.build.slot(slot) {
         Some(Slot::Address(address)) => Some(by_address(side, address)),
@@ -194,7 +184,7 @@ pub(crate) fn held<'d>(side: &Side<'_, 'd>, slot: u64) -> Option<Meaning<'d>> {
     }
 }
 
-/// What `field` leads to: what it refers to, or what the slot holds that it refers to.
+/// The referent of `field`, looking through a GOT slot.
 pub(crate) fn led_to<'d>(side: &Side<'_, 'd>, field: &Field) -> Option<Meaning<'d>> {
     match meaning(side, field) {
         Meaning::Slot(slot) => held(side, slot),
@@ -209,9 +199,10 @@ pub(crate) fn is_slot(side: &Side<'_, '_>, address: u64) -> bool {
 
 fn tls<'d>(side: &Side<'_, 'd>, field: &Field) -> Meaning<'d> {
     let symbol = field.symbol.and_then(|index| side.build.symbols().get(index as usize));
-    // Nobody has it, and code that looks for it first does without; the linker leaves some number here.
-    if let Some(nobodys) = symbol.filter(|found| found.section.is_none() && !found.name.is_empty()) {
-        return Meaning::Import(import_named(nobodys.name), 0);
+    // An undefined weak variable. The linker leaves an arbitrary offset, which guarded code never
+    // uses.
+    if let Some(undefined) = symbol.filter(|found| found.section.is_none() && !found.name.is_empty()) {
+        return Meaning::Import(import_named(undefined.name), 0);
     }
     let Some(block) = tls_block_size(side) else { return Meaning::Plain(field.address) };
     let offset = field.address.wrapping_add(block);
@@ -231,21 +222,12 @@ pub(crate) fn tls_variable<'d>(side: &Side<'_, 'd>, offset: u64, symbol: Option<
     }
 }
 
-/// Distance from the beginning of the TLS block to where offsets count from: in an executable the thread pointer
-/// at its end (psABI: variant II), in a library the beginning itself.
+/// Distance from the beginning of the TLS block to where offsets count from: in an executable the
+/// thread pointer at its end (psABI: variant II), in a library the beginning itself.
 pub(crate) fn tls_block_size(side: &Side<'_, '_>) -> Option<u64> {
     if side.build.kind() == BuildKind::SharedLibrary {
         return Some(0);
     }
     let segment = side.build.tls_segment()?;
     segment.size.checked_next_multiple_of(segment.align.max(1))
-}
-
-/// Whether an entity is a constant that is known by its content and not by its name.
-pub(crate) fn is_content(side: &Side<'_, '_>, id: EntityId) -> bool {
-    let entity = side.entity(id);
-    entity.kind == EntityKind::Object
-        && !entity.writable
-        && !entity.imported
-        && entity.names.iter().all(|name| crate::names::is_content(name))
 }

@@ -1,18 +1,19 @@
-//! One of the two builds, indexed for the comparison: its functions and objects as *entities*, and every
-//! address that anything refers to.
+//! One of the two builds, indexed for the comparison: its functions and objects as *entities*, and
+//! every address that anything refers to.
 
+mod contents;
 mod labels;
 mod listed;
+mod symbols;
 
 use std::collections::{BTreeMap, HashMap};
 
 use suture_elf::frames::{FrameError, Frames};
 use suture_elf::relocations::kind;
-use suture_elf::{Build, Import, Section, Slot, Symbol, SymbolKind};
+use suture_elf::{Build, Import, SymbolKind};
 
 use crate::fields::{self, Field, Form};
 use crate::names::{self, Key};
-use crate::referent;
 
 /// Index into [`Side::entities`].
 pub(crate) type EntityId = u32;
@@ -27,9 +28,9 @@ pub(crate) struct Entity<'d> {
     pub(crate) names: Vec<&'d str>,
     /// Source file of a local symbol.
     pub(crate) file: Option<&'d str>,
-    /// Whether one of its names is seen in its own file alone.
+    /// Whether one of its symbols is local.
     pub(crate) local: bool,
-    /// What pairs it.
+    /// The key for matching.
     pub(crate) key: Key,
     /// Code or data.
     pub(crate) kind: EntityKind,
@@ -47,12 +48,12 @@ pub(crate) struct Entity<'d> {
     pub(crate) parent: Option<EntityId>,
 }
 
-/// What an entity is.
+/// The kind of an entity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum EntityKind {
     /// Code.
     Function,
-    /// Code that chooses a function at start.
+    /// An IFUNC resolver.
     Resolver,
     /// Data.
     Object,
@@ -82,17 +83,20 @@ pub(crate) struct Side<'b, 'd> {
     fragments: HashMap<EntityId, Vec<EntityId>>,
     /// Every address that code or data refers to and where no entity begins, ascending.
     referenced: Vec<u64>,
-    /// Those of them to which something refers by a label, ascending: their content is nobody's.
+    /// The addresses that are referenced through a label, ascending. Their content has no owner.
     labelled: Vec<u64>,
-    /// Where constants begin that tables of distances in Rust list, ascending.
+    /// The starts of constants that Rust offset tables list, ascending.
     listed: Vec<u64>,
-    /// In a build with Rust in it, where the data begins that something else refers to, ascending: texts there end with a NUL.
+    /// In a build that contains Rust, the addresses that non-Rust code or data refers to,
+    /// ascending. Strings there end with a NUL.
     foreign: Vec<u64>,
     /// Whether rustc has compiled any of it: its texts do not end with a NUL.
     pub(crate) has_rust: bool,
-    /// Places in the middle of functions to which the code of others jumps, each with that code; ascending.
+    /// Jumps into the middle of another function, as target address and jumping function,
+    /// ascending.
     entered: Vec<(u64, EntityId)>,
-    /// Address, or offset of a thread-local variable, of everything that other modules can refer to by this name and version.
+    /// Address, or offset of a thread-local variable, of everything that other modules can refer to
+    /// by this name and version.
     exported: BTreeMap<Import<'d>, u64>,
 }
 
@@ -102,7 +106,7 @@ impl<'b, 'd> Side<'b, 'd> {
         let mut side = Self {
             build,
             entities: Vec::new(),
-            tls: tls_variables(build),
+            tls: symbols::tls_variables(build),
             frames: Frames::parse(build),
             by_symbol: vec![None; build.symbols().len()],
             fragments: HashMap::new(),
@@ -112,7 +116,7 @@ impl<'b, 'd> Side<'b, 'd> {
             foreign: Vec::new(),
             entered: Vec::new(),
             has_rust: build.symbols().iter().any(|symbol| names::is_rust(symbol.name)),
-            exported: exported(build),
+            exported: symbols::exported(build),
         };
         side.collect_entities();
         side.give_sizes();
@@ -131,7 +135,7 @@ impl<'b, 'd> Side<'b, 'd> {
         self.by_symbol.get(symbol as usize).copied().flatten()
     }
 
-    /// Where the build has what other modules refer to as `symbol`.
+    /// The address or TLS offset of an exported symbol.
     pub(crate) fn exported(&self, symbol: Import<'_>) -> Option<u64> {
         self.exported.get(&symbol).copied()
     }
@@ -140,7 +144,7 @@ impl<'b, 'd> Side<'b, 'd> {
     pub(crate) fn at(&self, address: u64) -> Option<EntityId> {
         let next = self.entities.partition_point(|entity| entity.address <= address);
         let is_hit = |entity: &Entity<'_>| address - entity.address < entity.size.max(1);
-        // Entities may nest by a few; the innermost that begins last is meant.
+        // A few entities may nest. Take the innermost, which starts last.
         (next.saturating_sub(4)..next).rev().find(|id| is_hit(&self.entities[*id])).map(|id| id as EntityId)
     }
 
@@ -163,17 +167,18 @@ impl<'b, 'd> Side<'b, 'd> {
         }
     }
 
-    /// The first constant above `address` that a table of distances lists.
+    /// The first constant above `address` that a relative offset table lists.
     pub(crate) fn next_listed(&self, address: u64) -> Option<u64> {
         self.listed.get(self.listed.partition_point(|other| *other <= address)).copied()
     }
 
-    /// Whether a text at this address ends with a NUL, and not where the next begins as those of Rust do.
+    /// Whether a text at this address ends with a NUL, and not where the next begins as those of
+    /// Rust do.
     pub(crate) fn ends_with_nul(&self, address: u64) -> bool {
         !self.has_rust || self.foreign.binary_search(&address).is_ok()
     }
 
-    /// Where the entity, or the constant without a name, is in which an address lies.
+    /// The range of the entity or unnamed constant that contains `address`.
     pub(crate) fn area(&self, address: u64) -> std::ops::Range<u64> {
         if let Some(entity) = self.at(address).map(|id| self.entity(id)) {
             return entity.address..entity.address + entity.size.max(1);
@@ -193,18 +198,19 @@ impl<'b, 'd> Side<'b, 'd> {
         std::iter::once(id).chain(self.fragments.get(&id).into_iter().flatten().copied())
     }
 
-    /// The function that an address belongs to: itself, or the one of which it is a fragment.
+    /// The parent of a fragment, or else the entity itself.
     pub(crate) fn whole(&self, id: EntityId) -> EntityId {
         self.entity(id).parent.unwrap_or(id)
     }
 
-    /// Bytes of an entity in the file; `None` for what is zero at start.
+    /// The bytes of an entity in the file, or `None` for `.bss`.
     pub(crate) fn bytes(&self, id: EntityId) -> Option<&'d [u8]> {
         let entity = self.entity(id);
         self.build.read(entity.address, entity.size)
     }
 
-    /// Whether the running program may write at `address`: neither read-only nor read-only after relocation.
+    /// Whether the running program may write at `address`: neither read-only nor read-only after
+    /// relocation.
     pub(crate) fn is_writable(&self, address: u64) -> bool {
         const PT_GNU_RELRO: u32 = 0x6474_e552;
         let Some(section) = self.build.section_at(address) else { return true };
@@ -221,7 +227,7 @@ impl<'b, 'd> Side<'b, 'd> {
             .filter(|relocation| relocation.kind == kind::COPY)
             .map(|relocation| relocation.address)
             .collect();
-        for Placed { address, kind, index, .. } in placed(build) {
+        for Placed { address, kind, index, .. } in symbols::placed(build) {
             let symbol = build.symbols()[index as usize];
             match self.entities.last_mut() {
                 Some(last) if last.address == address && last.kind == kind => {
@@ -229,7 +235,8 @@ impl<'b, 'd> Side<'b, 'd> {
                     last.size = last.size.max(symbol.size);
                     last.local |= symbol.local;
                     let file = symbol.file.filter(|_| symbol.local);
-                    // The order of the table says nothing: lld's changes with who refers to which name first.
+                    // Don't rely on symbol table order: with lld it depends on which name is
+                    // referenced first.
                     if rank(file, symbol.name) < rank(last.file, last.name) {
                         (last.name, last.file, last.key) = (symbol.name, file, names::key(symbol.name));
                     }
@@ -253,7 +260,8 @@ impl<'b, 'd> Side<'b, 'd> {
         }
     }
 
-    /// Hand-written functions may have no size: they are as long as what begins with them, or end where something else begins.
+    /// Infers the missing sizes of hand-written functions, from an entity at the same address or
+    /// from the start of the next.
     fn give_sizes(&mut self) {
         for id in 0..self.entities.len() {
             let (address, size) = (self.entities[id].address, self.entities[id].size);
@@ -283,7 +291,7 @@ impl<'b, 'd> Side<'b, 'd> {
         for id in 0..self.entities.len() {
             let entity = &self.entities[id];
             let Some(parent) = names::fragment_parent(entity.name) else { continue };
-            // A global function's fragment is local, so that it alone has a file.
+            // A fragment is always local, so it has a file even if its global parent has none.
             let found = functions.get(&(parent, entity.file)).or_else(|| functions.get(&(parent, None)));
             if let Some(parent) = found.copied() {
                 self.entities[id].parent = Some(parent);
@@ -292,16 +300,16 @@ impl<'b, 'd> Side<'b, 'd> {
         }
     }
 
-    /// Where what is referred to begins, if it is a constant that is known by its content: `address` may be inside it,
-    /// or its end.
+    /// The start of the referent if it is a constant identified by content, or else `address`. The
+    /// address may be inside the constant or at its end.
     fn beginning(&self, field: &Field, address: u64) -> u64 {
         let content = field.symbol.and_then(|symbol| self.of_symbol(symbol));
-        let content = content.filter(|id| referent::is_content(self, *id));
+        let content = content.filter(|id| self.is_content(*id));
         field.label.or(content.map(|id| self.entity(id).address)).unwrap_or(address)
     }
 
-    /// Where the label is by which something is referred to that has neither type nor size. It names one piece, wherever in it the
-    /// address is.
+    /// The address of the untyped, unsized label that `field` refers to. The label names one piece,
+    /// whatever the field's offset into it.
     fn label_of(&self, field: &Field) -> Option<u64> {
         let symbol = field.symbol.filter(|symbol| self.of_symbol(*symbol).is_none())?;
         let label = self.build.symbols().get(symbol as usize)?;
@@ -316,7 +324,7 @@ impl<'b, 'd> Side<'b, 'd> {
                 continue;
             }
             let is_rust = names::is_rust(entity.name);
-            for field in fields::of_code(self, id) {
+            for field in self.code_fields(id) {
                 let label = self.label_of(&field);
                 labelled.extend(label);
                 let address = label.unwrap_or_else(|| self.beginning(&field, field.address));
@@ -368,7 +376,8 @@ impl<'b, 'd> Side<'b, 'd> {
             && self.at(address).is_some_and(is_it)
     }
 
-    /// Places in the middle of functions to which the code of other functions refers, each with that code; ascending.
+    /// Places in the middle of functions to which the code of other functions refers, each with
+    /// that code; ascending.
     pub(crate) fn entered(&self) -> &[(u64, EntityId)] {
         &self.entered
     }
@@ -391,18 +400,18 @@ impl<'b, 'd> Side<'b, 'd> {
         bytes.map_or(0, |bytes| labels::padding(bytes, range.start))
     }
 
-    /// Where the code in `range` ends, without the padding behind it.
+    /// Where the code in `range` ends, without the padding after it.
     pub(crate) fn end_of_code(&self, range: std::ops::Range<u64>) -> u64 {
         let bytes = self.build.read(range.start, range.end - range.start);
         labels::end_of_code(bytes.unwrap_or_default(), range.start)
     }
 
-    /// Whether control may leave a function at its end and go on with what stands there.
+    /// Whether control may fall through the end of a function.
     pub(crate) fn runs_on(&self, id: EntityId) -> bool {
         labels::runs_on(self.bytes(id).unwrap_or_default(), self.entity(id).address)
     }
 
-    /// Whether what lies at an address has a name in a build with Rust in it, and not one that rustc gives.
+    /// Whether the build contains Rust and the entity at `address` has a non-Rust name.
     fn is_foreign(&self, address: u64) -> bool {
         let named = self.at(address).filter(|_| self.has_rust).map(|id| self.entity(id).name);
         named.is_some_and(|name| !names::is_rust(name) && !names::is_content(name))
@@ -413,13 +422,13 @@ impl<'b, 'd> Side<'b, 'd> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Placed {
     address: u64,
-    /// Of those that begin together the resolver is the last: an address alone means that.
+    /// A resolver sorts last among symbols at one address, so a lookup by address finds it.
     kind: EntityKind,
     size: std::cmp::Reverse<u64>,
     index: u32,
 }
 
-/// Each once, in no more memory than that takes: many places refer to the same.
+/// Sorts, deduplicates and shrinks `values`, which usually has many duplicates.
 fn ascending<T: Ord>(mut values: Vec<T>) -> Vec<T> {
     values.sort_unstable();
     values.dedup();
@@ -427,66 +436,7 @@ fn ascending<T: Ord>(mut values: Vec<T>) -> Vec<T> {
     values
 }
 
-/// The symbols of functions and objects, as the compiler meant them.
-fn placed(build: &Build<'_>) -> Vec<Placed> {
-    let is_loaded = |section: u32| build.sections().get(section as usize).is_some_and(Section::is_loaded);
-    let place = |index: &u32| {
-        let symbol = build.symbols()[*index as usize];
-        // Data of no size is a label: where something begins or ends.
-        let is_label =
-            symbol.kind == SymbolKind::Object && symbol.size == 0 || names::is_of_linker(symbol.name);
-        if !symbol.section.is_some_and(is_loaded) || symbol.name.is_empty() || is_label {
-            return None;
-        }
-        let (address, kind) = meant(build, &symbol)?;
-        Some(Placed { address, kind, size: std::cmp::Reverse(symbol.size), index: *index })
-    };
-    let mut placed: Vec<Placed> = build.symbols_by_address().iter().filter_map(place).collect();
-    placed.sort_unstable();
-    placed.extend(labels::functions(build, &placed));
-    placed.sort_unstable();
-    placed
-}
-
-/// Where what a symbol names begins, and what it is; `None` for a linkage stub, which is no function of the program.
-///
-/// An indirect function whose address is taken lld makes a plain one, and moves it from its resolver to its stub: the stub's
-/// slot says where the resolver is.
-fn meant(build: &Build<'_>, symbol: &Symbol<'_>) -> Option<(u64, EntityKind)> {
-    let address = symbol.address;
-    match symbol.kind {
-        SymbolKind::IndirectFunction => Some((address, EntityKind::Resolver)),
-        SymbolKind::Function => match build.stub(address).and_then(|slot| build.slot(slot)) {
-            None if build.section_at(address).is_some_and(Section::is_linkage_table) => None,
-            None => Some((address, EntityKind::Function)),
-            Some(Slot::Resolver(resolver)) => Some((resolver, EntityKind::Resolver)),
-            Some(_) => None,
-        },
-        _ => Some((address, EntityKind::Object)),
-    }
-}
-
-fn exported<'d>(build: &Build<'d>) -> BTreeMap<Import<'d>, u64> {
-    let symbols = (0..).zip(build.dynamic_symbols());
-    let defined = symbols.filter(|(_, symbol)| symbol.section.is_some() && !symbol.local);
-    defined.filter_map(|(index, symbol)| Some((build.import(index)?, symbol.address))).collect()
-}
-
-/// Of several names the one is shown that has the lowest: a global one if there is one.
+/// Ranks aliases. The lowest is displayed, and global names come first.
 fn rank<'n>(file: Option<&str>, name: &'n str) -> (bool, usize, &'n str) {
     (file.is_some(), name.len(), name)
-}
-
-fn tls_variables<'d>(build: &Build<'d>) -> Vec<TlsVariable<'d>> {
-    let mut variables: Vec<_> = build
-        .symbols()
-        .iter()
-        .filter(|symbol| {
-            symbol.kind == SymbolKind::Tls && symbol.section.is_some() && !symbol.name.is_empty()
-        })
-        .map(|s| TlsVariable { name: s.name, file: s.file, offset: s.address, size: s.size })
-        .collect();
-    variables.sort_by_key(|variable| (variable.offset, variable.name));
-    variables.dedup_by_key(|variable| (variable.offset, variable.name));
-    variables
 }

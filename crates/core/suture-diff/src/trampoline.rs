@@ -1,20 +1,20 @@
-//! Where and how an old function is left: the jump at its entry, and the stub that the jump goes to while
-//! the switch is thrown.
+//! The patch site in an old function, and the trampoline (`stub`) that tests the switch.
 //!
 //! ```text
 //!  stub:   cmpb $0, switch(%rip)
 //!          jne  new code
 //!          the instructions of the old function that the jump covers, moved here
-//!          jmp  behind them
+//!          jmp  past them
 //! ```
 //!
-//! A call among them would come back into the stub, where no unwind rules are: the stub pushes the address
-//! behind the original call and jumps instead, so that the callee returns to the old function itself.
+//! A displaced call would return into the trampoline, which has no unwind rules. The trampoline
+//! therefore pushes the original return address and jumps, so the callee returns to the old
+//! function.
 //!
-//! Where an earlier patch has replaced the function already, the stub goes on to that patch's code.
+//! If a base patch already replaces the function, the trampoline falls back to that patch's code.
 //!
-//! If the old function branches back among those instructions, or calls before the last of them, moving
-//! them is not enough: then the stub goes on to a whole copy of the old function.
+//! The old function may branch back into the displaced instructions, or make a call before the last
+//! of them. The trampoline then falls back to a full copy of the old function.
 
 mod entry;
 
@@ -30,16 +30,16 @@ use suture_delta::model::{
 };
 use suture_delta::refusal::{Refusal, RefusalCode};
 
-use entry::{ENDBR64, Entry};
+use entry::{ENDBR64, JumpPosition};
 
 const PAGE: u64 = 4096;
-/// `jmp rel32`, the distance still open.
+/// The opcode of `jmp rel32`.
 const JUMP: u8 = 0xe9;
-/// `push slot(%rip)`, the distance still open.
+/// `push slot(%rip)`, without the displacement.
 const PUSH_SLOT: [u8; 2] = [0xff, 0x35];
-/// `jmp *slot(%rip)`, the distance still open.
+/// `jmp *slot(%rip)`, without the displacement.
 const JUMP_THROUGH: [u8; 2] = [0xff, 0x25];
-/// Most bytes of padding behind a function that are looked at.
+/// Maximum padding after a function that is examined, in bytes.
 const PADDING_MAX: u64 = 64;
 
 /// The instructions at an old function's entry that the jump covers.
@@ -51,12 +51,12 @@ struct Displaced {
     instructions: Vec<Instruction>,
 }
 
-/// Redirects the old function `old` to the code at symbol `code`; adds its stub to `emitter`.
+/// Redirects the function `old` to the symbol `code`, and adds its trampoline to `emitter`.
 pub(crate) fn site(emitter: &mut Emitter<'_, '_, '_, '_>, old: EntityId, code: u32) -> Result<Site, Refusal> {
     let side = emitter.same.old;
     let entity = side.entity(old);
-    let top = emitter.standing.top(entity.address);
-    let entry = Entry::choose(emitter.same, old, top)?;
+    let top = emitter.base.top(entity.address);
+    let entry = JumpPosition::choose(emitter.same, old, top)?;
     let displaced = displaced(side, old, entry.behind())?;
     let entered = entry.entered(emitter, old, code);
     let to = entered.map_or((code, 0), |entered| (entered.symbol, entered.offset));
@@ -91,8 +91,8 @@ fn refusal(side: &Side<'_, '_>, old: EntityId, code: RefusalCode, message: Strin
 
 fn displaced(side: &Side<'_, '_>, old: EntityId, behind: u64) -> Result<Displaced, Refusal> {
     let entity = side.entity(old);
-    // Whether any of it comes back to what the jump covers has to be known.
-    if let Some(message) = side.with_fragments(old).find_map(|part| fields::unreadable(side, part)) {
+    // All code must be decodable, to find branches into the patch site.
+    if let Some(message) = side.with_fragments(old).find_map(|part| side.unreadable(part)) {
         return Err(refusal(side, old, RefusalCode::UnreadableCode, message, "restart with the new build"));
     }
     let bytes = side.bytes(old).unwrap_or_default();
@@ -110,7 +110,8 @@ fn displaced(side: &Side<'_, '_>, old: EntityId, behind: u64) -> Result<Displace
     Ok(Displaced { jump_address, end, instructions })
 }
 
-/// Where the jump stands that is so far `behind` the entry of a function, or its `endbr64`, if there is room for it.
+/// The address of the patch site, `behind` bytes after the function's entry or `endbr64`. Fails if
+/// the jump doesn't fit or crosses a page boundary.
 pub(crate) fn room_for_jump(side: &Side<'_, '_>, old: EntityId, behind: u64) -> Result<u64, Refusal> {
     let entity = side.entity(old);
     let is_marked = side.bytes(old).is_some_and(|bytes| bytes.starts_with(&ENDBR64));
@@ -132,7 +133,8 @@ pub(crate) fn room_for_jump(side: &Side<'_, '_>, old: EntityId, behind: u64) -> 
     Ok(jump_address)
 }
 
-/// How many bytes behind a function nothing uses: no-operations, breakpoints or zeros up to the next symbol.
+/// How many bytes after a function nothing uses: no-operations, breakpoints or zeros up to the next
+/// symbol.
 fn padding(side: &Side<'_, '_>, end: u64) -> u64 {
     let Some(section) = side.build.section_at(end.wrapping_sub(1)) else { return 0 };
     let next = side.entities.get(side.entities.partition_point(|entity| entity.address < end));
@@ -171,7 +173,7 @@ fn stub(
     stub.bytes.extend_from_slice(&[0x0f, 0x85]); // jne
     stub.pc32(Target::Symbol(new), offset as i64);
     let entry = emitter.same.old.entity(old).address;
-    if let Some(top) = emitter.standing.top(entry) {
+    if let Some(top) = emitter.base.top(entry) {
         let before = emitter.provided(&name, &top.entered);
         stub.bytes.push(JUMP);
         stub.pc32(before, top.offset as i64);
@@ -184,7 +186,7 @@ fn stub(
     }
     let section = format!(".text.suture.stub.{name}");
     let stub_name = format!("suture_stub.{name}");
-    let symbol = emitter.promise(
+    let symbol = emitter.reserve(
         &section,
         &stub_name,
         SectionKind::Text,
@@ -289,7 +291,8 @@ fn condition_number(condition: u8) -> Option<u8> {
     condition.checked_sub(1).filter(|number| *number < 16)
 }
 
-/// Whether it calls a function directly, or through a word of the build (`call *__fentry__@GOTPCREL(%rip)`).
+/// Whether it calls a function directly, or through a word of the build
+/// (`call *__fentry__@GOTPCREL(%rip)`).
 fn is_call(instruction: &Instruction) -> bool {
     match instruction.flow_control() {
         FlowControl::Call => is_near_branch(instruction),
@@ -298,8 +301,8 @@ fn is_call(instruction: &Instruction) -> bool {
     }
 }
 
-/// Whether a call among the displaced instructions would return into the jump, or is one that can't be told
-/// where to return: only one that ends them can.
+/// Whether a displaced call can't be emulated. Only a direct or RIP-relative call in last position
+/// can be.
 fn calls_early(displaced: &Displaced) -> bool {
     displaced.instructions.iter().any(|instruction| match instruction.flow_control() {
         FlowControl::IndirectCall | FlowControl::Call => {
@@ -327,11 +330,11 @@ fn branches_back(side: &Side<'_, '_>, old: EntityId, displaced: &Displaced) -> b
     })
 }
 
-/// A copy of the old function, for a stub that can't move its beginning alone.
+/// Copies the whole old function, for when its first instructions can't be moved alone.
 fn copy(emitter: &mut Emitter<'_, '_, '_, '_>, old: EntityId) -> Result<u32, Refusal> {
     let side = emitter.same.old;
     let entity = side.entity(old);
-    let fields = fields::of_code(side, old);
+    let fields = side.code_fields(old);
     let jumps_by_table = |field: &fields::Field| {
         let in_own_code = |target: u64| target.wrapping_sub(entity.address) < entity.size;
         let constant = side.build.section_at(field.address).is_some_and(|section| !section.is_code());
@@ -354,7 +357,7 @@ fn copy(emitter: &mut Emitter<'_, '_, '_, '_>, old: EntityId) -> Result<u32, Ref
             fields::Form::Relative | fields::Form::Branch if field.len == 4 => {
                 (RelocationKind::Pc32, i64::from(field.end - field.offset))
             }
-            // What is absolute or relative to the thread pointer is the same in the copy.
+            // Absolute values and thread-pointer offsets stay valid in the copy.
             _ => continue,
         };
         data[field.offset as usize..field.offset as usize + 4].fill(0);
@@ -363,7 +366,7 @@ fn copy(emitter: &mut Emitter<'_, '_, '_, '_>, old: EntityId) -> Result<u32, Ref
     }
     let name = entity.name.to_owned();
     let section = format!(".text.suture.old.{name}");
-    let symbol = emitter.promise(
+    let symbol = emitter.reserve(
         &section,
         &format!("suture_old.{name}"),
         SectionKind::Text,

@@ -1,12 +1,15 @@
 //! Comparison of type layouts: may new code work on what old code has left in memory?
 //!
-//! A field that is added moves its neighbours, no symbol changes, and often not even `sizeof`: only the
-//! debug information of the two builds shows it. Compared are all types that the units of the changed
-//! functions define, for casts leave no trace of which function uses which type, and from there whatever
-//! members and pointers lead to. A type is found again by its name, scopes included; one without a name by
-//! where it is used. Where a unit has several of one name (what macros make in blocks of their own), each must be one of the others,
-//! in both directions. New types and new constants of an enumeration are no change; a new name for the same
-//! layout is none either. Whatever can't be shown to be the same counts as changed.
+//! An added field changes no symbol, and often not even `sizeof`. Only the debug information shows
+//! it.
+//!
+//! - All types defined by the units of changed functions are compared, because casts hide which
+//!   function uses which type. Members and pointers are followed.
+//! - Named types are matched by qualified name, and unnamed ones by their use.
+//! - If a unit has several types of one name (from macros), each needs an equal type in the other
+//!   build, in both directions.
+//! - New types, new enumerators and renames with the same layout are not changes.
+//! - Anything that can't be proven equal counts as changed.
 
 mod copies;
 mod describe;
@@ -15,12 +18,12 @@ mod functions;
 mod in_place;
 mod renumbered;
 
+use crate::units::Units;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 
 use suture_elf::debug::{DebugError, DebugInfo, EntryId, Shape, VariableInfo};
 
-use crate::matching::Units;
 use copies::Copies;
 use equivalence::Layouts;
 pub(crate) use equivalence::bare;
@@ -35,7 +38,7 @@ pub struct FunctionPair {
     pub new: u64,
 }
 
-/// A type that is not what it was.
+/// A changed type.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LayoutChange {
     /// Its name, scopes included.
@@ -44,20 +47,21 @@ pub struct LayoutChange {
     pub file: String,
     /// Line of its declaration; 0 if unknown.
     pub line: u32,
-    /// What changed, without the name: "member 'flags' moves from offset 8 to 12".
+    /// The change, without the type name: "member 'flags' moves from offset 8 to 12".
     pub description: String,
-    /// What it means.
+    /// The consequence of the change.
     pub kind: LayoutChangeKind,
-    /// Whether what lives keeps its size, and each member its place: then only the author knows if new code can work with it.
+    /// Whether the size and all member offsets are unchanged. Then only the author knows whether
+    /// new code can use live objects.
     pub keeps_places: bool,
 }
 
-/// What a change of a type means.
+/// The consequence of a type change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum LayoutChangeKind {
-    /// New code would misread what lives in the process.
+    /// New code would misread live objects.
     Layout,
-    /// A constant of an enumeration has another value: what was stored under its name has a new meaning.
+    /// An enumerator changed its value, so stored values change their meaning.
     EnumValue,
 }
 
@@ -72,8 +76,8 @@ pub struct Variables {
 
 /// Compares the layouts that the given functions and variables of the two builds depend on.
 ///
-/// `now` gives a name of the old build with the numbers that unnamed things (closures) have in the new one. Fails if debug information
-/// can't be read, for then nothing is known. The answer is ascending by name.
+/// `now` rewrites an old name with the new build's closure numbers. The result is sorted by name.
+/// Fails if the debug information can't be read.
 pub fn compare_layouts(
     old: &DebugInfo<'_>,
     new: &DebugInfo<'_>,
@@ -119,14 +123,14 @@ struct Comparison<'a, 'o, 'n> {
     layouts: Layouts<'a, 'o, 'n>,
     now: &'a dyn Fn(&str) -> String,
     units: &'a Units,
-    /// Of the old build and of the new one.
+    /// Duplicate type descriptions in the old and the new build.
     copies: (Copies, Copies),
     names: OldNames,
     queue: VecDeque<(EntryId, EntryId)>,
     seen: HashSet<(EntryId, EntryId)>,
     /// Pairs that were found to be the same, with all that they lead to.
     same: HashSet<(EntryId, EntryId)>,
-    /// Pairs of which the one differs from the other, or something that they lead to.
+    /// Pairs that differ, directly or in a type that they refer to.
     other: HashSet<(EntryId, EntryId)>,
     changes: BTreeMap<(String, LayoutChangeKind), LayoutChange>,
 }
@@ -181,7 +185,7 @@ impl Comparison<'_, '_, '_> {
         Ok(())
     }
 
-    /// Puts the types of the new build that have this name in a unit next to those of the old build.
+    /// Queues the new unit's types of this name for comparison with their old counterparts.
     fn find_partners(&mut self, name: &str, ids: &[EntryId], unit_name: &str) -> Result<(), DebugError> {
         let partners = self.names.in_unit.get(unit_name).and_then(|names| names.get(name));
         match (partners.cloned().unwrap_or_default().as_slice(), ids) {
@@ -194,8 +198,8 @@ impl Comparison<'_, '_, '_> {
         }
     }
 
-    /// Of several types with one name, each must be the same as one of the others: a new one, or new code would misread what lives in
-    /// the process, and an old one, or it has become another.
+    /// Matches several same-named types in both directions. An unmatched new type could misread
+    /// live data, and an unmatched old type has changed.
     fn find_among(&mut self, partners: &[EntryId], ids: &[EntryId]) -> Result<(), DebugError> {
         let olds = partners.iter().map(|a| ids.iter().map(|b| (*a, *b)).collect());
         let news = ids.iter().map(|b| partners.iter().map(|a| (*a, *b)).collect());
@@ -205,7 +209,7 @@ impl Comparison<'_, '_, '_> {
             for (a, b) in &pairs {
                 is_found = is_found || self.is_same(*a, *b)?;
             }
-            // What differs in one that does not is found when they are compared.
+            // Queue an unmatched type, so that its difference is reported.
             self.queue.extend(pairs.first().filter(|_| !is_found));
         }
         Ok(())
@@ -216,7 +220,7 @@ impl Comparison<'_, '_, '_> {
         (self.copies.0.first(a), self.copies.1.first(b))
     }
 
-    /// Whether two types are the same, and all those that are the same only if these are.
+    /// Whether two types, and all types that they depend on, are equal.
     fn is_same(&mut self, a: EntryId, b: EntryId) -> Result<bool, DebugError> {
         self.queue.extend(self.layouts.take_relied_on());
         let root = self.first((a, b));
@@ -240,15 +244,15 @@ impl Comparison<'_, '_, '_> {
         Ok(true)
     }
 
-    /// Puts a type that the unit had not next to the one of the old build that has its name.
+    /// Matches a type that is new to its unit with a same-named type elsewhere in the old build.
     fn find_partner(&mut self, id: EntryId, name: &str) -> Result<(), DebugError> {
         if let Some(partner) = self.names.anywhere.get(name) {
             self.queue.push_back((*partner, id));
             return Ok(());
         }
-        // The unit sees the type for the first time; others may have filled the process with it.
+        // The type is new to this unit, but other units may have created live objects of it.
         let mut first = None;
-        // What the compiler numbers may have the number that another had.
+        // A compiler-numbered name may have belonged to another type in the old build.
         let is_own_name = (self.now)(name) == name;
         let mut partners = Vec::new();
         for partner in self.old.types_named(name)?.iter().filter(|_| is_own_name) {
@@ -264,8 +268,8 @@ impl Comparison<'_, '_, '_> {
         Ok(())
     }
 
-    /// A parameter that points to a type which has a new name and another layout: the old name is gone and
-    /// the new one was not there, so by name alone nothing would be compared.
+    /// A parameter that points to a type which has a new name and another layout: the old name is
+    /// gone and the new one was not there, so by name alone nothing would be compared.
     fn renamed_parameters(&mut self, pair: FunctionPair) -> Result<(), DebugError> {
         let Some(old) = pair.old else { return Ok(()) };
         let (Some(old), Some(new)) = (self.old.signature_at(old)?, self.new.signature_at(pair.new)?) else {
@@ -323,8 +327,7 @@ impl Comparison<'_, '_, '_> {
         Ok(())
     }
 
-    /// Compares pair by pair; each comparison may bring up types that are the same only if those are that
-    /// they are made of.
+    /// Compares the queued pairs. Each comparison may queue the types that it depends on.
     fn work_off(&mut self) -> Result<(), DebugError> {
         loop {
             self.queue.extend(self.layouts.take_relied_on());
@@ -345,8 +348,9 @@ impl Comparison<'_, '_, '_> {
         }
     }
 
-    /// Whether these are two types that have one name because one is made with a function and the other with a pointer to one. Then one of them is in
-    /// both builds, and what is left to compare is each with what it is in the other.
+    /// Whether two distinct types share a name because one holds a function item and the other a
+    /// function pointer. At least one then exists in both builds, and is queued with its real
+    /// counterpart.
     fn are_two(&mut self, a: EntryId, b: EntryId) -> Result<bool, DebugError> {
         let (x, y) = (functions::held(self.old, a)?, functions::held(self.new, b)?);
         if x == y || x.len() != y.len() {

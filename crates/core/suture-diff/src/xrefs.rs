@@ -1,9 +1,8 @@
-//! Who refers to an object: functions, directly or through pointers in other data.
+//! Finds the functions that refer to an object, directly or through pointers in other data.
 //!
-//! A reference that the linker has left with the object's name is that object's alone. One that is an address
-//! may mean what stands beside it: for `table[n - 1]` a compiler takes the address of four bytes before the
-//! table. Who gets an address from a function that takes it can't be found: then those who refer to the object
-//! are not all.
+//! A reference by symbol is exact. A reference by address may mean a neighbour: for `table[n - 1]`,
+//! a compiler takes the address one element before the table. If the address escapes from a
+//! function, the set of users is incomplete.
 
 mod escape;
 
@@ -18,12 +17,12 @@ use crate::one_past_end::Types;
 use crate::referent;
 use crate::side::{EntityId, EntityKind, Side};
 
-use escape::{Spot, Way};
+use escape::{EscapeRoute, Spot};
 
 /// How far before an object an address that is taken may mean it.
 const BEFORE_MAX: u64 = 1024;
 
-/// All that refers to data in one build.
+/// All references to data in one build.
 pub(crate) struct References<'s, 'b, 'd> {
     side: &'s Side<'b, 'd>,
     /// By the object that is named.
@@ -32,7 +31,7 @@ pub(crate) struct References<'s, 'b, 'd> {
     plain: Vec<Plain>,
 }
 
-/// Where a reference stands.
+/// The location of a reference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum From {
     /// In a piece of code.
@@ -46,7 +45,7 @@ enum From {
 struct Plain {
     address: u64,
     from: From,
-    /// Whether the address is taken, to be reckoned with, and not what stands there.
+    /// Whether the address is taken, rather than accessed.
     is_taken: bool,
 }
 
@@ -70,11 +69,11 @@ struct Uses {
 /// Functions that refer to an object.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Found {
-    /// They, without their split-off parts.
+    /// The functions. Split-off parts count as their parents.
     pub(crate) functions: BTreeSet<EntityId>,
-    /// Whether these are all: none lets the address out of its hands, and each reference leads to one. What nothing
-    /// refers to is reached in a way that can't be seen, unless it is in an ordinary section and a mere link between
-    /// others: nothing reads through that.
+    /// Whether the set is complete: the address never escapes, and every reference leads to a
+    /// function. Unreferenced data is assumed to have hidden users, unless it is only an
+    /// intermediate pointer in an ordinary section.
     pub(crate) complete: bool,
 }
 
@@ -97,21 +96,21 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
     pub(crate) fn readers_of(&self, object: EntityId) -> Found {
         let uses = self.uses_of(object, Near::Too);
         let functions = uses.spots.keys().map(|function| self.side.whole(*function)).collect();
-        Found { functions, complete: uses.complete && !self.lets_out(&uses, |_| Way::Any) }
+        Found { functions, complete: uses.complete && !self.escapes(&uses, |_| EscapeRoute::Any) }
     }
 
-    /// Whether pointers to `object`, or into it, may be left in the process when no code works with it: in variables, or in what code
-    /// has written elsewhere or given back.
+    /// Whether pointers to or into `object` may outlive the code that uses it: in variables, stored
+    /// elsewhere, or returned.
     pub(crate) fn is_kept(&self, object: EntityId, types: Types<'_, '_>) -> bool {
         let uses = self.uses_of(object, Near::Not);
         let way = |function| {
-            let gives_back = types.words_given_back(self.side.entity(self.side.whole(function)).address) > 0;
-            if gives_back { Way::Kept } else { Way::Stored }
+            let gives_back = types.result_words(self.side.entity(self.side.whole(function)).address) > 0;
+            if gives_back { EscapeRoute::Kept } else { EscapeRoute::Stored }
         };
-        uses.in_variables || self.lets_out(&uses, way)
+        uses.in_variables || self.escapes(&uses, way)
     }
 
-    fn lets_out(&self, uses: &Uses, way: impl Fn(EntityId) -> Way) -> bool {
+    fn escapes(&self, uses: &Uses, way: impl Fn(EntityId) -> EscapeRoute) -> bool {
         let escapes = |(function, spots): (&EntityId, &Vec<_>)| {
             escape::escapes(self.side, *function, spots, way(*function))
         };
@@ -151,7 +150,7 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
         uses
     }
 
-    /// Whether an object to which nothing refers is out of everybody's reach.
+    /// Whether an unreferenced object is really unreachable.
     fn is_dead(&self, address: u64) -> bool {
         let ordinary = [".data", ".rodata", ".bss"];
         let is_ordinary = |section: &Section<'_>| ordinary.iter().any(|name| section.name.starts_with(name));
@@ -167,7 +166,7 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
     fn references_to(&self, area: &Range<u64>, near: Near) -> Vec<From> {
         let entities = &self.side.entities;
         let next = entities.partition_point(|entity| entity.address < area.start);
-        // Entities may nest by a few.
+        // A few entities may nest.
         let overlapping = (next.saturating_sub(4)..entities.len())
             .take_while(|id| entities[*id].address < area.end)
             .filter(|id| entities[*id].address + entities[*id].size.max(1) > area.start);
@@ -203,7 +202,8 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
         is_taken && address < area.start && begins(area.start) && !self.is_text(address..area.start)
     }
 
-    /// Whether there is nothing but text from the beginning of `range` to the next thing that is referred to.
+    /// Whether there is nothing but text from the beginning of `range` to the next thing that is
+    /// referred to.
     fn is_text(&self, range: Range<u64>) -> bool {
         let end = self.side.area(range.start).end.min(range.end);
         let bytes = self.side.build.read(range.start, end.saturating_sub(range.start)).unwrap_or_default();
@@ -213,11 +213,11 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
 
     fn code(&mut self, id: EntityId) {
         let bytes = self.side.bytes(id).unwrap_or_default();
-        for field in fields::of_code(self.side, id) {
+        for field in self.side.code_fields(id) {
             if matches!(field.form, Form::TlsOffset | Form::Branch | Form::ToOffsetTable) {
                 continue;
             }
-            // `lea`: opcode and operand stand before the distance.
+            // In a `lea`, the opcode and the ModRM byte precede the displacement.
             let opcode = (field.offset as usize).checked_sub(2).and_then(|at| bytes.get(at));
             let is_taken = field.form != Form::Relative || opcode == Some(&0x8d);
             let spot = Spot { end: field.end, address: field.address, is_slot: false };
@@ -240,7 +240,7 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
         match field.symbol.and_then(|index| self.side.of_symbol(index)) {
             Some(id) => self.named.entry(id).or_default().push(from),
             None if symbol.is_some_and(|found| found.section.is_none()) => {}
-            // A label is where it is.
+            // A reference by label is exact.
             None => self.address(field.address, from, is_taken && symbol.is_none()),
         }
     }
@@ -252,8 +252,8 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
         }
     }
 
-    /// Pointers and distances in data; not those in the offset table, which the code that loads them accounts
-    /// for, and not those of the unwinder.
+    /// Scans pointers and offsets in data. Skips unwind tables, and GOT slots, which are attributed
+    /// to the code that loads them.
     fn data(&mut self) {
         let build = self.side.build;
         let counts = |address: u64| {
@@ -265,7 +265,7 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
             })
         };
         for (address, slot) in build.slots() {
-            // Where the linker has left what was meant, that counts.
+            // A static relocation, if present, takes precedence.
             if let Slot::Address(target) = slot
                 && counts(*address)
                 && build.relocations_in(*address, address.saturating_add(1)).is_empty()
@@ -289,22 +289,23 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
     }
 }
 
-/// Whether a piece of code lets the addresses out of its hands that these of its fields are, to memory or to other functions.
-pub(crate) fn hands_on(side: &Side<'_, '_>, code: EntityId, fields: &[Field]) -> bool {
+/// Whether the addresses in `fields` escape from `code` to memory or to other functions.
+pub(crate) fn passes_on(side: &Side<'_, '_>, code: EntityId, fields: &[Field]) -> bool {
     let spot = |field: &Field| {
         let is_slot = field.form == Form::Relative && referent::is_slot(side, field.address);
         (Spot { end: field.end, address: field.address, is_slot }, false)
     };
-    escape::escapes(side, code, &fields.iter().map(spot).collect::<Vec<_>>(), Way::HandedOn)
+    escape::escapes(side, code, &fields.iter().map(spot).collect::<Vec<_>>(), EscapeRoute::PassedOn)
 }
 
-/// Whether a function leaves addresses of places in the middle of itself in the process: labels that it jumps to when it is called again.
+/// Whether a function stores the addresses of its own labels, to jump to them in a later call.
 pub(crate) fn keeps_labels(side: &Side<'_, '_>, function: EntityId) -> bool {
     let spots: Vec<_> = escape::labels(side, function).into_iter().map(|spot| (spot, false)).collect();
-    !spots.is_empty() && escape::escapes(side, function, &spots, Way::Stored)
+    !spots.is_empty() && escape::escapes(side, function, &spots, EscapeRoute::Stored)
 }
 
-/// Whether the linker gives the bounds of a section by its name, so that code goes through all that is in it.
+/// Whether the section may be a linker set, which code iterates from `__start_NAME` to
+/// `__stop_NAME`.
 fn is_listed(section: &Section<'_>) -> bool {
     !section.name.is_empty() && section.name.chars().all(|c| c == '_' || c.is_ascii_alphanumeric())
 }

@@ -1,29 +1,30 @@
 //! Which symbols of a delta are the same as symbols of earlier ones.
 //!
-//! Two symbols are alike if their bytes are and everything that they refer to is, and functions refer to each
-//! other in circles. So all candidates count as alike at first, and what differs is taken out until nothing
-//! changes any more: the greatest relation that supports itself, as equivalence of automata is found (Hopcroft
-//! and Karp, "A linear algorithm for testing equivalence of finite automata", 1971).
+//! Two symbols are alike if their bytes are equal and their referents are alike. References may be
+//! cyclic. So all candidates start as alike, and differing pairs are removed until a fixed point is
+//! reached. Equivalence of automata is found in this way (Hopcroft and Karp, "A linear algorithm
+//! for testing equivalence of finite automata", 1971).
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::contents::Contents;
-use super::{Earlier, Provided, Top, mismatch};
+use super::{Provided, Top, mismatch};
 use crate::names;
+use crate::options::Earlier;
 use suture_delta::model::{
     Delta, Relocation, RelocationKind, Resolution, Section, SectionKind, Symbol, SymbolKind, Target,
 };
 use suture_delta::refusal::Refusal;
 
-/// A symbol of an earlier patch: which patch, and the index of the symbol.
-pub(super) type Place = (usize, u32);
+/// A symbol of a base patch: which patch, and the index of the symbol.
+pub(super) type BaseSymbol = (usize, u32);
 
-/// The relation.
+/// The pairs of equivalent symbols between the full delta and the base patches.
 pub(super) struct Alike<'a> {
     full: Contents<'a>,
     below: Vec<Contents<'a>>,
     ids: HashMap<String, usize>,
-    pairs: BTreeSet<(u32, Place)>,
+    pairs: BTreeSet<(u32, BaseSymbol)>,
 }
 
 impl<'a> Alike<'a> {
@@ -31,7 +32,7 @@ impl<'a> Alike<'a> {
         full: &'a Delta,
         below: &'a [Earlier],
         tops: &BTreeMap<u64, Top>,
-        variables: &BTreeMap<u32, Place>,
+        variables: &BTreeMap<u32, BaseSymbol>,
     ) -> Self {
         let ids = below.iter().enumerate().map(|(index, earlier)| (earlier.id.to_string(), index)).collect();
         let mut alike = Self {
@@ -55,10 +56,10 @@ impl<'a> Alike<'a> {
         }
     }
 
-    /// All pairs of symbols that are called the same and whose bytes are equal. Of a replaced function only
-    /// the code that runs counts.
+    /// Adds all pairs of symbols with equal names and bytes. For a replaced function, only the
+    /// topmost replacement is a candidate.
     fn add_candidates(&mut self, tops: &BTreeMap<u64, Top>) {
-        let mut by_class: HashMap<Class, Vec<Place>> = HashMap::new();
+        let mut by_class: HashMap<Class, Vec<BaseSymbol>> = HashMap::new();
         for (index, contents) in self.below.iter().enumerate() {
             for (symbol, found) in (0..).zip(&contents.delta.symbols) {
                 if let Some(class) = class(contents.delta, found) {
@@ -85,13 +86,13 @@ impl<'a> Alike<'a> {
         self.pairs.extend(pairs);
     }
 
-    fn has_same_bytes(&self, symbol: u32, (below, other): Place) -> bool {
+    fn has_same_bytes(&self, symbol: u32, (below, other): BaseSymbol) -> bool {
         let (a, b) = (self.full.piece(symbol), self.below[below].piece(other));
         a.zip(b).is_some_and(|(a, b)| (a.kind, a.size, a.data) == (b.kind, b.size, b.data))
     }
 
-    /// Whether a symbol and one of an earlier patch hold the same.
-    pub(super) fn is_alike(&self, symbol: u32, (below, other): Place) -> bool {
+    /// Whether a symbol equals one of a base patch in bytes, relocations and unwind rules.
+    pub(super) fn is_alike(&self, symbol: u32, (below, other): BaseSymbol) -> bool {
         let (a, b) = (&self.full, &self.below[below]);
         let (Some(here), Some(there)) = (a.piece(symbol), b.piece(other)) else { return false };
         let target = |x: Target, y: Target| self.is_alike_target(x, below, y);
@@ -126,15 +127,15 @@ impl<'a> Alike<'a> {
         }
     }
 
-    /// Name of a symbol, its size in an earlier patch and its size now.
-    pub(super) fn sizes(&self, symbol: u32, (below, other): Place) -> (&str, u64, u64) {
+    /// Name of a symbol, its size in a base patch and its size now.
+    pub(super) fn sizes(&self, symbol: u32, (below, other): BaseSymbol) -> (&str, u64, u64) {
         let at = |contents: &Contents<'a>, index: u32| contents.delta.symbols.get(index as usize);
         let size = |symbol: Option<&Symbol>| symbol.map_or(0, |symbol| symbol.size);
         let (now, before) = (at(&self.full, symbol), at(&self.below[below], other));
         (now.map_or("", |symbol| symbol.name.as_str()), size(before), size(now))
     }
 
-    /// Where a symbol is already; the newest place counts.
+    /// The newest base patch symbol that is equivalent to `symbol`.
     pub(super) fn provided(&self, symbol: u32) -> Option<Provided> {
         let places = self.pairs.range((symbol, (0, 0))..=(symbol, (usize::MAX, u32::MAX)));
         let (_, (below, symbol)) =
@@ -143,7 +144,8 @@ impl<'a> Alike<'a> {
         Some(Provided { id, symbol: *symbol })
     }
 
-    /// Addresses of objects of the old build that the last patch to touch them gave the content that they get.
+    /// Addresses of old objects that already hold their new content, written by the last base patch
+    /// that overwrote them.
     pub(super) fn settled_overwrites(&self) -> impl Iterator<Item = u64> {
         self.full
             .delta
@@ -165,7 +167,7 @@ impl<'a> Alike<'a> {
             .map(|object| object.address)
     }
 
-    /// Functions that an earlier patch brought, that have changed since, and whose address may be anywhere.
+    /// Refuses changed functions that a base patch added and whose address is taken.
     pub(super) fn changed_behind_pointers(&self) -> Vec<Refusal> {
         let full = self.full.delta;
         let replaced: BTreeSet<u32> = full.meta.sites.iter().map(|site| site.code).collect();
@@ -194,8 +196,8 @@ impl<'a> Alike<'a> {
         refusals
     }
 
-    /// Whether something of an earlier patch holds the address of a function of one, rather than calling it.
-    fn is_address_taken(&self, (of, function): Place) -> bool {
+    /// Whether any base patch takes the address of this function, rather than calling it.
+    fn is_address_taken(&self, (of, function): BaseSymbol) -> bool {
         self.below.iter().enumerate().any(|(index, contents)| {
             let is_it = |target: Target| match target {
                 Target::Symbol(symbol) => (index, symbol) == (of, function),
@@ -213,7 +215,7 @@ impl<'a> Alike<'a> {
     }
 }
 
-/// Whether two lists of relocations mean the same, if `alike` tells whether two targets do.
+/// Whether two relocation lists are equivalent. `alike` compares their targets.
 pub(super) fn relocations(
     a: &[Relocation],
     b: &[Relocation],
@@ -225,14 +227,14 @@ pub(super) fn relocations(
     a.len() == b.len() && a.iter().zip(b).all(same)
 }
 
-/// What symbols have in common that may be the same.
+/// The section kind and name key that equivalent symbols must share.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Class {
     kind: SectionKind,
     key: names::Key,
 }
 
-/// The class of a symbol; `None` for what is made for one delta alone, such as stubs.
+/// The class of a symbol, or `None` for symbols private to one delta, such as trampolines.
 pub(super) fn class(delta: &Delta, symbol: &Symbol) -> Option<Class> {
     let kind = delta.sections.get(symbol.section as usize)?.kind;
     let own =
@@ -240,12 +242,12 @@ pub(super) fn class(delta: &Delta, symbol: &Symbol) -> Option<Class> {
     if own || matches!(kind, SectionKind::Template | SectionKind::Frames) {
         return None;
     }
-    // A variable that gets its first value may be one that had none before.
+    // A variable moves from `.bss` to `.data` when it gains an initialiser.
     let kind = if kind == SectionKind::Bss { SectionKind::Data } else { kind };
     Some(Class { kind, key: names::key(&symbol.name) })
 }
 
-/// Whether a relocation stands elsewhere than behind the opcode of a direct call or jump.
+/// Whether a relocation takes an address: it is neither in a direct branch nor in unwind rules.
 fn takes_address(section: &Section, relocation: &Relocation) -> bool {
     let at = relocation.offset as usize;
     let before = |back: usize| at.checked_sub(back).and_then(|at| section.data.get(at)).copied();

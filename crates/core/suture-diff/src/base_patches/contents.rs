@@ -1,4 +1,4 @@
-//! What each symbol of a delta is, wherever it stands: objects that go side by side share a section.
+//! The contents of each symbol of a delta. Adjacent objects may share a section.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub(super) struct Contents<'a> {
 pub(super) struct Piece<'a> {
     pub(super) kind: SectionKind,
     pub(super) size: u64,
-    /// Its bytes; none of what begins as zeros.
+    /// Its bytes. Empty for `.bss`.
     pub(super) data: &'a [u8],
     /// Offsets count from its beginning.
     pub(super) relocations: Vec<Relocation>,
@@ -26,7 +26,7 @@ impl<'a> Contents<'a> {
         Self { delta, rules: rules::by_code(delta) }
     }
 
-    /// What a symbol is; `None` if it is not inside its section.
+    /// The contents of a symbol, or `None` if it exceeds its section.
     pub(super) fn piece(&self, symbol: u32) -> Option<Piece<'a>> {
         let found = self.delta.symbols.get(symbol as usize)?;
         let section = self.delta.sections.get(found.section as usize)?;

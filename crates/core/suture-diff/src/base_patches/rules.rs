@@ -4,30 +4,30 @@ use std::collections::BTreeMap;
 
 use suture_delta::model::{Delta, Relocation, SectionKind, Target};
 
-/// Offset of the code's address in an entry of `.eh_frame`, behind its length and the distance to its common
-/// part (LSB core specification, §10.6.1).
+/// Offset of the code address in an FDE, after the length and the CIE pointer (LSB core
+/// specification, §10.6.1).
 const CODE_OFFSET: usize = 8;
-/// Length of an entry's length.
+/// Size of a record's length field.
 const LENGTH_LEN: usize = 4;
 
-/// The rules for one piece of code: the common part and its own, each as bytes and relocations.
+/// The CIE and the FDE of one piece of code.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Rule<'a> {
-    common: Entry<'a>,
-    own: Entry<'a>,
+    common: FrameRecord<'a>,
+    own: FrameRecord<'a>,
 }
 
 /// Part of `.eh_frame` with its relocations, whose offsets count from its beginning.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Entry<'a> {
+struct FrameRecord<'a> {
     bytes: &'a [u8],
     relocations: Vec<Relocation>,
 }
 
 impl Rule<'_> {
-    /// Whether both say the same, if `alike` tells whether two targets are.
+    /// Whether both rules are equivalent. `alike` compares relocation targets.
     pub(super) fn is_alike(&self, other: &Rule<'_>, alike: &dyn Fn(Target, Target) -> bool) -> bool {
-        let same = |a: &Entry<'_>, b: &Entry<'_>| {
+        let same = |a: &FrameRecord<'_>, b: &FrameRecord<'_>| {
             a.bytes == b.bytes && super::alike::relocations(&a.relocations, &b.relocations, alike)
         };
         same(&self.common, &other.common) && same(&self.own, &other.own)
@@ -40,7 +40,7 @@ pub(super) fn by_code(delta: &Delta) -> BTreeMap<u32, Vec<Rule<'_>>> {
     let Some(section) = delta.sections.iter().find(|section| section.kind == SectionKind::Frames) else {
         return rules;
     };
-    let entry = |start: usize| -> Option<(Entry<'_>, usize)> {
+    let entry = |start: usize| -> Option<(FrameRecord<'_>, usize)> {
         let len = section.data.get(start..start + LENGTH_LEN)?.try_into().ok()?;
         let end = start + LENGTH_LEN + u32::from_le_bytes(len) as usize;
         let bytes = section.data.get(start + CODE_OFFSET..end)?;
@@ -48,7 +48,7 @@ pub(super) fn by_code(delta: &Delta) -> BTreeMap<u32, Vec<Rule<'_>>> {
         let moved =
             |relocation: &Relocation| Relocation { offset: relocation.offset - start as u64, ..*relocation };
         let relocations = section.relocations.iter().filter(inside).map(moved).collect();
-        Some((Entry { bytes, relocations }, end))
+        Some((FrameRecord { bytes, relocations }, end))
     };
     let mut at = 0;
     while let Some((own, end)) = entry(at) {

@@ -1,21 +1,26 @@
-//! New variables of earlier patches: they have live values, so each must be found again, and never doubled.
+//! Variables that base patches added. They hold live values and must never be duplicated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::alike::{Alike, Class, Place, class};
-use super::{Earlier, mismatch};
+use super::alike::{Alike, BaseSymbol, Class, class};
+use super::mismatch;
 use crate::names;
-use crate::options::{DataAction, Options};
+use crate::options::{DataAction, Earlier, Options};
 use suture_delta::model::{Delta, SectionKind, SymbolKind, Target};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
-/// Who uses a variable: the keys of the functions and objects that refer to it.
+/// The keys of the functions and objects that refer to a variable.
 type Users = BTreeSet<names::Key>;
 
-/// Pairs the new variables of `full` with those of earlier patches: by name where there is one of that name and
-/// somebody has gone on using it, else by who uses them. What can't be told is refused.
-pub(super) fn pair(full: &Delta, below: &[Earlier], refusals: &mut Vec<Refusal>) -> BTreeMap<u32, Place> {
-    let mut there: BTreeMap<Class, Vec<Place>> = BTreeMap::new();
+/// Pairs the new variables of `full` with those of the base patches. A unique name matches if the
+/// two variables share a user. Otherwise their sets of users must be equal. Ambiguous cases are
+/// refused.
+pub(super) fn pair(
+    full: &Delta,
+    below: &[Earlier],
+    refusals: &mut Vec<Refusal>,
+) -> BTreeMap<u32, BaseSymbol> {
+    let mut there: BTreeMap<Class, Vec<BaseSymbol>> = BTreeMap::new();
     for (index, earlier) in below.iter().enumerate() {
         for (class, symbol) in variables(&earlier.delta) {
             there.entry(class).or_default().push((index, symbol));
@@ -52,10 +57,10 @@ pub(super) fn pair(full: &Delta, below: &[Earlier], refusals: &mut Vec<Refusal>)
     pairs
 }
 
-/// Refuses variables that changed since an earlier patch brought them.
+/// Refuses variables that changed since a base patch added them.
 pub(super) fn check(
     alike: &Alike<'_>,
-    pairs: &BTreeMap<u32, Place>,
+    pairs: &BTreeMap<u32, BaseSymbol>,
     options: &Options,
     refusals: &mut Vec<Refusal>,
 ) {

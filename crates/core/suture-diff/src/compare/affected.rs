@@ -1,17 +1,17 @@
-//! Who is touched by what a delta changes: callers, readers of data, and what the project has marked.
+//! The impact of a delta: callers, readers of changed data, and critical functions.
 //!
-//! What counts as changed is looked for in both builds: functions that are replaced, those that refer to an
-//! object that gets a new value where it stands, and in the new build those that are new, hooks among them.
+//! A function counts as changed if it is replaced or refers to an object that is overwritten in
+//! place. Both builds are searched. New functions, including hooks, count in the new build.
 
 use std::collections::BTreeSet;
 
 use suture_elf::debug::{DebugInfo, Inlined};
 
+use super::Work;
 use super::emission::Emitted;
-use super::{Changed, Work};
 use crate::critical::{self, Marked, Start};
 use crate::data::Overwritten;
-use crate::equivalence::Same;
+use crate::equivalence::{Changed, Same};
 use crate::impact::CallGraph;
 use crate::names;
 use crate::options::Options;
@@ -19,8 +19,10 @@ use crate::side::{EntityId, EntityKind, Side};
 use crate::xrefs::{Found, References};
 use suture_delta::report::{Impact, Readers, Report, Way};
 
-/// Fills in who refers to data that changes, who calls the functions that count as changed in the build that runs,
-/// and which marked functions are on a call path with them in either build.
+/// Adds to `report`:
+/// - the users of changed data
+/// - the callers of changed functions in the running build
+/// - the marked functions on a call path with changed ones, in either build
 pub(super) fn touched(
     same: &Same<'_, '_, '_>,
     work: &Work,
@@ -30,8 +32,9 @@ pub(super) fn touched(
 ) {
     let old = Touched::of(same.old, &work.changed, &work.overwrites, |changed| changed.0, |pair| pair.0);
     let mut new = Touched::of(same.new, &work.changed, &work.overwrites, |changed| changed.1, |pair| pair.1);
-    new.starts
-        .extend(brought(same, emitted).map(|id| Start { address: same.new.entity(id).address, reads: None }));
+    new.starts.extend(
+        added_functions(same, emitted).map(|id| Start { address: same.new.entity(id).address, reads: None }),
+    );
     report.readers = readers([&old, &new]);
     let graph = CallGraph::new(same.old.build);
     let addresses: BTreeSet<u64> = old.starts.iter().map(|start| start.address).collect();
@@ -67,11 +70,11 @@ pub(super) fn touched(
     report.critical.dedup();
 }
 
-/// What counts as changed in one build.
+/// The functions that count as changed in one build.
 struct Touched<'s, 'b, 'd> {
     side: &'s Side<'b, 'd>,
     starts: Vec<Start>,
-    /// Who refers to each object that changes.
+    /// The users of each changed object.
     readers: Vec<(EntityId, Found)>,
 }
 
@@ -106,7 +109,8 @@ impl<'s, 'b, 'd> Touched<'s, 'b, 'd> {
         if std::ptr::eq(self.side, same.old) { same.debug.old } else { same.debug.new }
     }
 
-    /// Copies of marked functions in this build; nothing where they can't be seen in all that counts as changed.
+    /// Inlined copies of marked functions, or `None` if any changed function lacks debug
+    /// information.
     fn inlined(&self, same: &Same<'_, '_, 'd>, options: &Options) -> Option<Inlined> {
         let debug = self.debug(same)?;
         let is_known = |start: &Start| matches!(debug.knows_types_at(start.address), Ok(true));
@@ -115,8 +119,8 @@ impl<'s, 'b, 'd> Touched<'s, 'b, 'd> {
     }
 }
 
-/// Functions that the old build does not have and the delta brings; all that are new where there is no delta.
-fn brought<'r>(
+/// The new functions that the delta includes, or all new functions if there is no delta.
+fn added_functions<'r>(
     same: &'r Same<'_, '_, '_>,
     emitted: Option<&'r Emitted>,
 ) -> impl Iterator<Item = EntityId> + 'r {
@@ -128,7 +132,7 @@ fn brought<'r>(
     })
 }
 
-/// For each object that changes those who refer to it in either build.
+/// The users of each changed object in either build.
 fn readers(builds: [&Touched<'_, '_, '_>; 2]) -> Vec<Readers> {
     let [old, new] = builds;
     let mut all: Vec<Readers> = Vec::new();

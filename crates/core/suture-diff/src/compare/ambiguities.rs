@@ -1,26 +1,30 @@
-//! What can't be told of variables and code that live in the process, as refusals.
+//! Turns ambiguous matches of live variables and closures into refusals.
 
 use std::collections::BTreeSet;
 
-use crate::data::{self, decision};
-use crate::matching::{Doubt, Pairs};
+use crate::data;
 use crate::names;
-use crate::options::{DataAction, Options};
+use crate::options::{DataAction, Options, decision};
+use crate::pairs::{Ambiguity, Pairs};
 use crate::side::{Entity, Side};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
-/// Refuses what the author of the patch has not decided.
+/// Refuses each ambiguity that the patch author has not resolved.
 pub(super) fn refusals(
     (old, new): (&Side<'_, '_>, &Side<'_, '_>),
     pairs: &Pairs,
     options: &Options,
 ) -> Vec<Refusal> {
-    pairs.doubts.iter().filter_map(|doubt| refusal((old, new), doubt, options)).collect()
+    pairs.ambiguities.iter().filter_map(|ambiguity| refusal((old, new), ambiguity, options)).collect()
 }
 
-fn refusal((old, new): (&Side<'_, '_>, &Side<'_, '_>), doubt: &Doubt, options: &Options) -> Option<Refusal> {
-    match doubt {
-        Doubt::Numbers { path, olds, news } => {
+fn refusal(
+    (old, new): (&Side<'_, '_>, &Side<'_, '_>),
+    ambiguity: &Ambiguity,
+    options: &Options,
+) -> Option<Refusal> {
+    match ambiguity {
+        Ambiguity::Numbers { path, olds, news } => {
             let news: Vec<_> = news.iter().map(|id| new.entity(*id)).collect();
             let begins_anew = |entity: &&Entity<'_>| decision(options, entity) == Some(DataAction::Overwrite);
             if news.iter().all(begins_anew) {
@@ -39,7 +43,7 @@ fn refusal((old, new): (&Side<'_, '_>, &Side<'_, '_>), doubt: &Doubt, options: &
             );
             Some(Refusal { symbol: path.clone(), ..unresolved(news.first()?, &message, &help) })
         }
-        Doubt::Variable { old: was, new: is } => {
+        Ambiguity::Variable { old: was, new: is } => {
             let (was, is) = (old.entity(*was), new.entity(*is));
             let message = format!(
                 "it is new, and could be what {} of the old build was, which is gone: what that holds in the process would be lost",
@@ -51,7 +55,7 @@ fn refusal((old, new): (&Side<'_, '_>, &Side<'_, '_>), doubt: &Doubt, options: &
             );
             Some(unresolved(is, &message, &help))
         }
-        Doubt::Scope { old: was, new: is } => {
+        Ambiguity::Scope { old: was, new: is } => {
             let (was, is) = (old.entity(*was), new.entity(*is));
             if was.names.iter().any(|name| options.ignored_symbols.contains(*name)) {
                 return None;

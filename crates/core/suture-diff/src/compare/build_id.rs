@@ -1,7 +1,8 @@
-//! Whether the build-ids of two builds tell them apart, and from every other build.
+//! Checks that the build-ids identify the two builds uniquely.
 //!
-//! A process is patched only if it runs the build that a delta was made for, and the build-id alone says which
-//! that is. Identifiers that people write down by hand (`--build-id=0x…`) are often the same for each release.
+//! A process is patched only if it runs the build that a delta was made for, and the build-id alone
+//! says which that is. Identifiers that people write down by hand (`--build-id=0x…`) are often the
+//! same for each release.
 
 use suture_elf::{Build, Section};
 
@@ -11,7 +12,7 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 /// Shortest build-id that a linker computes, bytes: lld's `--build-id=fast`.
 const COMPUTED_LEN_MIN: usize = 8;
 
-/// The reason against builds that can't be told apart, if there is one.
+/// Returns a refusal if the build-ids are not unique.
 pub(super) fn check(old: &Build<'_>, new: &Build<'_>) -> Option<Refusal> {
     let (a, b) = (old.build_id()?, new.build_id()?);
     let message = if a == b && !has_same_content(old, new) {
@@ -33,7 +34,7 @@ fn is_computed(id: &[u8]) -> bool {
     id.len() >= COMPUTED_LEN_MIN && id.windows(2).any(|pair| pair[0] != pair[1])
 }
 
-/// Whether processes that run the two have the same in memory.
+/// Whether the loaded sections of both builds are identical.
 fn has_same_content(old: &Build<'_>, new: &Build<'_>) -> bool {
     let is_loaded = |section: &&Section<'_>| section.is_loaded();
     let content = |section: &Section<'_>| (section.address, section.size, section.flags);

@@ -1,13 +1,11 @@
-//! The report: what changed, with its places in the source.
+//! Fills the report with the changes and their source locations.
 
 use std::collections::{HashSet, VecDeque};
 
 use suture_elf::debug::{DebugInfo, FunctionInfo};
 
-use super::Changed;
-use crate::base_patches::Standing;
-use crate::equivalence::Same;
-use crate::fields;
+use crate::base_patches::BasePatches;
+use crate::equivalence::{Changed, Same};
 use crate::names;
 use crate::referent::{self, Meaning};
 use crate::side::{EntityId, EntityKind, Side};
@@ -38,18 +36,18 @@ pub(super) fn functions(same: &Same<'_, '_, '_>, changed: &[Changed], report: &m
         .collect();
 }
 
-/// Leaves out what earlier patches have brought.
-pub(super) fn without_provided(same: &Same<'_, '_, '_>, standing: &Standing, report: &mut Report) {
+/// Removes the entries that base patches already provide.
+pub(super) fn without_provided(same: &Same<'_, '_, '_>, base: &BasePatches, report: &mut Report) {
     let provided: HashSet<&str> = (0..)
         .zip(&same.new.entities)
-        .filter(|(id, _)| standing.provided(*id).is_some())
+        .filter(|(id, _)| base.provided(*id).is_some())
         .map(|(_, entity)| entity.name)
         .collect();
     report.new.retain(|function| !provided.contains(function.symbol.as_str()));
     report.data.retain(|object| object.change != "new" || !provided.contains(object.symbol.as_str()));
 }
 
-/// Gives refusals that name a function or an object its place in the source.
+/// Adds a source location to each refusal that names a function or object.
 pub(super) fn locate(same: &Same<'_, '_, '_>, refusals: &mut [Refusal]) {
     for refusal in refusals.iter_mut().filter(|refusal| refusal.line == 0 && !refusal.symbol.is_empty()) {
         let sides = [(same.new, same.debug.new), (same.old, same.debug.old)];
@@ -78,8 +76,8 @@ fn place_of(side: &Side<'_, '_>, debug: &DebugInfo<'_>, name: &str) -> Option<(S
     (place.1 != 0).then_some(place)
 }
 
-/// Where the first variable is declared that a function of this demangled name refers to, a new one before others. What a compiler
-/// makes to give variables their first values stands nowhere in the source itself.
+/// The location of the first variable that the named function refers to, preferring new variables.
+/// Used for compiler-generated initialisers, which have no source location.
 fn place_of_made(same: &Same<'_, '_, '_>, name: &str) -> Option<(String, u32)> {
     let (side, debug) = (same.new, same.debug.new?);
     let is_it = |id: &EntityId| names::demangle(side.entity(*id).name) == name;
@@ -90,7 +88,7 @@ fn place_of_made(same: &Same<'_, '_, '_>, name: &str) -> Option<(String, u32)> {
         if written || !seen.insert(function) {
             continue;
         }
-        let code = side.with_fragments(function).flat_map(|part| fields::of_code(side, part));
+        let code = side.with_fragments(function).flat_map(|part| side.code_fields(part));
         for meaning in code.filter_map(|field| referent::led_to(side, &field)) {
             let Meaning::Entity(id, _) = meaning else { continue };
             match side.entity(id).kind {
@@ -129,7 +127,7 @@ fn own_functions(side: &Side<'_, '_>) -> impl Iterator<Item = EntityId> {
         .map(|(id, _)| id)
 }
 
-/// Size with all fragments, bytes.
+/// Size with all fragments, in bytes.
 fn size(side: &Side<'_, '_>, id: EntityId) -> u64 {
     side.with_fragments(id).map(|part| side.entity(part).size).sum()
 }

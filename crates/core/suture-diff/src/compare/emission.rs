@@ -1,14 +1,14 @@
-//! From what changed to a delta: the functions, objects and hooks that travel, and who the delta is for.
+//! Assembles the delta: functions, objects, hooks and the identity of both builds.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use suture_elf::{Build, BuildKind as ElfKind};
 
-use super::{Changed, exports, whole};
-use crate::base_patches::Standing;
+use super::{exports, whole};
+use crate::base_patches::BasePatches;
 use crate::data::Overwritten;
 use crate::emit::Emitter;
-use crate::equivalence::Same;
+use crate::equivalence::{Changed, Same};
 use crate::names;
 use crate::options::Options;
 use crate::side::EntityId;
@@ -18,13 +18,13 @@ use suture_delta::model::{self, BuildRef, Delta, Hooks, Meta, Range, SCHEMA, Sec
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::{Report, Verdict};
 
-/// What is to be carried.
+/// The input for emitting a delta.
 #[derive(Clone, Copy)]
 pub(super) struct Order<'o> {
     pub(super) changed: &'o [Changed],
     pub(super) overwrites: &'o [Overwritten],
-    /// What the process has already.
-    pub(super) standing: &'o Standing,
+    /// The code and data that base patches provide.
+    pub(super) base: &'o BasePatches,
     pub(super) options: &'o Options,
 }
 
@@ -32,16 +32,16 @@ pub(super) struct Order<'o> {
 pub(super) struct Emitted {
     pub(super) delta: Delta,
     pub(super) carried: BTreeMap<EntityId, u32>,
-    /// Why other deltas can't use what the new library has for them, if that can't be carried.
+    /// The reason why the library's new exports were left out, if they were.
     pub(super) note: Option<String>,
 }
 
-/// Writes the delta down, with a report that says no more than that it is hot.
+/// Emits the delta. Its report holds only the verdict `Hot`.
 pub(super) fn emit(same: &Same<'_, '_, '_>, order: Order<'_>) -> Result<Emitted, Vec<Refusal>> {
     let exported = exports::find(same);
     let all = emit_with(same, order, &exported);
     let Err(refusals) = &all else { return all };
-    // Without these symbols the delta may still do what it is for, unless they are all that it has.
+    // Retry without the new exports, unless they are the delta's only content.
     let is_for_more = !order.changed.is_empty() || !order.overwrites.is_empty();
     let Some(why) = refusals.first().filter(|_| is_for_more && !exported.is_empty()) else { return all };
     let note = format!(
@@ -59,10 +59,10 @@ fn emit_with(
     order: Order<'_>,
     exported: &[exports::Added<'_>],
 ) -> Result<Emitted, Vec<Refusal>> {
-    let Order { changed, overwrites, standing, options } = order;
+    let Order { changed, overwrites, base, options } = order;
     let replaced: BTreeSet<EntityId> =
         changed.iter().flat_map(|(_, new, _)| same.new.with_fragments(*new)).collect();
-    let mut emitter = Emitter::new(same, replaced, standing);
+    let mut emitter = Emitter::new(same, replaced, base);
     let mut sites = Vec::new();
     for (old, new, _) in changed {
         let code = emitter.carry(*new);
@@ -105,8 +105,8 @@ fn emit_with(
     }
 }
 
-/// Where the unwinder that is part of the old build is told of the frames that the delta has. Without it the first exception that
-/// passes through new code would end the process.
+/// The address of `__register_frame_info`, if the old build links its own unwinder. Unless the
+/// delta's frames are registered there, an exception through new code would end the process.
 fn own_unwinder(emitter: &mut Emitter<'_, '_, '_, '_>) -> Option<u64> {
     const REGISTER: &str = "__register_frame_info";
     emitter.sections.iter().find(|section| section.kind == SectionKind::Frames)?;
@@ -130,7 +130,7 @@ fn own_unwinder(emitter: &mut Emitter<'_, '_, '_, '_>) -> Option<u64> {
     register
 }
 
-/// Tables of a sound build do not lead out of the build; those of a damaged or hostile one may.
+/// The refusal for an invalid delta. Tables of a damaged or hostile build may point outside it.
 fn inconsistent(invalid: &Invalid) -> Refusal {
     let refusal = whole(
         RefusalCode::InconsistentBuild,
@@ -142,10 +142,10 @@ fn inconsistent(invalid: &Invalid) -> Refusal {
 
 /// Functions of the new build that are to run in the process around an operation.
 fn hooks(emitter: &mut Emitter<'_, '_, '_, '_>) -> Hooks {
-    // A hook that an earlier patch brought has run.
-    let standing = emitter.standing;
+    // A hook that a base patch added has already run.
+    let base = emitter.base;
     let mut find = |name: &str| {
-        let id = hook(emitter.same, name).filter(|id| standing.provided(*id).is_none())?;
+        let id = hook(emitter.same, name).filter(|id| base.provided(*id).is_none())?;
         Some(emitter.carry(id))
     };
     Hooks {
@@ -156,13 +156,13 @@ fn hooks(emitter: &mut Emitter<'_, '_, '_, '_>) -> Hooks {
     }
 }
 
-/// A function of this name that the fix brings.
+/// The new function with this name.
 fn hook(same: &Same<'_, '_, '_>, name: &str) -> Option<EntityId> {
     let found = (0..).zip(&same.new.entities).find(|(_, entity)| entity.names.contains(&name));
     found.map(|(id, _)| id).filter(|id| same.pairs.old_of(*id).is_none())
 }
 
-/// Whether the fix brings a hook that can convert what lives before new code sees it.
+/// Whether the fix adds a hook that can convert live data before new code sees it.
 pub(super) fn has_apply_hook(same: &Same<'_, '_, '_>) -> bool {
     hook(same, "suture_pre_apply").is_some()
 }

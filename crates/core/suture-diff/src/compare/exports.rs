@@ -1,4 +1,4 @@
-//! Symbols that a new library has for other modules and the old one has not: patches of those modules may need them.
+//! Symbols that only the new library exports. Patches of other modules may need them.
 
 use suture_delta::model::{Export, Target};
 use suture_elf::{BuildKind, Import, SymbolKind};
@@ -7,13 +7,14 @@ use crate::emit::Emitter;
 use crate::equivalence::Same;
 use crate::side::EntityId;
 
-/// One of them.
+/// A new export.
 pub(super) struct Added<'d> {
     symbol: Import<'d>,
     id: EntityId,
 }
 
-/// Functions and objects; thread-local variables have no address.
+/// Finds newly exported functions and objects. Thread-local variables have no fixed address and are
+/// skipped.
 pub(super) fn find<'d>(same: &Same<'_, '_, 'd>) -> Vec<Added<'d>> {
     let build = same.new.build;
     if build.kind() != BuildKind::SharedLibrary {
@@ -35,12 +36,12 @@ pub(super) fn find<'d>(same: &Same<'_, '_, 'd>) -> Vec<Added<'d>> {
     added
 }
 
-/// What is new of them is included in the delta.
+/// Returns the delta's exports, and includes their definitions if those are new.
 pub(super) fn emit(emitter: &mut Emitter<'_, '_, '_, '_>, added: &[Added<'_>]) -> Vec<Export> {
     let mut exports = Vec::new();
     for Added { symbol, id } in added {
-        // A patch below this one has it for others already.
-        if emitter.standing.provided(*id).is_some() {
+        // A base patch already exports it.
+        if emitter.base.provided(*id).is_some() {
             continue;
         }
         let (target, distance) = emitter.entity_place(*id, 0);

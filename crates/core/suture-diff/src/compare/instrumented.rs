@@ -1,19 +1,16 @@
-//! Refusals that come of a compiler's instrumentation, under its name.
+//! Attributes refusals to the compiler instrumentation that caused them.
 //!
-//! Sanitizers and coverage give functions and files data of their own, without names or with names that nobody has
-//! written. What changes there is no change of the program, and its author can do nothing about it but leave the
-//! instrumentation out.
+//! Sanitizers and coverage add unnamed or generated data to functions and files. Differences in
+//! that data are not program changes. The only remedy is to build without the instrumentation.
 
 use std::collections::BTreeMap;
 
-use super::Changed;
-use crate::equivalence::Same;
-use crate::fields;
+use crate::equivalence::{Changed, Same};
 use crate::names;
 use crate::side::{EntityId, EntityKind, Side};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
-/// How the names begin of functions and data that belong to an instrumentation, and the option that asks for it.
+/// Name prefixes of instrumentation symbols, each with the option that produces them.
 const OWN_NAMES: [(&str, &str); 14] = [
     ("__asan", "-fsanitize=address"),
     ("___asan_", "-fsanitize=address"),
@@ -31,17 +28,17 @@ const OWN_NAMES: [(&str, &str); 14] = [
     ("__xray", "-fxray-instrument"),
 ];
 const PROFILE: &str = "-fprofile-instr-generate (rustc: -C instrument-coverage)";
-/// Sections in which each place of the code has a counter without a name.
+/// Sections of unnamed coverage counters.
 const COUNTERS: [(&str, &str); 4] = [
     ("__llvm_prf_cnts", PROFILE),
     ("__llvm_prf_bits", PROFILE),
     ("__sancov_cntrs", "-fsanitize-coverage"),
     ("__sancov_guards", "-fsanitize-coverage"),
 ];
-/// How clang names tables that the program does not name: those of `-fsanitize=address` are among them.
+/// clang's prefix for unnamed tables, including those of `-fsanitize=address`.
 const UNNAMED: &str = "__unnamed_";
 
-/// Changed functions that count what they do: their counters are not where the process has them.
+/// Refuses changed functions with coverage counters, whose addresses differ in the process.
 pub(super) fn counters(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Option<Refusal> {
     let build = same.new.build;
     let counters = |address: u64| {
@@ -49,7 +46,7 @@ pub(super) fn counters(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Option<R
         COUNTERS.iter().find(|(name, _)| section.name == *name).map(|(_, option)| *option)
     };
     let has_counters = |id: EntityId| {
-        let pieces = same.new.with_fragments(id).flat_map(|piece| fields::of_code(same.new, piece));
+        let pieces = same.new.with_fragments(id).flat_map(|piece| same.new.code_fields(piece));
         pieces.into_iter().find_map(|field| counters(field.address))
     };
     if !build.sections().iter().any(|section| COUNTERS.iter().any(|(name, _)| section.name == *name)) {
@@ -70,7 +67,7 @@ pub(super) fn refusal(option: &str, symbol: String) -> Refusal {
     }
 }
 
-/// Puts one refusal for each instrumentation in the place of those that come of it.
+/// Replaces all refusals caused by an instrumentation with one that names it.
 pub(super) fn name(same: &Same<'_, '_, '_>, refusals: &mut Vec<Refusal>) {
     if refusals.is_empty() {
         return;
@@ -87,7 +84,7 @@ pub(super) fn name(same: &Same<'_, '_, '_>, refusals: &mut Vec<Refusal>) {
     refusals.splice(0..0, named);
 }
 
-/// The option that a refusal comes of, if it does.
+/// The instrumentation option that caused a refusal, if any.
 fn cause(same: &Same<'_, '_, '_>, refusal: &Refusal) -> Option<&'static str> {
     use RefusalCode::{
         DataResized, InitChanged, InitialiserChanged, NoDebugInfo, UnownedBytes, UnresolvedReference,
@@ -120,9 +117,9 @@ fn cause(same: &Same<'_, '_, '_>, refusal: &Refusal) -> Option<&'static str> {
     if is_of_code { called(same.new).or_else(|| called(same.old)) } else { None }
 }
 
-/// The instrumentation of a function: what it refers to says so.
+/// The instrumentation of a function, recognised by the symbols that it refers to.
 pub(super) fn instrumentation(side: &Side<'_, '_>, function: EntityId) -> Option<&'static str> {
-    let fields = fields::of_code(side, function);
+    let fields = side.code_fields(function);
     let symbols = fields.iter().filter_map(|field| side.build.symbols().get(field.symbol? as usize));
     symbols.into_iter().find_map(|symbol| option_of(symbol.name))
 }

@@ -1,20 +1,19 @@
-//! May the new code work on what the old code has left in memory?
+//! Checks that new code can use the data that old code has left in memory.
 
 use std::collections::BTreeSet;
 
 use suture_elf::debug::DebugInfo;
 
-use super::{Changed, Debug};
-use crate::equivalence::Same;
-use crate::fields;
-use crate::matching::Pairs;
+use crate::debug_pair::Debug;
+use crate::equivalence::{Changed, Same};
 use crate::options::Options;
+use crate::pairs::Pairs;
 use crate::referent::{self, Meaning};
 use crate::side::EntityId;
 use crate::types::{self, FunctionPair, LayoutChange, LayoutChangeKind, Variables};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
-/// What the comparison of the layouts says.
+/// The result of the layout comparison.
 #[derive(Debug, Default)]
 pub(super) struct Layouts {
     pub(super) refusals: Vec<Refusal>,
@@ -22,8 +21,8 @@ pub(super) struct Layouts {
     pub(super) notes: Vec<String>,
 }
 
-/// Compares the layouts of all types that changed and new functions and changed objects (pairs of old and
-/// new) deal with.
+/// Compares the layouts of all types that changed and new functions and changed objects (pairs of
+/// old and new) deal with.
 pub(super) fn compare(
     same: &Same<'_, '_, '_>,
     changed: &[Changed],
@@ -45,15 +44,16 @@ pub(super) fn compare(
         }
     }
     let address = |id: EntityId| same.new.entity(id).address;
-    // What the compiler makes to call another function with another `this` has no entry of its own. Code that nobody gave a size is
-    // hand-written, and has no types.
+    // `this`-adjusting thunks have no debug entry. Code without a symbol size is hand-written and
+    // has no types.
     let has_types = |(_, id, _): &&Changed| {
         let entity = same.new.entity(*id);
         entity.is_measured && !crate::names::is_thunk(entity.name)
     };
     for (was, is, _) in changed.iter().filter(has_types) {
         let sides = [("old", old, same.old.entity(*was).address), ("new", new, address(*is))];
-        let what = sides.into_iter().find_map(|(which, debug, address)| untold(which, debug, address));
+        let what =
+            sides.into_iter().find_map(|(which, debug, address)| why_types_unknown(which, debug, address));
         found.refusals.extend(what.map(|what| unknown(same.new.entity(*is).name, &what)));
     }
     found.refusals.extend(coroutines(same, changed));
@@ -75,8 +75,8 @@ pub(super) fn compare(
     found
 }
 
-/// Why the types are not known that the function with code at `address` deals with.
-fn untold(which: &str, debug: &DebugInfo<'_>, address: u64) -> Option<String> {
+/// The reason why type information is missing for the function at `address`, if it is.
+fn why_types_unknown(which: &str, debug: &DebugInfo<'_>, address: u64) -> Option<String> {
     if matches!(debug.knows_types_at(address), Ok(true)) {
         return None;
     }
@@ -91,7 +91,8 @@ fn untold(which: &str, debug: &DebugInfo<'_>, address: u64) -> Option<String> {
     })
 }
 
-/// Changed coroutines of C++: where those wait that have begun is a number in the process, of which the debug information says nothing.
+/// Refuses changed C++ coroutines. A suspended one stores its resume point as a number that the
+/// debug information does not describe.
 fn coroutines<'a>(same: &'a Same<'_, '_, '_>, changed: &'a [Changed]) -> impl Iterator<Item = Refusal> + 'a {
     let is_resumed = |id: &EntityId| same.new.entity(*id).name.ends_with(".resume");
     changed.iter().filter(move |(_, new, _)| is_resumed(new)).map(|(_, new, _)| Refusal {
@@ -114,17 +115,17 @@ fn new_functions(pairs: &Pairs, same: &Same<'_, '_, '_>) -> impl Iterator<Item =
     })
 }
 
-/// Variables that live in the process and that changed and new functions refer to: as old code has left them, new code finds them.
+/// The live variables that changed or new functions refer to.
 fn live_variables(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Variables {
     let functions = changed.iter().map(|(_, new, _)| *new).chain(new_functions(same.pairs, same));
     let pieces = functions.flat_map(|function| same.new.with_fragments(function));
-    let fields = pieces.flat_map(|piece| fields::of_code(same.new, piece));
+    let fields = pieces.flat_map(|piece| same.new.code_fields(piece));
     let (mut objects, mut thread_locals) = (BTreeSet::new(), BTreeSet::new());
     for field in fields {
         match referent::led_to(same.new, &field) {
             Some(Meaning::Entity(id, _)) if same.new.entity(id).writable => {
                 let new = same.new.entity(id);
-                // Another size is refused by itself.
+                // A size change is refused separately.
                 let old =
                     same.pairs.old_of(id).map(|old| same.old.entity(old)).filter(|old| old.size == new.size);
                 objects.extend(old.map(|old| (old.address, new.address)));

@@ -1,19 +1,21 @@
-//! What must hold of two builds before it makes sense to compare them in detail.
+//! Checks that two builds must pass before they are compared in detail.
 
 use suture_elf::Build;
 
-use super::{Debug, whole};
-use crate::matching::Pairs;
+use super::whole;
+use crate::debug_pair::Debug;
+use crate::pairs::Pairs;
 use crate::side::{EntityKind, Side};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
-/// At least this part of the old functions must have a partner, or the builds are no build and its fix.
+/// Builds count as unrelated if a smaller percentage of the old functions is matched.
 const RELATED_PERCENT_MIN: usize = 40;
 
-/// Types of sections with relocations that no x86-64 build needs: `SHT_REL`, `SHT_CREL`, and Android's packed ones.
+/// Types of sections with relocations that no x86-64 build needs: `SHT_REL`, `SHT_CREL`, and
+/// Android's packed ones.
 const UNREAD_TABLES: [u32; 4] = [9, 0x4000_0014, 0x6000_0001, 0x6000_0002];
 
-/// What must hold of any two builds before their contents are looked at.
+/// Checks the kind, symbols, build-id and relocations of both builds.
 pub(super) fn preconditions(old: &Build<'_>, new: &Build<'_>) -> Vec<Refusal> {
     let mut refusals = Vec::new();
     if old.kind() != new.kind() {
@@ -45,7 +47,7 @@ pub(super) fn preconditions(old: &Build<'_>, new: &Build<'_>) -> Vec<Refusal> {
     refusals
 }
 
-/// What any build must have by itself; `which` is how it is called.
+/// Checks a single build. `which` names it in messages.
 pub(crate) fn of_build(which: &str, build: &Build<'_>) -> Vec<Refusal> {
     let mut refusals = Vec::new();
     let mut refuse = |code, message: &str, help: &str| refusals.push(whole(code, message, help));
@@ -65,7 +67,7 @@ pub(crate) fn of_build(which: &str, build: &Build<'_>) -> Vec<Refusal> {
     refusals
 }
 
-/// Builds of which too little has a partner are no build and its fix.
+/// Refuses builds that have too few functions in common.
 pub(super) fn unrelated(old: &Side<'_, '_>, pairs: &Pairs) -> Option<Refusal> {
     let functions = (0..).zip(&old.entities).filter(|(_, entity)| entity.kind == EntityKind::Function);
     let (mut total, mut paired) = (0, 0);
@@ -79,8 +81,7 @@ pub(super) fn unrelated(old: &Side<'_, '_>, pairs: &Pairs) -> Option<Refusal> {
     })
 }
 
-/// Builds whose debug information names other compilers or options differ everywhere, and nobody wants a
-/// delta of that.
+/// Refuses builds made with different compilers or options, because they differ everywhere.
 pub(super) fn unlike(debug: Debug<'_, '_>) -> Option<Refusal> {
     let (old, new) = (debug.old?.producers().ok()?, debug.new?.producers().ok()?);
     let (only_old, only_new) = (old.difference(&new).next()?, new.difference(&old).next()?);

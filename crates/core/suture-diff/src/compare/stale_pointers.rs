@@ -1,20 +1,19 @@
-//! What the old code has left in the process that the comparison of the two builds does not show: pointers.
+//! Finds pointers in the target process that a patch would make stale.
 //!
-//! New code and new constants stand at new places, and what points to the old ones goes on doing so. For a function that is what is wanted: its
-//! entry leads to the new code. For what is in the middle of a function, for a constant that is another one now, and for a function that two names
-//! share, it is not.
+//! New code and constants get new addresses, but existing pointers keep their values. That is
+//! correct for a function, whose old entry jumps to the new code. It is wrong for a label inside a
+//! function, a replaced constant, or a function that two names share.
 
 mod aligned;
 mod code;
 mod constants;
 
-use super::Changed;
 use crate::data::{self, Objects};
-use crate::equivalence::Same;
+use crate::equivalence::{Changed, Same};
 use crate::side::{EntityId, Side};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
-/// A refusal for everything that may be pointed to and would be something else.
+/// Refuses each change that may leave a stale pointer.
 pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed], objects: &Objects) -> Vec<Refusal> {
     let mut found = constants::compare(same, objects);
     found.extend(code::labels(same, changed));

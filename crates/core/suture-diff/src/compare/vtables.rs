@@ -1,8 +1,8 @@
-//! The tables by which Rust calls the methods of `dyn` objects.
+//! Compares the vtables of Rust `dyn` objects.
 //!
-//! They have no symbols, so that they look like any other constant: the code that makes an object has changed if its table has, and takes
-//! the new one along. But objects that live in the process have the old one, and changed callers would call by it whatever stands where
-//! the new build has their method. The debug information names each table by its type and its trait.
+//! Vtables have no symbols and look like other constants. If one changes, the code that creates the
+//! object changes and includes the new vtable. Live objects keep the old one, so changed callers
+//! could call the wrong method. The debug information names each vtable by type and trait.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 /// Addresses of the copies of each table, by its name.
 type Tables = BTreeMap<String, Vec<u64>>;
 
-/// A refusal for each table that both builds have and that holds something else.
+/// Refuses each vtable that differs between the builds.
 pub(super) fn compare(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
     let (Some(old), Some(new)) = (same.debug.old, same.debug.new) else { return Vec::new() };
     if !same.new.has_rust {

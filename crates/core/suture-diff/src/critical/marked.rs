@@ -1,4 +1,4 @@
-//! What the patterns of a project mark in one build.
+//! The functions of one build that a project's patterns match.
 
 use suture_elf::debug::{FunctionInfo, Inlined};
 
@@ -7,7 +7,7 @@ use crate::impact::CallGraph;
 use crate::names;
 use suture_delta::report::Unmatched;
 
-/// What the patterns of a project mark in one build.
+/// The functions of one build that a project's patterns match.
 #[derive(Debug)]
 pub struct Marked<'m> {
     /// For each pattern the nodes of the call graph that it marks, ascending.
@@ -20,7 +20,7 @@ impl Marks {
         let is_among = |patterns: &[Pattern], texts: &[String]| {
             !patterns.is_empty() && patterns.iter().any(|pattern| pattern.is_any(texts))
         };
-        is_among(&self.functions, &spellings(function.linkage()))
+        is_among(&self.functions, &name_forms(function.linkage()))
             || is_among(&self.files, &function.source_files())
     }
 }
@@ -31,22 +31,22 @@ impl Pattern {
     }
 }
 
-/// How a function may be named: as it is linked and as it is written; a clone also as what it was made from.
-fn spellings(linkage: &str) -> Vec<String> {
+/// The linkage name and demangled name of a function and, for a clone, those of its original.
+fn name_forms(linkage: &str) -> Vec<String> {
     let original = names::original(linkage);
-    let mut spellings = vec![linkage.to_owned(), names::demangle(linkage)];
+    let mut name_forms = vec![linkage.to_owned(), names::demangle(linkage)];
     if original.len() < linkage.len() {
-        spellings.extend([original.to_owned(), names::demangle(original)]);
+        name_forms.extend([original.to_owned(), names::demangle(original)]);
     }
-    spellings.dedup();
-    spellings
+    name_forms.dedup();
+    name_forms
 }
 
 impl<'m> Marked<'m> {
     /// Looks for `marks` in the build of `graph`, whose copies are of the functions of `inlined`.
     ///
-    /// `files_of` gives the source files of the function at an address, as whole paths if it can; it is asked
-    /// only if files are marked.
+    /// `files_of` returns the source files of the function at an address, as full paths if
+    /// possible. It is called only if there are file patterns.
     pub fn find(
         graph: &CallGraph<'_>,
         inlined: &Inlined,
@@ -58,8 +58,8 @@ impl<'m> Marked<'m> {
         let (by_name, by_file) = nodes.split_at_mut(marks.functions.len());
         let mut mark = |node: u32, linkage: &str, files: &dyn Fn() -> Vec<String>| {
             if !by_name.is_empty() {
-                let spellings = spellings(linkage);
-                for (_, nodes) in by_name.iter_mut().filter(|(pattern, _)| pattern.is_any(&spellings)) {
+                let name_forms = name_forms(linkage);
+                for (_, nodes) in by_name.iter_mut().filter(|(pattern, _)| pattern.is_any(&name_forms)) {
                     nodes.push(node);
                 }
             }

@@ -1,4 +1,4 @@
-//! Call paths between what a delta changes and what is marked.
+//! Call paths between changed functions and marked ones.
 
 use super::Pattern;
 use super::marked::Marked;
@@ -14,9 +14,9 @@ pub struct Start {
     pub reads: Option<String>,
 }
 
-/// Paths between functions that count as changed and marked ones: for each and each pattern the nearest that it
-/// calls and the nearest that calls it, directly or not; if it is marked itself, or a marked one is inlined into
-/// it, that.
+/// For each changed function and pattern, returns the paths to the nearest marked caller and
+/// callee, direct or indirect. The function itself, or a marked function inlined into it, takes
+/// precedence.
 pub fn critical_paths(graph: &CallGraph<'_>, marked: &Marked<'_>, starts: &[Start]) -> Vec<CriticalPath> {
     let mut paths = Vec::new();
     for start in starts {

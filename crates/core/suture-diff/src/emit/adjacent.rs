@@ -1,5 +1,6 @@
-//! Objects that travel side by side, because an address between two of them may be the end of one or the beginning of the
-//! other: in one section, as far from each other as in the new build.
+//! Keeps included objects adjacent, in one section and at the same distance as in the new build.
+//!
+//! The address between two objects may mean the end of one or the start of the other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,16 +10,17 @@ use crate::one_past_end::{self, Types};
 use crate::side::{EntityId, EntityKind};
 use suture_delta::model::Section;
 
-/// Something that travels.
+/// An object that the delta includes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Member {
-    /// Where it, or what it is a copy of, stands in the new build.
+    /// Its address in the new build, or that of its original if it is a copy.
     pub(super) start: u64,
     pub(super) symbol: u32,
 }
 
 impl Emitter<'_, '_, '_, '_> {
-    /// Puts objects that are to go side by side into one section each time, and leaves no empty one. All must be filled.
+    /// Merges each group of adjacent objects into one section and drops the emptied sections. All
+    /// sections must be filled first.
     pub(crate) fn join_neighbours(&mut self) {
         self.keep_neighbours();
         let mut emptied = BTreeSet::new();
@@ -28,8 +30,8 @@ impl Emitter<'_, '_, '_, '_> {
         self.drop_sections(&emptied);
     }
 
-    /// New objects that only one file sees, one behind the other: a later patch on top of this may refer to where they meet, and has
-    /// to find them so.
+    /// Keeps consecutive new file-local objects adjacent. A later patch may refer to the address
+    /// where they meet.
     fn keep_neighbours(&mut self) {
         let (side, types) = (self.same.new, Types(self.same.debug.new));
         let member =
@@ -102,7 +104,7 @@ fn append(whole: &mut Section, offset: u64, part: &Section) {
     }));
 }
 
-/// What hangs together, by pairs of neighbours.
+/// The connected components of the adjacency pairs.
 fn groups(pairs: &BTreeSet<(Member, Member)>) -> Vec<BTreeSet<Member>> {
     let mut group_of: BTreeMap<Member, usize> = BTreeMap::new();
     let mut groups: Vec<BTreeSet<Member>> = Vec::new();

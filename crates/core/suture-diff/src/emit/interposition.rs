@@ -1,32 +1,33 @@
-//! Symbols that both builds define and leave to the process: see [`crate::equivalence`].
+//! Interposable symbols that both builds define. See [`crate::equivalence`].
 //!
-//! New code reaches them as it reaches another module's: through the old build's own stub or slot, which holds what the loader has
-//! found, or through one of the delta's own, which patching fills with what the loader would find.
+//! New code reaches them like imports. It uses the old build's PLT stub or GOT slot, which the
+//! loader has resolved. Otherwise the delta adds a slot, which the patcher resolves as the loader
+//! would.
 
 use suture_elf::{Import, SymbolKind};
 
-use super::{Emitter, Place};
+use super::{Emitter, TargetOffset};
 use crate::fields::{Field, Form};
 use suture_delta::model::{Resolution, Target};
 
 impl<'d> Emitter<'_, '_, '_, 'd> {
-    /// Where a field of the new build leads that the loader fills, or that leads to a stub, if the process is asked for it. `word`
-    /// is the address of the field.
-    pub(super) fn asked(&mut self, field: &Field, word: u64) -> Option<Place> {
+    /// The target of a field that refers to an interposable symbol, through a dynamic relocation or
+    /// a PLT stub. `word` is the address of the field.
+    pub(super) fn interposable(&mut self, field: &Field, word: u64) -> Option<TargetOffset> {
         if field.form == Form::Absolute {
             self.must_be_absent(word);
-            let symbol = self.same.asked(word)?;
+            let symbol = self.same.interposable(word)?;
             let (_, distance) = self.same.new.build.preemptible(word)?;
             return Some((self.import_reference(symbol), distance));
         }
         let slot = self.same.new.build.stub(field.address)?;
-        let symbol = self.same.asked(slot)?;
+        let symbol = self.same.interposable(slot)?;
         Some((self.call(symbol), 0))
     }
 
-    /// A variable that is new and of which all modules use one, whoever has it: the delta brings one for a process that has none. A
-    /// process that has one would get a second, so it must be seen there. And a thread-local variable that the old build leaves to
-    /// the process: what the delta has for it is the library's own.
+    /// Requires that no other module defines the symbol at `word`, in two cases:
+    /// - A new variable with vague linkage. The delta adds it, and would duplicate an existing one.
+    /// - An interposable thread-local variable. The delta can refer only to the library's own.
     pub(super) fn must_be_absent(&mut self, word: u64) {
         let build = self.same.new.build;
         let Some((index, _)) = build.preemptible(word) else { return };
@@ -43,12 +44,13 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         }
     }
 
-    /// A function that calls it.
+    /// A PLT stub that calls the function.
     fn call(&mut self, symbol: Import<'d>) -> Target {
         let name = format!("{}@plt", symbol.name);
         let build = self.same.old.build;
         let mut stubs = build.stubs().iter();
-        if let Some((stub, _)) = stubs.find(|(_, slot)| self.same.asked_by_old(**slot) == Some(symbol)) {
+        if let Some((stub, _)) = stubs.find(|(_, slot)| self.same.interposable_in_old(**slot) == Some(symbol))
+        {
             return self.image(&name, *stub);
         }
         let slot = self.import_slot(symbol);

@@ -1,18 +1,18 @@
-//! Code that finds things by their distance from the global offset table (`-mcmodel=medium`, `large`).
+//! GOT-relative addressing (`-mcmodel=medium`, `large`).
 //!
-//! New code goes on counting from the table of the old build. What the old build has is then as far away as a number says;
-//! for what comes with the delta patching computes the distance.
+//! New code keeps using the old build's GOT as its base. Offsets into the old build are therefore
+//! constants. The patcher computes the offsets of symbols in the delta.
 
-use super::{Emitter, Place, Value};
+use super::{Emitter, TargetOffset, Value};
 use crate::fields::{Field, Form};
 use crate::referent::Meaning;
 use suture_delta::model::{OFFSET_TABLE, Resolution, Target};
 
 impl<'d> Emitter<'_, '_, '_, 'd> {
-    /// What a field gets that is to lead to a place.
-    pub(super) fn in_form(&mut self, field: &Field, place: Place) -> Result<Value, String> {
+    /// The value that makes `field` refer to `place`.
+    pub(super) fn in_form(&mut self, field: &Field, place: TargetOffset) -> Result<Value, String> {
         if field.form != Form::FromOffsetTable {
-            return Ok(Value::Place(place));
+            return Ok(Value::TargetOffset(place));
         }
         let table = self.offset_table()?;
         if let Some(address) = self.old_address(place) {
@@ -23,12 +23,12 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
                 "it comes with the delta, further from the offset table than 32 bits reach".to_owned()
             );
         }
-        // The patching finds the table by this.
+        // The patcher finds the GOT through this reference.
         self.image(OFFSET_TABLE, table);
-        Ok(Value::Place(place))
+        Ok(Value::TargetOffset(place))
     }
 
-    /// The distance to the table from where the code stands, or from where the old code stands if it takes that address.
+    /// The distance to the GOT from the new code, or from the old code if `from` resolves to it.
     pub(super) fn distance_to_table(
         &mut self,
         field: &Field,
@@ -44,7 +44,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         if side.at(word) != side.at(field.address) {
             return Err("the distance to the offset table from another function".to_owned());
         }
-        Ok(Value::Place((self.image(OFFSET_TABLE, table), word.wrapping_sub(field.address) as i64)))
+        Ok(Value::TargetOffset((self.image(OFFSET_TABLE, table), word.wrapping_sub(field.address) as i64)))
     }
 
     fn offset_table(&self) -> Result<u64, String> {
@@ -53,7 +53,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
     }
 
     /// The address of a place in the old build; `None` for any other.
-    fn old_address(&self, (target, distance): Place) -> Option<u64> {
+    fn old_address(&self, (target, distance): TargetOffset) -> Option<u64> {
         let Target::Reference(index) = target else { return None };
         match self.references.get(index as usize)?.resolution {
             Resolution::Image { address } => Some(address.wrapping_add_signed(distance)),

@@ -1,137 +1,145 @@
-//! Addresses that may be the end of one object or the beginning of another, in what travels.
+//! Resolves addresses in the delta that may be the end of one object or the start of another.
 //!
-//! Most often it does not matter what was meant: objects keep their places, and so do their ends. Where one of two neighbours
-//! travels, or other neighbours came between them, it does: a loop that is given the other's address does not stop. Two that
-//! travel go side by side; what is not certain otherwise is refused.
+//! The difference rarely matters, because existing objects keep their addresses. It matters if two
+//! neighbours are not adjacent in the process: a loop with the wrong end address never stops.
+//! Neighbours that are both in the delta are kept adjacent. Other ambiguous cases are refused.
 
 use std::collections::HashMap;
 
 use super::adjacent::Member;
 use super::{Emitter, Work};
+use crate::equivalence::old_place;
 use crate::fields::{self, Field};
 use crate::names;
-use crate::one_past_end::{self, Doubt, Reading, Types};
-use crate::referent::{self, Meaning};
+use crate::one_past_end::{self, Candidates, Reading, Types};
+use crate::referent::Meaning;
 use crate::side::{EntityId, EntityKind, Side};
 use suture_delta::model::{SectionKind, SymbolKind};
 
-/// Longest constant of which a copy travels, bytes.
+/// Maximum size of a constant that is copied into the delta, in bytes.
 const COPIED_LEN_MAX: u64 = 64 << 10;
 
-/// What a reference gets.
-pub(super) enum Sure<'d> {
-    /// What this is in the process.
+/// An unambiguous referent.
+pub(super) enum Resolved<'d> {
+    /// The counterpart of this referent in the process.
     Means(Meaning<'d>),
     /// The beginning of this symbol of the delta.
     Copied(u32),
 }
 
-/// Where the process has what is referred to.
+/// The location of a referent in the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stand {
+enum Residence {
     /// At this address of the old build.
     Old(u64),
-    /// In this section of this earlier patch, so far from its beginning.
+    /// In a base patch: patch index, section and offset.
     Earlier(usize, u32, i64),
-    /// That far from the beginning of what travels.
+    /// At this offset in an entity that the delta includes.
     New(EntityId, i64),
-    /// In a constant without a name.
+    /// In an unnamed constant.
     Content,
 }
 
 impl<'d> Emitter<'_, '_, '_, 'd> {
-    /// What a reference means, one of the `fields` of `owner`, a function or object, or of a constant without a name; an error if
-    /// in the process it is not certain.
+    /// Resolves `field`, one of the `fields` of `owner` or of an unnamed constant. Fails if its
+    /// referent in the process is ambiguous.
     pub(super) fn certain_meaning(
         &mut self,
         field: &Field,
         fields: &[Field],
         owner: Option<EntityId>,
-    ) -> Result<Sure<'d>, String> {
+    ) -> Result<Resolved<'d>, String> {
         let side = self.same.new;
         let (types, address) = (Types(self.same.debug.new), |id: EntityId| side.entity(id).address);
-        let Doubt { plain, others, only_read } =
+        let Candidates { plain, others, only_read } =
             match one_past_end::reading(side, types, owner, fields, field) {
-                Reading::Certain(meaning) => return Ok(Sure::Means(meaning)),
-                Reading::Either(doubt) => doubt,
+                Reading::Certain(meaning) => return Ok(Resolved::Means(meaning)),
+                Reading::Either(ambiguous) => ambiguous,
             };
-        let Some(stand) = self.stand(plain) else { return Ok(Sure::Means(plain)) };
-        let doubtful: Vec<EntityId> = others
+        let Some(residence) = self.residence(plain) else { return Ok(Resolved::Means(plain)) };
+        let candidates: Vec<EntityId> = others
             .into_iter()
             .filter(|object| {
                 let distance = field.address.wrapping_sub(side.entity(*object).address) as i64;
-                self.stand_of(*object, distance) != stand
+                self.residence_of(*object, distance) != residence
             })
             .filter(|object| {
-                // In Rust nothing but a slice is gone through to its end.
+                // Rust iterates up to an end address only over slices.
                 let may_be_gone_through = || !names::is_rust(side.entity(*object).name);
                 types.may_end_alone(address(*object))
                     || may_be_gone_through() && one_past_end::refers_to(side, fields, field, *object)
             })
             .collect();
-        let given = owner.map_or(usize::MAX, |owner| types.words_given_back(address(owner)));
+        let given = owner.map_or(usize::MAX, |owner| types.result_words(address(owner)));
         let is_read = || only_read.is_some_and(|most| given <= most);
         let is_news =
             |other: EntityId| owner.is_some_and(|owner| !self.took_the_end_of(owner, other, field.address));
         let is_plain = || owner.is_some_and(|owner| types.is_list(address(owner)));
-        if doubtful.is_empty()
-            || self.was_so(field, fields, stand, owner)
+        if candidates.is_empty()
+            || self.was_unambiguous(field, fields, residence, owner)
             || is_plain()
-            || doubtful.iter().all(|other| is_news(*other)) && self.is_all_there_is(plain)
+            || candidates.iter().all(|other| is_news(*other)) && self.has_single_use(plain)
         {
-            return Ok(Sure::Means(plain));
+            return Ok(Resolved::Means(plain));
         }
-        if let Some(copy) = is_read().then(|| self.copy_side_by_side(&doubtful, plain)).flatten() {
-            return Ok(Sure::Copied(copy));
+        if let Some(copy) = is_read().then(|| self.copy_side_by_side(&candidates, plain)).flatten() {
+            return Ok(Resolved::Copied(copy));
         }
-        if let Some(other) = doubtful.iter().find(|object| !self.travels_before(**object, plain)) {
+        if let Some(other) = candidates.iter().find(|object| !self.can_be_adjacent(**object, plain)) {
             let name = side.entity(*other).name;
             return Err(format!(
                 "the end of {name}, or what stands there (a name that is not static would tell)"
             ));
         }
-        for object in doubtful {
+        for object in candidates {
             self.go_together(object, plain);
         }
-        Ok(Sure::Means(plain))
+        Ok(Resolved::Means(plain))
     }
 
-    /// Where the process has what is meant; `None` if that is no object's affair.
-    fn stand(&self, meaning: Meaning<'_>) -> Option<Stand> {
+    /// The location of `meaning` in the process, or `None` for imports, slots, labels and the like.
+    fn residence(&self, meaning: Meaning<'_>) -> Option<Residence> {
         Some(match meaning {
-            Meaning::Entity(id, distance) => self.stand_of(id, distance),
+            Meaning::Entity(id, distance) => self.residence_of(id, distance),
             Meaning::After(id, distance) => {
-                self.stand_of(id, distance.wrapping_add(self.same.new.entity(id).size as i64))
+                self.residence_of(id, distance.wrapping_add(self.same.new.entity(id).size as i64))
             }
-            Meaning::Inside(..) => Stand::Old(referent::old_place(self.same, meaning)?),
+            Meaning::Inside(..) => Residence::Old(old_place(self.same, meaning)?),
             Meaning::SectionEnd(name) => {
                 let section = self.same.old.build.section(name)?;
-                Stand::Old(section.address + section.size)
+                Residence::Old(section.address + section.size)
             }
-            Meaning::Anonymous(..) => Stand::Content,
+            Meaning::Anonymous(..) => Residence::Content,
             _ => return None,
         })
     }
 
-    fn stand_of(&self, id: EntityId, distance: i64) -> Stand {
-        if referent::is_content(self.same.new, id) {
-            return Stand::Content;
+    fn residence_of(&self, id: EntityId, distance: i64) -> Residence {
+        if self.same.new.is_content(id) {
+            return Residence::Content;
         }
         match self.same.pairs.old_of(id) {
-            Some(old) => Stand::Old(self.same.old.entity(old).address.wrapping_add_signed(distance)),
-            None => match self.standing.place(id) {
+            Some(old) => Residence::Old(self.same.old.entity(old).address.wrapping_add_signed(distance)),
+            None => match self.base.place(id) {
                 Some((patch, section, offset)) => {
-                    Stand::Earlier(patch, section, distance.wrapping_add_unsigned(offset))
+                    Residence::Earlier(patch, section, distance.wrapping_add_unsigned(offset))
                 }
-                None => Stand::New(id, distance),
+                None => Residence::New(id, distance),
             },
         }
     }
 
-    /// Whether the owner had as many references to the same before, where they could be nothing's end.
-    fn was_so(&self, field: &Field, fields: &[Field], stand: Stand, owner: Option<EntityId>) -> bool {
+    /// Whether the old `owner` had at least as many references to this address, and they could not
+    /// be one-past-the-end addresses.
+    fn was_unambiguous(
+        &self,
+        field: &Field,
+        fields: &[Field],
+        residence: Residence,
+        owner: Option<EntityId>,
+    ) -> bool {
         let before = owner.and_then(|owner| self.same.pairs.old_of(owner));
-        let (Stand::Old(place), Some(before)) = (stand, before) else { return false };
+        let (Residence::Old(place), Some(before)) = (residence, before) else { return false };
         let count = |fields: &[Field], address: u64| {
             fields
                 .iter()
@@ -139,24 +147,24 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
                 .count()
         };
         let file = one_past_end::own_file(self.same.old.entity(before));
-        let before = fields::of_entity(self.same.old, before);
+        let before = self.same.old.fields(before);
         one_past_end::neighbours(self.same.old, Types(self.same.debug.old), place, file).next().is_none()
             && count(fields, field.address) <= count(&before, place)
     }
 
-    /// Whether two objects can go side by side: both travel, and the second begins where the first ends.
-    fn travels_before(&self, first: EntityId, second: Meaning<'_>) -> bool {
+    /// Whether both objects are included in the delta, and the second starts where the first ends.
+    fn can_be_adjacent(&self, first: EntityId, second: Meaning<'_>) -> bool {
         let side = self.same.new;
-        let travels = |id: EntityId| {
+        let is_included = |id: EntityId| {
             side.entity(id).kind == EntityKind::Object
                 && self.same.pairs.old_of(id).is_none()
-                && self.standing.provided(id).is_none()
-                && !referent::is_content(side, id)
+                && self.base.provided(id).is_none()
+                && !side.is_content(id)
         };
-        travels(first)
+        is_included(first)
             && match second {
-                Meaning::Entity(second, 0) => travels(second) && touch(side, first, second),
-                // Without a name, such as a text: what is referred to of these travels always.
+                Meaning::Entity(second, 0) => is_included(second) && touch(side, first, second),
+                // Unnamed constants, such as strings, are always included when referenced.
                 Meaning::Anonymous(second, 0) => ends_at(side, first, second),
                 _ => false,
             }
@@ -164,18 +172,18 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
 
     fn go_together(&mut self, first: EntityId, second: Meaning<'_>) {
         let second = match second {
-            Meaning::Entity(second, _) => self.travelling(second),
+            Meaning::Entity(second, _) => self.included_member(second),
             Meaning::Anonymous(start, _) => Member { start, symbol: self.carry_content(start) },
             _ => return,
         };
-        let first = self.travelling(first);
+        let first = self.included_member(first);
         self.side_by_side.insert((first, second));
     }
 
-    /// What travels of an object: itself if the process does not have it, else a copy.
-    fn travelling(&mut self, id: EntityId) -> Member {
+    /// Includes an object in the delta, as a copy if the process already has it.
+    fn included_member(&mut self, id: EntityId) -> Member {
         let start = self.same.new.entity(id).address;
-        let is_there = self.same.pairs.old_of(id).is_some() || self.standing.provided(id).is_some();
+        let is_there = self.same.pairs.old_of(id).is_some() || self.base.provided(id).is_some();
         Member { start, symbol: if is_there { self.double(id) } else { self.carry(id) } }
     }
 
@@ -188,14 +196,14 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         let (name, size, align) =
             (format!(".Lcopy.{}", entity.name), entity.size, self.alignment(entity.address));
         let section = format!(".rodata.suture.copy.{}", entity.name);
-        let symbol = self.promise(&section, &name, SectionKind::ReadOnly, SymbolKind::Object, size, align);
+        let symbol = self.reserve(&section, &name, SectionKind::ReadOnly, SymbolKind::Object, size, align);
         self.doubled.insert(id, symbol);
         self.queue.push_back(Work::Entity(id, symbol));
         symbol
     }
 
-    /// Puts constants side by side of which one is referred to and nobody can tell which, copies if need be, and gives the symbol of
-    /// the plain one. Whoever does nothing but read finds the same there, whichever is meant.
+    /// Places all candidate constants next to each other, copying them if needed, and returns the
+    /// symbol of `plain`. Code that only reads then sees the right bytes, whichever it means.
     fn copy_side_by_side(&mut self, others: &[EntityId], plain: Meaning<'_>) -> Option<u32> {
         let side = self.same.new;
         let Meaning::Entity(plain, 0) = plain else { return None };
@@ -206,23 +214,23 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
                 && !entity.writable
                 && !entity.imported
                 && entity.size <= COPIED_LEN_MAX
-                && !referent::is_content(side, *id)
+                && !side.is_content(*id)
                 && side.bytes(*id).is_some()
                 && section(*id) == section(plain)
         };
         if !is_constant(&plain) || !others.iter().all(is_constant) {
             return None;
         }
-        let plain = self.travelling(plain);
+        let plain = self.included_member(plain);
         for other in others {
-            let other = self.travelling(*other);
+            let other = self.included_member(*other);
             self.side_by_side.insert((plain, other));
         }
         Some(plain.symbol)
     }
 
-    /// Whether the old version of a function, if there is one, refers to where an object of which the new one may mean the end at an
-    /// address ended in the old build; or to the place before that object.
+    /// Whether the old `owner` already took the end address of `object`. If `address` precedes the
+    /// object, the address at the same distance before it is checked.
     fn took_the_end_of(&self, owner: EntityId, object: EntityId, address: u64) -> bool {
         let (new, pairs) = (self.same.new.entity(object), &self.same.pairs);
         let (Some(owner), Some(old)) = (pairs.old_of(owner), pairs.old_of(object)) else { return false };
@@ -231,15 +239,16 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
             Some(before) => old.address.wrapping_sub(before),
             None => old.address + old.size,
         };
-        let fields = fields::of_entity(self.same.old, owner);
+        let fields = self.same.old.fields(owner);
         fields.iter().any(|field| one_past_end::may_be_an_end(field) && field.address == place)
     }
 
-    /// Whether an object that the fix brings has no other use in the new build than this one: without that, compilers leave out what
-    /// other files do not see. (They are told to keep it, or do not optimise, at times: alone it is no proof.)
-    fn is_all_there_is(&mut self, plain: Meaning<'_>) -> bool {
+    /// Whether this is the only reference to a new object. Compilers drop unused file-local
+    /// objects, so the reference probably means it. This alone is no proof: unoptimised or
+    /// explicitly kept objects remain.
+    fn has_single_use(&mut self, plain: Meaning<'_>) -> bool {
         let Meaning::Entity(id, 0) = plain else { return false };
-        if self.same.pairs.old_of(id).is_some() || self.standing.provided(id).is_some() {
+        if self.same.pairs.old_of(id).is_some() || self.base.provided(id).is_some() {
             return false;
         }
         let (side, entity) = (self.same.new, self.same.new.entity(id));
@@ -266,7 +275,7 @@ fn ends_at(side: &Side<'_, '_>, first: EntityId, second: u64) -> bool {
 /// How often code and data refer to each address, those between two objects included.
 fn uses(side: &Side<'_, '_>) -> HashMap<u64, u32> {
     let is_code = |id: &EntityId| side.entity(*id).kind != EntityKind::Object;
-    let of_code = (0..).take(side.entities.len()).filter(is_code).flat_map(|id| fields::of_code(side, id));
+    let of_code = (0..).take(side.entities.len()).filter(is_code).flat_map(|id| side.code_fields(id));
     let words = side.build.relocations().iter().filter(|relocation| {
         side.build.section_at(relocation.address).is_some_and(|section| !section.is_code())
     });

@@ -1,5 +1,7 @@
-//! What travels and refers by 32 bits to what may be anywhere: objects of libraries of which the new build has a copy, and the
-//! process has none. See [`crate::range_thunk`].
+//! Handles 32-bit references to library objects that may be out of range.
+//!
+//! The new build has a copy relocation for such an object, but the process does not. See
+//! [`crate::range_thunk`].
 
 use iced_x86::{ConstantOffsets, Decoder, DecoderOptions, Instruction};
 
@@ -16,14 +18,15 @@ impl Emitter<'_, '_, '_, '_> {
         self.elsewhere(target).is_some()
     }
 
-    /// The name of what another module has.
+    /// The name of `target` if it is an import.
     fn elsewhere(&self, target: Target) -> Option<&str> {
         let Target::Reference(index) = target else { return None };
         let reference = self.references.get(index as usize)?;
         matches!(reference.resolution, Resolution::Import { .. }).then_some(reference.name.as_str())
     }
 
-    /// Lets what has been written for a symbol reach what is far away: code by detours, which stand behind it.
+    /// Rewrites out-of-range references in a symbol's code, appending thunks as needed. Refuses
+    /// those that can't be rewritten.
     pub(super) fn reach(
         &mut self,
         symbol: u32,
@@ -50,11 +53,11 @@ impl Emitter<'_, '_, '_, '_> {
             *relocations = others;
             let constants = decoder.get_constant_offsets(&instruction);
             let known = self.known(&instruction, constants, &own);
-            if let Some(detour) = range_thunk::detour(&instruction, known) {
+            if let Some(thunk) = range_thunk::thunk(&instruction, known) {
                 done.extend(own.iter().map(|r| r.offset));
-                let aside = detour.put(&instruction, data, relocations);
+                let aside = thunk.put(&instruction, data, relocations);
                 let aside = aside.map(|aside| Aside { from: address + aside.from, ..aside });
-                self.detours.entry(symbol).or_default().extend(aside);
+                self.thunks.entry(symbol).or_default().extend(aside);
             }
         }
         for relocation in far.iter().filter(|r| !done.contains(&r.offset)) {
@@ -66,7 +69,7 @@ impl Emitter<'_, '_, '_, '_> {
         }
     }
 
-    /// What the fields of an instruction hold, by the relocations in it.
+    /// Classifies the fields of an instruction as near or far, from its relocations.
     fn known(&mut self, instruction: &Instruction, constants: ConstantOffsets, own: &[Relocation]) -> Fields {
         let mut at = |offset: usize| {
             let relocation = own.iter().find(|r| r.offset == instruction.ip() + offset as u64)?;

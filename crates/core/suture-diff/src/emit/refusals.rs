@@ -1,4 +1,4 @@
-//! What can't be emitted, with its reason. Places are added when everything is compared.
+//! Refusals raised during emission. Source locations are added after the comparison.
 
 use suture_elf::relocations::types;
 

@@ -1,8 +1,8 @@
-//! Unwind rules and exception tables of what travels: where the things are that they speak of. See [`crate::frames`].
+//! Resolves the references in the delta's unwind rules and exception tables. See [`crate::frames`].
 
 use suture_elf::frames::Pointer;
 
-use super::{Emitter, Place};
+use super::{Emitter, TargetOffset};
 use crate::fields::Form;
 use crate::frames::{Origin, Outside, Piece, Rules};
 use crate::referent;
@@ -11,7 +11,7 @@ use suture_delta::model::{Range, Section, Symbol, SymbolKind, Target};
 use suture_delta::refusal::RefusalCode;
 
 impl<'d> Emitter<'_, '_, '_, 'd> {
-    /// Adds the unwind rules and exception tables of all code that travels.
+    /// Adds the unwind rules and exception tables of all included code.
     pub(crate) fn add_frames(&mut self) {
         let same = self.same;
         let frames = match &same.new.frames {
@@ -28,7 +28,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
             }
             let range = Range { start: entity.address, end: entity.address + entity.size };
             let piece = Piece { name: entity.name, range, code: symbol };
-            let asides = self.detours.remove(&symbol).unwrap_or_default();
+            let asides = self.thunks.remove(&symbol).unwrap_or_default();
             let added = rules.add(origin, &piece, self);
             let added =
                 added.and_then(|()| asides.iter().try_for_each(|a| rules.add_aside(origin, &piece, a)));
@@ -66,9 +66,9 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
 }
 
 impl Outside for Emitter<'_, '_, '_, '_> {
-    fn resolve(&mut self, pointer: Pointer) -> Result<Place, String> {
+    fn resolve(&mut self, pointer: Pointer) -> Result<TargetOffset, String> {
         match pointer {
-            // A word that holds an address, in a table of such words or, as clang has it, among the data without a name.
+            // A slot in the GOT or, with clang, in unnamed data.
             Pointer::Slot(address)
                 if referent::is_slot(self.same.new, address) || self.same.new.at(address).is_none() =>
             {
@@ -80,7 +80,7 @@ impl Outside for Emitter<'_, '_, '_, '_> {
         }
     }
 
-    fn code(&mut self, address: u64) -> Result<Place, String> {
+    fn code(&mut self, address: u64) -> Result<TargetOffset, String> {
         let id = self.same.new.at(address).ok_or_else(|| "no function is there".to_owned())?;
         let distance = (address - self.same.new.entity(id).address) as i64;
         let symbol = self.carried.get(&id).ok_or_else(|| "that function does not travel".to_owned())?;
@@ -99,24 +99,24 @@ impl Outside for Emitter<'_, '_, '_, '_> {
         self.is_anywhere(target)
     }
 
-    fn word(&mut self, place: Place) -> Target {
+    fn word(&mut self, place: TargetOffset) -> Target {
         self.slot_for(place)
     }
 }
 
-/// What the unwind rules of a copy of an old function refer to: the old build as it is.
+/// Resolves the unwind references of a copied old function directly to the old build.
 struct OldOutside<'e, 'p, 's, 'a, 'b, 'd> {
     emitter: &'e mut Emitter<'s, 'a, 'b, 'd>,
     piece: &'p Piece<'p>,
 }
 
 impl Outside for OldOutside<'_, '_, '_, '_, '_, '_> {
-    fn resolve(&mut self, pointer: Pointer) -> Result<Place, String> {
+    fn resolve(&mut self, pointer: Pointer) -> Result<TargetOffset, String> {
         let address = pointer.address();
         Ok((self.emitter.image(&format!("{address:#x}"), address), 0))
     }
 
-    fn code(&mut self, address: u64) -> Result<Place, String> {
+    fn code(&mut self, address: u64) -> Result<TargetOffset, String> {
         let range = self.piece.range;
         let inside = (range.start..range.end).contains(&address);
         let distance = (address.wrapping_sub(range.start)) as i64;
@@ -133,7 +133,7 @@ impl Outside for OldOutside<'_, '_, '_, '_, '_, '_> {
         false
     }
 
-    fn word(&mut self, place: Place) -> Target {
+    fn word(&mut self, place: TargetOffset) -> Target {
         self.emitter.slot_for(place)
     }
 }

@@ -1,6 +1,7 @@
-//! Branches of two bytes that leave a function: they reach a neighbour, and what travels has other neighbours.
+//! Two-byte branches to a neighbouring function, which is out of their range in the delta.
 //!
-//! Without function sections compilers know how far away the next function is, and use them for tail calls.
+//! Without function sections compilers know how far away the next function is, and use them for
+//! tail calls.
 
 use super::Emitter;
 use crate::fields::{Field, Form};
@@ -11,8 +12,8 @@ use suture_delta::model::Range;
 const JUMP: [u8; 5] = [0xe9, 0, 0, 0, 0];
 
 impl Emitter<'_, '_, '_, '_> {
-    /// Lets a short branch at `field` of what stands at `address` go through a long one behind the code, and gives the field of
-    /// that one. Others stay as they are; an error says that the end of the code is too far away.
+    /// Routes a short branch through a `jmp rel32` appended to the code, and returns that jump's
+    /// field. Other fields are returned unchanged. Fails if the end of the code is out of range.
     pub(super) fn lengthen(
         &mut self,
         symbol: u32,
@@ -31,7 +32,7 @@ impl Emitter<'_, '_, '_, '_> {
         *room = distance.ok_or_else(too_far)?.cast_unsigned();
         data.extend(JUMP);
         let end = data.len();
-        self.detours.entry(symbol).or_default().push(Aside {
+        self.thunks.entry(symbol).or_default().push(Aside {
             // The opcode is one byte.
             from: address + u64::from(field.offset) - 1,
             range: Range { start: start as u64, end: end as u64 },

@@ -1,13 +1,12 @@
-//! What is reached through a word that the loader fills: imports, slots of the global offset table, offsets
-//! of thread-local variables.
+//! References through loader-filled words: imports, GOT slots and TLS offsets.
 //!
-//! The old build's own word or linkage stub serves where it has one; else the delta brings a word that the
-//! patching fills, and a stub that jumps through it.
+//! The old build's slot or PLT stub is used if it exists. Otherwise the delta adds a slot that the
+//! patcher fills, and a stub that jumps through it.
 
 use suture_elf::relocations::kind;
 use suture_elf::{Build, BuildKind, Import, Slot};
 
-use super::{Emitter, Place};
+use super::{Emitter, TargetOffset};
 use crate::fields::Form;
 use crate::referent::{self, Meaning};
 use crate::side::EntityId;
@@ -15,13 +14,12 @@ use suture_delta::model::{
     Relocation, RelocationKind, Resolution, SectionKind, SymbolKind, Target, TlsAnchor,
 };
 
-/// `jmp *slot(%rip)`, the distance still open.
+/// `jmp *slot(%rip)`, before relocation.
 const JUMP_THROUGH_SLOT: [u8; 6] = [0xff, 0x25, 0, 0, 0, 0];
 
 impl<'d> Emitter<'_, '_, '_, 'd> {
-    /// A function of another module: through the old build's linkage stub if it has one, or else through
-    /// a stub and a slot of the delta's own. In data: its address, which in a program that is not
-    /// position-independent is its stub's.
+    /// The target for an imported function: the old build's PLT stub, or else a new stub and slot.
+    /// Data gets the function's address, which in a non-PIE executable is that of its stub.
     pub(super) fn import(&mut self, import: Import<'d>, form: Form) -> Target {
         let build = self.same.old.build;
         let is_address = form == Form::Absolute;
@@ -40,7 +38,8 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         self.stub(import.name, name, slot)
     }
 
-    /// The indirect function that a resolver of the new build chooses for. The address of one itself is that of its resolver.
+    /// The indirect function (IFUNC) with this resolver in the new build. Both have the same
+    /// address.
     fn indirect(&self, resolver: u64) -> Result<EntityId, String> {
         match referent::by_address(self.same.new, resolver) {
             Meaning::Entity(entity, 0) => Ok(entity),
@@ -48,7 +47,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         }
     }
 
-    /// Where the old build, which has called the resolver, has the answer; `None` if it uses the indirect function nowhere.
+    /// The old build's slot that holds the resolver's result, or `None` if it has no usable one.
     fn old_choice(&self, indirect: EntityId, is_call: bool) -> Option<u64> {
         let old = self.same.pairs.old_of(indirect)?;
         let (build, address) = (self.same.old.build, self.same.old.entity(old).address);
@@ -60,7 +59,8 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         build.slots().iter().find(is_it).map(|(slot, _)| *slot)
     }
 
-    /// A word that has what was chosen: the old build's, or one of the delta's own for which the resolver is called.
+    /// A slot with the resolver's result: the old build's, or a new one for which the resolver is
+    /// called.
     fn chosen_slot(&mut self, indirect: EntityId, is_call: bool) -> Target {
         let name = self.same.new.entity(indirect).name;
         if let Some(slot) = self.old_choice(indirect, is_call) {
@@ -71,7 +71,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         self.new_slot(&format!("chosen.{name}"), chosen, 0)
     }
 
-    /// A function that calls it.
+    /// A PLT stub that calls the function.
     pub(super) fn chosen(&mut self, resolver: u64) -> Result<Target, String> {
         let (indirect, build) = (self.indirect(resolver)?, self.same.old.build);
         let name = self.same.new.entity(indirect).name;
@@ -85,28 +85,28 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         Ok(self.stub(name, plt, slot))
     }
 
-    /// A stub of the delta's own, named `plt`, that jumps to where `slot` says.
+    /// Adds a stub named `plt` that jumps through `slot`.
     pub(super) fn stub(&mut self, name: &str, plt: String, slot: Target) -> Target {
         if let Some(symbol) = self.made.get(&plt) {
             return Target::Symbol(*symbol);
         }
         let section = format!(".text.suture.plt.{name}");
-        let symbol = self.promise(&section, &plt, SectionKind::Text, SymbolKind::Function, 6, 16);
+        let symbol = self.reserve(&section, &plt, SectionKind::Text, SymbolKind::Function, 6, 16);
         let through = Relocation { offset: 2, kind: RelocationKind::Pc32, target: slot, addend: -4 };
         self.fill(symbol, JUMP_THROUGH_SLOT.to_vec(), vec![through]);
         self.made.insert(plt, symbol);
         Target::Symbol(symbol)
     }
 
-    /// A place that no code comes to: whoever does is stopped.
-    pub(super) fn nowhere(&mut self) -> Target {
+    /// A `ud2` that serves as the target of unreachable references.
+    pub(super) fn trap(&mut self) -> Target {
         const NAME: &str = "suture_nowhere";
         const STOP: [u8; 2] = [0x0f, 0x0b]; // ud2
         if let Some(symbol) = self.made.get(NAME) {
             return Target::Symbol(*symbol);
         }
         let section = format!(".text.{NAME}");
-        let symbol = self.promise(&section, NAME, SectionKind::Text, SymbolKind::Function, 2, 16);
+        let symbol = self.reserve(&section, NAME, SectionKind::Text, SymbolKind::Function, 2, 16);
         self.fill(symbol, STOP.to_vec(), Vec::new());
         self.made.insert(NAME.to_owned(), symbol);
         Target::Symbol(symbol)
@@ -122,7 +122,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         self.new_slot(&format!("got.{}", import.name), target, 0)
     }
 
-    /// Whether the delta can speak of it as a place of the old build.
+    /// Whether `address` is in a loaded segment of the old build, or at its end.
     pub(crate) fn is_in_old_image(&self, address: u64) -> bool {
         const PT_LOAD: u32 = 1;
         let loaded = self.same.old.build.segments().iter().filter(|segment| segment.kind == PT_LOAD);
@@ -137,7 +137,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
             return Target::Symbol(*symbol);
         }
         let section = format!(".rodata.suture.{name}");
-        let symbol = self.promise(&section, name, SectionKind::ReadOnly, SymbolKind::Object, 8, 8);
+        let symbol = self.reserve(&section, name, SectionKind::ReadOnly, SymbolKind::Object, 8, 8);
         self.fill(
             symbol,
             vec![0; 8],
@@ -147,13 +147,13 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         Target::Symbol(symbol)
     }
 
-    /// A slot of the old build that is filled with the same, or one of the delta's own.
+    /// An equivalent slot of the old build, or else a new slot in the delta.
     pub(super) fn slot(&mut self, address: u64) -> Result<Target, String> {
         let (old, new) = (self.same.old.build, self.same.new.build);
         if let Some(found) = self.old_slot(address) {
             return Ok(self.image("GOT slot", found));
         }
-        if let Some(symbol) = self.same.asked(address) {
+        if let Some(symbol) = self.same.interposable(address) {
             return Ok(self.import_slot(symbol));
         }
         self.must_be_absent(address);
@@ -189,7 +189,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
             return Target::Symbol(*symbol);
         }
         let section = format!(".rodata.suture.{name}");
-        let symbol = self.promise(&section, name, SectionKind::ReadOnly, SymbolKind::Object, 8, 8);
+        let symbol = self.reserve(&section, name, SectionKind::ReadOnly, SymbolKind::Object, 8, 8);
         self.fill(symbol, number.to_le_bytes().to_vec(), Vec::new());
         self.made.insert(name.to_owned(), symbol);
         Target::Symbol(symbol)
@@ -202,7 +202,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
     }
 
     /// A word of the delta's own that holds the address of a place.
-    pub(super) fn slot_for(&mut self, (target, distance): Place) -> Target {
+    pub(super) fn slot_for(&mut self, (target, distance): TargetOffset) -> Target {
         let name = match target {
             Target::Symbol(symbol) => &self.symbols[symbol as usize].name,
             Target::Reference(id) => &self.references[id as usize].name,
@@ -227,10 +227,10 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         Ok(self.new_slot(&name, target, 0))
     }
 
-    /// Two words from which `__tls_get_addr` finds a variable that the old build has, but not in this way.
+    /// Adds the `tls_index` that `__tls_get_addr` needs, for an existing variable that has none.
     fn tls_pair(&mut self, offset: u64) -> Result<Target, String> {
-        // The whole block, or its first variable: which of them can't be told, and only for one is it enough
-        // that the variable is there.
+        // Offset 0 may mean the whole block or its first variable. Both builds must agree on it for
+        // both readings to be correct.
         let meaning = referent::tls_variable(self.same.new, offset, None);
         let old = self.tls_offset_in_block(meaning)?;
         if (offset == 0) != (old == 0) {
@@ -245,7 +245,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         let anchor_address = anchor.ok_or_else(|| "the old build knows no index of its block".to_owned())?;
         let module = self.reference("TLS index", Resolution::TlsModule { anchor_address });
         let section = format!(".rodata.suture.{name}");
-        let symbol = self.promise(&section, &name, SectionKind::ReadOnly, SymbolKind::Object, 16, 8);
+        let symbol = self.reserve(&section, &name, SectionKind::ReadOnly, SymbolKind::Object, 16, 8);
         let mut words = vec![0; 8];
         words.extend(old.to_le_bytes());
         let index = Relocation { offset: 0, kind: RelocationKind::Abs64, target: module, addend: 0 };
@@ -264,8 +264,8 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         Ok(self.same.old.tls[old].offset.wrapping_add_signed(distance))
     }
 
-    /// A slot of the old build with the same content. One that is filled only at the first call is no
-    /// source for an address.
+    /// A slot of the old build with the same content. Lazily bound slots are skipped, because they
+    /// may not hold the address yet.
     fn old_slot(&self, new: u64) -> Option<u64> {
         let build = self.same.old.build;
         let loaded = build.slots().keys().copied().filter(|address| {
@@ -280,7 +280,8 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         loaded.chain(fixed).find(|old| self.same.same_slot(*old, new, 0))
     }
 
-    /// What the old build adds to the thread pointer, or in a library to its block, for a variable of the new one.
+    /// The old build's offset for a thread-local variable of the new build. It is relative to the
+    /// thread pointer or, in a library, to the TLS block.
     pub(super) fn tls_offset(&self, meaning: Meaning<'d>) -> Result<u64, String> {
         let offset = self.tls_offset_in_block(meaning)?;
         let size =

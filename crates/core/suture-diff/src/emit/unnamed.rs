@@ -1,19 +1,21 @@
-//! References to what has no name, in memory that can be written or between functions: found by its distance from something else.
+//! References to unnamed writable data or code, identified by their offset from something named.
 //!
-//! Inline assembly makes such data for each place where it is used. In the new build the same distance may be that of a
-//! neighbour's.
+//! Inline assembly creates such data at each use. The same offset may belong to different data in
+//! the new build.
 
 use std::collections::BTreeSet;
 
 use suture_elf::{Section, Symbol, SymbolKind};
 
-use super::{Emitter, Place};
-use crate::fields::{self, Field, Form};
+use super::{Emitter, TargetOffset};
+use crate::equivalence::old_place;
+use crate::fields::{Field, Form};
 use crate::referent::{self, Meaning};
 use crate::side::{EntityId, Side};
 
 impl<'d> Emitter<'_, '_, '_, 'd> {
-    /// Checks that the process has what a field of `owner` means at the same distance; an error says what is not certain.
+    /// Checks that the process has the unnamed referent of `field` at the same offset. The error
+    /// describes the ambiguity.
     pub(super) fn check_unnamed(
         &self,
         field: &Field,
@@ -21,7 +23,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         meaning: Meaning<'d>,
     ) -> Result<(), String> {
         let (old, new) = (self.same.old, self.same.new);
-        let Some(place) = referent::old_place(self.same, meaning) else { return Ok(()) };
+        let Some(place) = old_place(self.same, meaning) else { return Ok(()) };
         let Some(section) = new.build.section_at(field.address) else { return Ok(()) };
         let is_same = || self.has_same(place, field.address);
         if section.is_code() {
@@ -43,7 +45,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         let places = |side: &Side<'_, '_>, id| places(side, id, section.name);
         let was = owner.and_then(|owner| self.same.pairs.old_of(owner)).map(|owner| places(old, owner));
         let is = owner.map(|owner| places(new, owner));
-        // What a function has one of is the same as before.
+        // If the function uses exactly one such variable in each build, they correspond.
         let is_only =
             is.is_some_and(|is| is.len() == 1) && was.is_some_and(|was| was == BTreeSet::from([place]));
         if is_only && is_same() {
@@ -55,8 +57,8 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         ))
     }
 
-    /// What a label names: the old build's, but for a place inside a function that is replaced.
-    pub(super) fn labelled(&mut self, name: &str, distance: i64) -> Result<Place, String> {
+    /// Resolves a label in the old build, or in the new code if it is inside a replaced function.
+    pub(super) fn labelled(&mut self, name: &str, distance: i64) -> Result<TargetOffset, String> {
         let new = self.same.new;
         let mut symbols = new.build.symbols().iter();
         let address = symbols.find(|symbol| symbol.name == name && symbol.section.is_some());
@@ -68,7 +70,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         }
     }
 
-    /// Whether the same stands at a place of the old build as at one of the new build, up to what is next.
+    /// Whether the contents at `old` and `new` are equal up to the next boundary.
     fn has_same(&self, old: u64, new: u64) -> bool {
         let (a, b) = (self.same.old, self.same.new);
         let end = b.next_boundary(new).unwrap_or(new);
@@ -100,7 +102,7 @@ fn is_label(symbol: &Symbol<'_>) -> bool {
 
 /// Places without a name in a section that a function's code refers to.
 fn places(side: &Side<'_, '_>, function: EntityId, name: &str) -> BTreeSet<u64> {
-    let code = side.with_fragments(side.whole(function)).flat_map(|part| fields::of_code(side, part));
+    let code = side.with_fragments(side.whole(function)).flat_map(|part| side.code_fields(part));
     let is_it = |field: &Field| {
         let section = side.build.section_at(field.address).filter(|section| section.name == name);
         section.is_some_and(|section| is_variable(side, field, section))
@@ -109,7 +111,7 @@ fn places(side: &Side<'_, '_>, function: EntityId, name: &str) -> BTreeSet<u64> 
     code.filter(is_it).map(|field| field.address).collect()
 }
 
-/// Whether a field that means a place without a name means a variable there, and not the end of what is before it.
+/// Whether an unnamed referent is a variable, rather than the end of the preceding object.
 fn is_variable(side: &Side<'_, '_>, field: &Field, section: &Section<'_>) -> bool {
     let follows = side.before(field.address).is_some_and(|id| section.contains(side.entity(id).address));
     let end = side.next_boundary(field.address).unwrap_or(u64::MAX).min(section.address + section.size);

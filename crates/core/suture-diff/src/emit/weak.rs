@@ -1,8 +1,8 @@
-//! Weak symbols that a build asks for and nobody defines: their address is 0.
+//! Undefined weak symbols, whose address is 0.
 //!
-//! Whether a process has one is known only there, so the delta leaves it open: the reference is
-//! [`Resolution::Absent`], and a word that refers to it gets what the process has, or 0. Where the linker has put 0 for good, as in
-//! programs with fixed addresses, new code has that 0 too.
+//! Only the target process shows whether such a symbol exists. The reference is therefore
+//! [`Resolution::Absent`], and resolves to the definition in the process or to 0. If the linker has
+//! fixed the value at 0, as in non-PIE executables, new code keeps that 0.
 
 use suture_elf::{Import, Symbol};
 
@@ -11,8 +11,8 @@ use crate::fields::{Field, Form};
 use suture_delta::model::{Resolution, Target};
 
 impl Emitter<'_, '_, '_, '_> {
-    /// What a symbol of another module is looked up by. A weak one for which the linker has found a library has a version mostly, and is
-    /// expected in the process.
+    /// The resolution of an import. A weak symbol that the linker found in a library usually has a
+    /// version, and is then required in the process.
     pub(super) fn lookup(&self, import: Import<'_>) -> Resolution {
         let build = self.same.new.build;
         let is_weak = |symbol: &Symbol<'_>| is_optional(symbol) && base_name(symbol.name) == import.name;
@@ -25,8 +25,9 @@ impl Emitter<'_, '_, '_, '_> {
         }
     }
 
-    /// What the field at the address `word` of the new build gets if the linker itself has put 0 for the address of a weak symbol.
-    pub(super) fn nobodys(&mut self, field: &Field, word: u64) -> Option<Value> {
+    /// The value for the field at `word`, if the linker resolved an undefined weak symbol there to
+    /// 0.
+    pub(super) fn undefined_weak(&mut self, field: &Field, word: u64) -> Option<Value> {
         let build = self.same.new.build;
         let symbol = build.symbols().get(field.symbol? as usize).filter(|symbol| is_optional(symbol))?;
         match field.form {
@@ -35,7 +36,7 @@ impl Emitter<'_, '_, '_, '_> {
                 let name = base_name(symbol.name);
                 let slot = self.number_slot(&format!("nobodys.{name}"), 0);
                 let stub: Target = self.stub(name, format!("{name}@plt"), slot);
-                Some(Value::Place((stub, 0)))
+                Some(Value::TargetOffset((stub, 0)))
             }
             Form::Absolute | Form::Absolute32 | Form::Absolute32Signed if build.slot(word).is_none() => {
                 Some(Value::Number(field.address))
@@ -54,7 +55,7 @@ fn is_optional(symbol: &Symbol<'_>) -> bool {
         && !symbol.name.is_empty()
 }
 
-/// Linkers write the version behind the name in `.symtab`.
+/// Linkers write the version after the name in `.symtab`.
 fn base_name(name: &str) -> &str {
     name.split_once('@').map_or(name, |(name, _)| name)
 }

@@ -1,4 +1,4 @@
-//! Whether constants that have no names, or names that say nothing, are the same.
+//! Compares constants that have no name, or only a generated one.
 
 use std::ops::Range;
 
@@ -8,16 +8,16 @@ use crate::fields::{self, Field, Form};
 use crate::referent;
 use crate::side::Side;
 
-/// Nesting of constants that refer to constants.
+/// Maximum nesting of constants that refer to constants.
 const CONTENT_DEPTH_MAX: u32 = 64;
 
 impl Same<'_, '_, '_> {
-    /// Whether what the new code can read through a reference to `new` stands at `old` as well.
+    /// Whether everything that new code can read through `new` is also at `old`.
     ///
-    /// A constant without a name extends to the next thing that is referred to. Its neighbours may differ
-    /// between the builds, so the old bytes are taken over the *new* extent: if they are the same, the old
-    /// address serves the new code. Behind the NUL of a text there may be more of it (a list of texts), so that all counts that nothing
-    /// else refers to.
+    /// An unnamed constant extends to the next referenced address. Its neighbours may differ
+    /// between builds, so the old bytes are read over the *new* extent. If they are equal, new code
+    /// can use the old address. A NUL does not end the constant, because it may be a list of
+    /// strings.
     pub(crate) fn same_content(&self, old: u64, new: u64, depth: u32) -> bool {
         if depth > CONTENT_DEPTH_MAX {
             return false;
@@ -58,12 +58,13 @@ impl Same<'_, '_, '_> {
         x.iter().zip(y).all(|(x, y)| self.same_field_at(x, y, depth))
     }
 
-    /// Whether two constants are the same but for gaps between their pieces: what extends to the next thing that is
-    /// referred to may be several constants, or end in front of an aligned one.
+    /// Whether two constants are equal apart from padding. One extent may hold several constants,
+    /// or end before an aligned one.
     ///
-    /// Both must be used up to their ends. So the real constant can't be one that has a gap's zeros in it in
-    /// one build only: it would be longer there, and what uses it would say so. Zeros behind addresses are never taken for
-    /// a gap, for they may be what ends a table of those; an entry of a jump table is none without a relocation.
+    /// Both must be consumed completely. If the zeros were data in one build, the constant would be
+    /// longer there and its users would differ too. Zeros after addresses are never padding,
+    /// because they may terminate a table. Zeros after a jump table can be, because each of its
+    /// entries has a relocation.
     fn same_but_gaps(&self, before: &Constant<'_>, after: &Constant<'_>, depth: u32) -> bool {
         let (f, g) = (&before.fields, &after.fields);
         let alike = |(f, g): (&Field, &Field)| {
@@ -80,7 +81,7 @@ impl Same<'_, '_, '_> {
     }
 }
 
-/// What stands from an address to the next thing that is referred to.
+/// The contents from an address up to the next referenced address.
 struct Constant<'d> {
     address: u64,
     bytes: &'d [u8],
@@ -93,7 +94,7 @@ impl<'d> Constant<'d> {
         Some(Self { address, bytes, fields: fields::of_data(side.build, address, len, true) })
     }
 
-    /// Where there are bytes between the fields: before each, and behind the last.
+    /// The byte ranges before each field and after the last.
     fn pieces(&self) -> impl Iterator<Item = Range<usize>> + '_ {
         let ends = self.fields.iter().map(|field| field.offset as usize + usize::from(field.len));
         let begins = self.fields.iter().map(|field| field.offset as usize);
@@ -103,7 +104,7 @@ impl<'d> Constant<'d> {
     }
 }
 
-/// Whether bytes without references are the same but for gaps.
+/// Whether bytes without references are the same except for gaps.
 fn same_piece((before, x): (&Constant<'_>, Range<usize>), (after, y): (&Constant<'_>, Range<usize>)) -> bool {
     // A gap ends where a field begins.
     let (a, b) = (&before.bytes[..x.end], &after.bytes[..y.end]);
@@ -120,12 +121,12 @@ fn same_piece((before, x): (&Constant<'_>, Range<usize>), (after, y): (&Constant
     }
 }
 
-/// Offset of line and column in a `core::panic::Location`: behind the file's name and its length.
+/// Offset of line and column in a `core::panic::Location`: after the file's name and its length.
 const LOCATION_LINE: usize = 16;
 const LOCATION_LEN: usize = 24;
 
-/// Whether the bytes are a `core::panic::Location`: a pointer to the name of a `.rs` file, its length, a
-/// line and a column. Where the panic came from is no behaviour.
+/// Whether the bytes are a `core::panic::Location`: a pointer to a `.rs` file name, its length, a
+/// line and a column. A shifted panic location is not a change of behaviour.
 fn is_location(side: &Side<'_, '_>, constant: &Constant<'_>) -> bool {
     let ([name], bytes) = (constant.fields.as_slice(), constant.bytes) else { return false };
     let number = |at: usize, len: usize| {

@@ -1,10 +1,10 @@
-//! How far constants without names extend, and where one text ends and the next begins.
+//! Determines the extent of unnamed constants and strings.
 
 use super::CONTENT_LEN_MAX;
 use crate::fields;
 use crate::side::Side;
 
-/// Length of a constant without a name: to the next thing that is referred to, or the end of its section.
+/// Length of an unnamed constant: to the next thing that is referred to, or the end of its section.
 pub(crate) fn extent(side: &Side<'_, '_>, address: u64) -> u64 {
     let end = side.build.section_at(address).map_or(address, |section| section.address + section.size);
     let next = side.next_boundary(address).unwrap_or(end).min(end);
@@ -12,28 +12,30 @@ pub(crate) fn extent(side: &Side<'_, '_>, address: u64) -> u64 {
     shared_text(side, address, len, end).unwrap_or(len)
 }
 
-/// Length of a constant without a name, where constants that only tables list are known too.
+/// The length of an unnamed constant, also bounded by constants that only offset tables refer to.
 ///
-/// Less than [`extent`] at most, and nothing that travels is cut by it.
+/// Never exceeds [`extent`]. Used only for comparison, so it never truncates emitted data.
 pub(super) fn to_the_next(side: &Side<'_, '_>, address: u64) -> u64 {
     let len = extent(side, address);
     side.next_listed(address).map_or(len, |next| len.min(next - address))
 }
 
-/// How much of a constant without a name has to travel, of which `len` bytes lead to the next thing that is referred to: if that may be the
-/// end of a text, the rest of the text too. Too much does no harm, too little is a text that does not end.
-pub(crate) fn travelling(side: &Side<'_, '_>, address: u64, len: u64) -> u64 {
+/// How many bytes of an unnamed constant the delta must include. The next reference, `len` bytes
+/// on, may be a shared string suffix, so strings are included up to their terminator. Extra bytes
+/// are harmless, but too few would leave a string unterminated.
+pub(crate) fn included_len(side: &Side<'_, '_>, address: u64, len: u64) -> u64 {
     const REST_MAX: u64 = 1024;
     let end = side.build.section_at(address).map_or(address, |section| section.address + section.size);
     let Some(bytes) = side.build.read(address, (len + REST_MAX).min(end - address)) else { return len };
     let to_its_end = |width: usize| text_in_units(bytes, len as usize, width);
     // Texts of bytes, and of `wchar_t`.
     let whole = [1, 4].into_iter().filter_map(to_its_end).max().map_or(len, |found| found as u64);
-    // What refers to something is no text.
+    // Data with relocations is not a string.
     if fields::of_data(side.build, address, whole, true).is_empty() { whole } else { len }
 }
 
-/// Length, with its zero, of a text of units of `width` bytes that goes on behind `len` bytes; `None` if it has ended there, or is none.
+/// The length, with terminator, of a string of `width`-byte units that continues past `len` bytes.
+/// Returns `None` if it ends earlier or is not a string.
 fn text_in_units(bytes: &[u8], len: usize, width: usize) -> Option<usize> {
     const UNICODE_MAX: u32 = 0x10_ffff;
     let is_zero = |unit: &[u8]| unit.iter().all(|byte| *byte == 0);
@@ -49,11 +51,10 @@ fn text_in_units(bytes: &[u8], len: usize, width: usize) -> Option<usize> {
     Some(len + (units + 1) * width)
 }
 
-/// Length, with its NUL, of a text whose end is a text too: the linker lets `"%d\n"` be the end of
-/// `"count: %d\n"`, so that the next thing that is referred to is the middle of this one.
+/// The length, with NUL, of a tail-merged string. The linker stores `"%d\n"` as the suffix of
+/// `"count: %d\n"`, so the next reference points into this string.
 ///
-/// The texts of Rust stand one behind the other without a NUL, and would run into each other this way: they end where the
-/// next begins.
+/// Rust strings are excluded: they have no NUL and end where the next one begins.
 fn shared_text(side: &Side<'_, '_>, address: u64, len: u64, section_end: u64) -> Option<u64> {
     if !side.ends_with_nul(address) {
         return None;
@@ -68,8 +69,8 @@ fn is_printable(c: char) -> bool {
     !c.is_control() || matches!(c, '\t' | '\n' | '\r' | '\x1b')
 }
 
-/// How many zeros from `at` on are no more than the alignment of what stands behind them explains. Only the end of all, and the end of a
-/// text, whose length nobody aligns, is taken for a place where something else may begin: between numbers zeros are numbers.
+/// The number of zeros at `at` that may be alignment padding. Padding is recognised only at the end
+/// of `bytes` or after a string. Zeros between numbers are data.
 pub(super) fn gap(bytes: &[u8], address: u64, at: usize) -> usize {
     const ALIGNMENT_MAX: u32 = 6;
     let zeros = bytes[at..].iter().take_while(|byte| **byte == 0).count();
@@ -96,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_travels_to_its_end() {
+    fn a_string_is_included_up_to_its_terminator() {
         let bytes = b"sum of all %d\n\0next\0";
         assert_eq!(text_in_units(bytes, 11, 1), Some(15), "another text is its end");
         assert_eq!(text_in_units(bytes, 15, 1), None, "it has ended");

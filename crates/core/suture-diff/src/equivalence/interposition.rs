@@ -1,11 +1,11 @@
-//! What the builds leave to the process although they have it themselves.
+//! Interposable symbols: defined by the build, but looked up in the whole process.
 //!
-//! A library refers to its own exported symbols by name. The loader looks for them as if they were another module's, and may find
-//! one elsewhere: the program's copy of a variable (`R_X86_64_COPY`), a function of the program, or of a library that was loaded
-//! before, under the same name. All in the process agree on the one that is found first.
+//! A library refers to its own exported symbols by name, and the loader may find another definition
+//! first. That may be the executable's copy of a variable (`R_X86_64_COPY`), or a function of the
+//! executable or an earlier library. All modules use the first definition.
 //!
-//! New code that refers to such a symbol must agree too. What the process has under the name is what the *old* build exports under
-//! it; what is new, or was not exported, nobody else can have meant.
+//! New code must use it too. This applies only to symbols that the *old* build exports. No other
+//! module can be bound to a new or previously hidden symbol.
 
 use suture_elf::{Import, SymbolKind};
 
@@ -13,8 +13,8 @@ use super::Same;
 use crate::side::TlsVariable;
 
 impl<'d> Same<'_, '_, 'd> {
-    /// The symbol for which the process is asked, where the new build has a word that the loader fills.
-    pub(crate) fn asked(&self, word: u64) -> Option<Import<'d>> {
+    /// The interposable symbol that the loader resolves for `word` of the new build.
+    pub(crate) fn interposable(&self, word: u64) -> Option<Import<'d>> {
         let (index, _) = self.new.build.preemptible(word)?;
         let (found, import) =
             (self.new.build.dynamic_symbols().get(index as usize)?, self.new.build.import(index)?);
@@ -27,8 +27,8 @@ impl<'d> Same<'_, '_, 'd> {
         (old.address == exported).then_some(import)
     }
 
-    /// The same for a word by which a thread-local variable is found.
-    pub(super) fn asked_variable(&self, word: u64) -> Option<Import<'d>> {
+    /// Like [`Self::interposable`], for a thread-local variable.
+    pub(super) fn interposable_tls(&self, word: u64) -> Option<Import<'d>> {
         let (index, _) = self.new.build.preemptible(word)?;
         let (found, import) =
             (self.new.build.dynamic_symbols().get(index as usize)?, self.new.build.import(index)?);
@@ -39,15 +39,16 @@ impl<'d> Same<'_, '_, 'd> {
         (old.offset == exported).then_some(import)
     }
 
-    /// The symbol of its own that the loader looked up for a word of the old build.
-    pub(crate) fn asked_by_old(&self, word: u64) -> Option<Import<'d>> {
+    /// The interposable symbol that the loader resolved for `word` of the old build.
+    pub(crate) fn interposable_in_old(&self, word: u64) -> Option<Import<'d>> {
         let (index, _) = self.old.build.preemptible(word)?;
         self.old.build.import(index)
     }
 
-    /// Whether two branches leave it to the process, or both do not, whose function is called: they may go to linkage stubs.
-    pub(super) fn is_asked_alike(&self, old: u64, new: u64) -> bool {
-        let asked_by_old = self.old.build.stub(old).and_then(|slot| self.asked_by_old(slot));
-        asked_by_old == self.new.build.stub(new).and_then(|slot| self.asked(slot))
+    /// Whether two branch targets are PLT stubs for the same interposable symbol, or neither is
+    /// such a stub.
+    pub(super) fn same_interposition(&self, old: u64, new: u64) -> bool {
+        let interposable_in_old = self.old.build.stub(old).and_then(|slot| self.interposable_in_old(slot));
+        interposable_in_old == self.new.build.stub(new).and_then(|slot| self.interposable(slot))
     }
 }

@@ -1,4 +1,4 @@
-//! Code that has run before a fix comes, or runs when it has gone.
+//! Recognises code that runs only at program start or exit.
 
 use crate::fields;
 use crate::side::{EntityId, EntityKind, Side};
@@ -12,7 +12,7 @@ pub(crate) fn is_start_code(side: &Side<'_, '_>, id: EntityId) -> bool {
             || start_functions(side).contains(&entity.address))
 }
 
-/// What gcc and clang name the code that initialises the variables of a file.
+/// gcc's and clang's names for a file's static initialisers.
 const INITIALISERS: [&str; 2] = ["__static_initialization_and_destruction", "__cxx_global_var_init"];
 
 /// Whether a function has this name or, mangled, one that begins with it (`_Z41__static_…_0ii`).
@@ -26,7 +26,7 @@ fn start_functions(side: &Side<'_, '_>) -> Vec<u64> {
     let arrays = [".preinit_array", ".init_array", ".fini_array", ".ctors", ".dtors"];
     let sections =
         side.build.sections().iter().filter(|section| arrays.iter().any(|a| section.name.starts_with(a)));
-    // By what is there, and not by what the header claims.
+    // Use the length of the data, not the size that the header claims.
     sections
         .flat_map(|section| (0..section.data.len() as u64 / 8).map(|n| section.address.wrapping_add(n * 8)))
         .filter_map(|word| fields::pointer(side.build, word))

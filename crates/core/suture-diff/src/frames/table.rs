@@ -1,4 +1,4 @@
-//! Exception tables, written down again.
+//! Re-encodes exception tables.
 
 use suture_elf::frames::{Pointer, Table};
 
@@ -7,7 +7,8 @@ use suture_delta::model::{Relocation, RelocationKind, Section, SectionKind, Targ
 use super::number::unsigned;
 use super::{OMIT, Outside, Piece, RELATIVE, RELATIVE_SLOT, UnwindError, resolve};
 
-/// Writes the exception table of the code at `start` down again, hands it over and gives its symbol.
+/// Re-encodes the exception table of the code at `start`, adds it to `outside` and returns its
+/// symbol.
 pub(super) fn carry(
     piece: &Piece<'_>,
     start: u64,
@@ -37,7 +38,7 @@ pub(super) fn carry(
         for pointer in &table.types {
             places.push(pointer.map(|pointer| resolve(piece, pointer, outside)).transpose()?);
         }
-        // All are found in the same way.
+        // All type entries share one encoding.
         let has_words = table.types.iter().flatten().any(|pointer| matches!(pointer, Pointer::Slot(_)));
         let needs_words = !has_words && places.iter().flatten().any(|(target, _)| outside.is_far(*target));
         written.data.push(if has_words || needs_words { RELATIVE_SLOT } else { RELATIVE });

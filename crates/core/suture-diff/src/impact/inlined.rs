@@ -1,4 +1,5 @@
-//! Copies of inlined functions as nodes of the call graph: all copies of one function in one host are one.
+//! Copies of inlined functions as nodes of the call graph: all copies of one function in one host
+//! are one.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -7,23 +8,22 @@ use suture_elf::debug::Inlined;
 
 use super::CallGraph;
 
-/// The copies, numbered by where they stand behind the functions of the graph.
+/// The inlined copies. Their node numbers follow those of the functions.
 #[derive(Debug, Default)]
 pub(super) struct Copies {
     /// For each copy the index of its function among those that were inlined, and its host.
     nodes: Vec<(u32, u32)>,
     /// Names of the functions that were inlined.
     names: Vec<String>,
-    /// Ascending, apart: first address, one past the last, node of the innermost copy there.
+    /// Sorted, disjoint ranges: start, end, and the node of the innermost copy.
     pieces: Vec<(u64, u64, u32)>,
 }
 
-/// Caller and called.
+/// Caller and callee.
 type Call = (u32, u32);
 
 impl Copies {
-    /// Gives the copies of `inlined` to the functions of `graph` that they are in; and says in what each is,
-    /// as calls.
+    /// Assigns the copies in `inlined` to their hosts, and returns their nesting as call edges.
     pub(super) fn find(graph: &CallGraph<'_>, inlined: &Inlined) -> (Self, Vec<Call>) {
         let first = graph.functions.len() as u32;
         let names = inlined.functions.iter().map(|function| function.linkage().to_owned()).collect();
@@ -38,7 +38,7 @@ impl Copies {
             });
             ranges.push((code.start, code.end, node));
         }
-        // Of two that are as long the outer one comes first, as in the debug information.
+        // For equal ranges the outer copy comes first, as in the debug information.
         ranges.sort_by_key(|(start, end, _)| (*start, Reverse(*end)));
         let host = |node: u32| copies.nodes.get((node - first) as usize).map_or(node, |(_, host)| *host);
         let (pieces, calls) = flatten(&ranges, &host);
@@ -73,7 +73,8 @@ impl CallGraph<'_> {
     }
 }
 
-/// Nested ranges, outer ones first, as pieces of the innermost ones; and in what each is.
+/// Flattens nested ranges, given outermost first, into disjoint ones. Also returns the nesting as
+/// call edges.
 fn flatten(ranges: &[(u64, u64, u32)], host: &dyn Fn(u32) -> u32) -> (Vec<(u64, u64, u32)>, Vec<Call>) {
     let (mut pieces, mut calls) = (Vec::new(), Vec::new());
     let mut open: Vec<(u64, u32)> = Vec::new();

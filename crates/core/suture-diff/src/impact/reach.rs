@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 
 use super::{CallGraph, Edges};
 
-/// Where a walk over the graph is and where it came from.
+/// The result of a breadth-first search.
 pub(crate) struct Walk {
-    /// For each function the one from which it was reached first, if it was reached; the start by itself.
+    /// The predecessor of each reached function. The start is its own predecessor.
     from: Vec<Option<u32>>,
     /// Functions in the order in which they were reached: nearest first.
     order: Vec<u32>,
@@ -36,7 +36,7 @@ impl Walk {
         &self.order
     }
 
-    /// The way back from a reached function to the start, both included.
+    /// The path from a reached function back to the start, including both.
     pub(crate) fn way_back(&self, function: u32) -> Vec<u32> {
         let mut way = vec![function];
         let mut at = function;
@@ -64,8 +64,8 @@ impl CallGraph<'_> {
         self.walk_up(function).order
     }
 
-    /// Those functions of `reaching` that nothing calls; where all call each other, those that are called from
-    /// outside or by pointer.
+    /// Those functions of `reaching` that nothing calls; where all call each other, those that are
+    /// called from outside or by pointer.
     pub(super) fn roots(&self, reaching: &[u32]) -> Vec<u32> {
         let is_uncalled =
             |function: &u32| self.callers.of(*function).iter().all(|caller| self.host(*caller) == *function);

@@ -1,4 +1,4 @@
-//! Reads from code and data who calls a function and who takes its address.
+//! Scans code and data for calls and for address-taken functions.
 
 use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind};
 use suture_elf::relocations::kind;
@@ -6,10 +6,10 @@ use suture_elf::{Build, Slot};
 
 use super::CallGraph;
 
-/// What was found, in no order.
+/// The unsorted results of a scan.
 #[derive(Debug, Default)]
 pub(super) struct Scan {
-    /// Caller and called.
+    /// Caller and callee.
     pub(super) calls: Vec<(u32, u32)>,
     /// Functions whose address is taken.
     pub(super) taken: Vec<u32>,
@@ -66,8 +66,8 @@ impl Scan {
         self.taken.extend(graph.entry(address));
     }
 
-    /// Pointers in data; not those in the offset table, which the code that loads them accounts for, and
-    /// not those of the unwinder.
+    /// Scans pointers in data. Skips unwind tables, and GOT slots, which are attributed to the code
+    /// that loads them.
     fn data(&mut self, build: &Build<'_>, graph: &CallGraph<'_>) {
         let counts = |address: u64| {
             build.section_at(address).is_some_and(|section| {
@@ -91,13 +91,12 @@ impl Scan {
     }
 }
 
-/// The function behind a linkage stub.
+/// The function behind a PLT stub.
 fn behind_stub(build: &Build<'_>, address: u64) -> Option<u64> {
     slot_target(build, build.stub(address)?)
 }
 
-/// The function of this build whose address stands in a slot of the offset table, filled by the loader or
-/// by the linker for good.
+/// The address in this build that a slot holds, whether the loader or the linker fills it.
 fn slot_target(build: &Build<'_>, slot: u64) -> Option<u64> {
     match build.slot(slot) {
         Some(Slot::Address(target) | Slot::Resolver(target)) => Some(target),

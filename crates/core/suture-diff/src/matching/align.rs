@@ -1,19 +1,21 @@
-//! Which of the numbered scopes of one parent is which.
+//! Aligns the old and new numbered scopes of one parent.
 //!
-//! Certain is what does the same: taken for each other, all functions that are made for the two have the same code. What lies between two
-//! that are certain is paired in order if there are as many on both sides, and if they hold the same: a closure that lives in the
-//! process must be what its code takes it for. The rest is new, or gone.
+//! Two scopes match for certain if, once paired, all their functions have equal code. Scopes
+//! between certain matches are paired in order if their counts and captures agree. Captures matter
+//! because a live closure must have the layout that its code expects. All other scopes are new or
+//! removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use suture_elf::debug::DebugInfo;
 
-use super::{Pairs, closure_names};
-use crate::compare::Debug;
+use crate::closure_names;
+use crate::debug_pair::Debug;
 use crate::equivalence::Same;
+use crate::pairs::Pairs;
 use crate::side::{EntityId, EntityKind, Side};
 
-/// Most scopes of one parent that are compared with each other.
+/// Maximum number of scopes of one parent that are compared pairwise.
 const SCOPES_MAX: usize = 256;
 
 /// Two builds, with what is paired so far.
@@ -24,12 +26,12 @@ pub(super) struct Around<'a, 'b, 'd, 'p> {
     pub(super) pairs: &'p mut Pairs,
 }
 
-/// What is made for one scope.
+/// The entities generated for one scope.
 #[derive(Debug, Default)]
 pub(super) struct Scope {
     /// By kind, mangled name and name, all without the scope's number.
     members: BTreeMap<(EntityKind, String, String), Vec<EntityId>>,
-    /// Sizes of its functions, by which most that differ are told apart.
+    /// The sizes of its functions, for a quick inequality test.
     sizes: Vec<u64>,
     /// Whether it has variables of its own.
     has_state: bool,
@@ -52,7 +54,7 @@ impl Scope {
         self.members.values().flatten().copied()
     }
 
-    /// The members of the two that have one name, if that are all functions of both and as many.
+    /// Pairs the members of two scopes by name. Returns `None` if any function is left over.
     fn zip(&self, new: &Self) -> Option<Vec<(EntityKind, EntityId, EntityId)>> {
         let is_function = |(kind, ..): &&(EntityKind, String, String)| *kind == EntityKind::Function;
         let mut pairs = Vec::new();
@@ -70,12 +72,12 @@ impl Scope {
     }
 }
 
-/// What came of the comparison.
+/// The result of the alignment.
 #[derive(Debug, Default)]
 pub(super) struct Aligned {
     /// For each number of the old build that of the new one.
     pub(super) numbers: BTreeMap<i64, Option<i64>>,
-    /// Numbers of the old build without one, each with a new one that it could be.
+    /// Unmatched old numbers, each with a candidate in the new build.
     pub(super) left: Vec<(i64, i64)>,
 }
 
@@ -107,7 +109,7 @@ pub(super) fn align(
     Aligned { numbers, left }
 }
 
-/// Places in the two rows between two pairs.
+/// The unmatched indices of both lists between two matches.
 #[derive(Default)]
 struct Gap {
     olds: Vec<usize>,
@@ -119,12 +121,12 @@ struct Row<'r, 'a, 'b, 'd, 'p> {
     around: &'r mut Around<'a, 'b, 'd, 'p>,
     olds: Vec<(&'r i64, &'r Scope)>,
     news: Vec<(&'r i64, &'r Scope)>,
-    /// Pairs, by places in the rows.
+    /// Matches, from old index to new index.
     found: BTreeMap<usize, usize>,
 }
 
 impl Row<'_, '_, '_, '_, '_> {
-    /// Pairs those of which each does what the other does, and no third.
+    /// Pairs scopes that are equivalent to each other and to no other scope.
     fn certain(&mut self) {
         let numbers = |row: &[(&i64, &Scope)]| row.iter().map(|(number, _)| **number).collect::<Vec<_>>();
         let stay = numbers(&self.olds) == numbers(&self.news);
@@ -148,13 +150,13 @@ impl Row<'_, '_, '_, '_, '_> {
         }
     }
 
-    /// What is not paired, between the pairs around it. Where certain pairs have changed places it is one gap, in which nothing is said about
-    /// the order.
+    /// Groups the unmatched scopes by the surrounding matches. If matches were reordered, all form
+    /// one unordered gap.
     fn gaps(&self) -> Vec<Gap> {
         let is_ordered = self.found.values().is_sorted();
         let taken: BTreeMap<usize, usize> = self.found.iter().map(|(old, new)| (*new, *old)).collect();
         let mut gaps: BTreeMap<usize, Gap> = BTreeMap::new();
-        // By how many pairs are before it.
+        // A gap is keyed by the number of matches before it.
         let place = |before: usize| if is_ordered { before } else { 0 };
         for old in (0..self.olds.len()).filter(|old| !self.found.contains_key(old)) {
             gaps.entry(place(self.found.range(..old).count())).or_default().olds.push(old);
@@ -165,7 +167,8 @@ impl Row<'_, '_, '_, '_, '_> {
         gaps.into_values().map(|gap| Gap { is_ordered, ..gap }).collect()
     }
 
-    /// Of several that do the same the first, and the last, of a gap: which is which makes no difference unless they have variables.
+    /// Pairs equivalent scopes from both ends of a gap. They are interchangeable unless they have
+    /// variables.
     fn alike_at_the_ends(&mut self, Gap { mut olds, mut news, .. }: Gap) {
         for at_end in [false, true] {
             let end = |row: &[usize]| if at_end { row.last().copied() } else { row.first().copied() };
@@ -181,7 +184,7 @@ impl Row<'_, '_, '_, '_, '_> {
         }
     }
 
-    /// Whether two scopes, taken for each other, do the same.
+    /// Whether two scopes have equal code when they are paired.
     fn does_the_same(&mut self, old: usize, new: usize) -> bool {
         let (x, y) = (self.olds[old].1, self.news[new].1);
         if x.sizes.is_empty() || x.sizes != y.sizes {
@@ -197,7 +200,7 @@ impl Row<'_, '_, '_, '_, '_> {
         })
     }
 
-    /// Whether what lives of one scope is what the code of the other takes it for: names and types of all that a closure holds.
+    /// Whether two closures capture variables of the same names and types.
     fn holds_the_same(&self, old: usize, new: usize) -> bool {
         let (x, y) = (self.olds[old].1, self.news[new].1);
         let Around { old, new, debug, .. } = &*self.around;

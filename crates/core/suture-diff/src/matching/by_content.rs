@@ -1,16 +1,17 @@
-//! Pairs of one name, by what else they have in common.
+//! Matches entities with the same key by linkage name and content.
 //!
-//! Linkage names come first: the hash in that of a Rust function tells for which types it was made. Then bytes count, then length, then the order. But what
-//! is made of one generic function for two types is two functions: calls through pointers that the process has would end in the wrong one.
+//! Linkage names come first, because a Rust hash identifies the type arguments. Bytes, size and
+//! order follow. Instances of a generic for different types are never paired: existing function
+//! pointers would reach the wrong one.
 
 use std::collections::HashMap;
 
 use suture_elf::debug::DebugInfo;
 
-use super::Pairs;
-use crate::compare::Debug;
+use crate::debug_pair::Debug;
 use crate::fields;
 use crate::names;
+use crate::pairs::Pairs;
 use crate::side::{Entity, EntityId, EntityKind, Side};
 
 /// Whether two entities with their bytes are alike enough to be one.
@@ -31,7 +32,7 @@ const BY_CONTENT: [Likeness; 4] = [
     |_, _, _, _| true,
 ];
 
-/// What is left to be paired.
+/// The entities that are still unpaired.
 struct Group<'s, 'b, 'd> {
     old: &'s Side<'b, 'd>,
     new: &'s Side<'b, 'd>,
@@ -39,7 +40,7 @@ struct Group<'s, 'b, 'd> {
     news: Vec<(EntityId, Option<Vec<u8>>)>,
 }
 
-/// Pairs entities that have one key, but for numbers and hashes one name.
+/// Pairs entities whose names are equal apart from numbers and hashes.
 pub(super) fn join(
     (old, new): (&Side<'_, '_>, &Side<'_, '_>),
     debug: Debug<'_, '_>,
@@ -54,7 +55,7 @@ pub(super) fn join(
         return;
     }
     let with_bytes = |side: &Side<'_, '_>, ids: Vec<EntityId>| {
-        ids.into_iter().map(|id| (id, lasting_bytes(side, id))).collect()
+        ids.into_iter().map(|id| (id, masked_bytes(side, id))).collect()
     };
     let mut group = Group { old, new, olds: with_bytes(old, olds), news: with_bytes(new, news) };
     for likeness in BY_NAME {
@@ -90,7 +91,7 @@ impl Group<'_, '_, '_> {
     }
 }
 
-/// For which types those are made that are Rust functions with something generic, as the debug information has it: `<Vec<u8>>`.
+/// The type arguments of each generic Rust function, from the debug information: `<Vec<u8>>`.
 fn types(
     side: &Side<'_, '_>,
     debug: Option<&DebugInfo<'_>>,
@@ -105,23 +106,24 @@ fn types(
     group.iter().filter_map(|(id, _)| of(*id)).collect()
 }
 
-/// Whether two entities have the same linkage names, but for the numbers that link-time optimisation gives out.
+/// Whether two entities have the same linkage names, except for the numbers that link-time
+/// optimisation gives out.
 fn same_names(a: &Entity<'_>, b: &Entity<'_>) -> bool {
     a.names.len() == b.names.len()
         && a.names.iter().all(|name| b.names.iter().any(|other| names::same_linkage(name, other)))
 }
 
-/// Whether they have one in common: functions that do the same are folded, here with some and there with others.
+/// Whether they share a linkage name. Each build may fold a different set of identical functions.
 fn shares_name(a: &Entity<'_>, b: &Entity<'_>) -> bool {
     a.names.iter().any(|name| b.names.iter().any(|other| names::same_linkage(name, other)))
 }
 
-/// The bytes of an entity without the addresses in them; `None` for what is zero at start.
-fn lasting_bytes(side: &Side<'_, '_>, id: EntityId) -> Option<Vec<u8>> {
+/// The bytes of an entity with all addresses zeroed, or `None` for `.bss`.
+fn masked_bytes(side: &Side<'_, '_>, id: EntityId) -> Option<Vec<u8>> {
     let (entity, mut bytes) = (side.entity(id), side.bytes(id)?.to_vec());
     let fields = match entity.kind {
         EntityKind::Object => fields::of_data(side.build, entity.address, entity.size, false),
-        EntityKind::Function | EntityKind::Resolver => fields::of_code(side, id),
+        EntityKind::Function | EntityKind::Resolver => side.code_fields(id),
     };
     for field in fields {
         let range = field.offset as usize..field.offset as usize + usize::from(field.len);

@@ -1,19 +1,20 @@
 //! Pairs by where in the source something is declared.
 //!
-//! Compilers tell variables of one name apart by numbers (`calls.0`, `calls.1`; `count.lto_priv.0`) that they give out anew in every
-//! build: one more static variable, or one more file, and each has the number of its neighbour. By their names, each function would get
-//! the live variable of another. The debug information says in which function of which file each is declared.
+//! Compilers distinguish same-named variables by number (`calls.0`, `calls.1`, `count.lto_priv.0`).
+//! An added variable or file shifts the numbers. Matching by name would then give a function
+//! another function's live variable. The debug information provides the function and file of each
+//! declaration.
 
 use std::collections::BTreeMap;
 
 use suture_elf::debug::{DebugInfo, Declared};
 
-use super::Pairs;
-use crate::compare::Debug;
+use crate::debug_pair::Debug;
 use crate::names;
+use crate::pairs::Pairs;
 use crate::side::{Entity, EntityId, EntityKind, Side};
 
-/// What stands between scopes in the path of a declaration.
+/// The scope separator in a declaration path.
 const SCOPE: &str = "::";
 
 /// Where an entity is declared.
@@ -23,16 +24,16 @@ struct Origin {
     /// The number of the unit.
     id: u32,
     path: String,
-    /// What orders those of one path.
+    /// Orders declarations that have the same path.
     order: Option<Declared>,
 }
 
-/// How the file of a declaration is told, if it is: as the compiler was told, without directories, not at all.
+/// The file keys to try in turn: full path, base name, none.
 const UNITS: [fn(&str) -> &str; 3] = [|unit| unit, |unit| unit.rsplit('/').next().unwrap_or(unit), |_| ""];
 
-/// Pairs those of `olds` and `news`, which have one name, that are declared at the same place: in the same file, or
-/// else, if the program can't write to them, only in the same function. What is left of both is to be paired by other rules, but for
-/// variables of which it is known that they are declared elsewhere.
+/// Pairs same-named entities that are declared in the same file and scope. For read-only ones, the
+/// same scope suffices. Leaves the rest in `olds` and `news` for other rules, except variables
+/// known to be declared elsewhere.
 pub(super) fn join(
     (old, new): (&Side<'_, '_>, &Side<'_, '_>),
     debug: Debug<'_, '_>,
@@ -41,7 +42,7 @@ pub(super) fn join(
 ) {
     let mut x = origins(old, debug.old, olds);
     let mut y = origins(new, debug.new, news);
-    // Files that share their name with others have a name of their own here if it is known which is which.
+    // Matched units that share a file name get unique names here.
     for origin in x.values_mut() {
         origin.unit = pairs.units.name_of_old(origin.id, &origin.unit);
     }
@@ -68,7 +69,7 @@ pub(super) fn join(
                     pairs.join(*o, *n);
                 }
             } else if is_writable {
-                pairs.doubt_numbers(place.1, &before, &after);
+                pairs.add_ambiguous_numbers(place.1, &before, &after);
             } else {
                 continue;
             }
@@ -78,7 +79,8 @@ pub(super) fn join(
             news.retain(|id| !after.contains(id));
         }
     }
-    // A static variable of another function is another variable, unless the function has another name now.
+    // A static variable of another function is another variable, unless the function has another
+    // name now.
     let is_of = |function: &str, side: &Side<'_, '_>| {
         side.entities.iter().any(|entity| entity.kind == EntityKind::Function && entity.key.base == function)
     };
@@ -90,8 +92,8 @@ pub(super) fn join(
     news.retain(|id| !y.get(id).is_some_and(|origin| is_elsewhere(new, *id) || stays(origin, old)));
 }
 
-/// Pairs variables of Rust that have one name, in one function, by the numbers in their names, of which some have only a hash left. Other numbers
-/// than before may mean anything.
+/// Pairs same-named Rust variables of one function by the numbers or hashes in their linkage names.
+/// Any change to that set is ambiguous.
 pub(super) fn join_numbered(
     (old, new): (&Side<'_, '_>, &Side<'_, '_>),
     (olds, news): (&mut Vec<EntityId>, &mut Vec<EntityId>),
@@ -101,7 +103,7 @@ pub(super) fn join_numbered(
     if x.keys().eq(y.keys()) {
         x.values().zip(y.values()).for_each(|(old, new)| pairs.join(*old, *new));
     } else {
-        pairs.doubt_numbers(names::demangle(new.entity(news[0]).name), olds, news);
+        pairs.add_ambiguous_numbers(names::demangle(new.entity(news[0]).name), olds, news);
     }
     olds.clear();
     news.clear();
@@ -117,9 +119,9 @@ pub(super) fn is_numbered(side: &Side<'_, '_>, ids: &[EntityId]) -> bool {
     entity.kind == EntityKind::Object && entity.writable && names::is_rust(entity.name)
 }
 
-/// Whether the names of a pair say less than where the two are declared.
+/// Whether equal names are insufficient, so that the declarations must be compared.
 pub(super) fn is_worth_asking(old: &Entity<'_>, new: &Entity<'_>) -> bool {
-    // Names of C++ have their scopes, and rustc's say all.
+    // C++ names include their scopes, and Rust names are fully qualified.
     let is_bare = !new.name.starts_with("_Z");
     let is_moved = new.writable && old.file.is_some() && old.file != new.file;
     new.kind == EntityKind::Object && new.local && !names::is_rust(new.name) && (is_bare || is_moved)
@@ -153,7 +155,7 @@ fn origin(side: &Side<'_, '_>, debug: &DebugInfo<'_>, id: EntityId) -> Option<Or
     }
 }
 
-/// Those declared at one place, in the order of the source.
+/// Groups entities by unit and path, in source order.
 fn by_place(
     origins: &BTreeMap<EntityId, Origin>,
     unit: fn(&str) -> &str,
@@ -169,7 +171,7 @@ fn by_place(
     found
 }
 
-/// The function in which a static variable with this path stands.
+/// The function that contains the static variable with this path.
 fn function(path: &str) -> Option<&str> {
     let (scope, _) = path.rsplit_once(SCOPE)?;
     Some(scope.rsplit_once(SCOPE).map_or(scope, |(_, last)| last))

@@ -1,27 +1,28 @@
-//! Variables that a constant describes, and which of them is which.
+//! Matches per-callsite static variables by their metadata.
 //!
-//! Macros put a static variable into the code for each of their uses, all of one name, with a constant that says what it stands for (file,
-//! line, fields) and leads back to it: by that, a registry of the process knows the place in the code (events and spans of `tracing`). What tells
-//! two of them apart is what their constants say, lines aside. One that says something new, or of which there are not as many as before, is another
-//! place: it begins anew, and makes itself known as each does that is run for the first time.
+//! Some macros, such as the events and spans of `tracing`, emit a same-named static at each use.
+//! Each has a metadata constant (file, line, fields) that points back to it, for a run-time
+//! registry. The statics are matched by that metadata, ignoring line numbers. If the metadata or
+//! the number of its uses changed, the callsite is new. It starts from its initial value and
+//! registers itself on first use.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use suture_elf::debug::{DebugError, DebugInfo, MemberPosition, Shape};
 
-use super::{Doubt, Pairs};
-use crate::compare::Debug;
+use crate::debug_pair::Debug;
 use crate::equivalence;
 use crate::fields::{self, Field};
 use crate::names;
+use crate::pairs::{Ambiguity, Pairs};
 use crate::referent::{self, Meaning};
 use crate::side::{EntityId, EntityKind, Side};
 use crate::types;
 
-/// Constants in constants that are read.
+/// Maximum nesting of constants that is read.
 const DEPTH_MAX: u32 = 4;
-/// Length of a reference to a text, with the text's length.
+/// The size of a `&str`: pointer and length.
 const TEXT_LEN: u64 = 16;
 
 /// A variable with the constants that describe it.
@@ -32,7 +33,7 @@ struct Described {
 
 type Groups<'s> = BTreeMap<&'s str, Vec<Described>>;
 
-/// Pairs those that say the same; no other is what it was.
+/// Pairs callsites with equal metadata, and unpairs all others.
 pub(super) fn join((old, new): (&Side<'_, '_>, &Side<'_, '_>), debug: Debug<'_, '_>, pairs: &mut Pairs) {
     let (mut befores, afters) = (groups(old), groups(new));
     for (name, after) in afters {
@@ -41,7 +42,9 @@ pub(super) fn join((old, new): (&Side<'_, '_>, &Side<'_, '_>), debug: Debug<'_, 
             && after.iter().all(|new_one| {
                 let partner = pairs.old_of(new_one.id);
                 let old_one = before.iter().find(|old_one| Some(old_one.id) == partner);
-                old_one.is_some_and(|old_one| read(old, old_one, None).said == read(new, new_one, None).said)
+                old_one.is_some_and(|old_one| {
+                    read(old, old_one, None).fingerprint == read(new, new_one, None).fingerprint
+                })
             });
         if is_as_before {
             continue;
@@ -52,9 +55,9 @@ pub(super) fn join((old, new): (&Side<'_, '_>, &Side<'_, '_>), debug: Debug<'_, 
         for one in &after {
             part(pairs, one, Pairs::old_of, |pairs, new, old| pairs.separate(old, new));
         }
-        let mut olds = by_what_is_said(old, debug.old, before);
-        for (said, news) in by_what_is_said(new, debug.new, after) {
-            let olds = olds.remove(&said).filter(|olds| olds.len() == news.len());
+        let mut olds = by_fingerprint(old, debug.old, before);
+        for (fingerprint, news) in by_fingerprint(new, debug.new, after) {
+            let olds = olds.remove(&fingerprint).filter(|olds| olds.len() == news.len());
             for (old_one, new_one) in olds.iter().flatten().zip(&news) {
                 pairs.join(old_one.id, new_one.id);
                 old_one.constants.iter().zip(&new_one.constants).for_each(|(o, n)| pairs.join(*o, *n));
@@ -62,13 +65,13 @@ pub(super) fn join((old, new): (&Side<'_, '_>, &Side<'_, '_>), debug: Debug<'_, 
             if olds.is_none() {
                 pairs.begin_anew.extend(news.iter().map(|one| one.id));
             }
-            let is_told = |doubt: &Doubt| matches!(doubt, Doubt::Numbers { news: told, .. } if told.contains(&news[0].id));
-            pairs.doubts.retain(|doubt| !is_told(doubt));
+            let is_recorded = |ambiguity: &Ambiguity| matches!(ambiguity, Ambiguity::Numbers { news: recorded, .. } if recorded.contains(&news[0].id));
+            pairs.ambiguities.retain(|ambiguity| !is_recorded(ambiguity));
         }
     }
 }
 
-/// Takes a variable and its constants from their partners.
+/// Unpairs a variable and its constants.
 fn part(
     pairs: &mut Pairs,
     one: &Described,
@@ -95,11 +98,12 @@ fn groups<'s>(side: &'s Side<'_, '_>) -> Groups<'s> {
     groups
 }
 
-/// The constants that are declared in the initial value of a variable, are referred to there, and lead back to it.
+/// The constants that are declared in the initial value of a variable, are referred to there, and
+/// lead back to it.
 fn constants(side: &Side<'_, '_>, variable: EntityId) -> Vec<EntityId> {
     let base = &side.entity(variable).key.base;
     let objects = |of: EntityId| {
-        let fields = fields::of_entity(side, of);
+        let fields = side.fields(of);
         fields.into_iter().filter_map(|field| match referent::meaning(side, &field) {
             Meaning::Entity(id, 0) => Some(id),
             _ => None,
@@ -113,8 +117,8 @@ fn constants(side: &Side<'_, '_>, variable: EntityId) -> Vec<EntityId> {
     objects(variable).filter(|id| is_own(id) && objects(*id).any(|back| back == variable)).collect()
 }
 
-/// In the order of the source.
-fn by_what_is_said(
+/// Groups callsites by fingerprint, in source order.
+fn by_fingerprint(
     side: &Side<'_, '_>,
     debug: Option<&DebugInfo<'_>>,
     group: Vec<Described>,
@@ -122,25 +126,27 @@ fn by_what_is_said(
     let mut read: Vec<_> = group
         .into_iter()
         .map(|one| {
-            let Reader { said, lines, .. } = read(side, &one, debug);
-            (lines, said, one)
+            let Reader { fingerprint, lines, .. } = read(side, &one, debug);
+            (lines, fingerprint, one)
         })
         .collect();
     read.sort_by(|(x, ..), (y, ..)| x.cmp(y));
     let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (_, said, one) in read {
-        found.entry(said).or_default().push(one);
+    for (_, fingerprint, one) in read {
+        found.entry(fingerprint).or_default().push(one);
     }
     found
 }
 
-/// The initial values of a variable and its constants with the texts that they lead to; with `debug` without the lines in them.
+/// Fingerprints a variable, its constants and their strings. With `debug`, line numbers are left
+/// out.
 fn read<'s, 'b, 'd>(
     side: &'s Side<'b, 'd>,
     one: &Described,
     debug: Option<&DebugInfo<'_>>,
 ) -> Reader<'s, 'b, 'd> {
-    let mut reader = Reader { side, without_lines: debug.is_some(), said: Vec::new(), lines: Vec::new() };
+    let mut reader =
+        Reader { side, without_lines: debug.is_some(), fingerprint: Vec::new(), lines: Vec::new() };
     for id in one.constants.iter().copied().chain([one.id]) {
         let entity = side.entity(id);
         let lines = debug.and_then(|debug| lines(debug, entity.address).ok()).unwrap_or_default();
@@ -149,7 +155,7 @@ fn read<'s, 'b, 'd>(
     reader
 }
 
-/// Where the value at `address` has members that say where in the source something stands.
+/// The byte ranges of the line and column members of the value at `address`.
 fn lines(debug: &DebugInfo<'_>, address: u64) -> Result<Vec<Range<usize>>, DebugError> {
     const NAMES: [&str; 3] = ["line", "column", "col"];
     let variable = debug.variable_at(address)?;
@@ -183,8 +189,8 @@ fn without_line(text: &[u8]) -> &[u8] {
 struct Reader<'s, 'b, 'd> {
     side: &'s Side<'b, 'd>,
     without_lines: bool,
-    said: Vec<u8>,
-    /// The numbers of the lines, so that they have the order of the source.
+    fingerprint: Vec<u8>,
+    /// The line numbers, big-endian, for sorting in source order.
     lines: Vec<u8>,
 }
 
@@ -209,15 +215,16 @@ impl Reader<'_, '_, '_> {
                 line.fill(0);
             }
         }
-        self.said.extend(bytes);
+        self.fingerprint.extend(bytes);
     }
 
-    /// Reads what a field leads to, if `len` behind it may be how long that is. Whether it is a text.
+    /// Adds a field's referent to the fingerprint if `len`, the next word, is a plausible length.
+    /// Returns whether the referent is a string.
     fn lead(&mut self, field: &Field, len: u64, depth: u32) -> bool {
         let (side, address) = (self.side, field.address);
         let is_constant = match referent::meaning(side, field) {
             Meaning::Anonymous(..) => true,
-            Meaning::Entity(id, _) => referent::is_content(side, id),
+            Meaning::Entity(id, _) => side.is_content(id),
             _ => false,
         };
         let room = equivalence::extent(side, address);
@@ -229,8 +236,8 @@ impl Reader<'_, '_, '_> {
             return false;
         }
         let text = side.build.read(address, len).unwrap_or_default();
-        self.said.extend(if self.without_lines { without_line(text) } else { text });
-        self.said.push(0);
+        self.fingerprint.extend(if self.without_lines { without_line(text) } else { text });
+        self.fingerprint.push(0);
         true
     }
 }

@@ -1,46 +1,27 @@
 //! Pairs what belongs to numbered scopes: lambdas and unnamed types of C++, closures of Rust.
 //!
-//! One more closure in a function, and each behind it has the number of its neighbour. By their names the entry of one would lead to the
-//! code of another, which live pointers then run, and each would get the static variables of another. So the scopes of one parent are
-//! paired first, in the order of the source, by what is certain ([`align`]); then the names of the old build
-//! are read with the numbers of the new one, and pair as others do. Scopes in scopes come after those around them.
+//! Adding a closure shifts the numbers of all later ones in the function. Matching by name would
+//! then give closures the wrong code and static variables. So sibling scopes are first aligned in
+//! source order ([`align`]). The old names are then renumbered and matched as usual. Outer scopes
+//! are handled before inner ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::align::{self, Around, Scope};
-use super::closure_names::{self, Token};
-use super::{Doubt, Pairs};
-use crate::compare::Debug;
+use crate::closure_names::{self, Token};
+use crate::debug_pair::Debug;
 use crate::equivalence::Same;
 use crate::impact::CallGraph;
+use crate::pairs::{Ambiguity, Numbering, Pairs};
 use crate::side::{EntityId, EntityKind, Side};
 
-/// Scopes within scopes that are followed.
+/// Maximum nesting depth of scopes.
 const DEPTH_MAX: usize = 16;
 
-/// Names of what belongs to numbered scopes.
+/// The names of entities in numbered scopes.
 type Texts = BTreeMap<EntityId, String>;
 
-/// What the numbers of the old build are in the new one, for each depth, by what those of one parent have in common.
-#[derive(Debug, Default)]
-pub(super) struct Numbering(Vec<BTreeMap<String, BTreeMap<i64, Option<i64>>>>);
-
-impl Numbering {
-    /// A name of the old build with the numbers of the new one; with negative ones for what the new build does not have.
-    pub(super) fn read(&self, text: &str) -> String {
-        (0..self.0.len()).fold(text.to_owned(), |text, depth| self.read_level(&text, depth))
-    }
-
-    fn read_level(&self, text: &str, depth: usize) -> String {
-        closure_names::renumbered(text, |token| {
-            let level = self.0.get(depth).filter(|_| token.depth == depth)?;
-            let number = level.get(&token.class(text))?.get(&token.number).copied().flatten();
-            Some(number.unwrap_or(-1 - token.number).to_string())
-        })
-    }
-}
-
-/// Pairs once more what has been paired by a number that is another's now.
+/// Corrects the pairs whose scope numbers have shifted.
 pub(super) fn join<'d>((old, new): (&Side<'_, 'd>, &Side<'_, 'd>), debug: Debug<'_, 'd>, pairs: &mut Pairs) {
     let (x, y) = texts((old, new), debug, pairs);
     let mut numbered = Numbered { old, new, debug, x, y, numbering: Numbering::default(), left: Vec::new() };
@@ -50,7 +31,7 @@ pub(super) fn join<'d>((old, new): (&Side<'_, 'd>, &Side<'_, 'd>), debug: Debug<
         }
     }
     numbered.pair_again(pairs);
-    numbered.tell_doubts(pairs);
+    numbered.record_ambiguities(pairs);
     pairs.numbering = numbered.numbering;
 }
 
@@ -58,19 +39,20 @@ struct Numbered<'s, 'b, 'd> {
     old: &'s Side<'b, 'd>,
     new: &'s Side<'b, 'd>,
     debug: Debug<'s, 'd>,
-    /// Of the old build, with the numbers of the new one as far as they are known.
+    /// The old names, renumbered as far as is known.
     x: Texts,
     y: Texts,
     numbering: Numbering,
-    /// Entities of scopes of the old build that are none of the new ones beside which they stand, and one of those.
+    /// The entities of each unmatched old scope, with an entity of a candidate new scope.
     left: Vec<(Vec<EntityId>, EntityId)>,
 }
 
-/// What is made for each scope, by what the scopes around it have in common and by its number.
+/// The scopes, by parent prefix and number.
 type Classes = BTreeMap<String, BTreeMap<i64, Scope>>;
 
 impl Numbered<'_, '_, '_> {
-    /// Pairs the scopes that stand in `depth` others, and reads the names of the old build accordingly. Says whether there are any.
+    /// Aligns the scopes at `depth` and renumbers the old names. Returns whether the old build has
+    /// any.
     fn level(&mut self, depth: usize, pairs: &mut Pairs) -> bool {
         let (olds, news) = (classes(self.old, &self.x, depth), classes(self.new, &self.y, depth));
         let mut numbers = BTreeMap::new();
@@ -92,7 +74,7 @@ impl Numbered<'_, '_, '_> {
         !olds.is_empty()
     }
 
-    /// Parts what is together by a number that is another's now, and pairs it by what the numbers are.
+    /// Separates pairs whose renumbered names differ, and matches them again.
     fn pair_again(&self, pairs: &mut Pairs) {
         for (new, is) in &self.y {
             if let Some(old) = pairs.old_of(*new)
@@ -109,8 +91,9 @@ impl Numbered<'_, '_, '_> {
         }
     }
 
-    /// Live pointers may lead to the code of a scope that is none of the new ones: which of these they should lead to can't be told.
-    fn tell_doubts(&self, pairs: &mut Pairs) {
+    /// Records an ambiguity for each unmatched old scope whose code is address-taken. Live pointers
+    /// may lead to it.
+    fn record_ambiguities(&self, pairs: &mut Pairs) {
         let is_left =
             |id: &EntityId| pairs.new_of(*id).is_none() && self.old.entity(*id).kind == EntityKind::Function;
         let open: Vec<_> = self
@@ -128,11 +111,12 @@ impl Numbered<'_, '_, '_> {
         let is_taken = |id: &EntityId| graph.is_address_taken(self.old.entity(*id).address);
         let taken =
             open.into_iter().filter_map(|(left, beside)| Some((left.into_iter().find(is_taken)?, beside)));
-        pairs.doubts.extend(taken.map(|(old, new)| Doubt::Scope { old, new }));
+        pairs.ambiguities.extend(taken.map(|(old, new)| Ambiguity::Scope { old, new }));
     }
 }
 
-/// Where rustc has put hashes in place of numbers, the debug information knows these; it is asked where that may tell something new.
+/// The names of entities in numbered scopes of both builds. Hashed Rust names are looked up in the
+/// debug information only if closures may have shifted.
 fn texts<'d>(
     (old, new): (&Side<'_, 'd>, &Side<'_, 'd>),
     debug: Debug<'_, 'd>,
@@ -151,7 +135,7 @@ fn texts<'d>(
     )
 }
 
-/// Whether a closure with a hash in its name, of several in one function, is not what it was.
+/// Whether any closure with a hashed name and with siblings has changed.
 fn has_moved<'d>(
     (old, new): (&Side<'_, 'd>, &Side<'_, 'd>),
     debug: Debug<'_, 'd>,
@@ -174,7 +158,7 @@ fn has_moved<'d>(
     closures(old).into_iter().any(|id| pairs.new_of(id).is_none()) || !closures(new).into_iter().all(is_same)
 }
 
-/// How many have each name, of those with a hash.
+/// Counts the entities with hashed names, by base name.
 fn counts<'s>(side: &'s Side<'_, '_>) -> BTreeMap<&'s str, usize> {
     let mut counts = BTreeMap::new();
     for id in (0..side.entities.len() as EntityId).filter(|id| closure_names::by_hash(side, *id)) {
@@ -212,7 +196,7 @@ fn groups<'k>(
     let mut groups: BTreeMap<Key<'k>, Vec<EntityId>> = BTreeMap::new();
     for (id, text) in texts.iter().filter(|(id, _)| is_free(**id)) {
         let entity = side.entity(*id);
-        // The path of a closure is the name, which the numbers are left in.
+        // `text` keeps the closure numbers, so the mangled name can drop them.
         let base = closure_names::wiped(&closure_names::skeleton(&entity.key.base));
         groups.entry((entity.kind, base, &entity.key.clones, text)).or_default().push(*id);
     }

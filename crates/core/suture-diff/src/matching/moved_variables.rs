@@ -1,22 +1,20 @@
-//! Variables that are gone, and new ones that may be what they were.
+//! Matches variables that were moved or renamed.
 //!
-//! A static variable moves to another file or out of its function, or has another name: to the comparison the old one is gone, and a new
-//! one would begin with its initial value, while what the old one has counted up to that moment is left behind. Where it is shown
-//! that the two are one (same name, same type, no third, and a function that used the one uses the other) they are
-//! paired. Where it may be so the author has to say it: `--data NAME=keep` that the new one is the old one and keeps
-//! its value, `--data NAME=overwrite` that it begins anew.
+//! A moved or renamed static looks like one removed and one new variable, so its live value would
+//! be lost. The two are paired if name and type agree, no other candidate exists, and they share a
+//! user. For weaker matches the author must decide. `--data NAME=keep` keeps the live value, and
+//! `--data NAME=overwrite` starts from the initial value.
 
 use suture_elf::debug::DebugInfo;
 
-use super::{Doubt, Pairs};
-use crate::compare::Debug;
-use crate::data;
+use crate::debug_pair::Debug;
 use crate::names;
-use crate::options::{DataAction, Options};
+use crate::options::{DataAction, Options, decision};
+use crate::pairs::{Ambiguity, Pairs};
 use crate::side::{EntityId, EntityKind, Side};
 use crate::xrefs::References;
 
-/// A variable that may have, or may have had, another place.
+/// A variable that may have moved.
 struct Variable {
     id: EntityId,
     /// Its name without scopes.
@@ -24,10 +22,10 @@ struct Variable {
     size: u64,
     /// As debug information has it.
     type_name: Option<String>,
-    /// The function whose variable it is, or whatever else is around it.
+    /// The enclosing function or other scope.
     scope: String,
     in_function: bool,
-    /// Files in which it stands or is declared.
+    /// The files that define or declare it.
     files: Vec<String>,
 }
 
@@ -45,7 +43,7 @@ impl Variable {
         self.name == other.name || (self.has_type_of(other) && is_near())
     }
 
-    /// Whether nothing is against that the two are one, and name and type are for it.
+    /// Whether name and type agree, and the two are not local to different functions.
     fn is_like(&self, other: &Self) -> bool {
         let is_known = self.type_name.is_some() && other.type_name.is_some();
         let of_two_functions = self.in_function && other.in_function && self.scope != other.scope;
@@ -53,21 +51,22 @@ impl Variable {
     }
 }
 
-/// Pairs those of which it is shown, or said, and leaves a doubt of those that may be.
+/// Pairs variables whose match is proven or declared by the author. Records possible matches as
+/// ambiguities.
 pub(super) fn join(
     (old, new): (&Side<'_, '_>, &Side<'_, '_>),
     debug: Debug<'_, '_>,
     options: &Options,
     pairs: &mut Pairs,
 ) {
-    let is_open = |id| !pairs.begin_anew.contains(&id) && !is_in_doubt(pairs, id, false);
+    let is_open = |id| !pairs.begin_anew.contains(&id) && !is_ambiguous(pairs, id, false);
     let is_free = |id| pairs.old_of(id).is_none() && is_open(id);
     let mut news = variables(new, debug.new, is_free);
     if news.is_empty() {
         return;
     }
     let users = Users { before: References::new(old), after: References::new(new) };
-    let mut olds = variables(old, debug.old, |id| !is_in_doubt(pairs, id, true));
+    let mut olds = variables(old, debug.old, |id| !is_ambiguous(pairs, id, true));
     olds.retain(|old| news.iter().any(|new| old.may_be(new)) && users.have_left(old.id, pairs));
     for (o, n) in shown((&olds, &news), &users, pairs) {
         pairs.join_anew(o, n);
@@ -77,19 +76,21 @@ pub(super) fn join(
     for variable in &news {
         let mut all: Vec<&Variable> = olds.iter().filter(|old| old.may_be(variable)).collect();
         all.sort_by_key(|old| old.name != variable.name);
-        match (data::decision(options, new.entity(variable.id)), all.as_slice()) {
+        match (decision(options, new.entity(variable.id)), all.as_slice()) {
             (Some(DataAction::Keep), [one]) => {
                 let one = one.id;
                 pairs.join_anew(one, variable.id);
                 olds.retain(|old| old.id != one);
             }
-            (_, [first, ..]) => pairs.doubts.push(Doubt::Variable { old: first.id, new: variable.id }),
+            (_, [first, ..]) => {
+                pairs.ambiguities.push(Ambiguity::Variable { old: first.id, new: variable.id })
+            }
             (_, []) => {}
         }
     }
 }
 
-/// Who uses which variable, in both builds.
+/// The users of variables in both builds.
 struct Users<'s, 'b, 'd> {
     before: References<'s, 'b, 'd>,
     after: References<'s, 'b, 'd>,
@@ -112,23 +113,23 @@ impl Users<'_, '_, '_> {
     }
 }
 
-/// Whether it has been told already.
-fn is_in_doubt(pairs: &Pairs, id: EntityId, is_old: bool) -> bool {
-    pairs.doubts.iter().any(|doubt| match doubt {
-        Doubt::Numbers { olds, news, .. } => if is_old { olds } else { news }.contains(&id),
-        Doubt::Variable { .. } | Doubt::Scope { .. } => false,
+/// Whether the variable is already part of a recorded ambiguity.
+fn is_ambiguous(pairs: &Pairs, id: EntityId, is_old: bool) -> bool {
+    pairs.ambiguities.iter().any(|ambiguity| match ambiguity {
+        Ambiguity::Numbers { olds, news, .. } => if is_old { olds } else { news }.contains(&id),
+        Ambiguity::Variable { .. } | Ambiguity::Scope { .. } => false,
     })
 }
 
-/// Whether the author says so, or an earlier patch has brought it.
+/// Whether the variable is known to be new: the author declared it so, or a base patch added it.
 fn begins_anew(new: &Side<'_, '_>, id: EntityId, options: &Options) -> bool {
     let entity = new.entity(id);
-    let brought = options.below.iter().flat_map(|earlier| &earlier.delta.meta.report.data);
-    let is_brought = brought.into_iter().any(|change| change.change == "new" && change.symbol == entity.name);
-    is_brought || data::decision(options, entity) == Some(DataAction::Overwrite)
+    let added = options.below.iter().flat_map(|earlier| &earlier.delta.meta.report.data);
+    let is_added = added.into_iter().any(|change| change.change == "new" && change.symbol == entity.name);
+    is_added || decision(options, entity) == Some(DataAction::Overwrite)
 }
 
-/// Those that are one.
+/// The proven matches.
 fn shown(
     (olds, news): (&[Variable], &[Variable]),
     users: &Users<'_, '_, '_>,

@@ -1,22 +1,21 @@
-//! Pairs variables of which each thread has its own.
+//! Matches thread-local variables.
 //!
-//! The block of a running thread is as the old build laid it out. What would be new in it is refused elsewhere, so that here only
-//! those are told apart that have one name.
+//! Running threads keep the old TLS layout. New variables are refused elsewhere, so this module
+//! only has to distinguish same-named ones.
 
 use std::collections::BTreeMap;
 
 use suture_elf::debug::{DebugInfo, Declared};
 
-use crate::compare::Debug;
+use crate::debug_pair::Debug;
 use crate::names::{self, Key};
 use crate::side::Side;
+use crate::units::Units;
 
-use super::Units;
-
-/// What variables have in common that only numbers tell apart: file and name.
+/// Variables grouped by file and name key.
 type Groups<'d> = BTreeMap<(Option<&'d str>, Key), Vec<usize>>;
 
-/// For each thread-local variable of the new build what it was.
+/// Returns the old index of each thread-local variable of the new build.
 pub(super) fn pair(
     (old, new): (&Side<'_, '_>, &Side<'_, '_>),
     debug: Debug<'_, '_>,
@@ -47,14 +46,14 @@ pub(super) fn pair(
 fn groups<'d>(side: &Side<'_, 'd>) -> Groups<'d> {
     let mut groups = Groups::new();
     for (at, variable) in side.tls.iter().enumerate() {
-        // A file of Rust is a codegen unit, and what stands in which is anew decided for every build.
+        // A Rust file symbol names a codegen unit, and the partitioning changes with every build.
         let file = variable.file.filter(|_| !names::is_rust(variable.name));
         groups.entry((file, names::key(variable.name))).or_default().push(at);
     }
     groups
 }
 
-/// Where each is declared. The unit is empty but for those of which it is known which it is in the other build.
+/// The declaration of each variable. The unit name is empty unless `Units` has matched the unit.
 fn declared(
     side: &Side<'_, '_>,
     debug: Option<&DebugInfo<'_>>,
@@ -78,7 +77,7 @@ fn are_apart(x: &Places, y: &Places) -> bool {
     !was.is_empty() && !is.is_empty() && was != is
 }
 
-/// Those that are declared in one function, in the order of the source.
+/// Pairs variables that are declared in the same scope, in source order.
 fn by_place((old, x): (&Side<'_, '_>, Places), (new, y): (&Side<'_, '_>, Places)) -> Vec<(usize, usize)> {
     let places = |found: Places| {
         let mut places: BTreeMap<_, Vec<(u32, _, usize)>> = BTreeMap::new();
@@ -100,7 +99,8 @@ fn by_place((old, x): (&Side<'_, '_>, Places), (new, y): (&Side<'_, '_>, Places)
     joined
 }
 
-/// As many as before are what they were, in their order; those of Rust, which has no order, by the numbers in their names.
+/// Pairs two lists in order if they are equally long. Rust variables have no stable order and are
+/// paired by linkage name.
 fn in_order(
     (old, olds): (&Side<'_, '_>, &[usize]),
     (new, news): (&Side<'_, '_>, &[usize]),

@@ -1,4 +1,4 @@
-//! What an instruction makes of registers and of the stack.
+//! Abstract interpretation of instructions over registers and the stack.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +7,13 @@ use iced_x86::{
 };
 
 use super::value::{Roots, Shift, Value};
-use crate::dataflow::{State, writes};
+use crate::dataflow::{Lattice, writes};
 
-/// Bytes of a pointer.
+/// The size of a pointer in bytes.
 const POINTER_LEN: usize = 8;
-/// Registers for whole numbers.
+/// The number of general-purpose registers.
 const REGISTERS: usize = 16;
-/// Registers that a called function keeps (psABI x86-64, 3.2.1).
+/// Callee-saved registers (psABI x86-64, 3.2.1).
 const KEPT: [Register; 7] =
     [Register::RBX, Register::RBP, Register::RSP, Register::R12, Register::R13, Register::R14, Register::R15];
 
@@ -21,45 +21,45 @@ const KEPT: [Register; 7] =
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Machine {
     registers: [Value; REGISTERS],
-    /// By their place; what is not there is unknown.
+    /// Stack words by offset. Missing ones are unknown.
     stack: BTreeMap<i64, Value>,
-    /// The lowest place of the frame that others may know of.
-    shown: Option<i64>,
+    /// The lowest frame offset whose address has escaped.
+    escaped: Option<i64>,
 }
 
-impl State for Machine {
+impl Lattice for Machine {
     fn join(&self, other: &Self) -> Self {
         let registers = std::array::from_fn(|n| self.registers[n].join(other.registers[n]));
         let both = |(at, value): (&i64, &Value)| Some((*at, value.join(*other.stack.get(at)?)));
         let stack = self.stack.iter().filter_map(both).collect();
-        let shown = self.shown.into_iter().chain(other.shown).min();
-        Self { registers, stack, shown }
+        let escaped = self.escaped.into_iter().chain(other.escaped).min();
+        Self { registers, stack, escaped }
     }
 }
 
-/// The fields of an instruction that matter, by what they name.
+/// The address sources in an instruction's fields.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Named {
-    /// In its memory operand: where the address is of.
+    /// The source of the memory operand's address.
     pub(super) memory: Option<Roots>,
-    /// Its number is an address.
+    /// The source of the immediate, if it is an address.
     pub(super) immediate: Option<Roots>,
 }
 
 impl Machine {
-    /// As a function is entered.
+    /// The state at function entry.
     pub(super) fn at_entry() -> Self {
         let mut machine =
-            Self { registers: [Value::UNKNOWN; REGISTERS], stack: BTreeMap::new(), shown: None };
+            Self { registers: [Value::UNKNOWN; REGISTERS], stack: BTreeMap::new(), escaped: None };
         machine.set(Register::RSP, Value::Stack(0));
         machine
     }
 
-    /// What a register holds.
+    /// The value of a register.
     pub(super) fn get(&self, register: Register) -> Value {
         match slot(register) {
             Some(slot) if register.size() == POINTER_LEN => self.registers[slot],
-            // The address of a program that is not position-independent fits into half of it.
+            // Addresses in a non-PIE executable fit into 32 bits.
             Some(slot) if register.size() == 4 => match self.registers[slot] {
                 Value::From(roots, shift) if roots != Roots::OTHER => Value::From(roots, shift),
                 Value::Number(Shift::Exact(number)) => Value::Number(Shift::Exact(i64::from(number as u32))),
@@ -120,12 +120,12 @@ impl Machine {
         }
     }
 
-    /// What is known behind an instruction.
+    /// The state after an instruction.
     pub(super) fn after(&self, instruction: &Instruction, used: &InstructionInfo, named: Named) -> Self {
         let mut next = self.clone();
         let result = self.result(instruction, named);
         let address = self.address(instruction, named);
-        next.show_what_is_stored(self, instruction, named);
+        next.escape_stored(self, instruction, named);
         let is_repeated = instruction.has_rep_prefix() || instruction.has_repne_prefix();
         for memory in used.used_memory().iter().filter(|memory| writes(memory.access())) {
             let len = if is_repeated { 0 } else { memory.memory_size().size() };
@@ -150,7 +150,7 @@ impl Machine {
         next
     }
 
-    /// What is written to the first operand, if it can be told.
+    /// The value written to the first operand, if known.
     fn result(&self, instruction: &Instruction, named: Named) -> Option<Value> {
         let operand = |number| self.operand(instruction, number, named);
         let one = Value::Number(Shift::Exact(1));
@@ -173,7 +173,7 @@ impl Machine {
         })
     }
 
-    /// The address of a place in memory that an instruction uses without naming it, or besides.
+    /// The address of a memory access, including implicit ones.
     pub(super) fn address_of(&self, memory: &UsedMemory) -> Value {
         let part = |register: Register| match register {
             Register::None => Value::Number(Shift::Exact(0)),
@@ -193,14 +193,14 @@ impl Machine {
                 self.stack.retain(|slot, _| *slot < from || *slot >= at.saturating_add(len));
             }
             _ if is_own(memory.base()) || is_own(memory.index()) => self.stack.clear(),
-            _ => self.forget_shown(),
+            _ => self.forget_escaped(),
         }
     }
 
     /// Forgets the part of the frame that others may write to.
-    fn forget_shown(&mut self) {
-        if let Some(shown) = self.shown {
-            self.stack.retain(|slot, _| *slot < shown.saturating_sub(POINTER_LEN as i64 - 1));
+    fn forget_escaped(&mut self) {
+        if let Some(escaped) = self.escaped {
+            self.stack.retain(|slot, _| *slot < escaped.saturating_sub(POINTER_LEN as i64 - 1));
         }
     }
 
@@ -210,15 +210,15 @@ impl Machine {
         }
     }
 
-    /// A place of the frame whose address gets out of sight may be written to by anybody.
-    fn show(&mut self, value: Value) {
+    /// Marks a frame address as escaped, so that any code may write to it.
+    fn escape(&mut self, value: Value) {
         if let Value::Stack(at) = value {
-            self.shown = Some(self.shown.map_or(at, |shown| shown.min(at)));
+            self.escaped = Some(self.escaped.map_or(at, |escaped| escaped.min(at)));
         }
     }
 
-    /// Places of the frame get out of sight when they are stored, or reckoned with in a way that is not followed.
-    fn show_what_is_stored(&mut self, before: &Self, instruction: &Instruction, named: Named) {
+    /// Marks frame addresses as escaped if they are stored or used in untracked arithmetic.
+    fn escape_stored(&mut self, before: &Self, instruction: &Instruction, named: Named) {
         let is_followed = matches!(
             instruction.mnemonic(),
             Mnemonic::Mov | Mnemonic::Cmp | Mnemonic::Test | Mnemonic::Push | Mnemonic::Pop | Mnemonic::Leave
@@ -233,12 +233,12 @@ impl Machine {
         }
         for operand in 0..instruction.op_count() {
             if instruction.op_kind(operand) == OpKind::Register {
-                self.show(before.get(instruction.op_register(operand)));
+                self.escape(before.get(instruction.op_register(operand)));
             }
         }
         if instruction.mnemonic() == Mnemonic::Lea {
-            self.show(before.get(instruction.memory_base()));
-            self.show(before.get(instruction.memory_index()));
+            self.escape(before.get(instruction.memory_base()));
+            self.escape(before.get(instruction.memory_index()));
         }
     }
 
@@ -251,7 +251,7 @@ impl Machine {
                 let place = top.plus(moved);
                 self.set(Register::RSP, place);
                 let value = before.operand(instruction, 0, Named::default());
-                self.show(value);
+                self.escape(value);
                 self.store(place, value);
             }
             Mnemonic::Pop => {
@@ -276,19 +276,19 @@ impl Machine {
         }
     }
 
-    /// A called function has other uses for most registers, and for what it was shown.
+    /// A call clobbers the caller-saved registers and the escaped part of the frame.
     fn call(&mut self) {
         for number in 0..REGISTERS {
             if !KEPT.iter().any(|kept| slot(*kept) == Some(number)) {
-                self.show(self.registers[number]);
+                self.escape(self.registers[number]);
                 self.registers[number] = Value::UNKNOWN;
             }
         }
-        self.forget_shown();
+        self.forget_escaped();
     }
 }
 
-/// The number of a register for whole numbers, whatever part of it is named.
+/// The index of the general-purpose register that contains `register`.
 fn slot(register: Register) -> Option<usize> {
     register.is_gpr().then(|| register.full_register().number())
 }

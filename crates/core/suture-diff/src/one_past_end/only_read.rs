@@ -1,7 +1,8 @@
 //! Whether a function does nothing with an address but read through it.
 //!
-//! Then nobody else gets to know the address, and it is compared with no other: a copy of what it may be of serves as well. All
-//! that is not known to keep it in a register of the function counts as something else.
+//! In that case the address neither escapes nor is compared, so a copy of the candidate objects
+//! works equally well. Any instruction not known to keep the address in a register counts as
+//! another use.
 
 use std::collections::BTreeSet;
 
@@ -12,12 +13,12 @@ use iced_x86::{
 
 use super::machine::{Machine, Named, is_conditional_move, is_zeroing};
 use super::value::{Roots, Value};
-use crate::dataflow::{self, Place, State, reads, writes};
+use crate::dataflow::{self, Lattice, ProgramPoint, reads, writes};
 use crate::fields::is_near_branch;
 use crate::side::{EntityKind, Side};
 
-/// Registers in which a called function may look for something (psABI x86-64, 3.2.3).
-const HANDED_ON: [Register; 8] = [
+/// Argument registers (psABI x86-64, 3.2.3).
+const ARGUMENTS: [Register; 8] = [
     Register::RDI,
     Register::RSI,
     Register::RDX,
@@ -27,31 +28,31 @@ const HANDED_ON: [Register; 8] = [
     Register::R10,
     Register::RAX,
 ];
-/// Registers in which a function gives something back.
-const GIVEN_BACK: [Register; 2] = [Register::RAX, Register::RDX];
+/// Result registers.
+const RESULTS: [Register; 2] = [Register::RAX, Register::RDX];
 
-/// In how many words a function may give something back at most so that this instruction keeps the address in question to it, if
-/// `machine` is what holds before; `None` if it does not in any case.
+/// Returns `Some(n)` if this instruction keeps the address private, provided that the function's
+/// result has at most `n` words. `machine` is the state before the instruction.
 pub(super) fn keeps(
     side: &Side<'_, '_>,
     machine: &Machine,
-    place: Place<'_>,
+    place: ProgramPoint<'_>,
     used: &InstructionInfo,
     named: Named,
 ) -> Option<usize> {
     let instruction = place.instruction;
-    let mut given = GIVEN_BACK.len();
+    let mut given = RESULTS.len();
     let all_free = |registers: &[Register]| registers.iter().all(|register| !is_it(machine.get(*register)));
     let leaves_free = match instruction.flow_control() {
         FlowControl::Next | FlowControl::Interrupt | FlowControl::Exception => true,
         FlowControl::Return => {
-            given = GIVEN_BACK.iter().position(|register| is_it(machine.get(*register))).unwrap_or(given);
+            given = RESULTS.iter().position(|register| is_it(machine.get(*register))).unwrap_or(given);
             true
         }
         FlowControl::ConditionalBranch | FlowControl::UnconditionalBranch if place.outside.is_none() => true,
         _ => {
-            all_free(&HANDED_ON) || {
-                let asks = place.outside.and_then(|callee| asks_for(side, callee));
+            all_free(&ARGUMENTS) || {
+                let asks = place.outside.and_then(|callee| argument_registers(side, callee));
                 asks.is_some_and(|asks| asks.iter().all(|register| !is_it(machine.get(*register))))
             }
         }
@@ -63,10 +64,10 @@ pub(super) fn keeps(
     keeps.then_some(given)
 }
 
-/// In which registers a function looks for something that others have left there; `None` if it has no code here.
+/// The argument registers that `callee` may read, or `None` if it can't be analysed.
 ///
-/// A compiler leaves an address in a register when it needs it no more, and the next call is none with that address.
-fn asks_for(side: &Side<'_, '_>, callee: u64) -> Option<BTreeSet<Register>> {
+/// A dead address may remain in an argument register without being an argument of the next call.
+fn argument_registers(side: &Side<'_, '_>, callee: u64) -> Option<BTreeSet<Register>> {
     let function = side.at(callee).filter(|id| {
         let entity = side.entity(*id);
         entity.kind == EntityKind::Function
@@ -82,7 +83,7 @@ fn asks_for(side: &Side<'_, '_>, callee: u64) -> Option<BTreeSet<Register>> {
         );
         Some(next)
     })?;
-    let mut asked = BTreeSet::new();
+    let mut inputs = BTreeSet::new();
     for (place, Filled(filled)) in known.places() {
         let instruction = place.instruction;
         let used = info.info(instruction);
@@ -90,26 +91,26 @@ fn asks_for(side: &Side<'_, '_>, callee: u64) -> Option<BTreeSet<Register>> {
         let read = read.filter(|_| !is_zeroing(instruction));
         let leaves = !matches!(instruction.flow_control(), FlowControl::Next | FlowControl::Return)
             && (place.outside.is_some() || !is_near_branch(instruction));
-        asked
-            .extend(read.chain(HANDED_ON.into_iter().filter(|_| leaves)).filter(|one| !filled.contains(one)));
+        inputs
+            .extend(read.chain(ARGUMENTS.into_iter().filter(|_| leaves)).filter(|one| !filled.contains(one)));
     }
-    Some(asked.into_iter().filter(|register| HANDED_ON.contains(register)).collect())
+    Some(inputs.into_iter().filter(|register| ARGUMENTS.contains(register)).collect())
 }
 
 fn whole(used: UsedRegister) -> Register {
     used.register().full_register()
 }
 
-/// Whether nothing is left of what the register held.
+/// Whether the access overwrites the whole register.
 fn sets(access: OpAccess, register: Register) -> bool {
     access == OpAccess::Write && register.is_gpr() && register.size() >= 4
 }
 
-/// Registers that a function has filled by itself, whichever way it came.
+/// Registers that the function has written on every path.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 struct Filled(BTreeSet<Register>);
 
-impl State for Filled {
+impl Lattice for Filled {
     fn join(&self, other: &Self) -> Self {
         Self(self.0.intersection(&other.0).copied().collect())
     }
@@ -119,7 +120,8 @@ fn is_it(value: Value) -> bool {
     value.roots().has(Roots::HERE)
 }
 
-/// Whether the values that the instruction reads, and that may be the address, stay in registers that are followed.
+/// Whether the values that the instruction reads, and that may be the address, stay in registers
+/// that are followed.
 fn keeps_values(machine: &Machine, instruction: &Instruction, used: &InstructionInfo, named: Named) -> bool {
     let whole = |register: Register| machine.get(register.full_register());
     let is_part = |register: Register| {
@@ -145,7 +147,7 @@ fn keeps_values(machine: &Machine, instruction: &Instruction, used: &Instruction
     is_known && (!(0..instruction.op_count()).any(taken) || is_followed(machine, instruction, named))
 }
 
-/// Whether the machine knows of the result what it is of.
+/// Whether the analysis can track the source of the instruction's result.
 fn is_followed(machine: &Machine, instruction: &Instruction, named: Named) -> bool {
     let number = |n: u32| matches!(machine.operand(instruction, n, named), Value::Number(_));
     let is_whole =

@@ -1,4 +1,4 @@
-//! What the debug information says of objects whose ends, or places before the first, may be meant, and of who uses them.
+//! Type queries for the one-past-the-end analysis.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -9,24 +9,25 @@ use crate::types;
 
 /// How deep types are looked into.
 const TYPE_DEPTH_MAX: u32 = 16;
-/// Bytes of a pointer.
+/// The size of a pointer in bytes.
 const POINTER_LEN: u64 = 8;
 
-/// The largest element of a table for which the place one before the first is looked for, in bytes: there a loop downwards ends.
+/// The largest element size, in bytes, for which one-before-the-start addresses are considered.
+/// Descending loops end at such an address.
 pub(super) const ELEMENT_MAX: u64 = 16;
 
-/// The types of a build's objects and functions, if the debug information tells them.
+/// The types of a build's objects and functions, if it has debug information.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Types<'a, 'd>(pub(crate) Option<&'a DebugInfo<'d>>);
 
 impl Types<'_, '_> {
-    /// Whether somebody may have a use for the end of the object at an address without one for its beginning: it consists of
-    /// elements, or nobody says of what.
+    /// Whether code may use the object's end address without its start: it ends in an array, or its
+    /// type is unknown.
     pub(crate) fn may_end_alone(self, object: u64) -> bool {
         self.of(object, |debug, id| has_elements(debug, id, TYPE_DEPTH_MAX)).unwrap_or(true)
     }
 
-    /// Whether the object at an address is a list of addresses, each of them of something: ends stand in structures.
+    /// Whether the object is an array of pointers. End addresses are expected only in structures.
     pub(crate) fn is_list(self, object: u64) -> bool {
         self.of(object, is_pointers).unwrap_or(false)
     }
@@ -40,12 +41,14 @@ impl Types<'_, '_> {
             && self.of(table.start, |debug, id| is_element_size(debug, id, element)).unwrap_or(true)
     }
 
-    /// In how many registers the function at an address may give an address back: 2, unless the debug information says less.
-    pub(crate) fn words_given_back(self, function: u64) -> usize {
+    /// How many result registers of the function may hold an address: 2, unless its signature
+    /// allows fewer.
+    pub(crate) fn result_words(self, function: u64) -> usize {
         self.0.and_then(|debug| words(debug, function).ok().flatten()).unwrap_or(2)
     }
 
-    /// What is so of the type of the object at an address; `None` if that is not known.
+    /// Applies `ask` to the type of the object at an address. Returns `None` if the type is
+    /// unknown.
     fn of<T>(self, object: u64, ask: impl Fn(&DebugInfo<'_>, EntryId) -> Result<T, DebugError>) -> Option<T> {
         let id = self.0?.variable_at(object).ok()??.type_id?;
         ask(self.0?, id).ok()
@@ -107,7 +110,7 @@ fn is_pointers(debug: &DebugInfo<'_>, id: EntryId) -> Result<bool, DebugError> {
     Ok(matches!(&*bare(debug, element)?, Shape::Pointer { .. }))
 }
 
-/// What a type is under its other names.
+/// The shape of a type, with aliases and qualifiers removed.
 fn bare(debug: &DebugInfo<'_>, id: EntryId) -> Result<Rc<Shape>, DebugError> {
     debug.shape(types::bare(debug, Some(id))?.unwrap_or(id))
 }

@@ -1,4 +1,4 @@
-//! What a register or a word of the stack may hold, as far as it matters for one address between two objects.
+//! Abstract values of registers and stack words for the one-past-the-end analysis.
 
 /// Sources of an address, a bit each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -11,7 +11,7 @@ impl Roots {
     pub(super) const AGAIN: Self = Self(1 << 6);
     /// Anything else.
     pub(super) const OTHER: Self = Self(1 << 7);
-    /// As many objects as can be told apart.
+    /// Maximum number of objects that can be tracked.
     pub(super) const OBJECTS_MAX: usize = 5;
 
     /// An address inside the object with this number.
@@ -33,18 +33,18 @@ impl Roots {
     }
 }
 
-/// How far something is from where it began.
+/// An abstract offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shift {
-    /// Just so many bytes.
+    /// Exactly this many bytes.
     Exact(i64),
-    /// Some way up, or not at all.
+    /// Zero or positive.
     Up,
-    /// Some way down, or not at all.
+    /// Zero or negative.
     Down,
-    /// Some way down.
+    /// Negative.
     Below,
-    /// Anywhere.
+    /// Unknown.
     Any,
 }
 
@@ -93,12 +93,12 @@ impl Shift {
     }
 }
 
-/// What is known of a word.
+/// The abstract value of a word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Value {
-    /// A place of the function's own frame: distance from where the stack pointer stood at its entry.
+    /// A frame address, as an offset from the stack pointer at function entry.
     Stack(i64),
-    /// A number by itself.
+    /// A plain number.
     Number(Shift),
     /// An address, that far from one of its sources, or from somewhere inside one.
     From(Roots, Shift),
@@ -139,14 +139,14 @@ impl Value {
             (Self::From(roots, shift), Self::Number(by)) | (Self::Number(by), Self::From(roots, shift)) => {
                 Self::From(roots, shift.plus(by))
             }
-            // What is added to an address is no address.
+            // A value that is added to an address is not itself an address.
             (Self::From(Roots::OTHER, _), Self::From(roots, _))
             | (Self::From(roots, _), Self::From(Roots::OTHER, _)) => Self::From(roots, Shift::Any),
             _ => Self::From(self.roots().or(other.roots()).or(Roots::OTHER), Shift::Any),
         }
     }
 
-    /// `self` less `other`: an address less a number. The distance of two addresses is some number.
+    /// Subtracts `other`. The offset is tracked only if `other` is a number.
     pub(super) fn less(self, other: Self) -> Self {
         match other {
             Self::Number(by) => self.plus(Self::Number(by.minus())),
@@ -154,7 +154,7 @@ impl Value {
         }
     }
 
-    /// So many times it.
+    /// Multiplies by `scale`.
     pub(super) fn times(self, scale: u32) -> Self {
         match self {
             Self::Number(Shift::Exact(number)) => {
@@ -200,9 +200,9 @@ mod tests {
     }
 
     proptest! {
-        /// What is known of two numbers holds for what is reckoned with them.
+        /// Each abstract operation covers the result of the concrete one.
         #[test]
-        fn what_is_known_holds((a, x) in numbers(), (b, y) in numbers(), scale in 0..8_u32) {
+        fn abstract_arithmetic_is_sound((a, x) in numbers(), (b, y) in numbers(), scale in 0..8_u32) {
             prop_assert!(holds(x.plus(y), a + b));
             prop_assert!(holds(x.minus(), -a));
             prop_assert!(holds(x.join(y), a) && holds(x.join(y), b));
@@ -210,7 +210,7 @@ mod tests {
             prop_assert!(holds(times, a * i64::from(scale)));
         }
 
-        /// Joining goes up, and ends.
+        /// Joins are monotone and reach a fixed point.
         #[test]
         fn joining_is_a_lattice((_, x) in numbers(), (_, y) in numbers(), (_, z) in numbers()) {
             prop_assert_eq!(x.join(y), y.join(x));

@@ -14,7 +14,7 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 /// By section and label.
 type Known<'p, 'd> = BTreeMap<(&'d str, Option<&'d str>), Vec<&'p Piece<'d>>>;
 
-/// A refusal for each section with pieces that differ, but for those that are `explained`.
+/// A refusal for each section with pieces that differ, except for those that are `explained`.
 pub(super) fn compare<'d>(
     same: &Same<'_, '_, 'd>,
     (old, new): (&[Piece<'d>], &[Piece<'d>]),

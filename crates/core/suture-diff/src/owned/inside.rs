@@ -1,7 +1,7 @@
-//! What leads into the middle of a function that changes: the process goes on to use it, and it leads to the old code.
+//! Finds references into the middle of changed functions, which would still lead to the old code.
 //!
-//! Tables with the addresses of instructions say where a fault goes on, which branches are switched by rewriting them, which
-//! sequences the kernel restarts. They belong to the old code; the new code would do without them.
+//! Tables of instruction addresses list fault fixups, rewritable branches and restartable
+//! sequences. They describe only the old code, so the new code would lack its entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,9 +9,8 @@ use suture_elf::Relocation;
 use suture_elf::relocations::kind;
 
 use super::pieces::Piece;
-use crate::compare::Changed;
 use crate::data;
-use crate::equivalence::Same;
+use crate::equivalence::{Changed, Same};
 use crate::fields;
 use crate::names;
 use crate::side::{EntityId, EntityKind, Side};
@@ -21,7 +20,7 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 const OF_ENTRIES: [&str; 4] =
     ["__patchable_function_entries", "xray_instr_map", "xray_fn_idx", "__mcount_loc"];
 
-/// Code of functions that stay, in the middle of one that changes.
+/// Refuses changed functions that an unchanged function jumps into.
 pub(super) fn code(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Vec<Refusal> {
     let side = same.old;
     let replaced: BTreeMap<EntityId, EntityId> = changed.iter().map(|(old, new, _)| (*old, *new)).collect();
@@ -44,7 +43,8 @@ pub(super) fn code(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Vec<Refusal>
     found.into_iter().map(refusal).collect()
 }
 
-/// Tables without an owner that have addresses of instructions in changed functions; and their sections.
+/// Refuses changed functions that unowned tables point into. Also returns the sections of those
+/// tables.
 pub(super) fn tables<'d>(
     same: &Same<'_, '_, 'd>,
     changed: &[Changed],
@@ -77,7 +77,8 @@ pub(super) fn tables<'d>(
     (refusals.collect(), sections)
 }
 
-/// What a word of a piece may mean: an address, or a distance from itself or from the beginning of its table.
+/// The possible targets of a word: absolute, relative to itself, or relative to the start of its
+/// table.
 fn leads_to(side: &Side<'_, '_>, piece: &Piece<'_>, relocation: &Relocation) -> Vec<u64> {
     let at = relocation.address;
     let word = |len: u64| {
@@ -102,7 +103,7 @@ fn leads_to(side: &Side<'_, '_>, piece: &Piece<'_>, relocation: &Relocation) -> 
     }
 }
 
-/// The function in whose middle an address lies, or with which it begins if that counts.
+/// The function that contains `address`. Its entry counts only with `counts_entry`.
 fn function_at(side: &Side<'_, '_>, address: u64, counts_entry: bool) -> Option<EntityId> {
     let id = side.at(address)?;
     let entity = side.entity(id);

@@ -1,4 +1,5 @@
-//! Pieces of a build that belong to no function, no object and no constant that something refers to.
+//! Pieces of a build that belong to no function, no object and no constant that something refers
+//! to.
 
 use std::ops::Range;
 
@@ -21,7 +22,7 @@ pub(super) struct Piece<'d> {
     pub(super) label: Option<&'d str>,
     pub(super) start: u64,
     pub(super) end: u64,
-    /// Whether a label says where it ends. Otherwise there may be padding behind it.
+    /// Whether a label says where it ends. Otherwise there may be padding after it.
     pub(super) is_exact: bool,
 }
 
@@ -46,7 +47,7 @@ pub(super) fn pieces<'d>(side: &Side<'_, 'd>) -> Vec<Piece<'d>> {
     pieces
 }
 
-/// Labels in data, ascending: what has no type, or no size.
+/// The data symbols without a type or size, ascending.
 fn labels<'d>(side: &Side<'_, 'd>) -> Vec<(u64, &'d str)> {
     let sections = side.build.sections();
     let is_label = |symbol: &&suture_elf::Symbol<'_>| {
@@ -63,8 +64,8 @@ fn labels<'d>(side: &Side<'_, 'd>) -> Vec<(u64, &'d str)> {
     labels
 }
 
-/// Data to which other data refers in four bytes, ascending: by its address, or by its distance from the word or from the beginning
-/// of the table in which that stands.
+/// The targets of 32-bit references from data to data, ascending. A reference is absolute, relative
+/// to itself, or relative to the start of its table.
 fn distant(side: &Side<'_, '_>) -> Vec<u64> {
     let is_data = |address: u64| {
         let section = side.build.section_at(address);
@@ -96,8 +97,8 @@ fn distant(side: &Side<'_, '_>) -> Vec<u64> {
     found
 }
 
-/// Words through which unwind rules and exception tables find functions and types, ascending: they are compared with the code that they
-/// describe.
+/// Words through which unwind rules and exception tables find functions and types, ascending: they
+/// are compared with the code that they describe.
 fn unwound(side: &Side<'_, '_>) -> Vec<Range<u64>> {
     const TABLES: [&str; 2] = [".eh_frame", ".gcc_except_table"];
     const WORD: u64 = 8;
@@ -151,7 +152,8 @@ fn code<'d>(side: &Side<'_, 'd>, section: &Section<'d>, gap: Range<u64>) -> Opti
     (start < end).then_some(Piece { section: section.name, label: None, start, end, is_exact: false })
 }
 
-/// Data between two objects, from label to label. A constant that something refers to, other than by a label, has an owner.
+/// Data between two objects, from label to label. A constant that something refers to, other than
+/// by a label, has an owner.
 fn data<'d>(
     side: &Side<'_, 'd>,
     section: &Section<'d>,
@@ -172,7 +174,7 @@ fn data<'d>(
         let next_label = labels.peek().map_or(gap.end, |(address, _)| *address);
         let next_reference = references.peek().copied().unwrap_or(gap.end);
         let end = next_label.min(next_reference);
-        // Compilers leave texts that they have made a part of the code: nobody can read them.
+        // Compilers leave behind unreferenced strings that they have turned into immediates.
         let is_left_over = || {
             label.is_none()
                 && OF_CONSTANTS.iter().any(|name| section.name.starts_with(name))

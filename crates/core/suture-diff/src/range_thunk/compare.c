@@ -1,5 +1,5 @@
-// Runs pieces of code in pairs, from the same registers and memory, and says which pairs end with different ones. What both are
-// told to end with leads back here.
+// Runs pairs of code pieces from the same registers and memory, and reports the pairs whose
+// results differ. Each piece ends with a jump that leads back here.
 #include <setjmp.h>
 #include <signal.h>
 #include <stdint.h>
@@ -19,7 +19,7 @@ struct state before, after;
 uint64_t own_stack;
 void run(void);
 
-// All general registers in the order of their numbers, the flags, and what xsave has of the others.
+// All general registers by number, the flags, and the xsave area.
 asm(".globl run\nrun:\n push %rbp; push %rbx; push %r12; push %r13; push %r14; push %r15\n mov %rsp, own_stack\n"
     " mov $7, %eax; xor %edx, %edx; xrstor before+192\n push before+128; popf\n"
     " mov before+8, %rcx; mov before+16, %rdx; mov before+24, %rbx; mov before+32, %rsp; mov before+40, %rbp; mov before+48, %rsi\n"
@@ -38,7 +38,7 @@ static void fault(int signal) { siglongjmp(out, signal); }
 static uint8_t stack[STACK_LEN] __attribute__((aligned(64)));
 static uint8_t *const top = stack + STACK_LEN / 2;
 
-// Small numbers in what addresses are made of, or large ones in all others.
+// Small numbers in address registers, or large ones in all others.
 static void prepare(int is_large)
 {
 	uint64_t *words = (uint64_t *)(uintptr_t)OBJECTS;
@@ -71,7 +71,7 @@ static int run_guarded(const uint8_t *code, uint64_t target)
 	int signal = sigsetjmp(out, 1);
 	if (signal == 0)
 		run();
-	// Where the last floating-point instruction stood, and what it read, is no result.
+	// Ignore the x87 instruction and operand pointers.
 	memset(after.extended + 6, 0, 18);
 	return signal;
 }

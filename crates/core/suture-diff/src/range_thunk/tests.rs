@@ -1,4 +1,4 @@
-//! Every instruction that can be encoded with an operand in memory does, by its detour, what it does by itself: both are run.
+//! Runs each encodable instruction with a memory operand and its thunk, and compares the results.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -7,19 +7,20 @@ use iced_x86::{Code, Decoder, DecoderOptions, FlowControl, OpKind};
 
 use super::*;
 
-/// Where `compare.c` has things.
+/// The memory layout of `compare.c`.
 const CODE: u64 = 0x1000_0000;
 const OBJECT: u64 = 0x2000_0400;
 const WORD: u64 = 0x2000_3000;
 /// `jmp *DONE`
 const END: [u8; 7] = [0xff, 0x24, 0x25, 0x08, 0x30, 0x00, 0x20];
-/// What pointers at the object lead to, where code goes there.
+/// The target of indirect branches through the object.
 const TARGET: u64 = 0x2000_3800;
 /// Most bytes of a piece of code, and of its name.
 const ROOM: usize = 128;
 const NAME_ROOM: usize = 64;
 
-/// How the address of an operand is written: `rm` and `mod` of the `ModRM` byte, and the byte behind it.
+/// How the address of an operand is written: `rm` and `mod` of the `ModRM` byte, and the byte after
+/// it.
 const FORMS: [(u8, Option<u8>); 5] = [
     // far(,%rsi,8), far(%rip), far, far(%rbx), far(%rbx,%rsi,2)
     (0x04, Some(0xf5)),
@@ -68,7 +69,7 @@ fn instructions() -> Vec<Vec<u8>> {
             let shown = if REGISTERS.contains(&register) { register } else { 1 };
             for (number, form) in FORMS.into_iter().enumerate() {
                 let (bytes, code) = encoded(&prefix, opcode, register, form);
-                // Most are none, in whatever form.
+                // Most opcodes are invalid in every addressing form.
                 let Some(code) = code else { break };
                 if seen.insert((code as u32, number, shown)) {
                     all.push(bytes);
@@ -97,7 +98,7 @@ fn encoded(
     (bytes, (is_far && is_ordinary(&instruction)).then_some(instruction.code()))
 }
 
-/// What may stand before an opcode: prefixes, maps, and those of AVX.
+/// The bytes that may precede an opcode: prefixes, opcode maps and VEX prefixes.
 fn prefixes() -> Vec<Vec<u8>> {
     let mut all = Vec::new();
     for mandatory in [&[][..], &[0x66], &[0xf2], &[0xf3], &[0xf0]] {
@@ -109,7 +110,7 @@ fn prefixes() -> Vec<Vec<u8>> {
     }
     for map in 1..=3 {
         all.extend((0..=u8::MAX).step_by(4).flat_map(|low| {
-            // Of the second source only the first registers.
+            // Use only the first registers as the second source.
             let is_wanted = low & 0x78 >= 0x70;
             (0..4).filter(move |_| is_wanted).map(move |prefix| vec![0xc4, 0xe0 | map, low | prefix])
         }));
@@ -133,7 +134,8 @@ fn is_ordinary(instruction: &Instruction) -> bool {
         && (!is_call || matches!(code, Code::Call_rm64 | Code::Jmp_rm64))
 }
 
-/// The instruction with the object as its operands, in memory or immediate, and what is put in its place.
+/// The instruction with the object as its operands, in memory or immediate, and what is put in its
+/// place.
 fn pair(bytes: &[u8], [in_memory, is_immediate]: [bool; 2]) -> Option<(Vec<u8>, Vec<u8>)> {
     let mut decoder = Decoder::with_ip(64, bytes, 0, DecoderOptions::NONE);
     let instruction = decoder.decode();
@@ -150,7 +152,7 @@ fn pair(bytes: &[u8], [in_memory, is_immediate]: [bool; 2]) -> Option<(Vec<u8>, 
     };
     original.extend(END);
     let (mut changed, mut relocations) = ([bytes, &END].concat(), Vec::new());
-    detour(&instruction, fields)?.put(&instruction, &mut changed, &mut relocations);
+    thunk(&instruction, fields)?.put(&instruction, &mut changed, &mut relocations);
     for Relocation { offset, kind, target, addend } in relocations {
         assert_eq!((kind, target), (RelocationKind::Pc32, Target::Symbol(0)));
         let value = WORD.wrapping_add_signed(addend).wrapping_sub(CODE + offset) as u32;
@@ -159,7 +161,7 @@ fn pair(bytes: &[u8], [in_memory, is_immediate]: [bool; 2]) -> Option<(Vec<u8>, 
     Some((original, changed))
 }
 
-/// What `compare.c` reads: names and pieces of code.
+/// The input of `compare.c`: names and pieces of code.
 #[derive(Default)]
 struct Pairs {
     bytes: Vec<u8>,
@@ -167,7 +169,7 @@ struct Pairs {
 }
 
 impl Pairs {
-    /// Adds an instruction; what has no detour must be known to have none.
+    /// Adds an instruction. One without a thunk must be a known exception.
     fn add(&mut self, bytes: &[u8], far: [bool; 2]) {
         let instruction = Decoder::with_ip(64, bytes, 0, DecoderOptions::NONE).decode();
         let Some((original, changed)) = pair(bytes, far) else {
@@ -187,7 +189,7 @@ impl Pairs {
     }
 }
 
-/// What no compiler makes of an object: half its address, or its content taken off the stack.
+/// Forms that no compiler emits for an object: a truncated address, or a `pop` into it.
 const WITHOUT: [Code; 8] = [
     Code::Lea_r16_m,
     Code::Lea_r32_m,
@@ -200,7 +202,7 @@ const WITHOUT: [Code; 8] = [
 ];
 
 #[test]
-fn detours_do_what_instructions_do() {
+fn thunks_behave_like_the_original_instructions() {
     let mut pairs = Pairs::default();
     for bytes in instructions() {
         pairs.add(&bytes, [true, false]);
@@ -219,7 +221,7 @@ fn detours_do_what_instructions_do() {
     assert!(built.success());
     let ran = Command::new(&program).arg(&file).output().unwrap();
     let told = String::from_utf8_lossy(&ran.stdout);
-    // The others fault: the processor does not have them, or their operands are not what they need.
+    // The others fault: the CPU lacks them, or their operands are invalid.
     let could_run = told.trim().parse::<usize>().unwrap_or_else(|_| panic!("{}: {told}", ran.status));
     assert!(could_run * 2 > pairs.count, "{could_run} of {}", pairs.count);
 }

@@ -1,8 +1,8 @@
 //! Functions of hand-written code: labels without a type, and functions without a size.
 //!
-//! An assembler gives a label a type and a size only if it is told. In code that no other function covers, such a label begins a
-//! function, which ends where the next one begins. A local label begins one only if control never passes it:
-//! otherwise it is a place inside a function.
+//! A label has a type and size only if the assembly source declares them. Outside other functions,
+//! an untyped label starts a function that extends to the next one. A local label does so only if
+//! control flow never crosses it.
 
 use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic};
 use suture_elf::{Build, Section, Symbol, SymbolKind};
@@ -10,7 +10,7 @@ use suture_elf::{Build, Section, Symbol, SymbolKind};
 use super::{EntityKind, Placed};
 use crate::fields::is_near_branch;
 
-/// The labels of code that begin functions. `typed` are the symbols that the assembler was told of, ascending.
+/// The code labels that start functions. `typed` holds the typed symbols, ascending.
 pub(super) fn functions(build: &Build<'_>, typed: &[Placed]) -> Vec<Placed> {
     let mut labels: Vec<(u64, u32)> = (0..)
         .zip(build.symbols())
@@ -33,7 +33,7 @@ pub(super) fn functions(build: &Build<'_>, typed: &[Placed]) -> Vec<Placed> {
     let mut region: Option<Region> = None;
     for (address, index) in labels {
         let next = sized.partition_point(|(start, _)| *start <= address);
-        // Functions may nest by a few.
+        // A few functions may nest.
         let before = &sized[next.saturating_sub(4)..next];
         if before.iter().any(|(_, end)| address < *end) {
             continue;
@@ -59,7 +59,8 @@ pub(super) fn functions(build: &Build<'_>, typed: &[Placed]) -> Vec<Placed> {
     found
 }
 
-/// Whether a symbol may be a function that has no type. The linker names the bounds of sections by labels too.
+/// Whether a symbol may be a function that has no type. The linker names the bounds of sections by
+/// labels too.
 fn may_begin_code(build: &Build<'_>, symbol: &Symbol<'_>) -> bool {
     let section = symbol.section.and_then(|section| build.sections().get(section as usize));
     let is_code = |section: &Section<'_>| {
@@ -91,7 +92,8 @@ struct Region {
 }
 
 impl Region {
-    /// `named` are the functions that jumps may go to without being in the same one, ascending.
+    /// Decodes a region. `named` holds the known function entries, ascending. Jumps to them are
+    /// tail calls.
     fn read(build: &Build<'_>, start: u64, end: u64, named: &[u64]) -> Self {
         let bytes = build.read(start, end - start).unwrap_or_default();
         let mut region = Self {
@@ -105,7 +107,7 @@ impl Region {
         let mut is_reached = true;
         for instruction in Decoder::with_ip(64, bytes, start, DecoderOptions::NONE) {
             region.is_readable &= !instruction.is_invalid();
-            // Behind code that ends, padding is not reached.
+            // Padding after a terminator is unreachable.
             let is_padding = matches!(instruction.mnemonic(), Mnemonic::Nop | Mnemonic::Int3);
             is_reached = if is_padding { is_reached } else { goes_on(&instruction) };
             if is_reached {
@@ -130,7 +132,7 @@ impl Region {
     }
 }
 
-/// Whether the instruction behind this one may be next.
+/// Whether control may fall through to the next instruction.
 fn goes_on(instruction: &Instruction) -> bool {
     let ends = matches!(
         instruction.flow_control(),
@@ -139,7 +141,7 @@ fn goes_on(instruction: &Instruction) -> bool {
     !ends && !matches!(instruction.mnemonic(), Mnemonic::Ud2 | Mnemonic::Hlt | Mnemonic::Int3)
 }
 
-/// Where the code at `address` ends, without the padding behind it.
+/// Where the code at `address` ends, without the padding after it.
 pub(super) fn end_of_code(bytes: &[u8], address: u64) -> u64 {
     let last = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
     let mut end = address;
@@ -149,7 +151,7 @@ pub(super) fn end_of_code(bytes: &[u8], address: u64) -> u64 {
         if begins >= last {
             break;
         }
-        // A call that does not return has the address behind it.
+        // Keep the return address of a call inside the function, even if the call never returns.
         if is_called || !matches!(instruction.mnemonic(), Mnemonic::Nop | Mnemonic::Int3) {
             end = instruction.next_ip();
         }
@@ -179,7 +181,7 @@ pub(super) fn padding(bytes: &[u8], address: u64) -> u64 {
     padding as u64
 }
 
-/// Whether control may leave the code at its end and go on with what stands there.
+/// Whether control may fall through the end of the code.
 pub(super) fn runs_on(bytes: &[u8], address: u64) -> bool {
     Decoder::with_ip(64, bytes, address, DecoderOptions::NONE)
         .into_iter()

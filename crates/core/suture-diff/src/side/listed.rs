@@ -1,20 +1,22 @@
-//! Constants that only a table of distances refers to: LLVM makes one of a `match` that chooses among texts. Those of Rust
-//! are meant, which end where the next begins; one of C ends at its NUL, and may have another in it.
+//! Finds Rust strings that only an offset table refers to.
 //!
-//! An entry is a distance from the beginning of its table, so that what it means depends on where that is. Wrong beginnings would cut
-//! constants in two and hide what changed in their ends: only what code refers to is a table, and only if the code checks
-//! for as many entries as it has.
+//! LLVM generates such a table for a `match` that selects a string. Rust strings end where the next
+//! begins. C strings are excluded: they end at a NUL and may contain another.
+//!
+//! Entries are relative to the start of the table. A wrong start would split constants and hide
+//! changes in their tails. So a table is accepted only if code refers to it and has a matching
+//! bounds check.
 
 use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic};
 use suture_elf::relocations::kind;
 
 use super::{EntityId, Side};
 
-/// Length of an entry, bytes.
+/// Length of an entry, in bytes.
 const ENTRY_LEN: u64 = 4;
 
-/// Where the constants begin that the table at `table` lists, to which the function `user` refers; nothing if it is not certain that it
-/// is such a table.
+/// The starts of the constants listed at `table`, which the function `user` refers to. Empty unless
+/// it is certainly an offset table.
 pub(super) fn listed(side: &Side<'_, '_>, user: EntityId, table: u64) -> Vec<u64> {
     let Some(entries) = entries(side, table) else { return Vec::new() };
     let is_constant = |address: &u64| {
@@ -25,13 +27,13 @@ pub(super) fn listed(side: &Side<'_, '_>, user: EntityId, table: u64) -> Vec<u64
     if is_whole && checks_for(side, user, entries.len() as u64) { entries } else { Vec::new() }
 }
 
-/// Whether a table of distances may begin at an address.
+/// Whether a relative offset table may begin at an address.
 pub(super) fn may_be_table(side: &Side<'_, '_>, address: u64) -> bool {
     let first = side.build.relocations_in(address, address.saturating_add(1));
     first.iter().any(|relocation| relocation.kind == kind::PC32)
 }
 
-/// What the entries mean, up to where something else is.
+/// The targets of the entries, up to the next boundary.
 fn entries(side: &Side<'_, '_>, table: u64) -> Option<Vec<u64>> {
     let section = side.build.section_at(table)?;
     let end = side.next_boundary(table).unwrap_or(u64::MAX).min(section.address + section.size);
@@ -49,7 +51,7 @@ fn entries(side: &Side<'_, '_>, table: u64) -> Option<Vec<u64>> {
         .collect()
 }
 
-/// Whether a function compares something with the number of the last entry of so many, or with how many there are.
+/// Whether a function has a bounds check or mask for `count` entries.
 fn checks_for(side: &Side<'_, '_>, function: EntityId, count: u64) -> bool {
     let Some(bytes) = side.bytes(function) else { return false };
     let checks = |instruction: &Instruction| {

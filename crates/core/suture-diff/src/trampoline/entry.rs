@@ -1,15 +1,16 @@
-//! Which instruction of an old function the jump stands on, so that a probe on the function survives the patch.
+//! Chooses the patch site so that a probe on the function survives the patch.
 //!
-//! A probe (a uprobe of perf, bpftrace or a monitoring agent) is a breakpoint on a function's first byte. The kernel runs the first
-//! instruction as the *file* has it, and goes on behind it. A jump of five bytes in its place would be entered in the middle.
+//! A probe (a uprobe of perf, bpftrace or a monitoring agent) is a breakpoint on a function's first
+//! byte. The kernel executes the first instruction as it is in the *file*, and resumes after it.
+//! That could be in the middle of a five-byte jump at the entry.
 //!
-//! So the first instruction stays, and the jump stands behind it:
+//! So the first instruction stays, and the jump follows it:
 //!
-//! - New code that begins with the same instruction is entered behind it.
-//! - Otherwise a few bytes in front of the new code take back what the instruction did, if that is possible or nobody would notice.
-//! - Otherwise the jump replaces the first instruction, and the report says so.
+//! - If the new code starts with the same instruction, it is entered after that instruction.
+//! - Otherwise a short adapter undoes the instruction, if its effect is reversible or harmless.
+//! - Otherwise the jump replaces the first instruction, and the report notes this.
 //!
-//! Behind an `endbr64` (`-fcf-protection=branch`) the jump stands in any case.
+//! An `endbr64` (`-fcf-protection=branch`) always stays before the jump.
 
 use iced_x86::{
     Code, Decoder, DecoderOptions, FlowControl, Instruction, InstructionInfoFactory, OpAccess, Register,
@@ -30,25 +31,25 @@ use crate::assembly::Assembly;
 
 /// `endbr64`
 pub(super) const ENDBR64: [u8; 4] = [0xf3, 0x0f, 0x1e, 0xfa];
-/// `lea distance(%rsp),%rsp`, the distance of 32 bits still open: no flag changes.
+/// `lea disp32(%rsp),%rsp`, without the displacement. It preserves the flags.
 const RAISE_STACK: [u8; 4] = [0x48, 0x8d, 0xa4, 0x24];
-/// Longest table of addresses that is searched for a way back to the jump, in bytes.
+/// Maximum size of a jump table that is searched for the patch site, in bytes.
 const TABLE_LEN_MAX: u64 = 1 << 16;
 
-/// Where the jump stands, and how new code is entered from there.
+/// The position of the jump, and how new code is entered from it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Entry {
-    /// At the entry, or behind its `endbr64`: new code is entered at its beginning.
+pub(super) enum JumpPosition {
+    /// At the entry, or after its `endbr64`: new code is entered at its beginning.
     First,
-    /// Behind a first instruction of this length, with which the new code begins as well.
+    /// After a first instruction of this length, with which the new code begins as well.
     Shared(u64),
-    /// Behind a first instruction of this length, which has done nothing that matters to the new code but lower the stack pointer by so many
-    /// bytes.
+    /// After a first instruction of this length, whose only relevant effect is to lower the stack
+    /// pointer by this many bytes.
     Undone(u64, u32),
 }
 
-impl Entry {
-    /// Chooses the place for the jump from `old`. A patch below decides where that is, if there is one.
+impl JumpPosition {
+    /// Chooses the position of the jump in `old`. A base patch's position must be kept.
     pub(super) fn choose(same: &Same<'_, '_, '_>, old: EntityId, top: Option<&Top>) -> Result<Self, Refusal> {
         let best = Self::behind_first(same, old).unwrap_or(Self::First);
         let Some(top) = top else {
@@ -68,7 +69,7 @@ impl Entry {
         }
     }
 
-    /// How far behind the entry of the old function the jump stands, but for an `endbr64`.
+    /// The offset of the jump from the old function's entry, not counting an `endbr64`.
     pub(super) fn behind(&self) -> u64 {
         match self {
             Self::First => 0,
@@ -76,7 +77,7 @@ impl Entry {
         }
     }
 
-    /// Where the jump from `old` goes while the patch is on, if that is not by itself the beginning of `code`.
+    /// The jump's target while the patch is on. `None` means the start of `code`.
     pub(super) fn entered(
         &self,
         emitter: &mut Emitter<'_, '_, '_, '_>,
@@ -129,7 +130,7 @@ fn raise_stack(emitter: &mut Emitter<'_, '_, '_, '_>, old: EntityId, code: u32, 
     enter.pc32(Target::Symbol(code), 0);
     let len = enter.bytes.len() as u64;
     let (section, own) = (format!(".text.suture.enter.{name}"), format!("suture_enter.{name}"));
-    let symbol = emitter.promise(&section, &own, SectionKind::Text, SymbolKind::Function, len, 16);
+    let symbol = emitter.reserve(&section, &own, SectionKind::Text, SymbolKind::Function, len, 16);
     emitter.fill(symbol, enter.bytes, enter.relocations);
     let from = emitter.same.new.entity(new).address;
     let depths = vec![(0, u64::from(by)), (raised, 0)];
@@ -141,8 +142,8 @@ fn raise_stack(emitter: &mut Emitter<'_, '_, '_, '_>, old: EntityId, code: u32, 
     Some(symbol)
 }
 
-/// By how much an instruction has lowered the stack pointer with which a function begins, if it has done nothing else that matters to the
-/// new code `id`. Flags and what is below the stack pointer belong to nobody at a function's entry (System V ABI, 3.2).
+/// How far `first` lowers the stack pointer, or `None` if it has another effect on the new code
+/// `id`. Flags and memory below the stack pointer are dead at function entry (System V ABI, 3.2).
 fn undo(first: &Instruction, new: &Side<'_, '_>, id: EntityId) -> Option<u32> {
     const WORD: u32 = 8;
     if first.code() == Code::Push_r64 {
@@ -163,14 +164,15 @@ fn undo(first: &Instruction, new: &Side<'_, '_>, id: EntityId) -> Option<u32> {
     is_harmless.then_some(0)
 }
 
-/// Registers that a function gives back as it got them, and the stack pointer.
+/// Callee-saved registers and the stack pointer.
 const KEPT: [Register; 7] =
     [Register::RBX, Register::RSP, Register::RBP, Register::R12, Register::R13, Register::R14, Register::R15];
-/// Registers in which a function may pass on what it was given.
+/// Argument registers.
 const ARGUMENTS: [Register; 6] =
     [Register::RDI, Register::RSI, Register::RDX, Register::RCX, Register::R8, Register::R9];
 
-/// Whether a function does nothing with what a register holds at its entry. What can't be followed counts as a use.
+/// Whether `register` is dead at the function's entry. Control flow that can't be followed counts
+/// as a use.
 fn is_unused(side: &Side<'_, '_>, function: EntityId, register: Register) -> bool {
     const DWORD: usize = 4;
     let Some(bytes) = side.bytes(function) else { return false };
@@ -215,8 +217,8 @@ fn is_unused(side: &Side<'_, '_>, function: EntityId, register: Register) -> boo
     true
 }
 
-/// Whether the function may come back to `place`, by a branch or by a table of cases, or another one begins there: the jump there would
-/// take them out of their code.
+/// Whether a branch or jump table of the function targets `place`, or another function starts
+/// there. A patch site there would wrongly redirect them.
 fn comes_back(side: &Side<'_, '_>, function: EntityId, place: u64) -> bool {
     let begins_there = |id: EntityId| side.entity(id).address == place;
     side.at(place).is_some_and(begins_there)
@@ -230,12 +232,12 @@ fn comes_back(side: &Side<'_, '_>, function: EntityId, place: u64) -> bool {
             let jumps_by_table = code.iter().any(|one| one.flow_control() == FlowControl::IndirectBranch);
             code.into_iter().any(branches)
                 || jumps_by_table
-                    && fields::of_code(side, part).iter().any(|field| may_lead_to(side, field.address, place))
+                    && side.code_fields(part).iter().any(|field| may_lead_to(side, field.address, place))
         })
 }
 
-/// Whether the constant at `address`, or the next one, is a table with `place` in it: the address of a table may be that of an entry
-/// before its first.
+/// Whether the constant at `address`, or the next one, is a table with `place` in it: the address
+/// of a table may be that of an entry before its first.
 fn may_lead_to(side: &Side<'_, '_>, address: u64, place: u64) -> bool {
     let is_constant = side.build.section_at(address).is_some_and(|section| !section.is_code());
     if !is_constant || side.is_writable(address) {

@@ -1,9 +1,8 @@
-//! One type that many units describe, compared once.
+//! Deduplicates type descriptions across units, so that each type is compared once.
 //!
-//! Each unit that includes a header describes all its types anew. Where a large structure changes, all of them differ from all of the
-//! other build, and comparing each with each would take the cube of the number of units. Two descriptions are copies if they say
-//! the same and whatever they lead to are copies too. That is found by taking all that say the same for copies, and parting them
-//! until nothing changes.
+//! Each unit describes all types of its headers again. If a large structure changes, pairwise
+//! comparison would be cubic in the number of units. Two descriptions are copies if they are equal
+//! and the types that they refer to are copies too. Partition refinement finds these classes.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
@@ -13,19 +12,19 @@ use suture_elf::debug::{DebugError, DebugInfo, EntryId, Member, MemberPosition, 
 
 use super::equivalence::bare;
 
-/// Types without names within types that are followed.
+/// Maximum nesting depth of unnamed types.
 const DEPTH_MAX: usize = 64;
-/// How much is said of one type, in bytes, before no further type without a name is followed. Where names are damaged, every type leads to
-/// every other.
-const SAID_MAX: usize = 1 << 14;
-/// How often copies are parted. What is not told apart by then counts as different.
+/// The fingerprint size, in bytes, beyond which unnamed types are not followed. With damaged names,
+/// every type may lead to every other.
+const FINGERPRINT_MAX: usize = 1 << 14;
+/// Maximum number of refinement rounds. Without convergence, all descriptions count as distinct.
 const ROUNDS_MAX: usize = 256;
 
 /// For each type of a build the first that is a copy of it.
 #[derive(Debug, Default)]
 pub(super) struct Copies {
     first: HashMap<EntryId, EntryId>,
-    /// By name the types, without copies, that some units only declare.
+    /// The deduplicated definitions, by name, of types that some units only declare.
     declared: HashMap<Rc<str>, Vec<EntryId>>,
 }
 
@@ -47,16 +46,17 @@ impl Copies {
             }
         }
         let (mut classes, mut leads_to) = (Vec::new(), Vec::new());
-        let mut said: HashMap<Vec<u8>, usize> = HashMap::new();
+        let mut fingerprint: HashMap<Vec<u8>, usize> = HashMap::new();
         while let Some(id) = graph.ids.get(classes.len()).copied() {
-            let mut description = Description { graph: &mut graph, said: Vec::new(), leads_to: Vec::new() };
+            let mut description =
+                Description { graph: &mut graph, fingerprint: Vec::new(), leads_to: Vec::new() };
             description.body(id, 0)?;
-            let Description { said: text, leads_to: others, .. } = description;
-            let next = said.len();
-            classes.push(*said.entry(text).or_insert(next));
+            let Description { fingerprint: text, leads_to: others, .. } = description;
+            let next = fingerprint.len();
+            classes.push(*fingerprint.entry(text).or_insert(next));
             leads_to.push(others);
         }
-        let mut total = said.len();
+        let mut total = fingerprint.len();
         for _ in 0..ROUNDS_MAX {
             let mut parted: HashMap<Vec<usize>, usize> = HashMap::new();
             let mut next = Vec::with_capacity(classes.len());
@@ -88,7 +88,8 @@ impl Copies {
         Self { first, declared }
     }
 
-    /// The structures, unions and enumerations that a unit describes or declares, in its order, each by the first of its copies.
+    /// The structures, unions and enumerations that a unit describes or declares, in its order,
+    /// each by the first of its copies.
     pub(super) fn types_of_unit(&self, debug: &DebugInfo<'_>, unit: u32) -> Result<Vec<EntryId>, DebugError> {
         let (mut types, mut seen) = (Vec::new(), BTreeSet::new());
         for id in debug.described_in_unit(unit)? {
@@ -107,7 +108,7 @@ impl Copies {
     }
 }
 
-/// The definition of a type that the unit has, or refers to by a signature. Of one that is only declared nothing but the name is known.
+/// The definition of a type in this unit or in a type unit. Returns `None` for a mere declaration.
 fn definition(debug: &DebugInfo<'_>, id: EntryId) -> Result<Option<EntryId>, DebugError> {
     if matches!(&*debug.shape(id)?, Shape::Declaration { .. }) { Ok(None) } else { debug.definition_of(id) }
 }
@@ -130,28 +131,28 @@ impl Graph<'_, '_> {
     }
 }
 
-/// What one type says, without what types with names say to which it leads.
+/// The fingerprint of one type, excluding the bodies of the named types that it refers to.
 struct Description<'g, 'a, 's> {
     graph: &'g mut Graph<'a, 's>,
-    said: Vec<u8>,
+    fingerprint: Vec<u8>,
     leads_to: Vec<usize>,
 }
 
 impl Description<'_, '_, '_> {
     fn number(&mut self, number: u64) {
-        self.said.extend(number.to_le_bytes());
+        self.fingerprint.extend(number.to_le_bytes());
     }
 
     fn text(&mut self, text: &str) {
         self.number(text.len() as u64);
-        self.said.extend(text.as_bytes());
+        self.fingerprint.extend(text.as_bytes());
     }
 
-    /// A type where another one uses it.
+    /// Adds a use of a type to the fingerprint.
     fn used(&mut self, id: Option<EntryId>, depth: usize) -> Result<(), DebugError> {
         let debug = self.graph.debug;
         let Some(id) = bare(debug, id)? else {
-            self.said.push(0);
+            self.fingerprint.push(0);
             return Ok(());
         };
         let shape = debug.shape(id)?;
@@ -160,10 +161,10 @@ impl Description<'_, '_, '_> {
         if !may_have_name || !debug.is_named(id)? {
             return self.body(id, depth + 1);
         }
-        self.said.push(1);
+        self.fingerprint.push(1);
         self.text(&debug.known_type_name(id)?);
         if let Some(definition) = debug.definition_of(id)? {
-            self.said.push(1);
+            self.fingerprint.push(1);
             let number = self.graph.number(definition);
             self.leads_to.push(number);
         }
@@ -171,8 +172,8 @@ impl Description<'_, '_, '_> {
     }
 
     fn body(&mut self, id: EntryId, depth: usize) -> Result<(), DebugError> {
-        if depth > DEPTH_MAX || depth > 0 && self.said.len() > SAID_MAX {
-            // Like no other.
+        if depth > DEPTH_MAX || depth > 0 && self.fingerprint.len() > FINGERPRINT_MAX {
+            // Make the fingerprint unique.
             let number = self.graph.number(id);
             self.number(number as u64);
             return Ok(());
@@ -181,22 +182,22 @@ impl Description<'_, '_, '_> {
         let shape = debug.shape(id)?;
         match &*shape {
             Shape::Base { name, encoding, size } => {
-                self.said.extend([2, *encoding]);
+                self.fingerprint.extend([2, *encoding]);
                 self.number(*size);
                 self.text(name);
             }
             Shape::Pointer { name, kind, target } => {
-                self.said.extend([3, *kind as u8]);
+                self.fingerprint.extend([3, *kind as u8]);
                 self.text(name.as_deref().unwrap_or_default());
                 self.used(*target, depth)?;
             }
             Shape::MemberPointer { class, target } => {
-                self.said.push(4);
+                self.fingerprint.push(4);
                 self.used(*class, depth)?;
                 self.used(*target, depth)?;
             }
             Shape::Array { element, counts } => {
-                self.said.push(5);
+                self.fingerprint.push(5);
                 self.number(counts.len() as u64);
                 for count in counts {
                     self.number(count.map_or(0, |count| count.wrapping_add(1)));
@@ -204,21 +205,21 @@ impl Description<'_, '_, '_> {
                 self.used(*element, depth)?;
             }
             Shape::Alias { target, .. } => {
-                self.said.push(6);
+                self.fingerprint.push(6);
                 self.used(*target, depth)?;
             }
             Shape::Function { result, parameters } => {
-                self.said.push(7);
+                self.fingerprint.push(7);
                 self.number(parameters.len() as u64);
                 self.used(*result, depth)?;
                 parameters.iter().try_for_each(|parameter| self.used(*parameter, depth))?;
             }
             Shape::Declaration { name } | Shape::Unspecified { name } => {
-                self.said.push(8);
+                self.fingerprint.push(8);
                 self.text(name);
             }
             Shape::Enumeration(enumeration) => {
-                self.said.push(9);
+                self.fingerprint.push(9);
                 self.own_name(id, depth)?;
                 self.number(enumeration.size);
                 self.number(enumeration.values.len() as u64);
@@ -228,7 +229,7 @@ impl Description<'_, '_, '_> {
                 }
             }
             Shape::Aggregate(aggregate) => {
-                self.said.extend([10, aggregate.kind as u8]);
+                self.fingerprint.extend([10, aggregate.kind as u8]);
                 self.own_name(id, depth)?;
                 self.number(aggregate.size);
                 self.members(&aggregate.bases, depth)?;
@@ -254,7 +255,8 @@ impl Description<'_, '_, '_> {
         Ok(())
     }
 
-    /// Numbers of types without names differ from unit to unit, and matter only where nothing uses the type.
+    /// Numbers of types without names differ from unit to unit, and matter only where nothing uses
+    /// the type.
     fn own_name(&mut self, id: EntryId, depth: usize) -> Result<(), DebugError> {
         let debug = self.graph.debug;
         if depth == 0 || debug.is_named(id)? {
@@ -269,13 +271,13 @@ impl Description<'_, '_, '_> {
             self.text(&member.name);
             match &member.place {
                 MemberPosition::Bit(bit) => {
-                    self.said.push(0);
+                    self.fingerprint.push(0);
                     self.number(*bit);
                 }
                 MemberPosition::Computed(operations) => {
-                    self.said.push(1);
+                    self.fingerprint.push(1);
                     self.number(operations.len() as u64);
-                    self.said.extend(operations);
+                    self.fingerprint.extend(operations);
                 }
             }
             self.number(member.bits.map_or(0, |bits| bits.wrapping_add(1)));

@@ -1,4 +1,4 @@
-//! Words for what differs between two layouts.
+//! Describes layout differences for messages.
 
 use suture_elf::debug::{DebugError, DebugInfo, EntryId, Member, MemberPosition, Shape};
 
@@ -7,8 +7,7 @@ pub(super) fn sizes(old: u64, new: u64) -> String {
     format!("its size changes from {old} to {new} bytes")
 }
 
-/// What differs between members, given in the order of their places, of which number or places differ: the
-/// first that is new, gone or elsewhere.
+/// Describes the first added, removed or moved member. Both lists are sorted by offset.
 pub(super) fn places(old: &[&Member], new: &[&Member]) -> String {
     let find = |members: &[&Member], name: &str| members.iter().position(|member| member.name == name);
     let added = new.iter().find(|member| find(old, &member.name).is_none());
@@ -33,7 +32,7 @@ pub(super) fn places(old: &[&Member], new: &[&Member]) -> String {
     gone.or(moved).unwrap_or_else(|| format!("it has {} members in place of {}", new.len(), old.len()))
 }
 
-/// The first variable in what a closure has captured, in the order of their places, in place of which there is another one.
+/// Describes the first captured variable, by offset, that another one has replaced.
 pub(super) fn captures(old: &[&Member], new: &[&Member]) -> Option<String> {
     let (was, is) = old.iter().zip(new).find(|(was, is)| was.name != is.name)?;
     Some(format!("it holds '{}' in place of '{}'", is.name, was.name))

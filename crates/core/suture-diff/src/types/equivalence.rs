@@ -8,9 +8,9 @@ use suture_elf::debug::{
 
 use super::describe;
 
-/// Names for the same thing that one after another stand for the next.
+/// Maximum length of a chain of aliases.
 const ALIASES_MAX: usize = 64;
-/// Types within types that are followed.
+/// Maximum nesting depth of types.
 const DEPTH_MAX: usize = 64;
 
 /// Compares types of two builds.
@@ -19,10 +19,9 @@ pub(super) struct Layouts<'a, 'o, 'n> {
     new: &'a DebugInfo<'n>,
     /// A name of the old build with the numbers of the new one.
     now: &'a dyn Fn(&str) -> String,
-    /// Pairs taken for the same because they have the same name.
+    /// Pairs assumed equal because they have the same name.
     relied_on: Vec<(EntryId, EntryId)>,
-    /// Pairs taken for the same because they are being compared: types that lead back to themselves are
-    /// the same if nothing else differs.
+    /// Pairs assumed equal while they are being compared, so that recursive types terminate.
     assumed: HashSet<(EntryId, EntryId)>,
 }
 
@@ -37,19 +36,18 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
         Self { old, new, now, relied_on: Vec::new(), assumed: HashSet::new() }
     }
 
-    /// Pairs that were taken for the same because of their names, since the last call.
+    /// Pairs that were assumed equal because of their names, since the last call.
     pub(super) fn take_relied_on(&mut self) -> Vec<(EntryId, EntryId)> {
         std::mem::take(&mut self.relied_on)
     }
 
-    /// What differs between the layouts of two types that stand for each other.
+    /// The layout difference between two corresponding types.
     pub(super) fn difference(&mut self, a: EntryId, b: EntryId) -> Difference {
         self.assumed.clear();
         self.whole(a, b, 0)
     }
 
-    /// What differs between two types where they are used: those with the same name are compared on their
-    /// own.
+    /// The difference between two uses of types. Same-named types are compared separately.
     pub(super) fn difference_of_use(&mut self, a: Option<EntryId>, b: Option<EntryId>) -> Difference {
         self.assumed.clear();
         self.at_use(a, b, 0)
@@ -71,7 +69,7 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
             && self.old.is_named(a)?
             && self.has_name_of(a, b)?
         {
-            // Of what is declared only here, the definitions elsewhere count.
+            // For a mere declaration, compare the definitions from other units.
             self.relied_on.extend(self.old.definition_of(a)?.zip(self.new.definition_of(b)?));
             return Ok(None);
         }
@@ -88,13 +86,14 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
         Ok(if is_numbered(&was) || was.contains('$') { (self.now)(&was) == *is } else { was == is })
     }
 
-    /// Whether one type has taken the place of another: a new name for the old one would be all that is left of it.
+    /// Whether a different type has replaced the old one. It is not a rename if both names exist in
+    /// both builds.
     fn is_another(&self, a: EntryId, b: EntryId) -> Result<bool, DebugError> {
         if !self.old.is_named(a)? || !self.new.is_named(b)? {
             return Ok(false);
         }
         let (was, is) = (self.old.known_type_name(a)?, self.new.known_type_name(b)?);
-        // What a compiler has numbered (closures, states of a coroutine) has another number when one more stands in front of it.
+        // Compiler-assigned numbers (closures, coroutine states) shift when an item is inserted.
         let is_lasting = |name: &str| !is_numbered(name);
         Ok(was != is
             && is_lasting(&was)
@@ -215,7 +214,7 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
         }
     }
 
-    /// Members in the order of their places. One may have a new name, but none the name of another.
+    /// Compares members in offset order. A member may be renamed, but not to another member's name.
     fn members(&mut self, old: &[Member], new: &[Member], depth: usize) -> Difference {
         let (old, new) = (in_place(old), in_place(new));
         let is_place = |a: &Member, b: &Member| a.place == b.place && a.bits == b.bits;
@@ -263,13 +262,13 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
     }
 }
 
-/// Whether a name has a part that a compiler gives to what has none in the source.
+/// Whether a name has a compiler-generated part.
 pub(super) fn is_numbered(name: &str) -> bool {
     name.contains('{') || name.contains("<lambda")
 }
 
-/// Whether this is what a closure has captured, or what a coroutine keeps while it waits: members have the names of variables, and another
-/// name is another variable.
+/// Whether the type holds closure captures or coroutine state. Its members are named after
+/// variables, so a new name means a different variable.
 fn is_environment(name: &str) -> bool {
     name.contains("_env#") || name.contains("<lambda")
 }
@@ -296,7 +295,7 @@ fn in_place(members: &[Member]) -> Vec<&Member> {
     sorted
 }
 
-/// The type itself, without other names and access qualifiers; `None` for nothing and anything.
+/// The type without aliases and qualifiers, or `None` for `void`.
 pub(crate) fn bare(debug: &DebugInfo<'_>, id: Option<EntryId>) -> Result<Option<EntryId>, DebugError> {
     let mut id = id;
     for _ in 0..ALIASES_MAX {

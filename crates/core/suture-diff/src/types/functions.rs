@@ -1,13 +1,13 @@
-//! Functions that a type holds: as pointers to them, or as nothing but a type of their own.
+//! Distinguishes function pointers from zero-sized function items in Rust types.
 //!
-//! rustc names the type of one function as it names pointers to such functions, and so do the types that are made with either: `Builder<fn() -> Out>`
-//! may be two types with two layouts. Which it is shows in the room that there is.
+//! rustc gives both the same name, so `Builder<fn() -> Out>` may be two types with different
+//! layouts. The space that the member occupies shows which it is.
 
 use suture_elf::debug::{DebugError, DebugInfo, EntryId, Member, MemberPosition, Shape};
 
 use super::equivalence::bare;
 
-/// Members within members that are followed.
+/// Maximum nesting depth of members.
 const DEPTH_MAX: usize = 16;
 const POINTER_LEN: u64 = 8;
 
@@ -47,7 +47,7 @@ fn is_function(debug: &DebugInfo<'_>, id: EntryId) -> Result<bool, DebugError> {
     Ok(matches!(&*debug.shape(target)?, Shape::Function { .. }))
 }
 
-/// Whether a pointer at the place of `member` would stand in no other's.
+/// Whether a pointer fits at the offset of `member` without overlapping another member.
 fn has_room(
     debug: &DebugInfo<'_>,
     member: &Member,

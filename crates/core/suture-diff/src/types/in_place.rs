@@ -1,13 +1,13 @@
-//! Whether objects of a changed type still fit: same size, and whatever stays is where it was.
+//! Checks whether a changed type keeps its size and the offsets of its remaining members.
 //!
-//! Then new code reads no byte of a live object as part of another member, and its author can judge the change by what the members
-//! mean: a new one in former padding, or a truth value that becomes a counter.
+//! If so, new code never reads one member's bytes as another's, and the author can judge the
+//! change. Examples are a new member in former padding, or a boolean that becomes a counter.
 
 use suture_elf::debug::{AggregateKind, DebugError, DebugInfo, EntryId, Member, MemberPosition, Shape};
 
 use super::equivalence::bare;
 
-/// Structures without names within structures that are followed.
+/// Maximum nesting depth of structures.
 const DEPTH_MAX: usize = 16;
 const POINTER_LEN: u64 = 8;
 
@@ -52,7 +52,7 @@ pub(super) fn keeps_places(
     Ok(true)
 }
 
-/// Base classes and members with their rooms; nothing if one has none that is known.
+/// Base classes and members with their bit ranges, or `None` if any range is unknown.
 fn rooms<'m>(
     debug: &DebugInfo<'_>,
     bases: &'m [Member],

@@ -1,7 +1,7 @@
-//! Constants of enumerations without a name: what `int state` holds, where no type leads to what its values mean.
+//! Compares unnamed enumerations, whose values are stored in plain integers such as `int state`.
 //!
-//! Such constants may be limits too, which a fix may change. So a new value counts only where constants have traded places: then
-//! what was stored under one name is read under another.
+//! Such constants may be limits too, which a fix may change. So a new value counts only where
+//! constants have traded places: then what was stored under one name is read under another.
 
 use std::collections::HashMap;
 
@@ -17,7 +17,7 @@ pub(super) struct Unnamed {
 }
 
 impl Unnamed {
-    /// Notes the type, if it is one of those.
+    /// Records the type if it is an unnamed enumeration.
     pub(super) fn add_old(&mut self, old: &DebugInfo<'_>, unit: &str, id: EntryId) -> Result<(), DebugError> {
         if let Some(values) = values(old, id)? {
             self.old.entry(unit.to_owned()).or_default().push(values);
@@ -25,7 +25,8 @@ impl Unnamed {
         Ok(())
     }
 
-    /// What to call the new enumeration, and which of its constants has now the value that another had, or another the one that it had.
+    /// Returns a display name and a description if a value has moved from one enumerator to
+    /// another.
     pub(super) fn difference(
         &self,
         new: &DebugInfo<'_>,
@@ -45,7 +46,7 @@ fn traded((name, is): &(String, u64), news: &Values, olds: &[Values]) -> Option<
         Some((old, *was))
     });
     let (old, was) = before.next()?;
-    // Where several blocks have a constant of one name, nothing says which it was.
+    // Same-named constants in several blocks are indistinguishable, so any equal value is accepted.
     if was == *is || before.any(|(_, was)| was == *is) {
         return None;
     }

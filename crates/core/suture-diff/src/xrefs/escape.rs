@@ -1,8 +1,8 @@
-//! Whether a function lets an address out of its hands: to memory, to what it calls, to its caller.
+//! Escape analysis: whether a function passes an address to memory, a callee or its caller.
 //!
-//! Who has the address may use the object at any time, and can't be found. Followed are registers, along all
-//! ways through the code. What can't be told counts as let out: an address in a register for arguments at a call may
-//! be left over.
+//! The users of an escaped address can't be found. Registers are tracked along all paths. The
+//! analysis is conservative: an address in an argument register at a call escapes, even if it is
+//! only left over.
 
 use std::collections::HashMap;
 
@@ -13,7 +13,7 @@ use iced_x86::{
 
 use suture_elf::BuildKind;
 
-use crate::dataflow::{self, Place, State, reads, writes};
+use crate::dataflow::{self, Lattice, ProgramPoint, reads, writes};
 use crate::side::{EntityId, Side};
 
 /// An instruction that refers to an object.
@@ -27,11 +27,11 @@ pub(super) struct Spot {
     pub(super) is_slot: bool,
 }
 
-/// Bytes of a pointer.
+/// The size of a pointer in bytes.
 const POINTER_LEN: usize = 8;
 /// Bytes of the shortest address: in a program that is not position-independent.
 const ADDRESS_LEN_MIN: usize = 4;
-/// Registers in which arguments are handed over (psABI x86-64, 3.2.3), and the static chain.
+/// Argument registers (psABI x86-64, 3.2.3) and the static chain.
 const ARGUMENTS: [Register; 15] = [
     Register::RDI,
     Register::RSI,
@@ -49,33 +49,34 @@ const ARGUMENTS: [Register; 15] = [
     Register::XMM6,
     Register::XMM7,
 ];
-/// Registers in which results are handed back. A second one is rare, and what is left over in it is not.
+/// Result registers. The second ones are omitted: they rarely hold results and often hold stale
+/// values.
 const RESULTS: [Register; 2] = [Register::RAX, Register::XMM0];
 
-/// Which ways out count.
+/// The kinds of escape that count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Way {
-    /// All: then nobody else gets to know it.
+pub(super) enum EscapeRoute {
+    /// Every kind, including stores to the function's own frame.
     Any,
-    /// To memory outside the function's own stack: there it may stay when the function is done. What a called function does with it is that
-    /// function's own.
+    /// Stores outside the function's frame, which may outlive the call. Callees are not considered.
     Stored,
-    /// There, and to the caller.
+    /// Such stores, and return values.
     Kept,
-    /// There, to the caller, and to what is called.
-    HandedOn,
+    /// Such stores, return values and call arguments.
+    PassedOn,
 }
 
 /// Which registers hold addresses, a bit each.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Held {
-    /// Of the object: what is loaded through them is what it holds.
+    /// Registers that point to the object.
     object: u64,
-    /// Of data that points to the object: what is loaded through them may be its address.
+    /// Registers that point to data that points to the object. Loads through them may yield its
+    /// address.
     link: u64,
 }
 
-impl State for Held {
+impl Lattice for Held {
     fn join(&self, other: &Self) -> Self {
         Self { object: self.object | other.object, link: self.link | other.link }
     }
@@ -91,43 +92,48 @@ impl Held {
     }
 }
 
-/// What comes of an instruction.
+/// The effect of an instruction.
 struct Step {
     after: Held,
-    /// Whether an address is in a register for arguments of what is called.
-    hands_on: bool,
+    /// Whether an address is in an argument register at a call.
+    passes_on: bool,
     /// Whether an address is written to memory.
     stores: bool,
 }
 
-/// Whether the piece of code `function` lets addresses out, in this way, that it takes at `spots`; those with `true` are of data that
-/// points to the object.
-pub(super) fn escapes(side: &Side<'_, '_>, function: EntityId, spots: &[(Spot, bool)], way: Way) -> bool {
+/// Whether an address that `function` takes at `spots` escapes by `way`. Spots marked `true` refer
+/// to data that points to the object.
+pub(super) fn escapes(
+    side: &Side<'_, '_>,
+    function: EntityId,
+    spots: &[(Spot, bool)],
+    way: EscapeRoute,
+) -> bool {
     let start = side.entity(function).address;
     let mut at_end: HashMap<u64, Vec<(Spot, bool)>> = HashMap::new();
     for (spot, is_link) in spots {
         at_end.entry(start + u64::from(spot.end)).or_default().push((*spot, *is_link));
     }
     let none = Vec::new();
-    let has_frame = way != Way::Any && has_frame_pointer(side, function);
+    let has_frame = way != EscapeRoute::Any && has_frame_pointer(side, function);
     let is_fixed = side.build.kind() == BuildKind::Executable;
     let address_len = if is_fixed { ADDRESS_LEN_MIN } else { POINTER_LEN };
     let mut info = InstructionInfoFactory::new();
     let known = dataflow::follow(side, function, &Held::default(), |place, held| {
-        let Place { instruction, outside } = place;
+        let ProgramPoint { instruction, outside } = place;
         let here = at_end.get(&instruction.next_ip()).unwrap_or(&none);
         let step = step(&mut info, instruction, *held, here);
         let escapes = match way {
-            Way::Any => {
-                step.hands_on || step.stores || leaves(side, function, instruction, outside, step.after)
+            EscapeRoute::Any => {
+                step.passes_on || step.stores || leaves(side, function, instruction, outside, step.after)
             }
-            Way::Stored | Way::Kept | Way::HandedOn => {
-                let returns = way != Way::Stored && instruction.flow_control() == FlowControl::Return;
+            EscapeRoute::Stored | EscapeRoute::Kept | EscapeRoute::PassedOn => {
+                let returns = way != EscapeRoute::Stored && instruction.flow_control() == FlowControl::Return;
                 let stores = step.stores && stays(&mut info, instruction, has_frame, address_len);
                 stores
                     || (returns && held.has(Register::RAX))
-                    || (way == Way::HandedOn
-                        && (step.hands_on || leaves(side, function, instruction, outside, step.after)))
+                    || (way == EscapeRoute::PassedOn
+                        && (step.passes_on || leaves(side, function, instruction, outside, step.after)))
             }
         };
         (!escapes).then_some(step.after)
@@ -135,8 +141,8 @@ pub(super) fn escapes(side: &Side<'_, '_>, function: EntityId, spots: &[(Spot, b
     known.is_none()
 }
 
-/// Whether an address goes with the control that the instruction hands over; `outside` is its target, if that is
-/// not in this piece of code.
+/// Whether an address escapes through this control transfer. `outside` is the branch target, if it
+/// is outside this piece of code.
 fn leaves(
     side: &Side<'_, '_>,
     function: EntityId,
@@ -164,10 +170,10 @@ fn step(
 ) -> Step {
     let used = info.info(instruction);
     if matches!(instruction.flow_control(), FlowControl::Call | FlowControl::IndirectCall) {
-        let hands_on = held.any_of(&ARGUMENTS);
+        let passes_on = held.any_of(&ARGUMENTS);
         let result = !bit(Register::RAX);
         let after = Held { object: held.object & result, link: held.link & result };
-        return Step { after, hands_on, stores: false };
+        return Step { after, passes_on, stores: false };
     }
     let is_lea = instruction.mnemonic() == Mnemonic::Lea;
     let is_address = |register: Register| {
@@ -217,7 +223,7 @@ fn step(
         after.object |= if taken.object == 0 { 0 } else { bit };
         after.link |= if taken.link == 0 { 0 } else { bit };
     }
-    Step { after, hands_on: false, stores: has_address && stores }
+    Step { after, passes_on: false, stores: has_address && stores }
 }
 
 /// Where a function takes the address of a place in the middle of itself.
@@ -254,7 +260,7 @@ fn has_frame_pointer(side: &Side<'_, '_>, function: EntityId) -> bool {
     })
 }
 
-/// Whether the instruction writes as much as an address to memory that is not in the function's own frame.
+/// Whether the instruction stores at least `address_len` bytes outside the function's frame.
 fn stays(
     info: &mut InstructionInfoFactory,
     instruction: &Instruction,
@@ -266,15 +272,15 @@ fn stays(
     written.any(|memory| !is_own(memory.base()) && memory.memory_size().size() >= address_len)
 }
 
-/// Whether the instruction means what stands at `address`, and not the address itself.
+/// Whether the instruction has `address` as a memory operand, rather than as an immediate.
 fn names_memory(instruction: &Instruction, address: u64) -> bool {
     let has_memory =
         (0..instruction.op_count()).any(|operand| instruction.op_kind(operand) == OpKind::Memory);
-    // Of an operand that is relative to the instruction this is the address too.
+    // For a RIP-relative operand, iced also returns the absolute address.
     has_memory && instruction.memory_displacement64() == address
 }
 
-/// The bit of a register: those for whole numbers first, then those for vectors; others have none.
+/// The bit of a register: general-purpose registers first, then vector registers. Others have none.
 fn bit(register: Register) -> u64 {
     if register.is_gpr() {
         1 << register.full_register().number()

@@ -25,7 +25,7 @@ fn compared(old: &str, new: &str, reason: Option<&str>) -> Comparison {
 }
 
 #[test]
-fn what_keeps_its_place_is_compatible_if_the_author_says_why() {
+fn unmoved_members_are_compatible_given_a_reason() {
     let old = "char kind; long id; _Bool seen; int last;";
     for new in [
         "char kind; char more; long id; _Bool seen; int last;",
@@ -42,9 +42,9 @@ fn what_keeps_its_place_is_compatible_if_the_author_says_why() {
     }
 }
 
-/// Then new code would read one member as another, or behind the end of the object.
+/// Then new code would read one member as another, or after the end of the object.
 #[test]
-fn what_moves_or_grows_is_never_compatible() {
+fn moved_or_grown_members_are_never_compatible() {
     let old = "char kind; long id; _Bool seen; int last;";
     for new in [
         "char kind; long more; long id; _Bool seen; int last;",

@@ -1,4 +1,4 @@
-//! Where constants without names end, which nothing in the file says.
+//! The extent of unnamed constants, which the file does not record.
 
 use suture_diff::{Debug, Options, compare};
 use suture_elf::Build;
@@ -16,7 +16,7 @@ fn changed((name, old, new): (&str, &str, &str), compiler: &str, arguments: &[&s
     names
 }
 
-/// A function that jumps by a table, in front of what is aligned; and one with a text before that.
+/// A function whose jump table precedes aligned data, and one whose string precedes the table.
 fn jumps(text: &str, entries: [&str; 3]) -> String {
     let [a, b, c] = entries;
     format!(
@@ -44,7 +44,7 @@ fn a_gap_behind_a_jump_table_is_no_part_of_it() {
     }
 }
 
-/// Two functions of Rust: one chooses among texts by a table, and the text of the other stands before those.
+/// Two Rust functions. One selects strings through a table, and the other's string precedes them.
 fn chooses(texts: [&str; 4], own: &str) -> String {
     let [a, b, c, d] = texts;
     format!(
@@ -79,7 +79,7 @@ fn a_text_ends_where_a_table_has_another() {
 
 #[test]
 fn a_text_of_c_goes_on_behind_one_that_is_its_end_in_a_build_with_rust_too() {
-    // The name is what tells that rustc has compiled it.
+    // The mangled name makes the build count as containing Rust.
     let source = |end: &str| {
         format!(
             "#include <stdio.h>

@@ -35,13 +35,13 @@ fn main() {
 }
 "#;
 
-/// Where the made-up process has things: what is outside keeps its address but for this distance.
+/// The layout of the simulated process. Addresses outside the delta are shifted by this bias.
 const BIAS: u64 = 0x10_0000;
 const CODE: u64 = 0x4000_0000;
 const TABLES: u64 = 0x5000_0000;
 const FRAMES: u64 = 0x6000_0000;
 
-/// Gives everything a place.
+/// Assigns an address to every target.
 #[derive(Default)]
 struct Places {
     addresses: Vec<u64>,
@@ -84,7 +84,7 @@ fn address(places: &Places, target: Target) -> u64 {
     }
 }
 
-/// The section as it would stand at `at` in a process.
+/// The section, relocated to the address `at`.
 fn linked(section: &Section, at: u64, places: &Places) -> Vec<u8> {
     let mut data = section.data.clone();
     for relocation in &section.relocations {
@@ -228,7 +228,7 @@ fn an_unwinder_reads_the_carried_rules() {
 }
 
 #[test]
-fn what_has_no_place_is_said() {
+fn an_unresolved_pointer_is_reported() {
     struct Nowhere;
     impl Outside for Nowhere {
         fn resolve(&mut self, _: Pointer) -> Result<(Target, i64), String> {

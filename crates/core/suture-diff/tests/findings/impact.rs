@@ -1,4 +1,4 @@
-//! Who calls whom, and what is critical.
+//! The call graph and critical marks.
 
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::{ChangedFunction, CriticalPath, Impact, Report, Verdict};
@@ -92,7 +92,7 @@ fn pointers_are_told_apart() {
     }
 }
 
-/// What a split-off part calls, its function calls.
+/// Calls from a split-off part count as calls from its parent.
 #[test]
 fn parts_belong_to_their_function() {
     let source = r#"
@@ -280,9 +280,9 @@ fn the_judgement_names_its_reasons() {
     );
 }
 
-/// In one build or in the other: what is in neither has marked nothing.
+/// A pattern is unmatched only if it matches in neither build.
 #[test]
-fn patterns_that_match_nothing_in_either_build_are_told() {
+fn unmatched_patterns_are_reported() {
     let build = |name: &str| {
         let source = format!(
             "int {name}(int n) {{ return n; }} int main(int c, char **v) {{ (void)v; return {name}(c); }}"
@@ -305,7 +305,7 @@ fn patterns_that_match_nothing_in_either_build_are_told() {
 }
 
 #[test]
-fn that_nothing_is_critical_is_said_with_a_reason_or_not_at_all() {
+fn none_requires_a_reason() {
     let marks = Marks::parse("[critical]\nnone = \" a single server \"\n").unwrap();
     assert_eq!((marks.none(), marks.is_empty()), (Some("a single server"), true));
     let fault = |text: &str| Marks::parse(text).unwrap_err().to_string();

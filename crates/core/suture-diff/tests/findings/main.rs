@@ -1,4 +1,4 @@
-//! What the comparison finds beside code and data: unwind rules, layouts, who calls whom; on real programs.
+//! Tests of unwind rules, type layouts and call graphs on compiled programs.
 
 mod compatible;
 mod constants;

@@ -1,4 +1,4 @@
-//! What a large structure costs whose description is in every unit: the work grows with the program, and not faster.
+//! Comparing a large structure that every unit describes must take linear time.
 
 use std::fmt::Write;
 
@@ -10,7 +10,8 @@ use crate::program::{Program, compile_all};
 
 const PARTS: usize = 24;
 
-/// A structure of many parts that lead back to it, and `units` files that use it; some only know its name.
+/// A structure of many parts that lead back to it, and `units` files that use it; some only know
+/// its name.
 fn program(units: usize, is_fixed: bool) -> Program {
     let mut header = "struct big;\n".to_owned();
     for part in 0..PARTS {
@@ -44,7 +45,7 @@ fn program(units: usize, is_fixed: bool) -> Program {
     compile_all("gcc", &["-g", "-O1"], &files)
 }
 
-/// What changed, and how long the processor was at it, in nanoseconds.
+/// The changes, and the CPU time in nanoseconds.
 fn compared(units: usize) -> (Vec<LayoutChange>, u64) {
     let programs = [program(units, false), program(units, true)];
     let builds = programs.each_ref().map(|program| Build::parse(&program.bytes).unwrap());

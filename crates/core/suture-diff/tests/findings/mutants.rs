@@ -1,5 +1,6 @@
-//! One bit of the code, or of a constant that code refers to, is another: every such change must be found. One that
-//! is missed is a hole that stays open.
+//! Flips single bits in code and in referenced constants.
+//!
+//! Every flip must be detected, because a missed change could leave a vulnerability open.
 
 use suture_delta::RefusalCode;
 use suture_diff::Options;
@@ -45,7 +46,8 @@ int main(int argc, char **argv)
 "#;
 const MUTANTS: u64 = 700;
 
-/// Modules become codegen units, and each has copies of its own of what is `#[inline]` and not inlined.
+/// Modules become codegen units, and each has copies of its own of what is `#[inline]` and not
+/// inlined.
 const RUST_SOURCE: &str = r#"
 pub mod shared {
     #[inline]
@@ -84,7 +86,7 @@ fn main() {
 /// Mutants of a Rust program in an ordinary run; the variable `SUTURE_MUTANTS` asks for more.
 const RUST_MUTANTS: u64 = 40;
 
-/// Names of functions whose code is the compiler's own start-up code, of which nothing needs to be told.
+/// The compiler's start-up functions, whose changes need not be reported.
 const START_UP: [&str; 7] = [
     "_start",
     "_init",
@@ -129,7 +131,7 @@ fn constants(program: &Program) -> Vec<usize> {
             let at = section.data.windows(wanted.len()).position(|window| window == wanted)?;
             Some(section.data.as_ptr() as usize - program.bytes.as_ptr() as usize + at)
         });
-        // A number may stand in the code instead.
+        // A number may be an immediate in the code instead.
         places.extend(found.into_iter().flat_map(|at| at..at + wanted.len()));
     }
     assert!(places.len() > 60, "the constants are found");

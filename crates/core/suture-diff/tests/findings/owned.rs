@@ -1,4 +1,4 @@
-//! What has no type, no size or no name: code and data of assembler, tables that the linker gathers, counters of inline assembly.
+//! Bytes without a type, size or name: assembly, linker-gathered tables, inline assembly counters.
 
 use suture_delta::RefusalCode;
 use suture_delta::report::{Report, Verdict};
@@ -8,7 +8,8 @@ use suture_elf::debug::{DebugInfo, DebugSections};
 
 use crate::program::{Program, compile_all};
 
-/// A function without type and size, with a label inside; one that only its file sees; and data that only labels name.
+/// A function without type and size, with a label inside; one that only its file sees; and data
+/// that only labels name.
 const ASSEMBLER: &str = r#"
 	.text
 	.globl bounded
@@ -135,7 +136,8 @@ fn hot(old: &Program, new: &Program) -> Vec<String> {
     names
 }
 
-/// Asserts that the change is refused with `code` about `symbol`, and for nothing else; `named` is in the message.
+/// Asserts that the change is refused with `code` about `symbol`, and for nothing else; `named` is
+/// in the message.
 fn refused(old: &Program, new: &Program, (code, symbol, named): (RefusalCode, &str, &str)) {
     let report = report(old, new);
     let found: Vec<_> =
@@ -172,16 +174,16 @@ fn each_kind(compiler: &str, options: &[&str]) {
 }
 
 #[test]
-fn what_has_no_name_is_compared() {
+fn unnamed_bytes_are_compared() {
     each_kind("gcc", &[]);
 }
 
 #[test]
-fn what_has_no_name_is_compared_at_a_fixed_address() {
+fn unnamed_bytes_are_compared_without_pie() {
     each_kind("gcc", &["-no-pie", "-fno-pie"]);
 }
 
 #[test]
-fn what_has_no_name_is_compared_where_lld_has_linked() {
+fn unnamed_bytes_are_compared_with_lld() {
     each_kind("gcc", &["-fuse-ld=lld"]);
 }

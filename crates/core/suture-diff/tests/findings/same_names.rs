@@ -1,4 +1,4 @@
-//! Files of one name in several folders, each compiled in its own: what is local to one is not what is local to the other.
+//! Same-named files in different folders must keep their local symbols apart.
 
 use std::path::Path;
 use std::process::Command;
@@ -91,7 +91,7 @@ fn each_file_keeps_what_is_its_own() {
         let fixes = [
             // One of the two variables goes away.
             ("thread_local_int own;", "own++; return n + own;"),
-            // Then the code of one is again like that of the other was.
+            // The new code of one file then equals the old code of the other.
             (all, "state += 2 * n; own++; return state + own;"),
         ];
         for (variables, step) in fixes {
@@ -108,7 +108,8 @@ fn each_file_keeps_what_is_its_own() {
     }
 }
 
-/// A variable that is gone from one file, and a new one of its name in another: nothing says that they are one.
+/// A variable that is gone from one file, and a new one of its name in another: nothing says that
+/// they are one.
 #[test]
 fn a_namesake_in_another_file_is_not_what_is_gone() {
     let (all, whole) = ("int state;", "state += n; return state;");

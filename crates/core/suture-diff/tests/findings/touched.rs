@@ -1,4 +1,4 @@
-//! What a change touches of what is marked: through data, inlined copies, clones and hooks.
+//! Changes that reach marked functions through data, inlined copies, clones and hooks.
 
 use suture_delta::report::{CriticalPath, Report, Way};
 use suture_diff::critical::Marks;
@@ -29,7 +29,7 @@ fn compared(old: &Program, new: &Program, marks: &str, data: &[(&str, DataAction
     compare(&builds[0], &builds[1], debug, &options)
 }
 
-/// The report of a delta that makes `after` of `before`, with `validate` marked; `rest` is in both.
+/// The report for changing `before` to `after`, with `validate` marked. Both builds contain `rest`.
 fn report(options: &[&str], before: &str, after: &str, rest: &str) -> Report {
     let program = |code: &str| compile("gcc", options, ("p.c", &format!("{HEAD}{code}{rest}")));
     let marks = "[critical]\nfunctions = [\"validate\"]\n";
@@ -57,7 +57,7 @@ fn readers(report: &Report) -> Vec<(&str, String, bool)> {
 const VALIDATE: &str = "KEEP int validate(int x) { return x < limits[x & 3]; }\n";
 
 #[test]
-fn who_refers_to_data_that_changes_counts_as_changed() {
+fn users_of_changed_data_count_as_changed() {
     let rows = [
         ("const int limits[4] = {1, 2, 3, 4};\n", "const int limits[4] = {1, 2, 3, 9};\n"),
         ("static const int limits[4] = {1, 2, 3, 4};\n", "static const int limits[4] = {1, 2, 3, 9};\n"),
@@ -117,9 +117,9 @@ fn a_table_of_functions_is_data() {
     assert_eq!(report.impact.iter().map(|impact| impact.function.as_str()).collect::<Vec<_>>(), ["validate"]);
 }
 
-/// A table that points to a constant which no longer fits where it stood has to point to the new one.
+/// A table that points to a grown constant must point to the new copy.
 #[test]
-fn what_points_to_a_constant_that_grew_changes() {
+fn a_pointer_to_a_grown_constant_changes() {
     let before = "static const int limits[2] = {1, 2};\nconst int *const table[2] = {limits, limits};\n";
     let rest = format!("KEEP int validate(int x) {{ return table[x & 1][1]; }}\n{MAIN}");
     let report =
@@ -129,7 +129,7 @@ fn what_points_to_a_constant_that_grew_changes() {
     assert_eq!(paths(&report), [("validate", "validate", "validate".to_owned(), Some("table"))]);
 }
 
-/// Who has the address can't be found: then not all users are known.
+/// The users of an escaped address can't be found.
 #[test]
 fn an_address_that_is_let_out_leaves_users_unknown() {
     let keeps = [
@@ -168,7 +168,7 @@ fn an_address_that_is_let_out_leaves_users_unknown() {
     }
 }
 
-/// A text behind a table begins where the table ends, and is not meant by it.
+/// A text after a table begins where the table ends, and is not meant by it.
 #[test]
 fn a_text_behind_an_object_is_not_the_object() {
     let before = "static const int limits[4] = {1, 2, 3, 4};\n";
@@ -196,14 +196,14 @@ fn an_address_beside_the_object_may_mean_it() {
 }
 
 #[test]
-fn data_whose_users_are_unknown_is_told() {
+fn data_with_unknown_users_is_reported() {
     let before = "__attribute__((used)) const int limits[4] = {1, 2, 3, 4};\n";
     let rest = format!("KEEP int validate(int x) {{ return x; }}\n{MAIN}");
     let unused = report(&OPTIONS, before, &before.replace("3, 4}", "3, 9}"), &rest);
     assert_eq!(readers(&unused), [("limits", String::new(), false)]);
     assert_eq!(unused.unseen(), ["limits changes where it stands, and who uses it can't be computed"]);
 
-    // All that stands in a section with a name like this is gone through by its bounds.
+    // Code iterates over such a section using its `__start_` and `__stop_` symbols.
     let before = "struct entry { int n; };\n#define ENTRY __attribute__((used, section(\"entries\"))) static const struct entry\n\
         ENTRY first = {1}; ENTRY limits = {2};\n";
     let rest = format!(
@@ -214,7 +214,7 @@ fn data_whose_users_are_unknown_is_told() {
     assert_eq!(readers(&listed), [("limits", "validate".to_owned(), true)]);
 }
 
-/// A text that only the changed function uses is nobody else's, and an ordinary fix touches nothing.
+/// A string that only the changed function uses affects no other function.
 #[test]
 fn an_ordinary_fix_touches_what_it_did() {
     let before = "const int limits[4] = {1, 2, 3, 4}; static const char *const names[2] = {\"one\", \"two\"};\n\
@@ -271,7 +271,7 @@ fn other_compilers_say_what_they_inline_too() {
     assert!(of_rustc.critical[0].inlined && of_rustc.unmatched.is_empty());
 }
 
-/// `deep` is called by the copy of `validate`, `shallow` by what it is in.
+/// The inlined copy of `validate` calls `deep`, and its host calls `shallow`.
 #[test]
 fn calls_out_of_an_inlined_copy_are_its_calls() {
     let before = "KEEP int deep(int n) { puts(\"deep\"); return n; } KEEP int shallow(int n) { puts(\"shallow\"); return n; }\n\
@@ -284,7 +284,7 @@ fn calls_out_of_an_inlined_copy_are_its_calls() {
     assert_eq!(deep.impact[0].callers, ["hello"], "a copy is no function by itself");
     let shallow = report(&OPTIONS, before, &before.replace("\"shallow\"", "\"level\""), rest);
     assert_eq!(paths(&shallow), []);
-    // What calls a function with a copy calls the copy.
+    // A caller of the host also reaches the inlined copy.
     let outer = format!("{before}KEEP int outer(int n) {{ puts(\"out\"); return hello(n) + 1; }}\n");
     let rest = rest.replace("hello", "outer");
     let outer = report(&OPTIONS, &outer, &outer.replace("\"out\"", "\"outer\""), &rest);
@@ -292,7 +292,7 @@ fn calls_out_of_an_inlined_copy_are_its_calls() {
 }
 
 #[test]
-fn a_clone_is_what_it_was_made_from() {
+fn a_clone_has_the_marks_of_its_original() {
     let before = "static __attribute__((noinline)) int validate(int *p, int k) { __asm__ volatile(\"\"); return *p + k; }\n\
         KEEP int hello(int c) { puts(\"x\"); return validate(&c, 3); }\n";
     let rest = "int main(int c, char **v) { (void)v; return hello(c); }\n";
@@ -333,9 +333,9 @@ fn a_file_marks_what_is_written_in_it() {
     assert!(report.unmatched.is_empty());
 }
 
-/// Where debug information is missing nobody can say what is inlined into the users of the data.
+/// Without debug information, the functions inlined into the data's users are unknown.
 #[test]
-fn what_is_inlined_is_unknown_without_debug_information() {
+fn inlining_is_unknown_without_debug_information() {
     let options: Vec<&str> = OPTIONS.into_iter().filter(|option| *option != "-g").collect();
     let before = "const int limits[4] = {1, 2, 3, 4};\n";
     let rest = format!("{VALIDATE}{MAIN}");

@@ -6,8 +6,8 @@ use suture_elf::debug::{DebugInfo, DebugSections};
 
 use crate::program::{Program, compile};
 
-/// Compares two programs with respect to the functions and objects of these names; a function that the old
-/// program lacks is new.
+/// Compares two programs with respect to the functions and objects of these names; a function that
+/// the old program lacks is new.
 fn changes(old: &Program, new: &Program, functions: &[&str], objects: &[&str]) -> Vec<LayoutChange> {
     let builds = [old, new].map(|program| Build::parse(&program.bytes).unwrap());
     let sections = builds.each_ref().map(|build| DebugSections::load(build).unwrap());
@@ -28,7 +28,8 @@ fn changes(old: &Program, new: &Program, functions: &[&str], objects: &[&str]) -
     compare_layouts(&old_debug, &new_debug, &functions, &variables, &str::to_owned).unwrap()
 }
 
-/// What is reported for two C programs that differ in declarations; `use_it` is the changed function.
+/// The changes reported for two C programs with different declarations. `use_it` is the changed
+/// function.
 fn in_c(old: &str, new: &str, code: &str) -> Vec<(String, String)> {
     let program = |types: &str| {
         let source = format!("{types}\n{code}\n");
@@ -47,8 +48,8 @@ fn expect(old: &str, new: &str, expected: &[(&str, &str)]) {
     assert_eq!(found, expected, "{old} => {new}");
 }
 
-/// TRAPS 1: a field that fits into padding changes neither a symbol nor `sizeof`; the type appears in a
-/// cast only.
+/// A field that fits into padding changes neither a symbol nor `sizeof`. The type appears only in a
+/// cast.
 #[test]
 fn a_field_in_the_padding_is_a_change() {
     expect(
@@ -67,7 +68,7 @@ fn a_field_in_the_padding_is_a_change() {
 }
 
 #[test]
-fn what_moves_grows_or_goes_is_a_change() {
+fn a_moved_grown_or_removed_member_is_a_change() {
     let old = "struct s { int a; int b; int last; };";
     expect(
         old,
@@ -97,7 +98,7 @@ fn what_moves_grows_or_goes_is_a_change() {
 }
 
 #[test]
-fn what_members_and_pointers_lead_to_counts() {
+fn member_and_pointee_types_are_compared() {
     expect(
         "struct t { int x; }; struct s { struct t *t; struct { int deep; } inner; int last; };",
         "struct t { int y; int x; }; struct s { struct t *t; struct { int deep; } inner; int last; };",
@@ -119,7 +120,7 @@ fn what_members_and_pointers_lead_to_counts() {
 }
 
 #[test]
-fn what_looks_different_but_is_laid_out_alike_is_no_change() {
+fn an_equal_layout_is_no_change() {
     expect(
         "enum e { A, B }; struct t { struct t *next; int x; }; typedef long word;\n\
          struct s { enum e e; struct t *t; word w; int last; };",
@@ -162,7 +163,7 @@ fn a_renamed_type_with_another_layout_is_a_change() {
     assert_eq!(changes(&old, &alike, &["use_it"], &["head"]), []);
 }
 
-/// A header gives the type to a unit that did not know it; the process is full of it.
+/// A header adds the type to a unit, while live objects of it already exist.
 #[test]
 fn a_type_that_the_unit_sees_for_the_first_time_is_found_elsewhere() {
     let program = |fields: &str, code: &str| {
@@ -206,7 +207,7 @@ fn cpp_classes_bases_and_templates() {
     assert_eq!(names(&program("int id;", "", "virtual int more() { return 1; }")), ["n::Peer"]);
 }
 
-/// TRAPS 12: the state of an `async fn` lives in the process.
+/// The state of an `async fn` lives in the process.
 #[test]
 fn a_coroutine_that_keeps_more_is_a_change() {
     let program = |keeps: &str, used: &str| {
@@ -249,7 +250,7 @@ fn rust_enumerations_and_structures() {
     assert_eq!(names(&program("pub id: u64,", "Text(u64)")), ["peers::Message"]);
 }
 
-/// What macros make in blocks of their own has the same name as what they make in others.
+/// Macros generate same-named types in separate blocks.
 #[test]
 fn types_of_one_name_are_each_compared_with_their_own() {
     let program = |first: &str, second: &str, text: &str| {
@@ -289,7 +290,7 @@ fn types_of_one_name_are_each_compared_with_their_own() {
     }
 }
 
-/// The same members, of types that look alike: what stood there was something else.
+/// The layouts are equal, but live objects hold a different type at that offset.
 #[test]
 fn a_type_in_the_place_of_another_is_a_change() {
     let program = |members: &str, bases: &str| {
@@ -312,9 +313,9 @@ fn a_type_in_the_place_of_another_is_a_change() {
     assert!(found(&program("Grant, Deny", "Second, First")).contains(&"Peer".to_owned()));
 }
 
-/// What is generic may keep its arguments where no member shows them.
+/// A generic type may store its arguments without a member of that type.
 #[test]
-fn what_a_generic_is_made_with_counts() {
+fn generic_arguments_are_compared() {
     let program = |element: &str, captured: &str| {
         let source = format!(
             "use std::sync::Mutex; pub static QUEUE: Mutex<Vec<{element}>> = Mutex::new(Vec::new());\n\
@@ -338,7 +339,8 @@ fn what_a_generic_is_made_with_counts() {
     assert_eq!(other, ["it holds 'low' in place of 'high'"]);
 }
 
-/// A limit may change; constants that trade values may not, for what was stored under one name is read under the other.
+/// A limit may change; constants that trade values may not, for what was stored under one name is
+/// read under the other.
 #[test]
 fn constants_without_a_type_may_not_trade_places() {
     let code = "enum { OTHER = 5 }; static int state; __attribute__((noinline)) int use_it(int n) { state += n; return state == LAST + OTHER; }\n\

@@ -1,16 +1,14 @@
-//! New code that counts on a variable standing at a multiple of 16, 32 or 64, where it does not stand in the process.
+//! Finds new code that needs a live variable to be more strictly aligned than it is.
 //!
-//! A compiler aligns a variable as it likes when it makes use of that, and nothing but the instructions tells of it: those for whole
-//! vectors fault elsewhere (Intel SDM, volume 1, 4.1.1).
+//! A compiler may raise a variable's alignment to 16, 32 or 64, and only the instructions show it.
+//! Aligned vector instructions fault on other addresses (Intel SDM, volume 1, 4.1.1).
 
 use std::collections::BTreeSet;
 
 use iced_x86::{Decoder, DecoderOptions, EncodingKind, Instruction, Mnemonic, OpKind, Register};
 
 use super::refusal;
-use crate::compare::Changed;
-use crate::equivalence::Same;
-use crate::fields;
+use crate::equivalence::{Changed, Same};
 use crate::referent::{self, Meaning};
 use crate::side::EntityId;
 use suture_delta::refusal::{Refusal, RefusalCode};
@@ -26,7 +24,7 @@ pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Vec<Refus
     refused.collect()
 }
 
-/// Live variables to which a piece of code refers and that stand where its instructions may fault, each with what they need.
+/// The live variables on which this code may fault, each with the required alignment.
 fn misaligned(same: &Same<'_, '_, '_>, piece: EntityId) -> Vec<(EntityId, u64)> {
     let start = same.new.entity(piece).address;
     let bytes = same.new.bytes(piece).unwrap_or_default();
@@ -43,7 +41,7 @@ fn misaligned(same: &Same<'_, '_, '_>, piece: EntityId) -> Vec<(EntityId, u64)> 
     };
     let anywhere = code.iter().filter(is_open).filter_map(needs).max();
     let mut found = Vec::new();
-    for field in fields::of_code(same.new, piece) {
+    for field in same.new.code_fields(piece) {
         let Some(Meaning::Entity(id, distance)) = referent::led_to(same.new, &field) else { continue };
         let Some(old) = same.pairs.old_of(id).filter(|_| same.new.entity(id).writable) else { continue };
         let end = start + u64::from(field.end);
@@ -61,7 +59,7 @@ fn misaligned(same: &Same<'_, '_, '_>, piece: EntityId) -> Vec<(EntityId, u64)> 
     found
 }
 
-/// At a multiple of what the instruction's operand in memory has to stand, if it faults elsewhere.
+/// The alignment that the instruction requires of its memory operand, if any.
 fn needs(one: &Instruction) -> Option<u64> {
     use Mnemonic::{
         Cmpxchg16b, Lddqu, Movapd, Movaps, Movdqa, Movdqu, Movntdq, Movntdqa, Movntpd, Movntps, Movupd,

@@ -1,20 +1,19 @@
-//! Pointers to code that live in the process: into functions, to functions that were one, and to functions that are gone.
+//! Stale code pointers: to labels, to formerly folded functions, and to renamed functions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use suture_elf::debug::{DebugError, DebugInfo};
 
 use super::refusal;
-use crate::compare::Changed;
-use crate::equivalence::Same;
-use crate::fields::{self, Field, Form};
+use crate::equivalence::{Changed, Same};
+use crate::fields::{Field, Form};
 use crate::names;
 use crate::referent::{self, Meaning};
 use crate::side::{Entity, EntityId, EntityKind, Side};
-use crate::xrefs::{hands_on, keeps_labels};
+use crate::xrefs::{keeps_labels, passes_on};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
-/// Changed functions that jump to places in themselves that they have kept.
+/// Refuses changed functions that store the addresses of their own labels.
 pub(super) fn labels<'a>(
     same: &'a Same<'_, '_, '_>,
     changed: &'a [Changed],
@@ -28,8 +27,8 @@ pub(super) fn labels<'a>(
     })
 }
 
-/// Functions that a linker or compiler has folded into one because they were the same, and that are no more: a pointer says nothing of
-/// which it was.
+/// Refuses functions that were folded into one and now differ. An existing pointer could mean any
+/// of them.
 pub(super) fn folded(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
     let [olds, by_name] = [same.old, same.new].map(by_name);
     let parted: Vec<(EntityId, EntityId)> = functions(same.old)
@@ -41,7 +40,7 @@ pub(super) fn folded(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
             Some((id, *news.find(|new| **new != partner)?))
         })
         .collect();
-    let parted = parted.into_iter().filter(|(old, _)| is_handed_on(same.old, *old));
+    let parted = parted.into_iter().filter(|(old, _)| address_escapes(same.old, *old));
     let refused = parted.map(|(old, new)| {
         let names: Vec<String> =
             same.old.entity(old).names.iter().map(|name| names::demangle(name)).collect();
@@ -56,7 +55,7 @@ pub(super) fn folded(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
     refused.collect()
 }
 
-/// The functions, by those of their names that no other has.
+/// The functions, indexed by their unique names.
 fn by_name<'d>(side: &Side<'_, 'd>) -> BTreeMap<&'d str, EntityId> {
     let mut found: BTreeMap<&str, Vec<EntityId>> = BTreeMap::new();
     for (id, entity) in functions(side) {
@@ -69,7 +68,8 @@ fn by_name<'d>(side: &Side<'_, 'd>) -> BTreeMap<&'d str, EntityId> {
     found.into_iter().filter_map(only).collect()
 }
 
-/// Functions that are gone, and of which one that is new may be what they are called now: pointers to them would go on leading to the old code.
+/// Refuses address-taken functions that may have been renamed. Existing pointers would still lead
+/// to the old code.
 pub(super) fn renamed(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
     let (Some(before), Some(after)) = (same.debug.old, same.debug.new) else { return Vec::new() };
     let is_whole = |entity: &Entity<'_>| entity.parent.is_none() && is_of_its_own(entity.name);
@@ -86,7 +86,7 @@ pub(super) fn renamed(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
         return Vec::new();
     }
     let (gone, come) = (taken(same.old, &gone), taken(same.new, &come));
-    // What can't be read may be.
+    // Assume the worst if the debug information is unreadable.
     let alike = |old: &EntityId, new: &EntityId| {
         let (old, new) = (same.old.entity(*old).address, same.new.entity(*new).address);
         !matches!(is_alike((before, old), (after, new)), Ok(false))
@@ -104,13 +104,14 @@ pub(super) fn renamed(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
     refused.collect()
 }
 
-/// Whether the source names it, by itself: not as an instance of something generic, a closure, or a method that is called by a table.
+/// Whether this is an ordinary named function: not a generic instance, closure, trait method or
+/// clone.
 fn is_of_its_own(name: &str) -> bool {
     let name = names::demangle(name);
     !name.contains(['<', '{']) && !name.contains("[clone") && !name.contains('.')
 }
 
-/// Whether two functions of one source file take and give the same.
+/// Whether two functions have the same source file and signature.
 fn is_alike((old, a): (&DebugInfo<'_>, u64), (new, b): (&DebugInfo<'_>, u64)) -> Result<bool, DebugError> {
     let (Some(was), Some(is)) = (old.function_at(a), new.function_at(b)) else { return Ok(false) };
     if was.file != is.file || was.unit != is.unit {
@@ -135,24 +136,23 @@ fn taken(side: &Side<'_, '_>, of: &BTreeSet<EntityId>) -> BTreeSet<EntityId> {
         return BTreeSet::new();
     }
     let all = 0..side.entities.len() as EntityId;
-    let addresses =
-        |id| fields::of_entity(side, id).into_iter().filter_map(move |field| address_of(side, id, &field));
+    let addresses = |id| side.fields(id).into_iter().filter_map(move |field| address_of(side, id, &field));
     all.flat_map(addresses).filter(|function| of.contains(function)).collect()
 }
 
-/// Whether a pointer to a function may be kept: code lets it out of its hands, or variables have it when the program starts.
-fn is_handed_on(side: &Side<'_, '_>, function: EntityId) -> bool {
+/// Whether a function's address escapes from code or is the initial value of a variable.
+fn address_escapes(side: &Side<'_, '_>, function: EntityId) -> bool {
     (0..).zip(&side.entities).any(|(id, entity)| {
-        let mut fields = fields::of_entity(side, id);
+        let mut fields = side.fields(id);
         fields.retain(|field| address_of(side, id, field) == Some(function));
         match entity.kind {
             EntityKind::Object => entity.writable && !fields.is_empty(),
-            _ => !fields.is_empty() && hands_on(side, id, &fields),
+            _ => !fields.is_empty() && passes_on(side, id, &fields),
         }
     })
 }
 
-/// The function whose address a field of `holder` is, if it is that, and not what a branch goes to.
+/// The function whose address a field of `holder` takes. Branch targets don't count.
 fn address_of(side: &Side<'_, '_>, holder: EntityId, field: &Field) -> Option<EntityId> {
     let meant = match referent::meaning(side, field) {
         Meaning::Slot(slot) if !is_called(side, holder, field) => referent::held(side, slot)?,
@@ -165,7 +165,8 @@ fn address_of(side: &Side<'_, '_>, holder: EntityId, field: &Field) -> Option<En
     }
 }
 
-/// Whether the field is of a call or a jump by way of a slot (Intel SDM, volume 2: FF /2 and FF /4).
+/// Whether the field belongs to a call or jump through a slot (Intel SDM, volume 2: FF /2 and FF
+/// /4).
 fn is_called(side: &Side<'_, '_>, holder: EntityId, field: &Field) -> bool {
     let opcode = side.bytes(holder).and_then(|bytes| bytes.get(..field.offset as usize)?.last_chunk::<2>());
     matches!(opcode, Some([0xff, 0x15 | 0x25]))

@@ -36,11 +36,11 @@ pub(super) fn compare(same: &Same<'_, '_, '_>, objects: &Objects) -> Vec<Refusal
     grown.chain(reordered).collect()
 }
 
-/// Whether an element of a table stands where another one was.
+/// Whether an array element has moved to another index.
 fn is_reordered(same: &Same<'_, '_, '_>, (old, new): (EntityId, EntityId)) -> bool {
     let (before, after) = (same.old.entity(old), same.new.entity(new));
     let Some(count) = same.debug.old.map(|debug| elements(debug, before.address)) else { return false };
-    // What can't be read may be.
+    // Assume the worst if the debug information is unreadable.
     let Ok(count) = count else { return true };
     let Some(count) = count.filter(|count| (2..=before.size).contains(count)) else { return false };
     let size = before.size / count;
@@ -54,7 +54,7 @@ fn is_reordered(same: &Same<'_, '_, '_>, (old, new): (EntityId, EntityId)) -> bo
     others.iter().any(|from| others.iter().any(|to| from != to && is_same(*from, *to)))
 }
 
-/// How many elements the table at an address has; `None` if it is none.
+/// The length of the array at `address`, or `None` if it is not an array.
 fn elements(debug: &DebugInfo<'_>, address: u64) -> Result<Option<u64>, DebugError> {
     let table = debug.variable_at(address)?.and_then(|variable| variable.type_id);
     let Some(table) = types::bare(debug, table)? else { return Ok(None) };

@@ -1,15 +1,16 @@
-//! Which compilation unit of the new build is which of the old one, where several have one file name.
+//! Matches old and new compilation units that share a file name.
 //!
-//! A recursive make compiles `a/util.c` and `b/util.c` both as `util.c`, generators give all projects one `lexer.c`, and
-//! `-ffile-prefix-map` takes the directories away. Units are told apart by the directory in which the compiler ran, and by the
-//! functions and variables that only one of them has. If the two contradict each other, nothing is decided.
+//! A recursive make compiles `a/util.c` and `b/util.c` both as `util.c`, generators give all
+//! projects one `lexer.c`, and `-ffile-prefix-map` takes the directories away. Units are told apart
+//! by the directory in which the compiler ran, and by the functions and variables that only one of
+//! them has. If the two contradict each other, nothing is decided.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use suture_elf::debug::DebugInfo;
 
-use crate::compare::Debug;
+use crate::debug_pair::Debug;
 use crate::side::{EntityId, EntityKind, Side};
 
 /// Pairs of units that share their file name with others. Units of other names are not in it.
@@ -29,7 +30,7 @@ struct Group {
 /// Directories and file name of a unit.
 type Path = Vec<String>;
 
-/// Longest list of units that are compared each with each, by their paths.
+/// Maximum number of units whose paths are compared pairwise.
 const ALIKE_MAX: usize = 256;
 
 /// How many functions and variables are in both of two units, the old one and the new one.
@@ -56,7 +57,7 @@ impl Common {
         Self { counts, ..common }
     }
 
-    /// Whether another unit has more of what was, or is, in one of the two.
+    /// Whether either unit shares more entities with some other unit.
     fn is_against(&self, (a, b): (u32, u32)) -> bool {
         let count = self.counts.get(&(a, b)).copied().unwrap_or_default();
         let is_less = |most: Option<&(usize, usize)>| most.is_some_and(|(most, _)| count < *most);
@@ -72,7 +73,7 @@ impl Common {
 
 impl Units {
     /// Compares the units of two builds.
-    pub(super) fn find((old, new): (&Side<'_, '_>, &Side<'_, '_>), debug: Debug<'_, '_>) -> Self {
+    pub(crate) fn find((old, new): (&Side<'_, '_>, &Side<'_, '_>), debug: Debug<'_, '_>) -> Self {
         let Debug { old: Some(before), new: Some(after) } = debug else { return Self::default() };
         let groups = groups(before, after);
         if groups.is_empty() {
@@ -90,18 +91,18 @@ impl Units {
         units
     }
 
-    /// What the unit is called in a comparison with those of the new build: the number of its pair, or `name`.
+    /// The comparison key of an old unit: the number of its pair, or else `name`.
     pub(crate) fn name_of_old(&self, unit: u32, name: &str) -> String {
         named(&self.olds, unit, name)
     }
 
-    /// What the unit is called in a comparison with those of the old build.
+    /// The comparison key of a new unit.
     pub(crate) fn name_of_new(&self, unit: u32, name: &str) -> String {
         named(&self.news, unit, name)
     }
 
-    /// Whether two entities stand in units of which it is known that they are not the same.
-    pub(super) fn are_apart(
+    /// Whether two entities are known to be in different units.
+    pub(crate) fn are_apart(
         &self,
         (old, a): (&Side<'_, '_>, EntityId),
         (new, b): (&Side<'_, '_>, EntityId),
@@ -120,7 +121,7 @@ impl Units {
     }
 }
 
-/// No path is like it.
+/// The key of a unit. The leading NUL keeps pair numbers distinct from paths.
 fn named(units: &HashMap<u32, u32>, unit: u32, name: &str) -> String {
     units.get(&unit).map_or_else(|| name.to_owned(), |number| format!("\0{number}"))
 }
@@ -161,7 +162,7 @@ fn unit_of(side: &Side<'_, '_>, debug: &DebugInfo<'_>, id: EntityId) -> Option<u
     }
 }
 
-/// Counts what has a name of which each build has only one.
+/// Counts the uniquely named entities that each pair of units shares.
 fn common(
     (old, before): (&Side<'_, '_>, &DebugInfo<'_>),
     (new, after): (&Side<'_, '_>, &DebugInfo<'_>),
@@ -182,14 +183,14 @@ fn common(
     Common::new(counts)
 }
 
-/// A quick answer, so that units are not read in which there is nothing to ask for.
+/// A quick filter that avoids parsing irrelevant units.
 fn may_be_in(side: &Side<'_, '_>, debug: &DebugInfo<'_>, id: EntityId, units: &HashSet<u32>) -> bool {
     let entity = side.entity(id);
     let unit = debug.unit_at(entity.address).filter(|_| entity.kind != EntityKind::Object);
     unit.is_none_or(|unit| units.contains(&unit) || is_partition(&debug.unit_name(unit).unwrap_or_default()))
 }
 
-/// Names that one entity of the build has.
+/// The entities whose base name is unique in the build.
 fn single<'s>(side: &'s Side<'_, '_>) -> HashMap<&'s str, EntityId> {
     let mut found: HashMap<&str, Option<EntityId>> = HashMap::new();
     for (id, entity) in (0..).zip(&side.entities) {
@@ -199,8 +200,8 @@ fn single<'s>(side: &'s Side<'_, '_>) -> HashMap<&'s str, EntityId> {
     found.into_iter().filter_map(|(name, id)| Some((name, id?))).collect()
 }
 
-/// Which units of a group are the same: those of one path, then those that hold the same, then those whose paths end alike, for the
-/// builds may have been made in two places.
+/// Matches the units of a group by path, then by shared entities, then by path suffix. Suffixes
+/// help when the builds were made in different directories.
 fn joined(
     group: &Group,
     (before, after): (&DebugInfo<'_>, &DebugInfo<'_>),
@@ -251,7 +252,8 @@ fn same_paths(olds: &[(u32, Path)], news: &[(u32, Path)]) -> Vec<(u32, u32)> {
     pairs.collect()
 }
 
-/// Pairs whose paths have more directories before the file name in common than either has with any other.
+/// Pairs whose paths have more directories before the file name in common than either has with any
+/// other.
 fn alike_paths(olds: &[(u32, Path)], news: &[(u32, Path)]) -> Vec<(u32, u32)> {
     let common = |(_, a): &(u32, Path), (_, b): &(u32, Path)| {
         a.iter().rev().zip(b.iter().rev()).take_while(|(a, b)| a == b).count().saturating_sub(1)

@@ -1,18 +1,18 @@
-//! Functions that run as long as the program: a thread is always in them, so no process could ever take a patch of them.
+//! Functions that never return. They are always busy, so they can never be patched.
 
 use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction};
 
-use super::{Changed, instrumented};
-use crate::equivalence::{CONTENT, Same};
-use crate::fields::{self, Form, is_near_branch};
+use super::instrumented;
+use crate::equivalence::{CONTENT, Changed, Same};
+use crate::fields::{Form, is_near_branch};
 use crate::names;
 use crate::referent::{self, Meaning};
 use crate::side::{EntityId, EntityKind, Side};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
-/// What a comparison says of changed functions that don't return.
+/// The findings about changed functions that don't return.
 #[derive(Debug, Default)]
-pub(super) struct Lasting {
+pub(super) struct NonReturning {
     /// Those in which a thread certainly stays.
     pub(super) refusals: Vec<Refusal>,
     /// Those that may be left by an exception alone.
@@ -20,8 +20,8 @@ pub(super) struct Lasting {
 }
 
 /// Looks for functions among the `changed` ones that a thread never leaves.
-pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Lasting {
-    let mut found = Lasting::default();
+pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed]) -> NonReturning {
+    let mut found = NonReturning::default();
     let first = first_functions(same.old);
     for (old, new, why) in changed {
         let name = same.new.entity(*new).name;
@@ -38,7 +38,7 @@ pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Lasting {
         } else {
             "it has a loop without an exit, so a thread that runs it never leaves it"
         };
-        // A sanitizer's checks name the lines of the source: those behind the fix change with it.
+        // Sanitizer checks embed line numbers, which shift below the fix.
         let checked = instrumented::instrumentation(same.new, *new).filter(|_| *why == CONTENT);
         if let Some(option) = checked {
             found.refusals.push(instrumented::refusal(option, names::demangle(name)));
@@ -56,11 +56,11 @@ pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Lasting {
     found
 }
 
-/// What avoids the change. gcc lets a caller keep values in registers that the called function leaves alone, so a change of the
-/// called function is one of its callers.
+/// Advice for avoiding the change. gcc lets a caller keep values in registers that the callee
+/// leaves alone, so changing a callee can change its callers.
 fn help(same: &Same<'_, '_, '_>, new: EntityId, changed: &[Changed]) -> &'static str {
     let is_changed = |id: EntityId| changed.iter().any(|(_, other, _)| *other == id && id != new);
-    let calls_changed = fields::of_code(same.new, new).iter().any(|field| {
+    let calls_changed = same.new.code_fields(new).iter().any(|field| {
         let called = referent::by_address(same.new, field.address);
         field.form == Form::Branch && matches!(called, Meaning::Entity(id, 0) if is_changed(id))
     });
@@ -71,7 +71,8 @@ fn help(same: &Same<'_, '_, '_>, new: EntityId, changed: &[Changed]) -> &'static
     }
 }
 
-/// Whether gcc has fitted callers to the functions that they call (`-fipa-ra`, which -O2, -O3 and -Os turn on).
+/// Whether gcc has fitted callers to the functions that they call (`-fipa-ra`, which -O2, -O3 and
+/// -Os turn on).
 fn shares_registers(same: &Same<'_, '_, '_>) -> bool {
     let producers = same.debug.new.and_then(|debug| debug.producers().ok()).unwrap_or_default();
     let has = |producer: &str, options: &[&str]| {
@@ -94,7 +95,7 @@ pub(crate) fn of_build(side: &Side<'_, '_>) -> Vec<EntityId> {
     functions.filter(|id| never_returns(side, *id)).chain(first.iter().copied()).collect()
 }
 
-/// `main`, and in Rust the function of that name that it leads to. In a library nothing is the first function.
+/// `main`, and the Rust `main` that it refers to. Empty for a library.
 fn first_functions(side: &Side<'_, '_>) -> Vec<EntityId> {
     let is_main = |id: &EntityId| {
         side.entity(*id).kind == EntityKind::Function && side.entity(*id).names.contains(&"main")
@@ -103,7 +104,7 @@ fn first_functions(side: &Side<'_, '_>) -> Vec<EntityId> {
         return Vec::new();
     }
     let Some(main) = (0..side.entities.len() as EntityId).find(is_main) else { return Vec::new() };
-    let led_to = fields::of_code(side, main).into_iter().filter_map(|field| side.at(field.address));
+    let led_to = side.code_fields(main).into_iter().filter_map(|field| side.at(field.address));
     let is_rust_main = |id: &EntityId| {
         let name = side.entity(*id).name;
         names::is_rust(name) && names::demangle(name).ends_with("::main")
@@ -111,7 +112,7 @@ fn first_functions(side: &Side<'_, '_>) -> Vec<EntityId> {
     std::iter::once(main).chain(led_to.filter(is_rust_main)).collect()
 }
 
-/// Whether no way through a function leads out of it. What can't be followed counts as a way out.
+/// Whether no path leaves the function. Control flow that can't be followed counts as an exit.
 fn never_returns(side: &Side<'_, '_>, function: EntityId) -> bool {
     let mut code: Vec<Instruction> = Vec::new();
     for part in side.with_fragments(function) {

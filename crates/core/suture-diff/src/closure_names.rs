@@ -1,8 +1,9 @@
-//! Scopes that have a number in place of a name: lambdas and unnamed types of C++, closures of Rust.
+//! Scopes that have a number in place of a name: lambdas and unnamed types of C++, closures of
+//! Rust.
 //!
-//! The number says which of those in one scope it is, in the order of the source. Names of all that is made for such a scope have it: its
-//! code, its static variables, instances of templates over it. Found are the numbers in names as people read them, for there the scope
-//! around stands before each.
+//! The number is the scope's position in its parent, in source order. It appears in the names of
+//! the scope's code, static variables and template instances. Numbers are parsed from demangled
+//! names, where the parent scope precedes each.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,31 +15,31 @@ use crate::side::{EntityId, EntityKind, Side};
 
 /// A numbered scope in a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Token {
-    /// Where the scope around it begins: from there to its number is what it has in common with its neighbours.
+pub(crate) struct Token {
+    /// The start of the parent scope. The text from here to the number is shared with its siblings.
     start: usize,
     digits: Range<usize>,
-    /// Its number; negative if it has none that the other build could have.
-    pub(super) number: i64,
+    /// Its number. Negative if it has no counterpart in the other build.
+    pub(crate) number: i64,
     /// Numbered scopes around it.
-    pub(super) depth: usize,
+    pub(crate) depth: usize,
 }
 
 impl Token {
-    /// What it shares with those of which it is one.
-    pub(super) fn class(&self, text: &str) -> String {
+    /// The prefix that it shares with its siblings.
+    pub(crate) fn class(&self, text: &str) -> String {
         plain(&text[self.start..self.digits.start])
     }
 }
 
-/// Longest name that is looked into, bytes.
+/// Longest name that is looked into, in bytes.
 const TEXT_LEN_MAX: usize = 8 << 10;
 
-/// What rustc calls the code and the type of a closure or of an async block; the numbers are those of one row.
+/// rustc's names for closures and async blocks. They share one number sequence.
 const CLOSURES: [&str; 4] = ["closure", "async_block", "async_fn", "async_closure"];
 
 /// The numbered scopes in a name, in their order.
-pub(super) fn tokens(text: &str) -> Vec<Token> {
+pub(crate) fn tokens(text: &str) -> Vec<Token> {
     let mut tokens: Vec<Token> = Vec::new();
     for (at, c) in text.char_indices() {
         let digits = match c {
@@ -56,8 +57,8 @@ pub(super) fn tokens(text: &str) -> Vec<Token> {
     tokens
 }
 
-/// The name with other numbers: `number` says what stands for that of a token, if it does not stay.
-pub(super) fn renumbered(text: &str, number: impl Fn(&Token) -> Option<String>) -> String {
+/// Replaces each scope number in a name with the result of `number`. `None` keeps it.
+pub(crate) fn renumbered(text: &str, number: impl Fn(&Token) -> Option<String>) -> String {
     let (mut renumbered, mut end) = (String::with_capacity(text.len()), 0);
     let mut found: Vec<_> =
         tokens(text).into_iter().filter_map(|token| Some((number(&token)?, token))).collect();
@@ -71,21 +72,21 @@ pub(super) fn renumbered(text: &str, number: impl Fn(&Token) -> Option<String>) 
 }
 
 /// The name without any number.
-pub(super) fn wiped(text: &str) -> String {
+pub(crate) fn wiped(text: &str) -> String {
     renumbered(text, |_| Some(String::new()))
 }
 
-/// Names as people read them of all that belongs to a numbered scope; of what rustc names by a hash only with `debug`.
-pub(super) fn texts(
+/// The demangled names of all entities in numbered scopes. Hashed Rust names require `debug`.
+pub(crate) fn texts(
     side: &Side<'_, '_>,
     debug: Option<&DebugInfo<'_>>,
     is_open: impl Fn(EntityId) -> bool,
 ) -> BTreeMap<EntityId, String> {
     let of = |id: EntityId| {
         if by_hash(side, id) {
-            debug.filter(|_| is_open(id)).and_then(|debug| told(side, debug, id))
+            debug.filter(|_| is_open(id)).and_then(|debug| from_debug_info(side, debug, id))
         } else {
-            spelled(side, id)
+            from_symbol(side, id)
         }
     };
     let numbered = |text: &String| text.len() <= TEXT_LEN_MAX && !tokens(text).is_empty();
@@ -93,18 +94,18 @@ pub(super) fn texts(
 }
 
 /// Whether rustc has put a hash into the name where the numbers were.
-pub(super) fn by_hash(side: &Side<'_, '_>, id: EntityId) -> bool {
+pub(crate) fn by_hash(side: &Side<'_, '_>, id: EntityId) -> bool {
     let name = side.entity(id).name;
     names::is_rust(name) && !name.starts_with("_R")
 }
 
-/// Whether it is a closure's, by a name of the kind that has a hash.
-pub(super) fn is_closure(side: &Side<'_, '_>, id: EntityId) -> bool {
+/// Whether the entity belongs to a closure and has a legacy (hashed) Rust name.
+pub(crate) fn is_closure(side: &Side<'_, '_>, id: EntityId) -> bool {
     by_hash(side, id) && side.entity(id).key.base.contains("$u7b$$u7b$closure$u7d$$u7d$")
 }
 
-/// The mangled name without the numbers: what is left of it tells apart what people read as the same.
-pub(super) fn skeleton(base: &str) -> String {
+/// The mangled name without scope numbers. It distinguishes names that demangle identically.
+pub(crate) fn skeleton(base: &str) -> String {
     let mut skeleton = String::with_capacity(base.len());
     let mut rest = base;
     while let Some(c) = rest.chars().next() {
@@ -122,7 +123,7 @@ pub(super) fn skeleton(base: &str) -> String {
     skeleton
 }
 
-fn spelled(side: &Side<'_, '_>, id: EntityId) -> Option<String> {
+fn from_symbol(side: &Side<'_, '_>, id: EntityId) -> Option<String> {
     let entity = side.entity(id);
     if entity.name.starts_with("_R") {
         return entity.key.base.contains("{closure#").then(|| entity.key.base.clone());
@@ -131,8 +132,9 @@ fn spelled(side: &Side<'_, '_>, id: EntityId) -> Option<String> {
     (may_be && entity.key.base.starts_with("_Z")).then(|| names::demangle(&entity.key.base))
 }
 
-/// By debug information, which names both code and type of a closure by its number. Implementations have numbers there that have nothing to do with it.
-fn told(side: &Side<'_, '_>, debug: &DebugInfo<'_>, id: EntityId) -> Option<String> {
+/// The entity's path from the debug information, which numbers each closure's code and type. The
+/// unrelated numbers of `impl` blocks are removed.
+fn from_debug_info(side: &Side<'_, '_>, debug: &DebugInfo<'_>, id: EntityId) -> Option<String> {
     let entity = side.entity(id);
     let path = match entity.kind {
         EntityKind::Object => debug.declared_variable_at(entity.address).ok()??.path,
@@ -141,7 +143,8 @@ fn told(side: &Side<'_, '_>, debug: &DebugInfo<'_>, id: EntityId) -> Option<Stri
     path.contains('#').then(|| plain(&path))
 }
 
-/// The name as it is in both builds: code and type of a closure have one name, and implementations, which have nothing to do with it, no numbers.
+/// Normalises a path: a closure's code and type get the same name, and `impl` blocks lose their
+/// numbers.
 fn plain(path: &str) -> String {
     let (mut text, mut end) = (String::with_capacity(path.len()), 0);
     for (at, _) in path.match_indices('{') {
@@ -164,7 +167,7 @@ fn is_closure_kind(kind: &str) -> bool {
     CLOSURES.contains(&kind.strip_suffix("_env").unwrap_or(kind))
 }
 
-/// The digits of a scope `{KIND#NUMBER}` that begins at `at`, if it is of a kind that is numbered by what stands beside it.
+/// The digits of the `{KIND#NUMBER}` at `at`, if it is a closure, lambda or unnamed type.
 fn numbered(text: &str, at: usize) -> Option<Range<usize>> {
     let inside = &text[at + 1..];
     let mut depth = 0_usize;
@@ -192,7 +195,7 @@ fn number_at(text: &str, at: usize) -> Option<Range<usize>> {
     (len > 0).then_some(at..at + sign + len)
 }
 
-/// Where the scope begins in which what stands at `at` is: behind the bracket that is open there, a comma, or a word.
+/// The start of the path that contains `at`: after the open bracket, a comma or a separate word.
 fn scope_start(text: &str, at: usize) -> usize {
     const OPERATORS: [&str; 8] = ["<", "<<", ">", ">>", "&", "&&", "*", ","];
     const OF_METHODS: [&str; 4] = ["const", "volatile", "&:", "&&:"];
