@@ -1,13 +1,13 @@
-//! What a dossier takes from the record of the vulnerability.
+//! The facts that a dossier takes from the case.
 
 use serde::{Deserialize, Serialize};
 
-/// The case in short, as far as it is known; empty where it is not.
+/// A summary of the case. Unknown values are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseFacts {
     /// Its id.
     pub id: String,
-    /// What it is about, in a line.
+    /// Its one-line title.
     pub title: String,
     /// How bad it is, such as `critical (CVSS 4.0: 9.3)`.
     pub severity: String,

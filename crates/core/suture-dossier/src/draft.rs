@@ -1,4 +1,4 @@
-//! A `dossier.toml` to begin with: what is known filled in, what is not asked for in its place.
+//! Drafts a `dossier.toml` with known facts filled in and placeholders for the rest.
 
 use std::fmt::Write as _;
 
@@ -6,10 +6,10 @@ use suture_bundle::Facts;
 use toml::Value;
 
 use crate::model::{Answers, SCHEMA, Signal};
-use crate::question::{Answer, OPEN, QUESTIONS, Question, is_open};
+use crate::question::{Answer, DossierQuestion, OPEN, QUESTIONS, is_open};
 use crate::{CaseFacts, Origin, Stated};
 
-/// What is known before anyone has answered.
+/// The inputs of a draft.
 #[derive(Debug, Clone, Default)]
 pub struct Draft<'a> {
     /// The deltas, each with the origin of its builds if that was recorded.
@@ -38,10 +38,10 @@ pub fn draft(draft: &Draft<'_>) -> String {
             let _ = writeln!(text, "\n[{of_table}]");
             table = of_table;
         }
-        text += &asked(question, key, &answers);
+        text += &question_text(question, key, &answers);
     }
     for signal in &answers.monitoring.signals {
-        text += &watched(signal);
+        text += &signal_table(signal);
     }
     for stated in &answers.delta {
         text += &delta(stated);
@@ -49,7 +49,7 @@ pub fn draft(draft: &Draft<'_>) -> String {
     text
 }
 
-/// The earlier answers with what is computed put in.
+/// Merges computed facts into the earlier answers.
 fn known(draft: &Draft<'_>) -> Answers {
     let mut answers = draft.earlier.cloned().unwrap_or_default();
     answers.schema = SCHEMA;
@@ -61,7 +61,7 @@ fn known(draft: &Draft<'_>) -> Answers {
             (&mut own.due, &case.due),
             (&mut own.consensus_class, &case.consensus_class),
         ];
-        // What the case does not know yet may have been answered here.
+        // Keep the earlier answer where the case has no value yet.
         for (answer, known) in rows.into_iter().filter(|(_, known)| !known.is_empty()) {
             answer.clone_from(known);
         }
@@ -76,7 +76,7 @@ fn known(draft: &Draft<'_>) -> Answers {
     let earlier = std::mem::take(&mut answers.delta);
     answers.delta =
         draft.deltas.iter().map(|(facts, origin)| stated(facts, origin.as_ref(), &earlier)).collect();
-    // Whatever the order in which they come: what stands on others comes after them.
+    // Base patches come first, regardless of the input order.
     answers.delta.sort_by(|a, b| {
         let order = |stated: &Stated| (stated.program.clone(), stated.old_build_id.clone(), stated.on.len());
         order(a).cmp(&order(b)).then_with(|| a.id.cmp(&b.id))
@@ -103,7 +103,7 @@ fn stated(facts: &Facts, origin: Option<&Origin>, earlier: &[Stated]) -> Stated 
     }
     if let Some(origin) = origin {
         let Origin { source_revision, builder, .. } = stated.origin;
-        // What somebody has answered says more than git; what git said of an earlier build is no answer.
+        // A person's answer overrides git. A revision taken from git for an earlier build does not.
         let is_answered = !is_open(&source_revision) && !source_revision.starts_with("git:");
         let source_revision = if is_answered { source_revision } else { origin.source_revision.clone() };
         stated.origin = Origin { source_revision, builder, ..origin.clone() };
@@ -111,7 +111,7 @@ fn stated(facts: &Facts, origin: Option<&Origin>, earlier: &[Stated]) -> Stated 
     stated
 }
 
-fn asked(question: &Question, key: &str, answers: &Answers) -> String {
+fn question_text(question: &DossierQuestion, key: &str, answers: &Answers) -> String {
     let answer = (question.answer)(answers);
     let open = || format!("{OPEN} {}", question.who);
     let value = match answer {
@@ -138,7 +138,7 @@ fn comment(words: &str) -> String {
     lines.join("\n") + "\n"
 }
 
-fn watched(signal: &Signal) -> String {
+fn signal_table(signal: &Signal) -> String {
     let rows = [
         ("name", &signal.name, "what is watched"),
         ("source", &signal.source, "where it is read"),
@@ -224,7 +224,7 @@ fn origin(origin: &Origin, or_open: &dyn Fn(&str, &str) -> Value) -> String {
     text
 }
 
-/// `KEY = VALUE`, the value as TOML spells it.
+/// Appends `KEY = VALUE` in TOML syntax.
 fn pair(text: &mut String, key: &str, value: impl std::fmt::Display) {
     let _ = writeln!(text, "{key} = {value}");
 }

@@ -1,4 +1,4 @@
-//! The dossier: the paper that goes with a patch.
+//! The dossier: the document that goes with a patch.
 //!
 //! ```text
 //!  facts of deltas ─┐
@@ -6,10 +6,10 @@
 //!  case ────────────┘                                                      └─► render ─► dossier, runbook
 //! ```
 //!
-//! What can be computed is computed: what each delta replaces, where the builds come from, the exact commands of the
-//! runbook. What only a person knows (why, what could go wrong, which traces stay, when to turn back) is asked for in
-//! place, as an answer that begins with `??`. [`lint`](lint::lint) names every answer that is still open and everything computed that no
-//! longer holds; a bundle is only made of a dossier without findings.
+//! Suture computes the replaced functions, the provenance of the builds and the commands of the
+//! runbook. A person supplies rationale, risks, remaining traces and rollback criteria, replacing
+//! placeholders that begin with `??`. [`lint`](lint::lint) reports open answers and outdated
+//! computed values. A bundle requires a dossier without findings.
 //!
 //! Pure: texts and values in, texts and values out.
 #![forbid(unsafe_code)]

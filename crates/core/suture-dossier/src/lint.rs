@@ -1,4 +1,4 @@
-//! What keeps a dossier from going out: answers that are open, and computed parts that no longer hold.
+//! Finds open answers and outdated computed values in a dossier.
 
 use serde::Serialize;
 use suture_bundle::Facts;
@@ -14,14 +14,13 @@ pub struct Finding {
     pub id: String,
     /// Line in the file; 0 if there is none yet.
     pub line: usize,
-    /// What is asked, or what is wrong.
+    /// The open question or the problem.
     pub asks: String,
-    /// Who usually knows.
+    /// The role that can usually answer.
     pub who: String,
 }
 
-/// Everything that is open in `dossier`. With the facts of the deltas that are to go out with it, also what it states of
-/// them and should not.
+/// Lists the open answers in `dossier`. With `facts`, also checks its description of the deltas.
 pub fn lint(dossier: &Dossier, facts: Option<&[Facts]>) -> Vec<Finding> {
     let mut findings = Findings { dossier, found: Vec::new() };
     findings.questions();
@@ -112,7 +111,8 @@ impl Findings<'_> {
         for (key, _, asks) in rows.into_iter().filter(|(_, answer, _)| is_open(answer)) {
             self.add(format!("delta.{index}.origin.{key}"), asks, AUTHOR);
         }
-        // Everybody has signed before a builder finds out that nobody can say so.
+        // Catch this early: otherwise the builder's statement fails after everybody else has
+        // signed.
         if !is_open(&origin.builder) && !is_uri(&origin.builder) {
             let asks = format!(
                 "who ran the build, as a URI such as https://ci.example.com or mailto:ann@example.com; `{}` is none",
@@ -122,7 +122,7 @@ impl Findings<'_> {
         }
     }
 
-    /// What is stated must be what is there, no more and no less.
+    /// Checks that the dossier describes exactly these deltas.
     fn deltas(&mut self, facts: &[Facts]) {
         let stated = &self.dossier.answers.delta;
         for facts in facts {
@@ -147,7 +147,8 @@ impl Findings<'_> {
     }
 }
 
-/// A scheme, a colon, and something behind it without spaces (RFC 3986); SLSA asks for one, and others refuse what is none.
+/// Whether `text` is a scheme, a colon and a rest without spaces (RFC 3986). SLSA requires a URI,
+/// and other tools refuse anything else.
 fn is_uri(text: &str) -> bool {
     let Some((scheme, rest)) = text.split_once(':') else { return false };
     let is_scheme = scheme.starts_with(|c: char| c.is_ascii_alphabetic())

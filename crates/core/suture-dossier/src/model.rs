@@ -1,4 +1,4 @@
-//! What stands in a `dossier.toml`. Every answer may be missing: what is missing is a gap, and not an error.
+//! The data model of `dossier.toml`. A missing answer is a lint finding, not a parse error.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,25 +19,25 @@ pub struct Answers {
     /// The vulnerability.
     #[serde(default)]
     pub case: Case,
-    /// What changes and why.
+    /// The change and its rationale.
     #[serde(default)]
     pub change: Change,
-    /// What could go wrong.
+    /// The risk assessment.
     #[serde(default)]
     pub risk: Risk,
-    /// Old and new side by side.
+    /// Compatibility between patched and unpatched nodes.
     #[serde(default)]
     pub compatibility: Compatibility,
-    /// What happens to what is stored.
+    /// The effect on stored data.
     #[serde(default)]
     pub data: Data,
-    /// How it goes out.
+    /// The rollout plan.
     #[serde(default)]
     pub deployment: Deployment,
-    /// How it comes back.
+    /// The rollback plan.
     #[serde(default)]
     pub rollback: Rollback,
-    /// What is watched.
+    /// The monitoring plan.
     #[serde(default)]
     pub monitoring: Monitoring,
     /// The deltas, as they were when the dossier was drafted. Computed; `lint` compares.
@@ -57,7 +57,7 @@ pub struct Case {
     pub forensics: String,
 }
 
-/// What changes and why.
+/// The change and its rationale.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the questions in `question` say what each answers")]
@@ -67,7 +67,7 @@ pub struct Change {
     pub rationale: String,
 }
 
-/// What could go wrong.
+/// The risk assessment.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the questions in `question` say what each answers")]
@@ -80,7 +80,7 @@ pub struct Risk {
     pub hooks: String,
 }
 
-/// Old and new side by side.
+/// Compatibility between patched and unpatched nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the questions in `question` say what each answers")]
@@ -93,7 +93,7 @@ pub struct Compatibility {
     pub mixed_for: String,
 }
 
-/// What happens to what is stored: paths and key spaces.
+/// The effect on stored data, by paths and key spaces.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the questions in `question` say what each answers")]
@@ -104,7 +104,7 @@ pub struct Data {
     pub traces: String,
 }
 
-/// How it goes out.
+/// The rollout plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the questions in `question` say what each answers")]
@@ -113,7 +113,7 @@ pub struct Deployment {
     pub full_update: String,
 }
 
-/// How it comes back.
+/// The rollback plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the questions in `question` say what each answers")]
@@ -122,7 +122,7 @@ pub struct Rollback {
     pub verify: String,
 }
 
-/// What is watched.
+/// The monitoring plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the questions in `question` say what each answers")]
@@ -131,16 +131,16 @@ pub struct Monitoring {
     pub signals: Vec<Signal>,
 }
 
-/// One thing that is watched.
+/// One monitored signal.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Signal {
-    /// What it is called.
+    /// Its name.
     pub name: String,
     /// Where it is read.
     pub source: String,
-    /// When it is bad.
+    /// The value that indicates harm.
     pub threshold: String,
-    /// What is then done.
+    /// The action to take at the threshold.
     pub action: String,
 }

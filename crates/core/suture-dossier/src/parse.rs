@@ -1,4 +1,4 @@
-//! The text of a `dossier.toml` as a value, or one clear error.
+//! Parses `dossier.toml` and records the line of each answer.
 
 use std::collections::BTreeMap;
 
@@ -13,17 +13,17 @@ use crate::model::{Answers, SCHEMA};
 /// A dossier as it was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Dossier {
-    /// What it says.
+    /// Its content.
     pub answers: Answers,
     /// Line of each answer, by its path.
     lines: BTreeMap<String, usize>,
 }
 
-/// Why a text is no dossier.
+/// Why a dossier can't be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ParseError {
-    /// Longer than any dossier.
+    /// The text exceeds the size limit.
     #[error("the dossier has {0} bytes, more than the {TEXT_BYTES_MAX} allowed")]
     TooLong(usize),
     /// Not TOML, or not that of a dossier.
@@ -33,7 +33,7 @@ pub enum ParseError {
         line: usize,
         /// Column, from 1, in characters.
         column: usize,
-        /// What is wrong.
+        /// A description of the problem.
         what: String,
     },
     /// Written for another version.
@@ -45,7 +45,7 @@ pub enum ParseError {
 }
 
 impl ParseError {
-    /// How to go on, one sentence.
+    /// Advice for the user, in one sentence.
     pub fn help(&self) -> &'static str {
         match self {
             Self::TooLong(_) => "put what is long into a document of its own and name it here",
@@ -66,12 +66,12 @@ impl Dossier {
     /// Reads a text.
     ///
     /// # Errors
-    /// What is wrong with it, and where.
+    /// The text is too long, malformed or of an unknown version.
     pub fn parse(text: &str) -> Result<Self, ParseError> {
         if text.len() > TEXT_BYTES_MAX {
             return Err(ParseError::TooLong(text.len()));
         }
-        // A bundle has the text as it was saved.
+        // A bundle stores the text unchanged, so it may have CR LF line ends.
         let text = &*suture_text::with_line_feeds(text);
         let Version { schema } = toml::from_str(text).map_err(|error| fault(text, &error))?;
         if schema != i64::from(SCHEMA) {
@@ -96,7 +96,8 @@ impl Dossier {
     }
 }
 
-/// Paths are two keys deep, or those of a list of tables with the place in the list: `delta.0.platform`.
+/// Paths are two keys deep, or those of a list of tables with the place in the list:
+/// `delta.0.platform`.
 fn find_lines(text: &str, prefix: &str, table: &DeTable<'_>, lines: &mut BTreeMap<String, usize>) {
     const DOTS_MAX: usize = 4;
     if prefix.matches('.').count() > DOTS_MAX {

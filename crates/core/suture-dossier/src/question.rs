@@ -1,29 +1,29 @@
-//! What only a person knows: the questions of a dossier, each with who usually knows.
+//! The questions of a dossier that only a person can answer.
 //!
-//! Drafting writes them where the answers belong, linting names those that are open. The id of a question is the path
-//! of its answer in the file.
+//! Drafting writes them where the answers belong, linting names those that are open. The id of a
+//! question is the path of its answer in the file.
 
 use crate::model::Answers;
 
-/// How an answer begins that is none yet.
+/// The prefix of a placeholder for an open answer.
 pub(crate) const OPEN: &str = "??";
 
 /// One question.
 #[derive(Clone, Copy)]
-pub(crate) struct Question {
+pub(crate) struct DossierQuestion {
     /// Path of the answer: `TABLE.KEY`, or `KEY` at the top.
     pub(crate) id: &'static str,
-    /// What is asked.
+    /// The text of the question.
     pub(crate) asks: &'static str,
-    /// Who usually knows.
+    /// The role that can usually answer.
     pub(crate) who: &'static str,
-    /// The answer that is there.
+    /// Returns the current answer.
     pub(crate) answer: fn(&Answers) -> Answer<'_>,
     /// Whether it concerns this patch.
     pub(crate) concerns: fn(&Answers) -> bool,
 }
 
-/// An answer as it stands in the file.
+/// An answer as written in the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Answer<'a> {
     /// A text.
@@ -44,7 +44,7 @@ impl Answer<'_> {
     }
 }
 
-/// Whether a text is no answer.
+/// Whether `text` is empty or a placeholder.
 pub(crate) fn is_open(text: &str) -> bool {
     let text = text.trim();
     text.is_empty() || text.starts_with(OPEN)
@@ -63,11 +63,11 @@ const fn ask(
     asks: &'static str,
     who: &'static str,
     answer: fn(&Answers) -> Answer<'_>,
-) -> Question {
-    Question { id, asks, who, answer, concerns: always }
+) -> DossierQuestion {
+    DossierQuestion { id, asks, who, answer, concerns: always }
 }
 
-impl Question {
+impl DossierQuestion {
     const fn only_if(self, concerns: fn(&Answers) -> bool) -> Self {
         Self { concerns, ..self }
     }
@@ -78,7 +78,7 @@ const YES_OR_NO: &[&str] = &["yes", "no"];
 const MIXED: &[&str] = &["yes", "limited", "no"];
 
 /// All of them, in the order of the file.
-pub(crate) const QUESTIONS: &[Question] = &[
+pub(crate) const QUESTIONS: &[DossierQuestion] = &[
     ask("title", "what the patch does, in a line", AUTHOR, |d| Answer::Text(&d.title)),
     ask("case.id", "the id of the case", COMMANDER, |d| Answer::Text(&d.case.id)),
     ask("case.severity", "how bad it is, and by which measure", COMMANDER, |d| {

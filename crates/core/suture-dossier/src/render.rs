@@ -1,4 +1,4 @@
-//! A dossier as papers for people: the dossier itself, and the runbook with the exact commands of this patch.
+//! Renders a dossier, or the runbook with the exact commands for its patch.
 //!
 //! ```text
 //!  Answers ─► context ─► template ─► Markdown ─► pulldown-cmark ─► page ─► HTML, self-contained, for screen and paper
@@ -18,25 +18,25 @@ use thiserror::Error;
 
 use crate::Dossier;
 
-/// Which paper.
+/// The document to render.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Paper {
-    /// What was decided and why.
+    /// The decisions and their reasons.
     Dossier,
-    /// What is typed, what is watched, when to turn back.
+    /// The commands, the signals to monitor and the rollback criteria.
     Runbook,
 }
 
-/// In which form.
+/// The output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
     /// `CommonMark` with tables.
     Markdown,
-    /// One page without anything from elsewhere.
+    /// One self-contained page.
     Html,
 }
 
-/// What a paper is made from.
+/// The inputs for rendering.
 #[derive(Debug, Clone, Copy)]
 pub struct Rendering<'a> {
     /// The dossier; what is still open in it is shown as open.
@@ -62,10 +62,10 @@ const PAGE: &str = "page.html";
 /// How the templates of Markdown are escaped.
 const MARKDOWN: AutoEscape = AutoEscape::Custom(Cow::Borrowed("markdown"));
 
-/// The text of a paper.
+/// Renders a document.
 ///
 /// # Errors
-/// None but by a defect of a template.
+/// Only if a template has a bug.
 pub fn render(rendering: &Rendering<'_>, paper: Paper, format: Format) -> Result<String, RenderError> {
     let environment = environment()?;
     let name = match paper {

@@ -1,4 +1,4 @@
-//! What a dossier states of each delta: computed when it is drafted, compared when it is linted.
+//! The dossier's description of each delta, computed by `draft` and checked by `lint`.
 
 use std::collections::BTreeMap;
 
@@ -11,13 +11,13 @@ use suture_delta::model::BuildKind;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Stated {
-    /// Where this build runs: asked for.
+    /// Where this build runs. Supplied by a person.
     pub platform: String,
     /// SHA-256 of the delta.
     pub id: String,
     /// File name of the build that it is for.
     pub program: String,
-    /// What that is.
+    /// The kind of build: executable or shared library.
     pub kind: String,
     /// Build-id of the build that it is for.
     pub old_build_id: String,
@@ -43,15 +43,15 @@ pub struct Stated {
     pub origin: Origin,
 }
 
-/// Where two builds come from, in the words of SLSA provenance v1: `externalParameters` (command, artifact,
-/// choices), `resolvedDependencies` (source, patch, marks), `internalParameters` (directory, flags, environment, tools),
-/// `builder`.
+/// Where two builds come from, in the words of SLSA provenance v1: `externalParameters` (command,
+/// artifact, choices), `resolvedDependencies` (source, patch, marks), `internalParameters`
+/// (directory, flags, environment, tools), `builder`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Origin {
-    /// Commit or tag and repository of the source without the fix: asked for.
+    /// Repository and commit or tag of the source without the fix. Supplied by a person.
     pub source_revision: String,
-    /// Who ran the build, as a URI: asked for.
+    /// The builder's URI. Supplied by a person.
     pub builder: String,
     /// SHA-256 over the source tree without the fix.
     pub source_sha256: String,
@@ -61,26 +61,26 @@ pub struct Origin {
     pub old_sha256: String,
     /// SHA-256 of the build with it.
     pub new_sha256: String,
-    /// Where the source stood while it was built.
+    /// The source directory during the build.
     pub directory: String,
     /// The build command.
     pub command: String,
-    /// What it makes.
+    /// The file that the command produces.
     pub artifact: String,
-    /// What was added to compilers and linker.
+    /// Flags added to compilers and linker.
     pub flags: Vec<String>,
     /// Tools, each with its version: `NAME: VERSION`.
     pub tools: Vec<String>,
-    /// What the author decided about the comparison, as options of the command line: `--data NAME=keep`.
+    /// The author's options for the comparison, such as `--data NAME=keep`.
     pub choices: Vec<String>,
     /// SHA-256 of the file of critical marks that the comparison went by; empty if there was none.
     pub critical_sha256: String,
-    /// Variables that builds heed.
+    /// Environment variables that affect builds.
     pub environment: BTreeMap<String, String>,
 }
 
 impl Stated {
-    /// What `facts` say; nothing yet of platform and origin.
+    /// Describes a delta from `facts`, leaving platform and origin empty.
     pub fn of(facts: &Facts) -> Self {
         let kind = match facts.kind {
             BuildKind::Executable => "executable at fixed addresses",
@@ -113,7 +113,7 @@ impl Stated {
         }
     }
 
-    /// What was computed, without the answers of a person and without the origin.
+    /// A copy with only the computed fields, without platform and origin.
     pub(crate) fn computed(&self) -> Self {
         Self { platform: String::new(), origin: Origin::default(), ..self.clone() }
     }

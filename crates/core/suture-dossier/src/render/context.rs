@@ -6,7 +6,7 @@ use super::Rendering;
 use crate::Stated;
 use crate::model::Answers;
 
-/// Everything that a paper may say.
+/// All values that a template can use.
 #[derive(Serialize)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a question that a template asks")]
 pub(super) struct Context<'a> {
@@ -22,7 +22,7 @@ pub(super) struct Context<'a> {
     has_live_data: bool,
 }
 
-/// A delta with what commands call it.
+/// A delta with the short ids that commands use.
 #[derive(Serialize)]
 struct Patch<'a> {
     #[serde(flatten)]

@@ -23,8 +23,8 @@ fn body(markdown: &str) -> String {
     body
 }
 
-/// The templates have no links, pictures and no HTML, and values can't become any. Should one do so all the same, it is
-/// shown as text.
+/// Turns raw HTML into text and drops link and image tags. This is a second defence: neither
+/// templates nor escaped values should produce any.
 fn harmless(event: Event<'_>) -> Option<Event<'_>> {
     match event {
         Event::Html(text) | Event::InlineHtml(text) => Some(Event::Text(text)),

@@ -1,4 +1,4 @@
-//! Foreign text in Markdown: shown as it is, and never taken for structure (`CommonMark` 0.31, tables of GFM).
+//! Escapes untrusted text for Markdown (`CommonMark` 0.31 with GFM tables).
 
 use suture_text::page::clean;
 
@@ -19,7 +19,7 @@ pub(super) fn text(text: &str) -> String {
                 escaped.push('\\');
                 escaped.push(c);
             }
-            // What would begin a list or underline a heading at the beginning of a line.
+            // At the start of a line, these would begin a list or underline a heading.
             '-' | '+' | '=' | ':' if begin => {
                 escaped.push('\\');
                 escaped.push(c);
@@ -71,7 +71,7 @@ fn open(answer: &str) -> String {
     format!("**still open**{asked}")
 }
 
-/// A word that a POSIX shell takes as it is, and no command for an option.
+/// Quotes `text` for a POSIX shell. A leading `-` gets `./`, so that it is not read as an option.
 pub(super) fn shell_word(text: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "._+-/:@%,=".contains(c);
     let mut text = clean(text);
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_is_no_structure() {
+    fn text_never_becomes_markup() {
         let rows = [
             ("# a", "\\# a"),
             ("- a", "\\- a"),
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_word_is_one_word() {
+    fn shell_words_are_quoted() {
         let rows = [
             ("fix.bundle", "fix.bundle"),
             ("a b", "'a b'"),

@@ -1,4 +1,4 @@
-//! What is known is filled in, what is not is asked for, and nothing that deltas or people say breaks the file.
+//! A draft fills in known facts, asks for the rest, and stays valid for any input.
 
 use proptest::prelude::*;
 use suture_dossier::{Dossier, Draft, ParseError, TEXT_BYTES_MAX, draft, lint};
@@ -31,14 +31,14 @@ fn answers_are_taken_over() {
     assert_eq!(after.answers.delta[0].id, facts.id);
     assert_eq!(after.answers.delta[0].origin.source_revision, "answer to source_revision");
 
-    // Without a new record of the build, the old one is not taken for it.
+    // The old provenance is not reused for a new delta.
     let text = draft(&Draft { deltas: vec![(&facts, None)], earlier: Some(&before.answers), case: None });
     let open = lint(&Dossier::parse(&text).unwrap(), None);
     assert_eq!(open.iter().map(|finding| finding.id.as_str()).collect::<Vec<_>>(), ["delta.0.origin"]);
 }
 
 #[test]
-fn a_text_that_is_no_dossier_is_told_where() {
+fn parse_errors_have_a_position() {
     let place = |text: &str| match Dossier::parse(text) {
         Err(ParseError::Text { line, column, .. }) => (line, column),
         other => panic!("{other:?}"),
@@ -55,9 +55,10 @@ fn a_text_that_is_no_dossier_is_told_where() {
 }
 
 proptest! {
-    /// Whatever a delta's symbols and a build's command are called, the draft is a dossier that says so.
+    /// Whatever a delta's symbols and a build's command are called, the draft is a dossier that
+    /// says so.
     #[test]
-    fn what_deltas_say_stays_what_they_say(name in any::<String>(), file in any::<String>(), command in any::<String>()) {
+    fn delta_facts_round_trip(name in any::<String>(), file in any::<String>(), command in any::<String>()) {
         // Where answers are written below, such a command is taken for an open question.
         prop_assume!(!command.starts_with("??"));
         let mut facts = sample::facts();

@@ -59,7 +59,7 @@ fn an_empty_one_is_all_gaps() {
     assert!(ids(&found).contains(&"data.traces") && ids(&found).contains(&"monitoring.signals"));
 }
 
-/// What the delta is decides what is asked.
+/// The delta's content determines the questions.
 #[test]
 fn questions_depend_on_the_patch() {
     let asked = |facts: &suture_bundle::Facts| {
@@ -111,7 +111,7 @@ fn the_builder_is_a_uri() {
 
 /// A dossier is about the deltas that it goes out with, and about no others.
 #[test]
-fn what_is_stated_must_be_so() {
+fn the_dossier_must_match_its_deltas() {
     let facts = sample::facts();
     let dossier = sample::dossier(std::slice::from_ref(&facts));
     let mut other = facts.clone();

@@ -1,4 +1,4 @@
-//! What people read: complete, and with nothing in it that is not text.
+//! Rendered documents are complete, and input never becomes markup.
 
 use proptest::prelude::*;
 use pulldown_cmark::{Event, Options, Parser, Tag};
@@ -29,7 +29,7 @@ fn a_runbook_for_what_is_replicated() {
 }
 
 #[test]
-fn what_is_open_is_shown_as_open() {
+fn open_answers_are_marked() {
     let facts = sample::facts();
     let text = draft(&Draft { deltas: vec![(&facts, None)], ..Draft::default() });
     let dossier = Dossier::parse(&text).unwrap();
@@ -49,7 +49,7 @@ fn a_page_needs_nothing_from_elsewhere() {
     }
 }
 
-/// What a Markdown text is made of, without its words.
+/// The structure of a Markdown text, without its words.
 fn structure(markdown: &str) -> Vec<String> {
     let tag = |tag: &Tag<'_>| format!("{:?}", std::mem::discriminant(tag));
     let shape = |event: Event<'_>| match event {
@@ -182,7 +182,7 @@ proptest! {
 
     #[test]
     fn any_words_stay_words(word in "[-a-z0-9\\\\`*_{}\\[\\]()#+.!|<>~&$\"'=:/^@%?,; \n\t]{1,24}") {
-        // What is nothing but room is no answer, and is shown as open.
+        // A blank answer is shown as open.
         prop_assume!(!word.trim().is_empty() && !word.trim().starts_with("??"));
         // Two paragraphs are two paragraphs.
         prop_assume!(!word.trim().lines().any(|line| line.trim().is_empty()));
