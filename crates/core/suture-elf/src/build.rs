@@ -1,5 +1,7 @@
 //! One linked ELF file, read once.
 
+mod linkage;
+
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -10,13 +12,12 @@ use crate::compressed;
 use crate::error::ElfError;
 use crate::imports::{self, Import, Slot};
 use crate::relocations::{DynamicRelocation, RELOCATIONS_MAX, Relocation, kind};
+use crate::section::ADDRESSES_END;
+pub use crate::section::Section;
 use crate::symbols::{self, Symbol, SymbolKind};
 
 type Header = elf::FileHeader64<LittleEndian>;
 const ENDIAN: LittleEndian = LittleEndian;
-
-/// One past the last address that a program can have (47 bits, psABI §3.3.2).
-pub(crate) const ADDRESSES_END: u64 = 1 << 47;
 
 /// One linked ELF executable or shared library.
 #[derive(Debug)]
@@ -41,11 +42,11 @@ pub struct Build<'d> {
 /// How a build is mapped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BuildKind {
-    /// At the addresses it names.
+    /// At its link-time addresses.
     Executable,
-    /// Anywhere, as a program.
+    /// At any address, as the main program.
     Pie,
-    /// Anywhere, into a program.
+    /// At any address, as a library.
     SharedLibrary,
 }
 
@@ -56,74 +57,16 @@ pub struct Segment {
     pub kind: u32,
     /// First virtual address.
     pub address: u64,
-    /// Length in memory, bytes.
+    /// Length in memory, in bytes.
     pub size: u64,
-    /// Length in the file, bytes.
+    /// Length in the file, in bytes.
     pub file_size: u64,
-    /// Alignment, bytes.
+    /// Alignment, in bytes.
     pub align: u64,
     /// May be written.
     pub writable: bool,
     /// May be executed.
     pub executable: bool,
-}
-
-/// A section.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Section<'d> {
-    /// Its name.
-    pub name: &'d str,
-    /// Its index in the file.
-    pub index: u32,
-    /// Virtual address; 0 if it is not loaded.
-    pub address: u64,
-    /// Size in memory, bytes.
-    pub size: u64,
-    /// `SHF_*`.
-    pub flags: u64,
-    /// `SHT_*`.
-    pub kind: u32,
-    /// Alignment, bytes.
-    pub align: u64,
-    /// Its bytes in the file, compressed if [`Section::is_compressed`]; empty for `.bss`.
-    pub data: &'d [u8],
-}
-
-impl Section<'_> {
-    /// Whether it is part of the program in memory.
-    pub fn is_loaded(&self) -> bool {
-        self.flags & elf::SHF_ALLOC.0 != 0
-    }
-
-    /// Whether the program may write to it, once relocated or at any time.
-    pub fn is_writable(&self) -> bool {
-        self.flags & elf::SHF_WRITE.0 != 0
-    }
-
-    /// Whether it holds code.
-    pub fn is_code(&self) -> bool {
-        self.flags & elf::SHF_EXECINSTR.0 != 0
-    }
-
-    /// Whether it holds linkage stubs, which the linker has made.
-    pub fn is_linkage_table(&self) -> bool {
-        self.name.starts_with(".plt") || self.name == ".iplt"
-    }
-
-    /// Whether its variables exist once for each thread.
-    pub fn is_tls(&self) -> bool {
-        self.flags & elf::SHF_TLS.0 != 0
-    }
-
-    /// Whether its bytes are compressed.
-    pub fn is_compressed(&self) -> bool {
-        self.flags & elf::SHF_COMPRESSED.0 != 0
-    }
-
-    /// Whether `address` lies in it.
-    pub fn contains(&self, address: u64) -> bool {
-        address.wrapping_sub(self.address) < self.size
-    }
 }
 
 impl<'d> Build<'d> {
@@ -164,8 +107,8 @@ impl<'d> Build<'d> {
         };
         build.id = build.find_build_id();
         build.read_relocations(&sections_table, data)?;
-        build.slots = imports::slots(&build);
-        build.stubs = imports::stubs(&build);
+        build.slots = linkage::slots(&build);
+        build.stubs = linkage::stubs(&build);
         Ok(build)
     }
 
@@ -212,8 +155,8 @@ impl<'d> Build<'d> {
         self.sections.iter().filter(takes_addresses).find(|section| section.contains(address))
     }
 
-    /// Content of the first section of that name, decompressed; empty if there is none. For `.debug_info` that is also
-    /// `.zdebug_info`, which older tools write.
+    /// Content of the first section of that name, decompressed; empty if there is none. For
+    /// `.debug_info` that is also `.zdebug_info`, which older tools write.
     pub fn section_data(&self, name: &str) -> Result<Cow<'d, [u8]>, ElfError> {
         let older = || self.section(&compressed::older_name(name)?);
         self.section(name).or_else(older).map_or(Ok(Cow::Borrowed(&[])), compressed::content)
@@ -234,7 +177,8 @@ impl<'d> Build<'d> {
         &self.symbols
     }
 
-    /// Indices into [`Build::symbols`] of defined functions and objects, ascending by address, larger first.
+    /// Indices into [`Build::symbols`] of defined functions and objects, sorted by address, larger
+    /// first.
     pub fn symbols_by_address(&self) -> &[u32] {
         &self.by_address
     }
@@ -244,37 +188,37 @@ impl<'d> Build<'d> {
         &self.dynamic_symbols
     }
 
-    /// The dynamic symbol of that index as something imported.
+    /// The name and version of the dynamic symbol with this index.
     pub fn import(&self, index: u32) -> Option<Import<'d>> {
         let symbol = self.dynamic_symbols.get(index as usize)?;
         let version = self.versions.get(index as usize).copied().flatten();
         Some(Import { name: symbol.name, version })
     }
 
-    /// Relocations that the linker left (`--emit-relocs`) in loaded sections, ascending by address.
+    /// Relocations that the linker left (`--emit-relocs`) in loaded sections, sorted by address.
     pub fn relocations(&self) -> &[Relocation] {
         &self.relocations
     }
 
-    /// Those in `start..end`.
+    /// The relocations in `start..end`.
     pub fn relocations_in(&self, start: u64, end: u64) -> &[Relocation] {
         let from = self.relocations.partition_point(|r| r.address < start);
         let to = self.relocations.partition_point(|r| r.address < end);
         self.relocations.get(from..to).unwrap_or_default()
     }
 
-    /// Relocations for the dynamic loader, ascending by address.
+    /// Relocations for the dynamic loader, sorted by address.
     pub fn dynamic_relocations(&self) -> &[DynamicRelocation] {
         &self.dynamic_relocations
     }
 
-    /// What the dynamic loader puts into the word at `address`.
+    /// The value that the dynamic loader puts into the word at `address`.
     pub fn slot(&self, address: u64) -> Option<Slot<'d>> {
         self.slots.get(&address).copied()
     }
 
-    /// The symbol that the loader looks up for the word at `address` although the build defines it itself, and what is added to
-    /// it: another module's definition may be found first.
+    /// The interposable symbol and the addend of the word at `address`. The build defines the
+    /// symbol, but the loader may find another module's definition first.
     pub fn preemptible(&self, address: u64) -> Option<(u32, i64)> {
         let at = self.dynamic_relocations.partition_point(|r| r.address < address);
         let is_looked_up =
@@ -285,7 +229,7 @@ impl<'d> Build<'d> {
         is_open.then_some((relocation.symbol, relocation.addend))
     }
 
-    /// Of what the loader puts a copy at `address` when it starts the program.
+    /// The symbol of the copy relocation at `address`.
     pub fn copied(&self, address: u64) -> Option<Import<'d>> {
         let from = self.dynamic_relocations.partition_point(|r| r.address < address);
         let mut there = self.dynamic_relocations[from..].iter().take_while(|r| r.address == address);
@@ -297,22 +241,23 @@ impl<'d> Build<'d> {
         &self.slots
     }
 
-    /// The slot through which the linkage stub at `address` jumps.
+    /// The slot through which the PLT stub at `address` jumps.
     pub fn stub(&self, address: u64) -> Option<u64> {
         self.stubs.get(&address).copied()
     }
 
-    /// All linkage stubs: address and slot.
+    /// All PLT stubs: address and slot.
     pub fn stubs(&self) -> &BTreeMap<u64, u64> {
         &self.stubs
     }
 
-    /// The address from which code counts that refers to things by their distance from the global offset table.
+    /// The base address of GOT-relative references.
     pub fn offset_table(&self) -> Option<u64> {
         self.offset_table
     }
 
-    /// `len` bytes of the file at a virtual address; `None` if not all are in one section of the file.
+    /// `len` bytes of the file at a virtual address; `None` if not all are in one section of the
+    /// file.
     pub fn read(&self, address: u64, len: u64) -> Option<&'d [u8]> {
         let section = self.section_at(address)?;
         let start = usize::try_from(address - section.address).ok()?;
@@ -436,7 +381,7 @@ fn section<'d>(
     })
 }
 
-/// So that an address inside anything that was read may be added to without care.
+/// Bounds addresses, so that later arithmetic on them can't overflow.
 fn check_addresses(what: impl Fn() -> String, address: u64, size: u64) -> Result<(), ElfError> {
     match address.checked_add(size) {
         Some(end) if end <= ADDRESSES_END => Ok(()),

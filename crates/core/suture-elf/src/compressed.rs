@@ -1,16 +1,17 @@
-//! Compressed sections: those with a header of their own (ELF gABI, `SHF_COMPRESSED`), and the older ones that are known
-//! by their names (`.zdebug_info`), which binutils write with `--compress-debug-sections=zlib-gnu` and Go before 1.19.
+//! Compressed sections: those with a header of their own (ELF gABI, `SHF_COMPRESSED`), and the
+//! older ones that are known by their names (`.zdebug_info`), which binutils write with
+//! `--compress-debug-sections=zlib-gnu` and Go before 1.19.
 
 use std::borrow::Cow;
 
-use crate::build::Section;
 use crate::error::ElfError;
+use crate::section::Section;
 
-/// Longest decompressed section, bytes.
+/// Longest decompressed section, in bytes.
 const DECOMPRESSED_MAX: u64 = 4 << 30;
 /// Type, reserved word, size and alignment of the content (`Elf64_Chdr`).
 const HEADER_LEN: usize = 24;
-/// What an older section begins with, before the size of its content in big-endian order.
+/// The magic bytes of a `.zdebug_*` section. The big-endian size of its content follows.
 const OLDER_MARK: &[u8] = b"ZLIB";
 
 /// The name that an older tool gives to a debug section when it compresses it.

@@ -1,17 +1,17 @@
-//! Debug information (DWARF 3 to 5): source lines, functions, variables and type layouts of a build.
+//! Debug information (DWARF 3 to 5): source lines, functions, variables and type layouts of a
+//! build.
 //!
 //! ```text
 //!  Build ─► DebugSections ─► DebugInfo ─► units by address ─► line_at, function_at, variable_at
 //!           (decompressed)                                └─► shapes: layouts of types, one level at a time
 //! ```
 //!
-//! Units are listed once and read only when something in them is asked for, so that a build with hundreds
-//! of megabytes of debug information costs what the changed functions need. gimli decodes; what is here is
-//! the lookup and the meaning.
+//! Units are listed once and parsed on demand, so the cost depends on the changed functions and not
+//! on the size of the build. gimli decodes the DWARF, and this module looks up and interprets it.
 //!
-//! Places (lines, functions, variables) that can't be read are answered with `None`, because nothing is
-//! decided on them but what people see and which difference a line number explains. Types are answered
-//! with an error, because a layout that is not compared might be one that has changed.
+//! Unreadable lines, functions and variables yield `None`. They affect only the display, and which
+//! differences a line number explains. Unreadable types yield an error, because a layout that is
+//! not compared might have changed.
 
 mod closures;
 mod definitions;
@@ -24,9 +24,9 @@ mod lines;
 mod names;
 mod sections;
 mod shape;
-mod touched;
 mod types;
 mod unit;
+mod used_types;
 mod variables;
 
 use std::cell::{OnceCell, RefCell};
@@ -46,12 +46,12 @@ pub use sections::DebugSections;
 pub use shape::{
     Aggregate, AggregateKind, Enumeration, Member, MemberPosition, PointerKind, Shape, Variant, Variants,
 };
-pub use touched::{Signature, Uses};
+pub use used_types::{Signature, Uses};
 pub use variables::{Declared, VariableInfo};
 
 type Slice<'s> = gimli::EndianSlice<'s, gimli::LittleEndian>;
 
-/// Most units that are read.
+/// Maximum number of units that are read.
 pub const UNITS_MAX: usize = 1 << 20;
 
 /// The debug information of one build.
@@ -59,13 +59,13 @@ pub const UNITS_MAX: usize = 1 << 20;
 pub struct DebugInfo<'s> {
     dwarf: gimli::Dwarf<Slice<'s>>,
     code: &'s [(u64, u64)],
-    /// Where entries are that several builds share.
+    /// Name of the supplementary file with entries that several builds share.
     shared: String,
-    /// Those of `.debug_info` ascending by offset, then those of `.debug_types`.
+    /// Those of `.debug_info` sorted by offset, then those of `.debug_types`.
     units: Vec<Unit<'s>>,
     /// Number of units in `.debug_info`.
     info_units: usize,
-    /// Ascending by first address.
+    /// Sorted by first address.
     ranges: Vec<UnitRange>,
     signatures: HashMap<u64, EntryId>,
     shapes: RefCell<HashMap<EntryId, Rc<Shape>>>,
@@ -85,8 +85,9 @@ struct UnitRange {
 }
 
 impl<'s> DebugInfo<'s> {
-    /// Lists the units of `sections`. Without debug information the list is empty. Fails for sections that
-    /// can't be read, and for information that is split off into other files (`-gsplit-dwarf`).
+    /// Lists the units of `sections`. Without debug information the list is empty. Fails for
+    /// sections that can't be read, and for information that is split off into other files
+    /// (`-gsplit-dwarf`).
     pub fn new(sections: &'s DebugSections<'_>) -> Result<Self, DebugError> {
         let mut info = Self {
             dwarf: sections.dwarf(),
@@ -114,7 +115,7 @@ impl<'s> DebugInfo<'s> {
         self.units.is_empty()
     }
 
-    /// Compilers and options that the units name, each once. Two builds that are alike name the same.
+    /// The distinct compilers and options that the units name. Builds made alike have the same set.
     pub fn producers(&self) -> Result<BTreeSet<String>, DebugError> {
         let mut producers = BTreeSet::new();
         for unit in 0..self.info_units as u32 {
@@ -127,8 +128,9 @@ impl<'s> DebugInfo<'s> {
         Ok(self.root(unit)?.and_then(|root| self.string(unit, &root, gimli::DW_AT_producer)))
     }
 
-    /// The name of the source file that the compiler was given for the code at `address`; for code of
-    /// link-time optimisation the file that it was written in, not the partition that it ended up in.
+    /// The name of the source file that the compiler was given for the code at `address`; for code
+    /// of link-time optimisation the file that it was written in, not the partition that it ended
+    /// up in.
     pub fn source_file_of(&self, address: u64) -> Option<String> {
         let function = self.function_entry_at(address);
         let unit = match function {
@@ -151,7 +153,8 @@ impl<'s> DebugInfo<'s> {
         Ok(())
     }
 
-    /// That the unit is in another file. From DWARF 5 on its name is there too, and here only that of the file.
+    /// The error for a split unit. From DWARF 5 on, the skeleton has only the name of the `.dwo`
+    /// file.
     fn split(&self, unit: &gimli::Unit<Slice<'s>>) -> DebugError {
         let file = unit.dwo_name().ok().flatten();
         let file = file.and_then(|file| self.dwarf.attr_string(unit, file).ok());
@@ -184,7 +187,7 @@ impl<'s> DebugInfo<'s> {
     fn list_ranges(&mut self) -> Result<(), DebugError> {
         for number in 0..self.info_units {
             let header = self.units[number].header;
-            // Parsed for its ranges and let go, so that only units that matter stay in memory.
+            // Parsed for its ranges and dropped, so that only units that matter stay in memory.
             let unit = self.dwarf.unit(header)?;
             if unit.dwo_id.is_some() {
                 return Err(self.split(&unit));
@@ -207,8 +210,8 @@ impl<'s> DebugInfo<'s> {
         Ok(())
     }
 
-    /// Units whose code covers `address`, the narrowest range first. A linker that folds equal functions
-    /// leaves the debug information of each.
+    /// Units whose code covers `address`, the narrowest range first. A linker that folds equal
+    /// functions leaves the debug information of each.
     fn units_at(&self, address: u64) -> impl Iterator<Item = u32> + '_ {
         let next = self.ranges.partition_point(|range| range.start <= address);
         self.ranges[..next]
@@ -219,8 +222,8 @@ impl<'s> DebugInfo<'s> {
             .map(|range| range.unit)
     }
 
-    /// Whether these addresses are code: linkers leave those of discarded functions at 0 or somewhere else
-    /// where no code is.
+    /// Whether these addresses are code: linkers leave those of discarded functions at 0 or
+    /// somewhere else where no code is.
     fn is_code(&self, start: u64, end: u64) -> bool {
         start < end && self.code.iter().any(|(from, to)| (*from..*to).contains(&start) && end <= *to)
     }

@@ -1,4 +1,4 @@
-//! What can be wrong with a build's file.
+//! Errors in the ELF file of a build.
 
 use thiserror::Error;
 
@@ -29,7 +29,7 @@ pub enum ElfError {
     Compressed {
         /// Its name.
         name: String,
-        /// Why.
+        /// The reason.
         why: String,
     },
 }

@@ -1,14 +1,14 @@
-//! Names of functions by address, and nothing else: for stacks that people read.
+//! Function names by address, for stack traces.
 //!
-//! [`Build::parse`](crate::Build::parse) reads all tables and insists on them; here a stripped library is as
-//! welcome as a whole build, and its exported functions are what it has.
+//! Unlike [`Build::parse`](crate::Build::parse), this reads only the symbol tables. A stripped
+//! library yields its exported functions.
 
 use object::read::elf::ElfFile64;
 use object::{Object as _, ObjectSymbol as _, SymbolKind};
 
 use crate::error::ElfError;
 
-/// The functions of one build, ascending by address.
+/// The functions of one build, sorted by address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FunctionNames<'d> {
     build_id: Option<&'d [u8]>,
@@ -48,7 +48,7 @@ impl<'d> FunctionNames<'d> {
         self.build_id
     }
 
-    /// Linkage name of the function that `address` (of the link) lies in, and how far from its entry.
+    /// The linkage name of the function at the link-time `address`, and the offset into it.
     pub fn at(&self, address: u64) -> Option<(&'d str, u64)> {
         let behind = self.functions.partition_point(|function| function.address <= address);
         let function = self.functions.get(behind.checked_sub(1)?)?;

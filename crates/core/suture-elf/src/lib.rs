@@ -1,9 +1,8 @@
 //! A read-only view of one build: symbols, relocations, lines, types, unwind rules.
 //!
-//! One layer over the ELF file for everything above it. [`Build::parse`] reads the tables once, checks
-//! them, and hands out plain values in ascending order; the bytes stay where the caller has them.
-//! Pure: the file's bytes in, values out. A hostile file gets an error, never a panic, and no memory is
-//! allocated for what a header merely claims.
+//! [`Build::parse`] reads the tables once, checks them, and returns plain values in ascending order
+//! that borrow the caller's bytes. The crate does no I/O. A hostile file gets an error, never a
+//! panic, and no memory is allocated for what a header merely claims.
 #![forbid(unsafe_code)]
 
 pub mod build;
@@ -15,6 +14,7 @@ pub mod functions;
 pub mod imports;
 pub mod linkage_name;
 pub mod relocations;
+mod section;
 pub mod skippable;
 pub mod symbols;
 pub mod twin;

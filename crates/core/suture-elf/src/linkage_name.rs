@@ -1,4 +1,4 @@
-//! Linkage names, as symbol tables have them, and the form that people read.
+//! Demangles linkage names.
 
 /// The name as it is written in the source.
 pub fn demangle(name: &str) -> String {
@@ -15,9 +15,10 @@ pub fn demangle(name: &str) -> String {
     plain.to_owned()
 }
 
-/// The name without the number that LLVM gives a local function when it makes it known to other modules.
+/// The name without the number that LLVM gives a local function when it makes it known to other
+/// modules.
 pub fn without_llvm_suffix(name: &str) -> &str {
-    // Mangled names end so, and nothing is behind it.
+    // A mangled name that ends in `E` has no suffix.
     if name.ends_with('E') {
         return name;
     }

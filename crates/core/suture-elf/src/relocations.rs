@@ -1,14 +1,15 @@
-//! The relocations that the linker left in the file with `--emit-relocs`, and those for the dynamic loader.
+//! The relocations that the linker left in the file with `--emit-relocs`, and those for the dynamic
+//! loader.
 
 pub mod types;
 
-/// Most relocations that are read, of either kind.
+/// Maximum number of relocations that are read, of either kind.
 pub const RELOCATIONS_MAX: usize = 1 << 27;
 
-/// A place that the linker has computed, and from what (`--emit-relocs`).
+/// A relocation that the linker has applied and kept (`--emit-relocs`).
 ///
-/// After relaxation the type may no longer fit the instruction: the decoded instruction is right about
-/// *where*, the relocation about *what*.
+/// After relaxation the type may no longer fit the instruction: the decoded instruction is right
+/// about *where*, the relocation about *what*.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Relocation {
     /// Virtual address of the place.
@@ -21,7 +22,7 @@ pub struct Relocation {
     pub addend: i64,
 }
 
-/// A place that the dynamic loader computes at start.
+/// A relocation that the dynamic loader applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DynamicRelocation {
     /// Virtual address of the place.

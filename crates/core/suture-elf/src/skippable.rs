@@ -1,6 +1,7 @@
 //! Parts of a linked build's file that nothing here reads: relocations of debug information.
 //!
-//! `--emit-relocs` keeps them too, although the linker has applied them. In a large program they are more than a third of the file.
+//! `--emit-relocs` keeps them too, although the linker has applied them. In a large program they
+//! are more than a third of the file.
 
 use std::ops::Range;
 
@@ -15,8 +16,8 @@ const PARTS_MAX: usize = 64;
 /// Length of the file header, in bytes.
 pub const HEADER_LEN: usize = 64;
 
-/// Where the tables of segments and sections are, from the beginning of a file. `None` for what is no ELF file of 64 bits, and for one
-/// that says it in another place.
+/// The file ranges of the program and section header tables. `None` if the file is not ELF64, or if
+/// its header does not hold the counts.
 pub fn tables(header: &[u8; HEADER_LEN]) -> Option<[Range<u64>; 2]> {
     let header = FileHeader64::<LittleEndian>::parse(header.as_slice()).ok()?;
     let table = |offset: u64, count: u16, size: u16| {
@@ -29,8 +30,8 @@ pub fn tables(header: &[u8; HEADER_LEN]) -> Option<[Range<u64>; 2]> {
     ])
 }
 
-/// The parts that need not be read, ascending, of a file of which only the header and the [`tables`] are there yet. None where anything else
-/// claims the same bytes.
+/// The sorted ranges that need not be read. Only the header and the [`tables`] of `file` must be
+/// loaded. Bytes that anything else claims are never skipped.
 pub fn parts(file: &[u8]) -> Vec<Range<u64>> {
     let read = || -> object::Result<Vec<Range<u64>>> {
         let header = FileHeader64::<LittleEndian>::parse(file)?;

@@ -3,10 +3,10 @@
 use object::elf;
 use object::read::elf::{Sym, SymbolTable};
 
-use crate::build::ADDRESSES_END;
 use crate::error::ElfError;
+use crate::section::ADDRESSES_END;
 
-/// Most symbols that are read.
+/// Maximum number of symbols that are read.
 pub const SYMBOLS_MAX: usize = 1 << 24;
 
 /// One symbol.
@@ -19,28 +19,28 @@ pub struct Symbol<'d> {
     pub address: u64,
     /// Size in bytes, 0 if the table does not say.
     pub size: u64,
-    /// What it names.
+    /// The symbol type.
     pub kind: SymbolKind,
     /// Not visible to other source files.
     pub local: bool,
     /// Other modules may have it as well, and all use one: weak, or `STB_GNU_UNIQUE`.
     pub vague: bool,
-    /// References of its own build always mean it, whatever other modules define (`STV_PROTECTED`, hidden).
+    /// Not interposable: references in its own build always bind to it (`STV_PROTECTED`, hidden).
     pub bound: bool,
     /// Index of its section; `None` if undefined or absolute.
     pub section: Option<u32>,
-    /// A plain number that somebody gave a name (`SHN_ABS`), and no place.
+    /// An absolute value (`SHN_ABS`), not an address in the build.
     pub absolute: bool,
     /// Source file of a local symbol as the compiler named it, if the table says.
     pub file: Option<&'d str>,
 }
 
-/// What a symbol names.
+/// The type of a symbol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SymbolKind {
     /// Code.
     Function,
-    /// A function that chooses another at start.
+    /// An IFUNC resolver (`STT_GNU_IFUNC`).
     IndirectFunction,
     /// Data.
     Object,
@@ -50,13 +50,13 @@ pub enum SymbolKind {
     Section,
     /// A source file.
     File,
-    /// Not said: labels of hand-written code, linker-made symbols.
+    /// No type: labels of hand-written code, linker-made symbols.
     Untyped,
 }
 
 type Header = elf::FileHeader64<object::LittleEndian>;
 
-/// All symbols of a table, in its order, so that relocations can speak of them by index.
+/// All symbols of a table, in its order, so that relocations can refer to them by index.
 pub(crate) fn read<'d>(table: &SymbolTable<'d, Header>) -> Result<Vec<Symbol<'d>>, ElfError> {
     let endian = object::LittleEndian;
     if table.len() > SYMBOLS_MAX {
@@ -76,7 +76,7 @@ pub(crate) fn read<'d>(table: &SymbolTable<'d, Header>) -> Result<Vec<Symbol<'d>
         symbols.push(Symbol {
             name,
             address: raw.st_value(endian),
-            // A size that leads out of all addresses says nothing.
+            // Clamp a size that would reach past the address space.
             size: raw.st_size(endian).min(ADDRESSES_END.saturating_sub(raw.st_value(endian))),
             kind,
             local,

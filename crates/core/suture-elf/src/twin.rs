@@ -1,7 +1,7 @@
-//! Twins: a build that was made again, with symbols and relocations, for one that was shipped without them.
+//! Twins: rebuilds, with symbols and relocations, of builds that were shipped without them.
 //!
-//! What is in memory must be the same, byte for byte. Two things may differ because they count sections of the file and not what the
-//! program does: the build-id, which is a digest of the whole file, and the section numbers of dynamic symbols.
+//! The loaded content must be identical. Only the build-id and the section indices of dynamic
+//! symbols may differ, because they also depend on sections that are not loaded.
 
 mod moved;
 
@@ -12,11 +12,11 @@ pub use moved::laid_out_as;
 
 const BUILD_ID: &str = ".note.gnu.build-id";
 const DYNAMIC_SYMBOLS: &str = ".dynsym";
-/// Length of an entry of `.dynsym`, and where in it the number of its section stands.
+/// Length of a `.dynsym` entry, and the position of its section index.
 const SYMBOL_LEN: usize = 24;
 const SYMBOL_SECTION: std::ops::Range<usize> = 6..8;
 
-/// Names of the sections that the process would have otherwise, sorted.
+/// The sorted names of the loaded sections that differ.
 pub fn differences(shipped: &Build<'_>, twin: &Build<'_>) -> Vec<String> {
     let names: BTreeSet<&str> = loaded_names(shipped).into_iter().chain(loaded_names(twin)).collect();
     names.into_iter().filter(|name| !same(shipped, twin, name)).map(str::to_owned).collect()
@@ -47,8 +47,8 @@ fn symbols(data: &[u8]) -> impl Iterator<Item = (&[u8], bool, &[u8])> {
     })
 }
 
-/// What differs by name, sorted: functions, objects, and texts as the shipped build has them. Nothing if the two are not laid out alike, so that
-/// more may differ than has a name.
+/// The sorted names of the functions and objects that differ, and the shipped text of differing
+/// strings. `None` if the layouts differ, because unnamed parts may then differ too.
 pub fn parts(shipped: &Build<'_>, twin: &Build<'_>) -> Option<Vec<String>> {
     let sections = || twin.sections().iter().filter(|section| section.is_loaded() && section.size > 0);
     let is_alike = |section: &Section<'_>| {
@@ -97,8 +97,8 @@ fn text(shipped: &[u8], twin: &[u8], at: usize) -> Option<(String, usize)> {
     is_it.then(|| (String::from_utf8_lossy(name).into_owned(), end))
 }
 
-/// The file of a twin with the build-id of the shipped build, so that what is made of it fits the processes that run that one.
-/// Nothing if one of the two has no build-id, or another kind of it.
+/// Returns the twin's file with the shipped build-id, so that deltas made from it match processes
+/// that run the shipped build. `None` if a build-id is missing or the lengths differ.
 pub fn with_build_id_of(shipped: &Build<'_>, twin: &[u8]) -> Option<Vec<u8>> {
     let id = shipped.build_id()?;
     let own = Build::parse(twin).ok()?.build_id()?;

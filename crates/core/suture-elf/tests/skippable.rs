@@ -30,7 +30,7 @@ fn with_tables_alone(file: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn nobody_misses_what_is_skipped() {
+fn skipped_parts_do_not_change_the_build() {
     let file = build();
     let skipped = parts(&with_tables_alone(&file));
     assert!(!skipped.is_empty());
@@ -47,7 +47,7 @@ fn nobody_misses_what_is_skipped() {
 }
 
 #[test]
-fn what_something_else_claims_is_read() {
+fn overlapping_parts_are_not_skipped() {
     let file = build();
     let mut partial = with_tables_alone(&file);
     let skipped = parts(&partial);

@@ -51,7 +51,7 @@ fn a_twin_is_the_same_in_memory() {
     assert_eq!(twin::with_build_id_of(&shipped, &short), None);
 }
 
-/// The library of today aligns what the program copies of it more than that of the day of the release.
+/// A newer library has a larger alignment for an object with a copy relocation.
 #[test]
 fn data_that_has_moved_is_no_difference() {
     const LIBRARY: &str = "int first[4] __attribute__((aligned(16))) = {1}; \
@@ -94,7 +94,7 @@ fn data_that_has_moved_is_no_difference() {
     assert_eq!(places(&moved), places(&shipped));
     assert_eq!(moved.relocations(), shipped.relocations());
 
-    // Other code is other code, wherever the data is.
+    // Changed code still differs after the data is moved.
     let other = build("other", "-DALIGN=64", "-DBY=1");
     assert_eq!(twin::laid_out_as(&shipped, &Build::parse(&other).unwrap(), &other), None);
 }

@@ -1,7 +1,7 @@
-//! Functions that have no names of their own: closures, lambdas, and what is made for them.
+//! Anonymous functions: closures, lambdas and their instantiations.
 //!
-//! Compilers number them, and in the older names of rustc only a hash is left of the number. What a closure holds of the
-//! variables around it lives in the process, so that it tells a closure from its neighbour.
+//! Compilers number them, and rustc's legacy mangling keeps only a hash of the number. The captured
+//! variables live in the process, and distinguish a closure from its neighbours.
 
 use super::DebugInfo;
 use super::entry::EntryId;
@@ -10,13 +10,14 @@ use super::index::is_type_scope;
 use super::shape::{MemberPosition, Shape};
 
 impl DebugInfo<'_> {
-    /// The name of the function to which the code at `address` belongs, with the scopes in which it is declared and, in Rust, with what it is an
-    /// instance of: `call_once<app::register::{closure_env#0}, (u64)>` behind its scopes.
+    /// The qualified name of the function at `address`. In Rust it includes generic arguments, such
+    /// as `call_once<app::register::{closure_env#0}, (u64)>`.
     pub fn function_path_at(&self, address: u64) -> Result<Option<String>, DebugError> {
         self.function_entry_at(address).map(|id| self.qualified(id)).transpose()
     }
 
-    /// What the closure whose code is at `address` holds, in the order of the places: names and types. `None` if the code is no closure's.
+    /// Names and types of the captures of the closure at `address`, in layout order. `None` if the
+    /// code is not a closure.
     pub fn captures_at(&self, address: u64) -> Result<Option<Vec<(String, String)>>, DebugError> {
         let Some(function) = self.function_entry_at(address) else { return Ok(None) };
         let class = match self.class_of(function)? {
@@ -49,7 +50,7 @@ impl DebugInfo<'_> {
         Ok(class.map(|scope| EntryId { unit: declared.unit, offset: scope.offset }))
     }
 
-    /// What rustc calls the type of a closure: `{closure_env#0}` for the function `{closure#0}`.
+    /// The type of a Rust closure: `{closure_env#0}` for the function `{closure#0}`.
     fn environment_of(&self, function: EntryId) -> Result<Option<EntryId>, DebugError> {
         const FUNCTION: &str = "{closure#";
         let path = self.qualified(function)?;

@@ -1,4 +1,4 @@
-//! Where in the whole build types are defined and variables stand: one pass, made when first needed.
+//! An index of all type definitions and variables of a build, made in one pass on first use.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
@@ -13,22 +13,22 @@ use super::{DebugInfo, Slice};
 /// Types by name and variables by address, of all units.
 #[derive(Debug, Default)]
 pub(super) struct Definitions {
-    /// Ascending by hash of the name without scopes.
+    /// Sorted by hash of the name without scopes.
     types: Vec<(u64, EntryId)>,
-    /// Ascending by address.
+    /// Sorted by address.
     variables: Vec<(u64, EntryId)>,
-    /// Variables of which each thread has its own, ascending by offset in the block of the build.
+    /// Thread-local variables, sorted by offset in the TLS block.
     thread_locals: Vec<(u64, EntryId)>,
-    /// Variables whose values are made of what stands at an address, or at several, ascending by it.
-    made: Vec<(u64, EntryId)>,
+    /// Variables whose value is computed from memory, sorted by each address that they use.
+    computed: Vec<(u64, EntryId)>,
 }
 
 /// Where a variable is.
 enum Location {
     Address(u64),
     ThreadLocal(u64),
-    /// Its value is made of what stands at these addresses.
-    Made(Vec<u64>),
+    /// Its value is computed from the memory at these addresses.
+    Computed(Vec<u64>),
 }
 
 impl Definitions {
@@ -42,12 +42,12 @@ impl Definitions {
         at(&self.thread_locals, offset)
     }
 
-    /// The variable whose value is made of what stands at `address`.
+    /// The variable whose value is computed from the memory at `address`.
     pub(super) fn made_of(&self, address: u64) -> Option<EntryId> {
-        at(&self.made, address)
+        at(&self.computed, address)
     }
 
-    /// All variables with an address, ascending by it.
+    /// All variables with an address, sorted by it.
     pub(super) fn variables(&self) -> &[(u64, EntryId)] {
         &self.variables
     }
@@ -67,8 +67,8 @@ fn at(places: &[(u64, EntryId)], place: u64) -> Option<EntryId> {
 }
 
 impl<'s> DebugInfo<'s> {
-    /// All definitions of the type with this name (scopes included, as [`DebugInfo::type_name`] gives it),
-    /// in the order of the units. Answers are remembered.
+    /// All definitions of the type with this name (scopes included, as [`DebugInfo::type_name`]
+    /// returns it), in the order of the units. Answers are cached.
     pub fn types_named(&self, name: &str) -> Result<Rc<[EntryId]>, DebugError> {
         if let Some(known) = self.named.borrow().get(name) {
             return Ok(Rc::clone(known));
@@ -91,7 +91,7 @@ impl<'s> DebugInfo<'s> {
     fn find_definitions(&self) -> Result<Definitions, DebugError> {
         let mut definitions = Definitions::default();
         for (number, header) in (0..).zip(self.units.iter().map(|unit| unit.header)) {
-            // Parsed anew and let go: only units that matter stay in memory.
+            // Parsed again and dropped, so that only needed units stay in memory.
             let unit = self.dwarf.unit(header)?;
             let mut entries = unit.entries_raw(None)?;
             while !entries.is_empty() {
@@ -102,8 +102,8 @@ impl<'s> DebugInfo<'s> {
                     match self.variable_location(&unit, &mut entries, specs)? {
                         Some(Location::Address(address)) => definitions.variables.push((address, id)),
                         Some(Location::ThreadLocal(offset)) => definitions.thread_locals.push((offset, id)),
-                        Some(Location::Made(of)) => {
-                            definitions.made.extend(of.into_iter().map(|at| (at, id)));
+                        Some(Location::Computed(of)) => {
+                            definitions.computed.extend(of.into_iter().map(|at| (at, id)));
                         }
                         None => {}
                     }
@@ -118,12 +118,12 @@ impl<'s> DebugInfo<'s> {
         definitions.types.sort_unstable();
         definitions.variables.sort_unstable();
         definitions.thread_locals.sort_unstable();
-        definitions.made.sort_unstable();
+        definitions.computed.sort_unstable();
         Ok(definitions)
     }
 
-    /// The name of a type that is defined here; for a `typedef` of a type without a name, which names it,
-    /// nothing: those are found through the unit in which they are used.
+    /// The name of the type that this entry defines. `None` for a `typedef`: anonymous types are
+    /// found through the unit that uses them.
     fn defined_name(
         &self,
         unit: &gimli::Unit<Slice<'s>>,
@@ -157,11 +157,11 @@ impl<'s> DebugInfo<'s> {
                 found = self.static_location(unit, &attribute.value())?;
             }
         }
-        // What the linker has left out has no address.
+        // A variable that the linker discarded has address 0.
         Ok(found.filter(|location| !matches!(location, Location::Address(0))))
     }
 
-    /// The fixed place, or the places, that a location names, if it does.
+    /// The static addresses in a location expression, if any.
     fn static_location(
         &self,
         unit: &gimli::Unit<Slice<'s>>,
@@ -181,7 +181,7 @@ impl<'s> DebugInfo<'s> {
         if operations.next()?.is_none() {
             return Ok(Some(Location::Address(number)));
         }
-        // Anything behind it makes something else of the address.
+        // Further operations compute the value from the address.
         let (mut operations, mut of) = (expression.operations(unit.encoding()), Vec::new());
         while let Some(operation) = operations.next()? {
             match operation {
@@ -190,7 +190,7 @@ impl<'s> DebugInfo<'s> {
                 _ => {}
             }
         }
-        Ok(Some(Location::Made(of)))
+        Ok(Some(Location::Computed(of)))
     }
 }
 
@@ -200,7 +200,7 @@ fn hash(name: &[u8]) -> u64 {
     hasher.finish()
 }
 
-/// The name without its scopes: what stands behind the last `::` outside brackets.
+/// The name without its scopes: what is after the last `::` outside brackets.
 fn last_part(name: &str) -> &str {
     let (mut depth, mut start, mut previous) = (0_i32, 0, ' ');
     for (at, c) in name.char_indices() {

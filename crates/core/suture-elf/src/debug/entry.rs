@@ -5,10 +5,10 @@ use gimli::{AttributeValue, DebuggingInformationEntry, DwAt};
 use super::error::DebugError;
 use super::{DebugInfo, Slice};
 
-pub(super) type Entry<'s> = DebuggingInformationEntry<Slice<'s>>;
+pub(super) type Die<'s> = DebuggingInformationEntry<Slice<'s>>;
 pub(super) type Value<'s> = AttributeValue<Slice<'s>>;
 
-/// Entries that one after another say that they stand for the next.
+/// Maximum length of a chain of `DW_AT_abstract_origin` and `DW_AT_specification` links.
 const ORIGINS_MAX: usize = 16;
 
 /// One entry: a type, a function, a variable.
@@ -19,11 +19,11 @@ pub struct EntryId {
 }
 
 impl<'s> DebugInfo<'s> {
-    pub(super) fn entry(&self, id: EntryId) -> Result<Entry<'s>, DebugError> {
+    pub(super) fn entry(&self, id: EntryId) -> Result<Die<'s>, DebugError> {
         Ok(self.parsed(id.unit)?.entry(gimli::UnitOffset(id.offset))?)
     }
 
-    pub(super) fn root(&self, unit: u32) -> Result<Option<Entry<'s>>, DebugError> {
+    pub(super) fn root(&self, unit: u32) -> Result<Option<Die<'s>>, DebugError> {
         let parsed = self.parsed(unit)?;
         Ok(Some(parsed.entry(parsed.header.root_offset())?))
     }
@@ -37,7 +37,7 @@ impl<'s> DebugInfo<'s> {
                 let dangling = DebugError::Dangling { what: "a type unit", offset: signature.0 };
                 self.signatures.get(&signature.0).copied().map(Some).ok_or(dangling)
             }
-            // An entry that is missing must not count as one that says nothing.
+            // A missing entry must not be mistaken for an absent attribute.
             AttributeValue::DebugInfoRefSup(_) => Err(DebugError::Shared { file: self.shared.clone() }),
             _ => Ok(None),
         }
@@ -58,25 +58,25 @@ impl<'s> DebugInfo<'s> {
     pub(super) fn link(
         &self,
         id: EntryId,
-        entry: &Entry<'s>,
+        entry: &Die<'s>,
         name: DwAt,
     ) -> Result<Option<EntryId>, DebugError> {
         entry.attr_value(name).map_or(Ok(None), |value| self.referred(id.unit, &value))
     }
 
-    /// What the entry stands for, if it is a concrete instance of another or completes a declaration.
-    pub(super) fn origin(&self, id: EntryId, entry: &Entry<'s>) -> Result<Option<EntryId>, DebugError> {
+    /// The abstract origin or the specification of an entry.
+    pub(super) fn origin(&self, id: EntryId, entry: &Die<'s>) -> Result<Option<EntryId>, DebugError> {
         match self.link(id, entry, gimli::DW_AT_abstract_origin)? {
             None => self.link(id, entry, gimli::DW_AT_specification),
             found => Ok(found),
         }
     }
 
-    /// The entry and what it stands for, in turn, until `ask` has an answer.
+    /// Calls `ask` on the entry and then on each of its origins, until it returns a value.
     pub(super) fn through_origins<T>(
         &self,
         id: EntryId,
-        mut ask: impl FnMut(EntryId, &Entry<'s>) -> Result<Option<T>, DebugError>,
+        mut ask: impl FnMut(EntryId, &Die<'s>) -> Result<Option<T>, DebugError>,
     ) -> Result<Option<T>, DebugError> {
         let mut id = id;
         for _ in 0..ORIGINS_MAX {
@@ -92,7 +92,7 @@ impl<'s> DebugInfo<'s> {
         Err(DebugError::TooDeep { limit: ORIGINS_MAX })
     }
 
-    /// The last of those that the entry stands for: where the thing was first declared.
+    /// The last entry in the chain of origins: the original declaration.
     pub(super) fn declaration(&self, id: EntryId) -> Result<EntryId, DebugError> {
         let mut last = id;
         self.through_origins(id, |id, _| {
@@ -103,7 +103,7 @@ impl<'s> DebugInfo<'s> {
     }
 
     /// Text of an attribute.
-    pub(super) fn string(&self, unit: u32, entry: &Entry<'s>, name: DwAt) -> Option<String> {
+    pub(super) fn string(&self, unit: u32, entry: &Die<'s>, name: DwAt) -> Option<String> {
         let value = entry.attr_value(name)?;
         let text = self.dwarf.attr_string(self.parsed(unit).ok()?, value).ok()?;
         Some(text.to_string_lossy().into_owned())
@@ -111,18 +111,18 @@ impl<'s> DebugInfo<'s> {
 }
 
 impl EntryId {
-    /// Number of the unit in which it stands.
+    /// Number of the unit that contains the entry.
     pub fn unit(self) -> u32 {
         self.unit
     }
 }
 
 /// Whether the entry only declares what another defines.
-pub(super) fn is_declaration(entry: &Entry<'_>) -> bool {
+pub(super) fn is_declaration(entry: &Die<'_>) -> bool {
     matches!(entry.attr_value(gimli::DW_AT_declaration), Some(AttributeValue::Flag(true)))
 }
 
 /// An unsigned number.
-pub(super) fn unsigned(entry: &Entry<'_>, name: DwAt) -> Option<u64> {
+pub(super) fn unsigned(entry: &Die<'_>, name: DwAt) -> Option<u64> {
     entry.attr_value(name)?.udata_value()
 }

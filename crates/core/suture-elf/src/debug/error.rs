@@ -1,4 +1,4 @@
-//! What can be wrong with debug information.
+//! Errors in debug information.
 
 use thiserror::Error;
 
@@ -31,7 +31,7 @@ pub enum DebugError {
     /// An entry refers to one that is not there.
     #[error("debug information refers to {what} at offset {offset:#x}, where there is none")]
     Dangling {
-        /// What is referred to.
+        /// The kind of the missing item.
         what: &'static str,
         /// Offset in its section, or type signature.
         offset: u64,
@@ -45,7 +45,7 @@ pub enum DebugError {
 }
 
 impl DebugError {
-    /// What to do about it.
+    /// Advice for the user.
     pub fn help(&self) -> &'static str {
         match self {
             Self::Split { .. } => {

@@ -12,7 +12,7 @@ pub struct FunctionInfo {
     pub name: String,
     /// Linkage name, if it differs.
     pub linkage_name: Option<String>,
-    /// Path of the file as the compiler was told; empty if unknown.
+    /// Path of the file as passed to the compiler; empty if unknown.
     pub file: String,
     /// Line of the declaration; 0 if unknown.
     pub line: u32,
@@ -28,13 +28,13 @@ impl FunctionInfo {
         (self.file, self.line)
     }
 
-    /// The linkage name, which is the name if nothing else is said.
+    /// The linkage name, or else the source name.
     pub fn linkage(&self) -> &str {
         self.linkage_name.as_deref().unwrap_or(&self.name)
     }
 
-    /// The main source file of its unit and the file that it is written in, as whole paths if the directory is
-    /// known.
+    /// The main source file of its unit and the file that it is written in, as whole paths if the
+    /// directory is known.
     pub fn source_files(&self) -> Vec<String> {
         let whole = |file: &str| {
             let is_whole = file.starts_with('/') || self.directory.is_empty();
@@ -54,7 +54,7 @@ impl DebugInfo<'_> {
         self.function(self.function_entry_at(address)?)
     }
 
-    /// What the entry of a function, or of an instance of one, says.
+    /// Describes a function from its entry or from that of an instance.
     pub(super) fn function(&self, id: EntryId) -> Option<FunctionInfo> {
         let ask = |name| {
             let text = self.through_origins(id, |id, entry| Ok(self.string(id.unit, entry, name)));
@@ -72,8 +72,8 @@ impl DebugInfo<'_> {
         })
     }
 
-    /// File and line of the declaration of a function, variable or type that is nearest to its definition;
-    /// empty and 0 if unknown.
+    /// File and line of the declaration of a function, variable or type that is nearest to its
+    /// definition; empty and 0 if unknown.
     pub fn declared_at(&self, id: EntryId) -> (String, u32) {
         let place = self.through_origins(id, |id, entry| {
             let file = match entry.attr_value(gimli::DW_AT_decl_file) {

@@ -1,4 +1,4 @@
-//! What one unit holds, found in one pass over its entries.
+//! An index of one unit, built in one pass over its entries.
 
 use std::collections::HashMap;
 
@@ -8,15 +8,15 @@ use super::entry::EntryId;
 use super::error::DebugError;
 use super::{DebugInfo, Slice};
 
-/// Scopes that nest.
+/// Maximum nesting depth of scopes.
 const DEPTH_MAX: usize = 4096;
 
 /// Functions and scopes of a unit, by offset in it.
 #[derive(Debug, Default)]
 pub(super) struct Index {
-    /// Ascending by address: first, one past the last, offset of the entry.
+    /// Sorted by address: first, one past the last, offset of the entry.
     functions: Vec<(u64, u64, usize)>,
-    /// Ascending by offset.
+    /// Sorted by offset.
     scopes: Vec<Scope>,
     /// For each type without a name the first `typedef` for it.
     aliases: HashMap<usize, usize>,
@@ -43,7 +43,7 @@ impl Index {
         let mut index = Self::default();
         let parsed = info.parsed(unit)?;
         let mut entries = parsed.entries_raw(None)?;
-        // For each depth the scope that entries of the next depth stand in, and its children by tag.
+        // The open scopes with their depths, and the number of children of each scope by tag.
         let mut open: Vec<(isize, u32)> = Vec::new();
         let mut ordinals: HashMap<(Option<u32>, DwTag), u32> = HashMap::new();
         while !entries.is_empty() {
@@ -102,13 +102,13 @@ impl Index {
         &self.imports
     }
 
-    /// The scope that the entry at `offset` is.
+    /// The scope that the entry at `offset` opens.
     pub(super) fn scope(&self, offset: usize) -> Option<Scope> {
         let found = self.scopes.binary_search_by_key(&offset, |scope| scope.offset).ok()?;
         self.scopes.get(found).copied()
     }
 
-    /// The innermost scope in which the entry at `offset` stands.
+    /// The innermost scope that contains the entry at `offset`.
     pub(super) fn scope_around(&self, offset: usize) -> Option<Scope> {
         let before = self.scopes.partition_point(|scope| scope.offset < offset).checked_sub(1)?;
         let mut at = self.scopes.get(before).copied();

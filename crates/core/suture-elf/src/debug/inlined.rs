@@ -1,6 +1,6 @@
-//! Functions whose code the compiler has put into others.
+//! Inlined functions.
 //!
-//! Such a copy has no symbol: only the debug information says that code of one function is another's.
+//! An inlined copy has no symbol, so only the debug information identifies it.
 
 use std::collections::HashMap;
 
@@ -16,7 +16,8 @@ use super::{DebugInfo, Slice};
 pub struct Inlined {
     /// The functions, in the order in which they were found.
     pub functions: Vec<FunctionInfo>,
-    /// Where copies of them are, in the order of the debug information: an outer one before those inside it.
+    /// Where copies of them are, in the order of the debug information: an outer one before those
+    /// inside it.
     pub copies: Vec<InlinedCode>,
 }
 
@@ -31,22 +32,23 @@ pub struct InlinedCode {
     pub end: u64,
 }
 
-/// What the attributes of an entry say about its code.
+/// The code ranges and the origin of an entry.
 #[derive(Debug, Default)]
 pub(super) struct CodeOf<'s> {
     /// Ranges of addresses that are code of the build.
     pub(super) ranges: Vec<(u64, u64)>,
-    /// Of what it is an instance.
+    /// Its abstract origin.
     origin: Option<Value<'s>>,
 }
 
 impl<'s> DebugInfo<'s> {
-    /// All copies of those inlined functions that `is_wanted`, which is asked once for each.
+    /// All inlined copies of the functions that `is_wanted` accepts. It is called once per
+    /// function.
     pub fn inlined(&self, is_wanted: &dyn Fn(&FunctionInfo) -> bool) -> Result<Inlined, DebugError> {
         let mut found = Inlined::default();
         let mut known: HashMap<EntryId, Option<u32>> = HashMap::new();
         for (number, header) in (0..self.info_units as u32).zip(self.units.iter().map(|unit| unit.header)) {
-            // Parsed anew and let go: only units that matter stay in memory.
+            // Parsed again and dropped, so that only needed units stay in memory.
             let unit = self.dwarf.unit(header)?;
             let mut entries = unit.entries_raw(None)?;
             while !entries.is_empty() {

@@ -11,7 +11,7 @@ use super::{DebugInfo, Slice};
 /// A place in the source.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct SourceLine {
-    /// Path as the compiler was told: relative to where it ran, or absolute.
+    /// Path as passed to the compiler: relative to where it ran, or absolute.
     pub file: String,
     /// Line, from 1.
     pub line: u32,
@@ -19,11 +19,11 @@ pub struct SourceLine {
     pub column: u32,
 }
 
-/// The line table of a unit: its sequences, of which only the last one asked for is spelled out.
+/// The line table of a unit. Only the most recently used sequence is kept decoded.
 #[derive(Debug)]
 pub(super) struct Lines<'s> {
     program: Option<gimli::CompleteLineProgram<Slice<'s>>>,
-    /// Ascending by address.
+    /// Sorted by address.
     sequences: Vec<gimli::LineSequence<Slice<'s>>>,
     last: RefCell<Option<(usize, Rc<[Row]>)>>,
 }
@@ -92,21 +92,22 @@ impl Lines<'_> {
 }
 
 impl DebugInfo<'_> {
-    /// Rows of the line table for the code from `start` to `end`: address and line number, ascending by
-    /// address; several for one address stand in the order of the table. Nothing if there is no table.
+    /// Rows of the line table for the code from `start` to `end`: address and line number, sorted
+    /// by address. Rows with the same address keep the order of the table. Empty if there is no
+    /// table.
     pub fn line_numbers_in(&self, start: u64, end: u64) -> Vec<(u64, u32)> {
         let rows = self.units_at(start).find_map(|unit| self.lines(unit).ok()?.rows_in(start, end));
         rows.unwrap_or_default().iter().map(|row| (row.address.max(start), row.line)).collect()
     }
 
-    /// The source line of the instruction at `address`. For inlined code it is the line in the function
-    /// that was inlined: where the instruction was written.
+    /// The source line of the instruction at `address`. For inlined code it is the line in the
+    /// function that was inlined: where the instruction was written.
     pub fn line_at(&self, address: u64) -> Option<SourceLine> {
         let (unit, row) = self.row_at(address)?;
         Some(SourceLine { file: self.file_name(unit, row.file)?, line: row.line, column: row.column })
     }
 
-    /// The line number alone, for asking often.
+    /// Only the line number, which is cheaper for frequent lookups.
     pub fn line_number_at(&self, address: u64) -> Option<u32> {
         self.row_at(address).map(|(_, row)| row.line)
     }
@@ -115,7 +116,7 @@ impl DebugInfo<'_> {
         self.units_at(address).find_map(|unit| Some((unit, self.lines(unit).ok()?.row(address)?)))
     }
 
-    /// Path of a file of the unit's line table, as the compiler was told.
+    /// Path of a file of the unit's line table, as passed to the compiler.
     pub(super) fn file_name(&self, unit: u32, file: u64) -> Option<String> {
         let parsed = self.parsed(unit).ok()?;
         let header = parsed.line_program.as_ref()?.header();

@@ -1,4 +1,4 @@
-//! Names of types, with the scopes they stand in.
+//! Qualified names of types.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -9,12 +9,12 @@ use super::error::DebugError;
 use super::index::is_type_scope;
 use super::shape::{PointerKind, Shape};
 
-/// Levels of types or scopes in a type's name.
+/// Maximum nesting of types or scopes in a type's name.
 const DEPTH_MAX: usize = 128;
-/// Types and scopes in a type's name.
+/// Maximum number of types and scopes in a type's name.
 const PARTS_MAX: usize = 4096;
 
-/// What a type is called.
+/// The name of a type.
 #[derive(Debug, Clone)]
 pub(super) struct TypeName {
     name: Rc<str>,
@@ -23,13 +23,13 @@ pub(super) struct TypeName {
 }
 
 impl DebugInfo<'_> {
-    /// The type's name as people write it: `net::Peer`, `char *`, `int[16]`. A type without a name has the
-    /// name of its `typedef`, or a number within its scope.
+    /// The type's name as people write it: `net::Peer`, `char *`, `int[16]`. A type without a name
+    /// has the name of its `typedef`, or a number within its scope.
     pub fn type_name(&self, id: EntryId) -> Result<String, DebugError> {
         Ok(self.known_type_name(id)?.as_ref().to_owned())
     }
 
-    /// The type's name as [`DebugInfo::type_name`] gives it. Names are remembered.
+    /// The type's name as [`DebugInfo::type_name`] returns it. Names are cached.
     pub fn known_type_name(&self, id: EntryId) -> Result<Rc<str>, DebugError> {
         Ok(self.naming(id)?.name)
     }
@@ -44,7 +44,7 @@ impl DebugInfo<'_> {
         Ok(found)
     }
 
-    /// A type may be named by the same other one many times over: `left` says how many parts are left.
+    /// A name may repeat the same type many times, so `left` limits the total number of parts.
     fn name_of_type(
         &self,
         id: Option<EntryId>,
@@ -91,12 +91,13 @@ impl DebugInfo<'_> {
         })
     }
 
-    /// Whether the type has a name of its own or from its `typedef`, by which it can be found elsewhere.
+    /// Whether the type has a name of its own or from its `typedef`, by which it can be found
+    /// elsewhere.
     pub fn is_named(&self, id: EntryId) -> Result<bool, DebugError> {
         Ok(self.naming(id)?.is_own)
     }
 
-    /// The entry's name behind those of the scopes in which it is declared.
+    /// The entry's name, qualified with its scopes.
     pub(super) fn qualified(&self, id: EntryId) -> Result<String, DebugError> {
         let mut parts = Vec::new();
         let mut at = Some(id);
@@ -139,7 +140,7 @@ impl DebugInfo<'_> {
     }
 }
 
-/// Scopes are numbered for each of these alone.
+/// The kind of a scope. Each kind is numbered separately.
 fn kind(tag: gimli::DwTag) -> &'static str {
     match tag {
         gimli::DW_TAG_structure_type => "struct",

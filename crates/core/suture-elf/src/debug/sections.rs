@@ -23,7 +23,7 @@ impl<'d> DebugSections<'d> {
     pub fn load(build: &Build<'d>) -> Result<Self, ElfError> {
         let mut is_empty = true;
         let load = |id: SectionId| match id {
-            // Macros, location lists and indexes answer no question that is asked here.
+            // Macros, location lists and indexes are not needed.
             SectionId::DebugAbbrev
             | SectionId::DebugAddr
             | SectionId::DebugInfo
@@ -68,8 +68,8 @@ impl<'d> DebugSections<'d> {
     }
 }
 
-/// What the build names as the file of what it shares with others: a GNU extension, or the section of DWARF 5 (7.3.6), which
-/// has a version and a mark before the name.
+/// The name of the supplementary debug file, from `.gnu_debugaltlink` or `.debug_sup` (DWARF 5,
+/// 7.3.6). The latter has a version and a flag before the name.
 fn shared(build: &Build<'_>) -> Result<Option<String>, ElfError> {
     const VERSION_AND_MARK: usize = 3;
     let (gnu, standard) = (build.section_data(".gnu_debugaltlink")?, build.section_data(".debug_sup")?);

@@ -1,11 +1,11 @@
-//! A type, one level deep: what it consists of, and which other types these are.
+//! The structure of a type, one level deep.
 
 use super::entry::EntryId;
 
-/// What a type is.
+/// The kind of a type and its direct components.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Shape {
-    /// A number, a character, a truth value.
+    /// A number, character or boolean.
     Base {
         /// Name.
         name: String,
@@ -20,28 +20,28 @@ pub enum Shape {
         name: Option<String>,
         /// Which kind.
         kind: PointerKind,
-        /// What it points to; `None`: anything.
+        /// The pointee type; `None` for `void`.
         target: Option<EntryId>,
     },
     /// A pointer to a member of a class.
     MemberPointer {
         /// The class.
         class: Option<EntryId>,
-        /// What the member is.
+        /// The member's type.
         target: Option<EntryId>,
     },
-    /// Elements one after another.
+    /// An array.
     Array {
-        /// What each is.
+        /// The element type.
         element: Option<EntryId>,
-        /// How many, for each dimension; `None`: as many as there are.
+        /// The length of each dimension; `None` if unspecified.
         counts: Vec<Option<u64>>,
     },
-    /// Another name (`typedef`), or another access (`const`, `volatile`), to the same thing.
+    /// A `typedef` or a qualifier (`const`, `volatile`).
     Alias {
-        /// The name, if it is one.
+        /// The name of a `typedef`.
         name: Option<String>,
-        /// The thing.
+        /// The underlying type.
         target: Option<EntryId>,
     },
     /// A structure, class or union.
@@ -50,9 +50,9 @@ pub enum Shape {
     Enumeration(Enumeration),
     /// A function.
     Function {
-        /// What it returns.
+        /// The return type.
         result: Option<EntryId>,
-        /// What it takes.
+        /// The parameter types, in order.
         parameters: Vec<Option<EntryId>>,
     },
     /// A type of which only the name is known here.
@@ -81,19 +81,19 @@ pub enum PointerKind {
 /// A structure, class or union.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Aggregate {
-    /// Which.
+    /// Structure or union.
     pub kind: AggregateKind,
     /// Size in bytes.
     pub size: u64,
     /// Base classes, in order.
     pub bases: Vec<Member>,
-    /// Members, in order; a pointer to a table of virtual functions is one.
+    /// Members in order, including the vtable pointer.
     pub members: Vec<Member>,
-    /// Members of which only one set is there at a time (Rust enumerations).
+    /// The variants of a Rust enumeration.
     pub variants: Option<Variants>,
-    /// Virtual functions: place in the table and linkage name.
+    /// Virtual functions: vtable index and linkage name.
     pub virtuals: Vec<(u64, String)>,
-    /// Types that an instance of a template, or of something generic, is made with, in order.
+    /// Template or generic type arguments, in order.
     pub arguments: Vec<Option<EntryId>>,
 }
 
@@ -115,29 +115,29 @@ pub struct Member {
     pub place: MemberPosition,
     /// Size in bits of a bit field.
     pub bits: Option<u64>,
-    /// What it is.
+    /// The member's type.
     pub type_id: Option<EntryId>,
 }
 
 /// Where a member is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberPosition {
-    /// So many bits from the beginning.
+    /// An offset in bits.
     Bit(u64),
-    /// Where a computation in the running program says (virtual base classes): its encoding.
+    /// A DWARF expression that is evaluated at run time (virtual base classes).
     Computed(Vec<u8>),
 }
 
-/// Sets of members of which one is there at a time.
+/// The variants of a Rust enumeration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Variants {
-    /// The member that says which set is there.
+    /// The member that selects the variant.
     pub discriminant: Option<Member>,
-    /// The sets, in order.
+    /// The variants, in order.
     pub variants: Vec<Variant>,
 }
 
-/// One set.
+/// One variant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Variant {
     /// The value of the discriminant; `None`: any other.

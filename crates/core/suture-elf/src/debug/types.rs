@@ -5,14 +5,14 @@ use std::rc::Rc;
 use gimli::AttributeValue;
 
 use super::DebugInfo;
-use super::entry::{self, Entry, EntryId, unsigned};
+use super::entry::{self, Die, EntryId, unsigned};
 use super::error::DebugError;
 use super::shape::{
     Aggregate, AggregateKind, Enumeration, Member, MemberPosition, PointerKind, Shape, Variant, Variants,
 };
 
 impl<'s> DebugInfo<'s> {
-    /// What the type is, one level deep. Shapes are remembered.
+    /// The structure of the type, one level deep. Shapes are cached.
     pub fn shape(&self, id: EntryId) -> Result<Rc<Shape>, DebugError> {
         if let Some(shape) = self.shapes.borrow().get(&id) {
             return Ok(Rc::clone(shape));
@@ -25,7 +25,7 @@ impl<'s> DebugInfo<'s> {
     fn read_shape(&self, id: EntryId) -> Result<Shape, DebugError> {
         let entry = self.entry(id)?;
         if let Some(full) = self.link(id, &entry, gimli::DW_AT_signature)? {
-            // A stub for a type that stands in a unit of its own.
+            // A stub for a type that is in a unit of its own.
             return Ok(Shape::Alias { name: None, target: Some(full) });
         }
         let name = self.string(id.unit, &entry, gimli::DW_AT_name);
@@ -73,7 +73,7 @@ impl<'s> DebugInfo<'s> {
     }
 
     /// The direct children of an entry.
-    pub(super) fn children(&self, id: EntryId) -> Result<Vec<(EntryId, Entry<'s>)>, DebugError> {
+    pub(super) fn children(&self, id: EntryId) -> Result<Vec<(EntryId, Die<'s>)>, DebugError> {
         let parsed = self.parsed(id.unit)?;
         let mut tree = parsed.entries_tree(Some(gimli::UnitOffset(id.offset)))?;
         let mut nodes = tree.root()?.children();
@@ -87,7 +87,7 @@ impl<'s> DebugInfo<'s> {
 
     fn counts(&self, id: EntryId) -> Result<Vec<Option<u64>>, DebugError> {
         let ranges = self.children(id)?.into_iter().filter(|(_, e)| e.tag() == gimli::DW_TAG_subrange_type);
-        let count = |entry: &Entry<'_>| {
+        let count = |entry: &Die<'_>| {
             let bound = || unsigned(entry, gimli::DW_AT_upper_bound).map(|last| last.wrapping_add(1));
             unsigned(entry, gimli::DW_AT_count).or_else(bound)
         };
@@ -98,7 +98,7 @@ impl<'s> DebugInfo<'s> {
     pub(super) fn parameters(&self, id: EntryId) -> Result<Vec<Option<EntryId>>, DebugError> {
         let children = self.children(id)?;
         let parameters = children.iter().filter(|(_, e)| e.tag() == gimli::DW_TAG_formal_parameter);
-        let of = |(id, _): &(EntryId, Entry<'s>)| {
+        let of = |(id, _): &(EntryId, Die<'s>)| {
             self.through_origins(*id, |id, entry| self.link(id, entry, gimli::DW_AT_type))
         };
         parameters.map(of).collect()
@@ -107,7 +107,7 @@ impl<'s> DebugInfo<'s> {
     fn enumeration(&self, id: EntryId, size: u64) -> Result<Shape, DebugError> {
         let children = self.children(id)?;
         let values = children.iter().filter(|(_, entry)| entry.tag() == gimli::DW_TAG_enumerator);
-        let value = |(id, entry): &(EntryId, Entry<'s>)| {
+        let value = |(id, entry): &(EntryId, Die<'s>)| {
             let name = self.string(id.unit, entry, gimli::DW_AT_name).unwrap_or_default();
             (name, entry.attr_value(gimli::DW_AT_const_value).as_ref().and_then(constant).unwrap_or(0))
         };
@@ -142,7 +142,7 @@ impl<'s> DebugInfo<'s> {
         Ok(Shape::Aggregate(Box::new(aggregate)))
     }
 
-    fn member(&self, id: EntryId, entry: &Entry<'s>) -> Result<Member, DebugError> {
+    fn member(&self, id: EntryId, entry: &Die<'s>) -> Result<Member, DebugError> {
         let bits = unsigned(entry, gimli::DW_AT_bit_size);
         let location = entry.attr_value(gimli::DW_AT_data_member_location);
         let place = match location {
@@ -165,7 +165,7 @@ impl<'s> DebugInfo<'s> {
         })
     }
 
-    /// The number of bytes that an expression adds, if that is all it does: DWARF 2 says it so.
+    /// The offset of an expression that only adds a constant, as DWARF 2 encodes member offsets.
     fn constant_distance(
         &self,
         id: EntryId,
@@ -176,7 +176,7 @@ impl<'s> DebugInfo<'s> {
         Ok(operations.next()?.is_none().then_some(value))
     }
 
-    fn variants(&self, id: EntryId, entry: &Entry<'s>) -> Result<Variants, DebugError> {
+    fn variants(&self, id: EntryId, entry: &Die<'s>) -> Result<Variants, DebugError> {
         let discriminant = match self.link(id, entry, gimli::DW_AT_discr)? {
             Some(id) => Some(self.member(id, &self.entry(id)?)?),
             None => None,
@@ -194,7 +194,7 @@ impl<'s> DebugInfo<'s> {
         Ok(Variants { discriminant, variants })
     }
 
-    fn virtual_function(&self, id: EntryId, entry: &Entry<'s>) -> Option<(u64, String)> {
+    fn virtual_function(&self, id: EntryId, entry: &Die<'s>) -> Option<(u64, String)> {
         let AttributeValue::Exprloc(place) = entry.attr_value(gimli::DW_AT_vtable_elem_location)? else {
             return None;
         };
@@ -220,13 +220,13 @@ fn constant(value: &AttributeValue<super::Slice<'_>>) -> Option<u64> {
     }
 }
 
-fn is_static(entry: &Entry<'_>) -> bool {
+fn is_static(entry: &Die<'_>) -> bool {
     entry.has_attr(gimli::DW_AT_external) || entry.has_attr(gimli::DW_AT_const_value)
 }
 
-/// Where a bit field begins, counted from its member location: DWARF 2 and 3 count from the other end of
-/// the storage unit (DWARF 4, §5.5.6).
-fn bit_offset(entry: &Entry<'_>, bits: Option<u64>) -> u64 {
+/// Where a bit field begins, counted from its member location: DWARF 2 and 3 count from the other
+/// end of the storage unit (DWARF 4, §5.5.6).
+fn bit_offset(entry: &Die<'_>, bits: Option<u64>) -> u64 {
     if let Some(offset) = unsigned(entry, gimli::DW_AT_data_bit_offset) {
         return offset;
     }

@@ -1,4 +1,4 @@
-//! One unit, read as far as it was asked for.
+//! One unit, parsed on demand.
 
 use std::cell::OnceCell;
 
@@ -11,7 +11,8 @@ use super::{DebugInfo, Slice};
 #[derive(Debug)]
 pub(super) struct Unit<'s> {
     pub(super) header: gimli::UnitHeader<Slice<'s>>,
-    /// Path of its main source file, as the compiler was told, and the directory in which the compiler ran.
+    /// Path of its main source file, as passed to the compiler, and the directory in which the
+    /// compiler ran.
     pub(super) name: Option<Slice<'s>>,
     pub(super) directory: Option<Slice<'s>>,
     parsed: OnceCell<Result<Box<gimli::Unit<Slice<'s>>>, DebugError>>,
@@ -38,7 +39,7 @@ impl<'s> DebugInfo<'s> {
         self.info_units as u32
     }
 
-    /// Name of the unit: the path of its main source file, as the compiler was told.
+    /// Name of the unit: the path of its main source file, as passed to the compiler.
     pub fn unit_name(&self, unit: u32) -> Option<String> {
         self.slot(unit).ok()?.name.map(|name| name.to_string_lossy().into_owned())
     }
@@ -48,7 +49,8 @@ impl<'s> DebugInfo<'s> {
         self.slot(unit).ok()?.directory.map(|name| name.to_string_lossy().into_owned())
     }
 
-    /// The unit whose code is at `address`, by its ranges alone. After link-time optimisation it may be a partition of the program.
+    /// The unit whose code is at `address`, by its ranges alone. After link-time optimisation it
+    /// may be a partition of the program.
     pub fn unit_at(&self, address: u64) -> Option<u32> {
         self.units_at(address).next()
     }

@@ -1,4 +1,4 @@
-//! Variables by address, or by their place in the block of each thread.
+//! Variables by address or TLS offset.
 
 use gimli::AttributeValue;
 
@@ -6,12 +6,12 @@ use super::DebugInfo;
 use super::entry::EntryId;
 use super::error::DebugError;
 
-/// A variable with a fixed address, or a fixed place in the block of each thread.
+/// A variable with a fixed address or TLS offset.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct VariableInfo {
     /// Name as in the source, without its scope.
     pub name: String,
-    /// Path of the file as the compiler was told; empty if unknown.
+    /// Path of the file as passed to the compiler; empty if unknown.
     pub file: String,
     /// Line of the declaration; 0 if unknown.
     pub line: u32,
@@ -21,14 +21,15 @@ pub struct VariableInfo {
     pub type_id: Option<EntryId>,
 }
 
-/// Where in the source a variable is declared: what is left of it when a compiler numbers static variables anew.
+/// The declaration of a variable, which identifies it when the compiler renumbers statics.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Declared {
     /// The main source file of its unit.
     pub unit: String,
-    /// Its name with the scopes in which it stands: `serve::calls` for a static variable of a function.
+    /// Its qualified name: `serve::calls` for a static variable of a function.
     pub path: String,
-    /// Whether it stands in a function; of Rust, where a function is a scope like others, it is never known.
+    /// Whether it is declared in a function. Unknown for Rust, where a function looks like any
+    /// scope.
     pub in_function: bool,
     /// Line of the declaration; 0 if unknown.
     pub line: u32,
@@ -44,15 +45,16 @@ impl VariableInfo {
 }
 
 impl DebugInfo<'_> {
-    /// The variable that begins at `address`. No table leads from data to units, so that the first question
-    /// costs a pass over all of them.
+    /// The variable that begins at `address`. No table leads from data to units, so the first
+    /// lookup costs a pass over all of them.
     pub fn variable_at(&self, address: u64) -> Result<Option<VariableInfo>, DebugError> {
         let Some(id) = self.definitions()?.variable_at(address) else { return Ok(None) };
         self.variable(id).map(Some)
     }
 
-    /// The variable whose value is made of what stands at `address`, and how, if an optimiser keeps it in another way than its type says: a truth
-    /// value in place of one of two numbers, or each member by itself. The operations of its location (DWARF 5, 2.6), without addresses.
+    /// The variable whose value is computed from the memory at `address`, with its location
+    /// expression (DWARF 5, 2.6) stripped of addresses. An optimiser may store a two-valued number
+    /// as a boolean, or each member separately.
     pub fn made_of(&self, address: u64) -> Result<Option<(VariableInfo, Vec<u8>)>, DebugError> {
         let Some(id) = self.definitions()?.made_of(address) else { return Ok(None) };
         let entry = self.entry(id)?;
@@ -70,7 +72,7 @@ impl DebugInfo<'_> {
                 _ => None,
             };
             match place {
-                // Which of several parts it is, and not where it stands.
+                // Keep only whether this is the requested part, not its address.
                 Some(place) => made.extend([gimli::DW_OP_addr.0, u8::from(place == address)]),
                 None => made.extend_from_slice(bytes.get(from..to).unwrap_or_default()),
             }
@@ -79,7 +81,7 @@ impl DebugInfo<'_> {
         Ok(Some((self.variable(id)?, made)))
     }
 
-    /// The thread-local variable that begins at `offset` in the block of the build.
+    /// The thread-local variable that begins at `offset` in the TLS block of the build.
     pub fn thread_local_at(&self, offset: u64) -> Result<Option<VariableInfo>, DebugError> {
         let Some(id) = self.definitions()?.thread_local_at(offset) else { return Ok(None) };
         self.variable(id).map(Some)
@@ -90,13 +92,14 @@ impl DebugInfo<'_> {
         self.definitions()?.variable_at(address).map(|id| self.declared(id)).transpose()
     }
 
-    /// Where the thread-local variable that begins at `offset` in the block of the build is declared.
+    /// Where the thread-local variable that begins at `offset` in the TLS block of the build is
+    /// declared.
     pub fn declared_thread_local_at(&self, offset: u64) -> Result<Option<Declared>, DebugError> {
         self.definitions()?.thread_local_at(offset).map(|id| self.declared(id)).transpose()
     }
 
-    /// The tables of functions by which Rust calls methods of `dyn` objects, each with its address and its name
-    /// (`<net::Peer as net::Speaks>::{vtable}`), ascending by address.
+    /// The vtables of Rust `dyn` objects, each with its address and its name
+    /// (`<net::Peer as net::Speaks>::{vtable}`), sorted by address.
     pub fn rust_vtables(&self) -> Result<Vec<(u64, String)>, DebugError> {
         let mut tables = Vec::new();
         for (address, id) in self.definitions()?.variables() {

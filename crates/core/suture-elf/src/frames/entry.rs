@@ -1,7 +1,7 @@
 //! Entries of `.eh_frame` (LSB Core, "Exception Frames").
 //!
-//! gimli reads these too, but it neither hands out the bytes of the instructions, which the delta copies,
-//! nor does it tell a table at the place of the pointer from no table.
+//! gimli reads these too, but it does not expose the instruction bytes, which the delta copies. It
+//! also can't distinguish a null table pointer from one that points at itself.
 
 use std::collections::HashMap;
 
@@ -11,7 +11,7 @@ use super::error::{Flaw, FrameError};
 use super::instructions;
 use super::pointer::{self, Bytes, Pointer};
 
-/// What the rules of many functions have in common.
+/// A common information entry: the rules that many functions share.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Cie<'d> {
     /// Factor of code distances in the instructions.
@@ -79,13 +79,15 @@ impl<'d> Entries<'d> {
         self.section.len() - rest.len()
     }
 
-    /// A terminator ends the section for a linear search only; what stands behind one is still in the
-    /// search table, so it is read.
+    /// A terminator only ends a linear search. Later entries are still in the search table, so they
+    /// are read.
     fn entry(&mut self, rest: &mut Bytes<'d>, offset: usize) -> Result<(), Flaw> {
         const LONG_FORM: u32 = u32::MAX;
         let len = match rest.read_u32()? {
             0 => return Ok(()),
-            LONG_FORM => usize::try_from(rest.read_u64()?).map_err(|_| Flaw::Said("an entry without end"))?,
+            LONG_FORM => {
+                usize::try_from(rest.read_u64()?).map_err(|_| Flaw::Other("an entry without end"))?
+            }
             len => len as usize,
         };
         let place = self.offset(rest);
@@ -99,7 +101,7 @@ impl<'d> Entries<'d> {
             distance => {
                 let cie =
                     place.checked_sub(distance as usize).and_then(|at| self.by_offset.get(&at).copied());
-                let cie = cie.ok_or(Flaw::Said("it belongs to a common entry that is not there"))?;
+                let cie = cie.ok_or(Flaw::Other("it belongs to a common entry that is not there"))?;
                 self.fde(body, place + 4, cie, offset)?;
             }
         }
@@ -110,9 +112,9 @@ impl<'d> Entries<'d> {
     fn cie(&self, mut body: Bytes<'d>, at: usize) -> Result<Cie<'d>, Flaw> {
         let whole = body.len();
         if !matches!(body.read_u8()?, 1 | 3) {
-            return Err(Flaw::Said("a version that is neither 1 nor 3"));
+            return Err(Flaw::Other("a version that is neither 1 nor 3"));
         }
-        let name_len = body.find(0).ok_or(Flaw::Said("an augmentation without end"))?;
+        let name_len = body.find(0).ok_or(Flaw::Other("an augmentation without end"))?;
         let name = body.split(name_len)?.slice();
         body.skip(1)?;
         let (name, has_word) = name.strip_prefix(b"eh").map_or((name, false), |rest| (rest, true));
@@ -132,7 +134,7 @@ impl<'d> Entries<'d> {
         };
         if cie.sized {
             let len =
-                usize::try_from(body.read_uleb128()?).map_err(|_| Flaw::Said("too much augmentation"))?;
+                usize::try_from(body.read_uleb128()?).map_err(|_| Flaw::Other("too much augmentation"))?;
             let mut data = body.split(len)?;
             let data_end = self.address + (at + whole - body.len()) as u64;
             augmentation(&mut cie, &name[1..], &mut data, data_end)?;
@@ -144,7 +146,7 @@ impl<'d> Entries<'d> {
     }
 
     fn fde(&mut self, mut body: Bytes<'d>, at: usize, cie_index: u32, offset: usize) -> Result<(), Flaw> {
-        let cie = self.cies.get(cie_index as usize).ok_or(Flaw::Said("no common entry"))?;
+        let cie = self.cies.get(cie_index as usize).ok_or(Flaw::Other("no common entry"))?;
         let place = self.address.wrapping_add(at as u64);
         let whole = body.len();
         // A relative 0 is the place itself and an absolute one an address that no function has.
@@ -153,7 +155,7 @@ impl<'d> Entries<'d> {
         let mut table = None;
         if cie.sized {
             let len =
-                usize::try_from(body.read_uleb128()?).map_err(|_| Flaw::Said("too much augmentation"))?;
+                usize::try_from(body.read_uleb128()?).map_err(|_| Flaw::Other("too much augmentation"))?;
             let at_data = place.wrapping_add((whole - body.len()) as u64);
             let mut data = body.split(len)?;
             if let Some(encoding) = cie.table_encoding.filter(|encoding| *encoding != pointer::OMIT) {
@@ -180,7 +182,7 @@ fn augmentation<'d>(cie: &mut Cie<'d>, letters: &[u8], data: &mut Bytes<'d>, end
                 cie.personality = pointer::pointer(data, encoding, place)?;
             }
             b'S' => cie.signal = true,
-            // Says which key signs return addresses; on this machine none does.
+            // Selects the key that signs return addresses. Unused on x86-64.
             b'B' => {}
             _ => return Err(Flaw::Augmentation(format!("z{}", String::from_utf8_lossy(letters)))),
         }

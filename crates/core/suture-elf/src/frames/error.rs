@@ -1,4 +1,4 @@
-//! What can be wrong with unwind rules and exception tables.
+//! Errors in unwind rules and exception tables.
 
 use thiserror::Error;
 
@@ -10,7 +10,7 @@ pub enum FrameError {
     Entry {
         /// Offset of the entry in the section.
         offset: u64,
-        /// What is wrong.
+        /// A description of the problem.
         what: String,
     },
     /// An augmentation of which the meaning is not known.
@@ -18,7 +18,7 @@ pub enum FrameError {
     Augmentation {
         /// Offset of the entry in the section.
         offset: u64,
-        /// The augmentation as it stands there.
+        /// The augmentation string.
         augmentation: String,
     },
     /// An exception table that ends too early or contradicts itself.
@@ -26,12 +26,12 @@ pub enum FrameError {
     Table {
         /// Virtual address of the table.
         address: u64,
-        /// What is wrong.
+        /// A description of the problem.
         what: String,
     },
 }
 
-/// What is wrong within one entry or table, before it is known which one that is.
+/// An error within one entry or table, without its location.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub(super) enum Flaw {
     /// The bytes end too early or hold an impossible number.
@@ -45,7 +45,7 @@ pub(super) enum Flaw {
     Augmentation(String),
     /// Anything else, in words.
     #[error("{0}")]
-    Said(&'static str),
+    Other(&'static str),
     /// An unwind instruction that is not known.
     #[error("unknown unwind instruction {0:#04x}")]
     Instruction(u8),

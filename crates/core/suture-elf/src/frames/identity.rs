@@ -1,4 +1,4 @@
-//! What two builds must agree on for the unwind rules of a function to be the same.
+//! A position-independent form of a function's unwind rules, for comparing builds.
 
 use crate::build::Build;
 
@@ -8,13 +8,13 @@ use super::{Fde, Frames};
 
 /// The unwind rules of a piece of code, apart from where the linker has put things.
 ///
-/// The rules of two pieces are the same if `rules` are equal and each pointer of one means the same as the
-/// pointer at the same place in the other.
+/// The rules of two pieces are the same if `rules` are equal and each pointer of one means the same
+/// as the pointer at the same place in the other.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Identity<'d> {
-    /// What is the same wherever the code stands.
+    /// The position-independent part.
     pub rules: Vec<Rules<'d>>,
-    /// What the rules refer to, in a fixed order: personality routines, type information, and code.
+    /// The referenced addresses, in a fixed order: personality routines, type information and code.
     pub pointers: Vec<Pointer>,
 }
 
@@ -40,8 +40,8 @@ pub struct Rules<'d> {
 /// The exception table without its addresses.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct TableRules<'d> {
-    /// Whether landing pads count from elsewhere than the beginning of the code: from the next of the
-    /// pointers, in another fragment of the function.
+    /// Whether landing pads are relative to another fragment of the function. The next pointer is
+    /// then their base.
     pub has_landing_base: bool,
     /// Encoding and bytes of the call sites.
     pub call_sites: (u8, &'d [u8]),

@@ -1,4 +1,4 @@
-//! Unwind instructions, as far as copying them needs: where they end, and that they name no address.
+//! Scans unwind instructions for copying: finds their end and rejects absolute addresses.
 
 use gimli::{Encoding, Expression, Format, Operation, Reader};
 
@@ -7,13 +7,13 @@ use super::pointer::Bytes;
 
 pub(super) const ENCODING: Encoding = Encoding { address_size: 8, format: Format::Dwarf32, version: 4 };
 
-/// The bits that tell the instructions apart that have an operand in their first byte.
+/// The opcode bits of instructions that have an operand in their first byte.
 pub(super) const KIND_MASK: u8 = 0xc0;
 
-/// The instructions without the padding (`DW_CFA_nop`) behind the last one.
+/// The instructions without the padding (`DW_CFA_nop`) after the last one.
 ///
-/// Fails for instructions that are unknown or hold an absolute address (`DW_CFA_set_loc`, `DW_OP_addr`):
-/// the rules could not be moved with their function.
+/// Fails for instructions that are unknown or hold an absolute address (`DW_CFA_set_loc`,
+/// `DW_OP_addr`): the rules could not be moved with their function.
 pub(super) fn without_padding(all: Bytes<'_>) -> Result<&[u8], Flaw> {
     let mut rest = all;
     let mut end = 0;
@@ -36,7 +36,7 @@ pub(super) fn skip_operands(rest: &mut Bytes<'_>, code: u8) -> Result<(), Flaw> 
         _ => {}
     }
     match c::DwCfa(code) {
-        c::DW_CFA_set_loc => Err(Flaw::Said("DW_CFA_set_loc binds the rules to an address")),
+        c::DW_CFA_set_loc => Err(Flaw::Other("DW_CFA_set_loc binds the rules to an address")),
         c::DW_CFA_advance_loc1 => Ok(rest.skip(1)?),
         c::DW_CFA_advance_loc2 => Ok(rest.skip(2)?),
         c::DW_CFA_advance_loc4 => Ok(rest.skip(4)?),
@@ -75,11 +75,11 @@ fn numbers(rest: &mut Bytes<'_>, count: usize) -> Result<(), Flaw> {
 }
 
 fn expression(rest: &mut Bytes<'_>) -> Result<(), Flaw> {
-    let len = usize::try_from(rest.read_uleb128()?).map_err(|_| Flaw::Said("an expression without end"))?;
+    let len = usize::try_from(rest.read_uleb128()?).map_err(|_| Flaw::Other("an expression without end"))?;
     let mut operations = Expression(rest.split(len)?).operations(ENCODING);
     while let Some(operation) = operations.next()? {
         if matches!(operation, Operation::Address { .. } | Operation::AddressIndex { .. }) {
-            return Err(Flaw::Said("an expression that names an address"));
+            return Err(Flaw::Other("an expression that names an address"));
         }
     }
     Ok(())

@@ -1,4 +1,5 @@
-//! Encoded pointers of unwind rules and exception tables (LSB Core, "DWARF Exception Header Encoding").
+//! Encoded pointers of unwind rules and exception tables (LSB Core, "DWARF Exception Header
+//! Encoding").
 
 use gimli::{EndianSlice, LittleEndian, Reader};
 
@@ -25,7 +26,7 @@ impl Pointer {
     }
 }
 
-/// Encoding byte: nothing stands there.
+/// `DW_EH_PE_omit`: no value follows.
 pub(super) const OMIT: u8 = 0xff;
 /// Encoding byte: an absolute address, the default where nothing says otherwise.
 pub(super) const ABSOLUTE: u8 = 0x00;
@@ -60,7 +61,7 @@ pub(super) fn number(bytes: &mut Bytes<'_>, encoding: u8) -> Result<u64, Flaw> {
     })
 }
 
-/// Reads a pointer that stands at the virtual address `place`; 0 is no pointer, whatever the encoding.
+/// Reads a pointer that is at the virtual address `place`; 0 is no pointer, whatever the encoding.
 pub(super) fn pointer(bytes: &mut Bytes<'_>, encoding: u8, place: u64) -> Result<Option<Pointer>, Flaw> {
     let value = number(bytes, encoding)?;
     if value == 0 {

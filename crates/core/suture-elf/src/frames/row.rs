@@ -1,4 +1,4 @@
-//! The unwind rules in force at one place in the middle of a function, for code that is left from there and returned to.
+//! The unwind rules at one address inside a function, for code that branches off there and returns.
 
 use gimli::{DwCfa, Expression, Operation, Reader, constants as c};
 
@@ -9,16 +9,16 @@ use super::pointer::Bytes;
 /// Number of the stack pointer in unwind rules (psABI x86-64, figure 3.36).
 const RSP: u64 = 7;
 
-/// What holds at one instruction.
+/// The unwind rules at one instruction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
-    /// Unwind instructions that say it all at once, behind the initial ones of the common part.
+    /// Unwind instructions that establish this row after the CIE's initial instructions.
     pub instructions: Vec<u8>,
-    /// How far above the stack pointer the frame's canonical address is, if that is what it is counted from.
+    /// The offset of the CFA from the stack pointer, if the CFA is based on it.
     pub above_stack: Option<u64>,
 }
 
-/// From what the canonical frame address is counted.
+/// The register and offset that define the canonical frame address (CFA).
 #[derive(Debug, Clone, Copy)]
 struct Base {
     register: u64,
@@ -27,13 +27,13 @@ struct Base {
 
 /// The state of the rules while they are read.
 struct Reading {
-    /// `None`: an expression that does not speak of the stack pointer.
+    /// `None`: an expression that does not refer to the stack pointer.
     base: Option<Base>,
     remembered: Vec<Option<Base>>,
     data_align: i64,
 }
 
-/// The row `distance` bytes behind the beginning of an entry's code, whose common part begins with the instructions `initial`.
+/// The row at `distance` bytes into the code of an FDE whose CIE has the instructions `initial`.
 pub(super) fn at(
     initial: &[u8],
     own: Bytes<'_>,
@@ -63,7 +63,7 @@ pub(super) fn at(
     Ok(Row { instructions, above_stack })
 }
 
-/// By how much an instruction goes on in the code, if that is what it does.
+/// The operand of a `DW_CFA_advance_loc*` instruction; `None` for other instructions.
 fn advance(rest: &mut Bytes<'_>) -> Result<Option<u64>, Flaw> {
     let code = rest.read_u8()?;
     if DwCfa(code & KIND_MASK) == c::DW_CFA_advance_loc {
@@ -115,7 +115,7 @@ impl Reading {
                 while let Some(operation) = operations.next()? {
                     if matches!(operation, Operation::RegisterOffset { register, .. } if u64::from(register.0) == RSP)
                     {
-                        return Err(Flaw::Said("a frame that is computed from the stack pointer"));
+                        return Err(Flaw::Other("a frame that is computed from the stack pointer"));
                     }
                 }
                 self.base = None;
@@ -123,7 +123,7 @@ impl Reading {
             c::DW_CFA_remember_state => self.remembered.push(self.base),
             c::DW_CFA_restore_state => {
                 let state = self.remembered.pop();
-                self.base = state.ok_or(Flaw::Said("a state is restored that was not remembered"))?;
+                self.base = state.ok_or(Flaw::Other("a state is restored that was not remembered"))?;
             }
             _ => {}
         }

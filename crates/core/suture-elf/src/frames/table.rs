@@ -1,4 +1,5 @@
-//! Exception tables (`.gcc_except_table`): what happens when an exception passes a call of a function.
+//! Exception tables (`.gcc_except_table`): what happens when an exception passes a call of a
+//! function.
 //!
 //! The layout is that of the Itanium C++ ABI as gcc and LLVM write it for C++, Rust and C:
 //! header, call sites, actions, type table (backwards from its base), exception specifications.
@@ -8,20 +9,20 @@ use gimli::Reader;
 use super::error::{Flaw, FrameError};
 use super::pointer::{self, Bytes, Pointer};
 
-/// Actions that may follow one another.
+/// Maximum length of an action chain.
 const CHAIN_LEN_MAX: usize = 1 << 12;
-/// Actions visited for one table.
+/// Maximum number of actions visited for one table.
 const ACTIONS_MAX: usize = 1 << 20;
 
 /// The exception table of one function or fragment.
 ///
-/// Call sites, actions and exception specifications hold only offsets in the function and indices into
-/// the types, so that their bytes can be compared and copied; whatever is an address stands apart.
+/// Call sites, actions and exception specifications hold only offsets in the function and indices
+/// into the types, so that their bytes can be compared and copied. Addresses are kept separately.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Table<'d> {
     /// Virtual address of the table.
     pub address: u64,
-    /// From where landing pads count, if it is not the beginning of the function.
+    /// The base of landing pad offsets, if it is not the start of the function.
     pub landing_base: Option<u64>,
     /// Encoding of numbers in `call_sites`.
     pub call_site_encoding: u8,
@@ -29,7 +30,8 @@ pub struct Table<'d> {
     pub call_sites: &'d [u8],
     /// Actions that the call sites name, in one piece.
     pub actions: &'d [u8],
-    /// Type information that actions and specifications name, number 1 first; `None` catches everything.
+    /// Type information that actions and specifications name, number 1 first; `None` catches
+    /// everything.
     pub types: Vec<Option<Pointer>>,
     /// Exception specifications, in one piece.
     pub specifications: &'d [u8],
@@ -40,17 +42,16 @@ pub struct Table<'d> {
 pub struct CallSite {
     /// Offset of its code from the beginning of the function.
     pub start: u64,
-    /// Length of its code, bytes.
+    /// Length of its code, in bytes.
     pub len: u64,
-    /// Offset of the code that an exception goes on with; 0 for none.
+    /// Offset of the landing pad; 0 for none.
     pub landing_pad: u64,
     /// 0 for a mere clean-up, or 1 plus the offset of the first action.
     pub action: u64,
 }
 
 impl<'d> Table<'d> {
-    /// Reads the table at the virtual address `address`, of which `bytes` begin with the first and end
-    /// somewhere behind it.
+    /// Reads the table at virtual `address`. `bytes` starts with the table and may extend past it.
     pub fn read(bytes: &'d [u8], address: u64) -> Result<Self, FrameError> {
         Self::decode(Bytes::new(bytes, gimli::LittleEndian), address).map_err(|flaw| flaw.in_table(address))
     }
@@ -72,10 +73,10 @@ impl<'d> Table<'d> {
             let distance = rest.read_uleb128()?;
             let at = place(&rest).wrapping_sub(address).checked_add(distance);
             let base = at.and_then(|at| usize::try_from(at).ok()).filter(|at| *at <= bytes.len());
-            type_base = Some(base.ok_or(Flaw::Said("its type table lies outside the section"))?);
+            type_base = Some(base.ok_or(Flaw::Other("its type table lies outside the section"))?);
         }
         let call_site_encoding = rest.read_u8()?;
-        let len = usize::try_from(rest.read_uleb128()?).map_err(|_| Flaw::Said("call sites without end"))?;
+        let len = usize::try_from(rest.read_uleb128()?).map_err(|_| Flaw::Other("call sites without end"))?;
         let call_sites = rest.split(len)?.slice();
         let mut table = Self {
             address,
@@ -91,7 +92,7 @@ impl<'d> Table<'d> {
         if let Some(base) = type_base {
             table.read_types(bytes, base, type_encoding, &reach)?;
         } else if reach.type_max > 0 || !reach.specifications.is_empty() {
-            return Err(Flaw::Said("an action names a type, but there is no type table"));
+            return Err(Flaw::Other("an action names a type, but there is no type table"));
         }
         Ok(table)
     }
@@ -100,7 +101,7 @@ impl<'d> Table<'d> {
     pub fn call_sites(&self) -> Vec<CallSite> {
         let mut rest = Bytes::new(self.call_sites, gimli::LittleEndian);
         let mut sites = Vec::new();
-        // The table was read once; it ends where it ended then.
+        // The table was validated when it was read, so this can't fail.
         while let Ok(Some(site)) = call_site(&mut rest, self.call_site_encoding) {
             sites.push(site);
         }
@@ -128,7 +129,7 @@ impl<'d> Table<'d> {
         let size = pointer::fixed_len(encoding)?;
         let type_max = usize::try_from(type_max.max(reach.type_max)).unwrap_or(usize::MAX);
         if type_max > base / size {
-            return Err(Flaw::Said("an action names a type before the beginning of the table"));
+            return Err(Flaw::Other("an action names a type before the beginning of the table"));
         }
         for index in 1..=type_max {
             let at = base - index * size;
@@ -151,7 +152,7 @@ struct Reach {
 
 impl Reach {
     fn follow(&mut self, actions: Bytes<'_>, first: u64) -> Result<(), Flaw> {
-        let mut at = usize::try_from(first).map_err(|_| Flaw::Said("an action outside the table"))?;
+        let mut at = usize::try_from(first).map_err(|_| Flaw::Other("an action outside the table"))?;
         for _ in 0..CHAIN_LEN_MAX {
             self.visited += 1;
             let mut rest = actions;
@@ -169,12 +170,12 @@ impl Reach {
                 return Ok(());
             }
             if self.visited > ACTIONS_MAX {
-                return Err(Flaw::Said("more actions than any function has"));
+                return Err(Flaw::Other("more actions than any function has"));
             }
             let next = link_at.checked_add_signed(isize::try_from(link).unwrap_or(isize::MAX));
-            at = next.ok_or(Flaw::Said("an action outside the table"))?;
+            at = next.ok_or(Flaw::Other("an action outside the table"))?;
         }
-        Err(Flaw::Said("actions that follow one another without end"))
+        Err(Flaw::Other("actions that follow one another without end"))
     }
 }
 
@@ -186,7 +187,7 @@ fn specification_reach(all: Bytes<'_>, reach: &Reach) -> Result<(usize, u64), Fl
     let (mut len, mut type_max) = (0, 0);
     for offset in offsets {
         let mut rest = all;
-        rest.skip(usize::try_from(offset).map_err(|_| Flaw::Said("a specification outside the table"))?)?;
+        rest.skip(usize::try_from(offset).map_err(|_| Flaw::Other("a specification outside the table"))?)?;
         loop {
             let index = rest.read_uleb128()?;
             type_max = type_max.max(index);

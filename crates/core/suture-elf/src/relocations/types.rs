@@ -1,7 +1,8 @@
-//! Every relocation type of x86-64, and what the linker has stored where a build names it.
+//! Every x86-64 relocation type and the value that the linker stores for it.
 //!
-//! Numbers and formulas: x86-64 psABI, table 4.10, and `include/elf/x86-64.h` of binutils for the last
-//! ones. The comparison works from this table alone, and `docs/reference/relocations.md` shows it.
+//! Numbers and formulas: x86-64 psABI, table 4.10, and `include/elf/x86-64.h` of binutils for the
+//! last ones. The comparison works from this table alone, and `docs/reference/relocations.md` shows
+//! it.
 
 /// A relocation type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -12,14 +13,14 @@ pub struct RelocationType {
     pub name: &'static str,
     /// Bytes that the linker writes.
     pub len: u8,
-    /// What these bytes are.
+    /// The meaning of these bytes.
     pub stored: Stored,
 }
 
-/// What stands at the place of a relocation in a linked build.
+/// The value at the place of a relocation in a linked build.
 ///
-/// In the formulas S is the symbol, A the addend, P the place, GOT the global offset table, G the offset of
-/// the symbol's slot in it, and L the symbol's linkage stub.
+/// In the formulas S is the symbol, A the addend, P the place, GOT the global offset table, G the
+/// offset of the symbol's slot in it, and L the symbol's PLT stub.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stored {
     /// Nothing: a mark for the linker.
@@ -51,7 +52,7 @@ pub enum Stored {
 }
 
 impl Stored {
-    /// What the comparison does where the linker has left such a relocation.
+    /// How the comparison treats such a relocation.
     pub fn treatment(self) -> &'static str {
         match self {
             Self::Nothing => "nothing is stored, nothing to carry",
@@ -75,7 +76,7 @@ const fn of(number: u32, name: &'static str, len: u8, stored: Stored) -> Relocat
     RelocationType { number, name, len, stored }
 }
 
-/// All types, ascending by number.
+/// All types, sorted by number.
 pub const TYPES: [RelocationType; 54] = [
     of(0, "R_X86_64_NONE", 0, Stored::Nothing),
     of(1, "R_X86_64_64", 8, Stored::Address),
@@ -133,13 +134,13 @@ pub const TYPES: [RelocationType; 54] = [
     of(251, "R_X86_64_GNU_VTENTRY", 0, Stored::Nothing),
 ];
 
-/// The type with this number; `None` for one that no document knows.
+/// The type with this number; `None` for an unknown one.
 pub fn find(number: u32) -> Option<&'static RelocationType> {
     let at = TYPES.binary_search_by_key(&number, |known| known.number).ok()?;
     TYPES.get(at)
 }
 
-/// The name of the type with this number, for people.
+/// The name of the type with this number, for display.
 pub fn name(number: u32) -> String {
     find(number).map_or_else(|| format!("relocation type {number}"), |known| known.name.to_owned())
 }
@@ -149,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_number_stands_once_and_has_its_name() {
+    fn numbers_are_unique_and_named() {
         assert!(TYPES.is_sorted_by(|a, b| a.number < b.number));
         assert!((0..=51).all(|number| find(number).is_some()), "the psABI has them all");
         let known =

@@ -1,8 +1,9 @@
-//! A twin of which some data lies elsewhere than in the shipped build, by a few bytes: what the linker copies out of libraries is aligned as
-//! these have it, and there are newer libraries than on the day of the release.
+//! Adjusts a twin whose data is a few bytes off from the shipped build.
 //!
-//! Such a twin is laid out anew, as the shipped build is. That is no guess: code and constants must stand where they did, and each reference to
-//! what has moved must lead to its new place.
+//! Copy relocations take their alignment from libraries, which may have changed since the release.
+//!
+//! The twin gets the shipped layout, and the result is verified. Code and constants must keep their
+//! addresses, and each reference to moved data must point to its new address.
 
 use std::collections::BTreeMap;
 
@@ -18,9 +19,9 @@ use crate::{Build, BuildKind, Section, SymbolKind};
 
 type Header = SectionHeader64<LE>;
 
-/// The file of the twin, laid out as `shipped` is: nothing if anything but the place of data differs.
+/// The twin's file with the layout of `shipped`. `None` if more than the addresses of data differ.
 pub fn laid_out_as(shipped: &Build<'_>, twin: &Build<'_>, file: &[u8]) -> Option<Vec<u8>> {
-    let places = Places::new(shipped, twin)?;
+    let address_map = AddressMap::new(shipped, twin)?;
     let mut new = file.to_vec();
     for section in loaded(twin) {
         let wanted = shipped.section(section.name)?;
@@ -28,14 +29,14 @@ pub fn laid_out_as(shipped: &Build<'_>, twin: &Build<'_>, file: &[u8]) -> Option
             continue;
         }
         let content = match section.kind {
-            // It counts the sections of its own file.
-            kind if kind == SHT_DYNSYM.0 => places.symbols(section.data)?,
+            // Its section indices refer to the twin's own file.
+            kind if kind == SHT_DYNSYM.0 => address_map.symbols(section.data)?,
             _ => wanted.data.to_vec(),
         };
-        if !places.explain(twin, section, wanted) {
+        if !address_map.explain(twin, section, wanted) {
             return None;
         }
-        // There may be no room where it stands.
+        // The content may not fit at its old offset, so it is appended.
         new.resize(new.len().next_multiple_of(16), 0);
         let offset = new.len() as u64;
         new.extend_from_slice(&content);
@@ -47,9 +48,9 @@ pub fn laid_out_as(shipped: &Build<'_>, twin: &Build<'_>, file: &[u8]) -> Option
         header.sh_addr.set(LE, wanted.address);
         header.sh_size.set(LE, wanted.size);
     }
-    places.move_segments(shipped, &mut new)?;
-    places.move_symbols(&mut new)?;
-    places.move_relocations(twin, &mut new)?;
+    address_map.move_segments(shipped, &mut new)?;
+    address_map.move_symbols(&mut new)?;
+    address_map.move_relocations(twin, &mut new)?;
     Some(new)
 }
 
@@ -57,16 +58,16 @@ fn loaded<'b, 'd>(build: &'b Build<'d>) -> impl Iterator<Item = &'b Section<'d>>
     build.sections().iter().filter(|section| section.is_loaded() && section.size > 0)
 }
 
-/// Where what lies in the twin at some address lies in the shipped build.
-struct Places {
-    /// By the address in the twin from which on it holds.
+/// Maps addresses of the twin to addresses of the shipped build.
+struct AddressMap {
+    /// The shipped address for the start of each range of the twin.
     moved: BTreeMap<u64, u64>,
     /// All addresses of the twin.
     image: std::ops::Range<u64>,
 }
 
-impl Places {
-    /// Known are the places of sections, and of the data that has a name for others.
+impl AddressMap {
+    /// Builds the map from the addresses of sections and of exported objects.
     fn new(shipped: &Build<'_>, twin: &Build<'_>) -> Option<Self> {
         let mut moved = BTreeMap::new();
         for section in loaded(twin) {
@@ -79,7 +80,7 @@ impl Places {
         let (a, b) = (twin.dynamic_symbols(), shipped.dynamic_symbols());
         let is_same =
             a.len() == b.len() && a.iter().zip(b).all(|(a, b)| (a.name, a.size) == (b.name, b.size));
-        // Elsewhere addresses may be in code as plain numbers.
+        // Non-PIE code may hold addresses as plain immediates.
         let is_movable = twin.kind() != BuildKind::Executable;
         if loaded(shipped).count() != loaded(twin).count() || !is_same || !is_movable {
             return None;
@@ -97,7 +98,7 @@ impl Places {
         before.map_or(address, |(from, to)| address.wrapping_sub(*from).wrapping_add(*to))
     }
 
-    /// By how much what lies at an address has moved.
+    /// The distance by which the byte at `address` has moved.
     fn by(&self, address: u64) -> i64 {
         self.of(address).wrapping_sub(address).cast_signed()
     }
@@ -117,7 +118,7 @@ impl Places {
             kind if kind == SHT_RELA.0 => self.loader_relocations(section.data),
             kind if kind == SHT_DYNAMIC.0 => self.words(section.data, &|_| true),
             _ if section.is_writable() => self.data(twin, section, wanted.size),
-            // Nothing in there may be about what has moved.
+            // Other sections must not refer to moved data.
             _ => {
                 let relocations = twin.relocations_in(section.address, section.address + section.size);
                 let is_moved = |relocation: &Relocation| {
@@ -131,7 +132,8 @@ impl Places {
         expected.is_some_and(|expected| expected == wanted.data)
     }
 
-    /// Each instruction must be the same but for the distance to data that has moved, and may not be the same if it refers to such.
+    /// Checks that instructions are identical, except that displacements to moved data must follow
+    /// it.
     fn explain_code(&self, twin: &Build<'_>, section: &Section<'_>, wanted: &Section<'_>) -> bool {
         // Where instructions certainly begin.
         let symbols = twin.symbols_by_address().iter().map(|index| &twin.symbols()[*index as usize]);
@@ -192,7 +194,7 @@ impl Places {
             let at = usize::try_from(self.of(address).checked_sub(begin)?).ok()?;
             match moved.get_mut(at) {
                 Some(place) => *place = byte,
-                // Room for alignment that is no longer needed.
+                // Alignment padding that is no longer needed.
                 None if byte == 0 => {}
                 None => return None,
             }
@@ -200,7 +202,7 @@ impl Places {
         Some(moved)
     }
 
-    /// Words of which those that are addresses have moved.
+    /// Translates the words of `data` that are addresses.
     fn words(&self, data: &[u8], is_address: &dyn Fn(u64) -> bool) -> Option<Vec<u8>> {
         let mut words = data.to_vec();
         for (offset, word) in (0..).step_by(8).zip(words.chunks_exact_mut(8)) {
@@ -229,7 +231,7 @@ impl Places {
         }
     }
 
-    /// What the loader computes, at its new places.
+    /// Dynamic relocations with translated addresses.
     fn loader_relocations(&self, data: &[u8]) -> Option<Vec<u8>> {
         let mut new = data.to_vec();
         for relocation in pod::slice_from_all_bytes_mut::<Rela64<LE>>(&mut new).ok()? {
@@ -273,7 +275,7 @@ impl Places {
         Some(())
     }
 
-    /// What the linker has left of its relocations, and the addresses in debug information that they are about.
+    /// Translates the emitted relocations, and the addresses in debug information that they cover.
     fn move_relocations(&self, twin: &Build<'_>, file: &mut [u8]) -> Option<()> {
         let headers = headers(file)?;
         let is_left = |header: &&Header| {
@@ -294,7 +296,8 @@ impl Places {
                 if is_placed && symbol.kind == SymbolKind::Section {
                     let addend = relocation.r_addend.get(LE);
                     let target = symbol.address.wrapping_add_signed(addend);
-                    // A distance counts from the end of the instruction, which is four to eight bytes behind the field.
+                    // A distance is relative to the end of the instruction, which is four to eight
+                    // bytes after the field.
                     let is_distance =
                         !matches!(relocation.r_type(LE, false), R_X86_64_64 | R_X86_64_32 | R_X86_64_32S);
                     let behind = if is_distance { [4, 8] } else { [0, 0] };

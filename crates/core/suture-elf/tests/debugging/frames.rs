@@ -131,7 +131,7 @@ fn name(build: &Build<'_>, pointer: Pointer) -> String {
     build.symbols().iter().find(at).unwrap().name.to_owned()
 }
 
-/// TRAPS 2: `catch (A&)` and `catch (B&)` have the same code and the same table but for the type.
+/// `catch (A&)` and `catch (B&)` have the same code and the same table but for the type.
 #[test]
 fn another_type_that_is_caught_is_another_identity() {
     for (compiler, arguments) in [

@@ -178,7 +178,7 @@ fn rust_functions_have_their_lines() {
     }
 }
 
-/// Asks everything that can be asked.
+/// Runs every query.
 fn ask_all(bytes: &[u8], functions: &[u64], object: u64) {
     let Ok(build) = Build::parse(bytes) else { return };
     let Ok(sections) = DebugSections::load(&build) else { return };

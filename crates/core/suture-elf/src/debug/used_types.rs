@@ -1,4 +1,4 @@
-//! Which types the code of a function deals with.
+//! The types that a function uses.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -9,28 +9,30 @@ use super::error::DebugError;
 use super::index::is_type_scope;
 use super::shape::Shape;
 
-/// What a function uses, as far as the debug information says. Casts leave no trace in it, so that the types
-/// of the function's units ([`DebugInfo::types_of_unit`]) are the safe answer to "which types may matter".
+/// The types that a function uses, as far as the debug information says. Casts leave no trace in
+/// it, so that the types of the function's units ([`DebugInfo::types_of_unit`]) are the safe answer
+/// to "which types may matter".
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Uses {
-    /// Types of parameters, results and local variables, of itself, of what was inlined into it and of what
-    /// it calls.
+    /// Types of the parameters, results and locals of the function, its inlined code and its
+    /// callees.
     pub types: BTreeSet<EntryId>,
-    /// Units in which it and what was inlined into it were written.
+    /// Units that define the function and the code inlined into it.
     pub units: BTreeSet<u32>,
 }
 
-/// What a function takes and returns.
+/// The parameter and return types of a function.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Signature {
-    /// What it returns; `None`: nothing.
+    /// The return type; `None` for `void`.
     pub result: Option<EntryId>,
-    /// What it takes, in order.
+    /// The parameter types, in order.
     pub parameters: Vec<Option<EntryId>>,
 }
 
 impl DebugInfo<'_> {
-    /// What the function with code at `address` uses; nothing if it has no debug information.
+    /// The types that the function with code at `address` uses; nothing if it has no debug
+    /// information.
     pub fn uses(&self, address: u64) -> Result<Uses, DebugError> {
         let mut uses = Uses::default();
         let Some(function) = self.function_entry_at(address) else { return Ok(uses) };
@@ -53,7 +55,7 @@ impl DebugInfo<'_> {
         Ok(uses)
     }
 
-    /// What the function with code at `address` takes and returns; `None` without debug information.
+    /// The signature of the function at `address`; `None` without debug information.
     pub fn signature_at(&self, address: u64) -> Result<Option<Signature>, DebugError> {
         let Some(function) = self.function_entry_at(address) else { return Ok(None) };
         let result = self.through_origins(function, |id, entry| self.link(id, entry, gimli::DW_AT_type))?;
@@ -69,9 +71,9 @@ impl DebugInfo<'_> {
         Ok(Some(Signature { result, parameters }))
     }
 
-    /// Whether the types are known that the function with code at `address` deals with. They are not where
-    /// the debug information holds lines only (`-g1`, `debug = "line-tables-only"`): then
-    /// [`DebugInfo::uses`] finds nothing, and that means nothing. Assembly has no types to know.
+    /// Whether there is type information for the function at `address`. With line tables only
+    /// (`-g1`, `debug = "line-tables-only"`), an empty result of [`DebugInfo::uses`] is
+    /// inconclusive. True for assembly, which has no types.
     pub fn knows_types_at(&self, address: u64) -> Result<bool, DebugError> {
         let Some(concrete) = self.units_at(address).next() else { return Ok(false) };
         if self.is_assembly(concrete)? {
@@ -114,9 +116,11 @@ impl DebugInfo<'_> {
         Ok(matches!(language, Some(gimli::AttributeValue::Language(language)) if language == assembly))
     }
 
-    /// All structures, unions and enumerations that a unit speaks of, in its order; of those that it only declares the definitions in
-    /// other units (compilers describe a class once, where its constructor or first virtual function is, and `-fdebug-types-section` puts all
-    /// into units of their own). Compilers leave out those that the unit's code does not use.
+    /// All structures, unions and enumerations of a unit, in order. Compilers omit unused ones.
+    ///
+    /// Declarations are replaced by their definitions in other units. Compilers describe a class
+    /// once, with its constructor or first virtual function, and `-fdebug-types-section` gives each
+    /// type its own unit.
     pub fn types_of_unit(&self, unit: u32) -> Result<Vec<EntryId>, DebugError> {
         let (mut types, mut seen) = (Vec::new(), BTreeSet::new());
         for id in self.described_in_unit(unit)? {
@@ -125,8 +129,9 @@ impl DebugInfo<'_> {
         Ok(types)
     }
 
-    /// All entries of structures, unions and enumerations of a unit, those that only declare one included, and those that a tool
-    /// has put into partial units because several units have them (DWARF 5, 3.1.1).
+    /// All entries of structures, unions and enumerations of a unit, those that only declare one
+    /// included, and those that a tool has put into partial units because several units have them
+    /// (DWARF 5, 3.1.1).
     pub fn described_in_unit(&self, unit: u32) -> Result<Vec<EntryId>, DebugError> {
         let (mut found, mut open, mut seen) = (Vec::new(), vec![unit], BTreeSet::from([unit]));
         while let Some(unit) = open.pop() {
