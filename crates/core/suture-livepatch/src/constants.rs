@@ -1,22 +1,22 @@
-//! What constants hold in a process, so that nobody else's change is overwritten.
+//! Checks constants in a process before they are overwritten, so that no foreign change is lost.
 
 use suture_delta::model::{Delta, Overwrite, Resolution, Target};
 
 use crate::link::LinkError;
 use crate::outcome::Refusal;
 
-/// Most bytes of a constant that a refusal shows.
+/// Maximum number of bytes of a constant that a refusal shows.
 const SHOWN_MAX: usize = 8;
 /// Length of a word that holds an address, in bytes.
 const WORD_LEN: usize = 8;
 
-/// What is expected where an object stands: each byte, or `None` where the loader has put what it found by name.
+/// The expected bytes of an object. `None` marks a byte that the loader fills by symbol lookup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Content(Vec<Option<u8>>);
 
 impl Content {
-    /// What `object` of the build that `delta` is for holds in a process that has loaded it at `bias`; `None` if the delta does not
-    /// say, as for what the program may write.
+    /// The expected content of `object` when the old build is loaded at `bias`. `None` if the delta
+    /// does not record it, as for writable objects.
     pub fn of_build(delta: &Delta, object: &Overwrite, bias: u64) -> Result<Option<Self>, LinkError> {
         let Some(expected) = &object.expected else { return Ok(None) };
         let malformed = || LinkError::Malformed(format!("what {} is expected to hold", object.name));
@@ -43,12 +43,12 @@ impl Content {
         Ok(Some(Self(content)))
     }
 
-    /// These very bytes.
+    /// Expects exactly `bytes`.
     pub fn exactly(bytes: &[u8]) -> Self {
         Self(bytes.iter().copied().map(Some).collect())
     }
 
-    /// Lays what a patch has written at `address` over what is expected at `start`.
+    /// Overlays the `bytes` that a patch wrote at `address`. The object begins at `start`.
     pub fn lay(&mut self, start: u64, address: u64, bytes: &[u8]) {
         for (byte, at) in bytes.iter().zip(address..) {
             let place = at.checked_sub(start).and_then(|at| self.0.get_mut(usize::try_from(at).ok()?));
@@ -58,7 +58,7 @@ impl Content {
         }
     }
 
-    /// Refuses if `found`, read at `address` where `object` stands, is something else.
+    /// Refuses if `found`, read from `object` at `address`, differs from the expected content.
     pub fn check(&self, object: &str, address: u64, found: &[u8]) -> Result<(), Refusal> {
         let differs = |(expected, found): (&Option<u8>, &u8)| expected.is_some_and(|byte| byte != *found);
         let Some(at) = self.0.iter().zip(found).position(differs) else { return Ok(()) };
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_patch_below_has_written_is_expected_and_what_is_open_is_not_compared() {
+    fn base_patch_writes_are_expected_and_loader_words_are_ignored() {
         let mut content = Content::exactly(&[1, 2, 3, 4]);
         content.lay(0x1000, 0x0fff, &[9, 8]);
         content.lay(0x1000, 0x1003, &[7, 6]);

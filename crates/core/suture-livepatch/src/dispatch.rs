@@ -1,10 +1,11 @@
 //! System calls that a program answers itself: Syscall User Dispatch.
 //!
-//! A thread can have the kernel send it `SIGSYS` in place of the calls that it makes from some of its code; emulators and
-//! interposers do (Documentation/admin-guide/syscall-user-dispatch.rst). Calls that are injected into such a thread would go to the
-//! program, so this is switched off while a thread is borrowed, and set again as it was.
+//! A thread can have the kernel send it `SIGSYS` in place of the calls that it makes from some of
+//! its code; emulators and interposers do (Documentation/admin-guide/syscall-user-dispatch.rst).
+//! Calls that are injected into such a thread would go to the program, so this is switched off
+//! while a thread is borrowed, and set again as it was.
 
-/// How a thread has it: the kernel's `struct ptrace_sud_config`.
+/// The setting of one thread: the kernel's `struct ptrace_sud_config`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[repr(C)]
 pub struct Dispatch {
@@ -24,10 +25,11 @@ pub const OFF: u64 = 0;
 const INCLUSIVE: u64 = 2;
 
 impl Dispatch {
-    /// What has to be set for this to be the state.
+    /// Converts a setting that the kernel reported into the form that restores it.
     ///
-    /// The kernel keeps a range whose calls go to the program as the rest of the address space, which begins behind it and wraps
-    /// around; it tells that, and does not take it back (`task_set_syscall_user_dispatch` in `kernel/entry/syscall_user_dispatch.c`).
+    /// The kernel stores an inclusive range as its complement, which wraps around the address
+    /// space. It reports that form but rejects it as input (`task_set_syscall_user_dispatch` in
+    /// `kernel/entry/syscall_user_dispatch.c`).
     #[must_use]
     pub fn to_set(self) -> Self {
         let end = self.offset.wrapping_add(self.len);
@@ -43,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_that_was_turned_inside_out_is_turned_back() {
+    fn an_inverted_range_is_restored() {
         let plain = Dispatch { mode: 1, selector: 7, offset: 0x1000, len: 0x200 };
         assert_eq!(plain.to_set(), plain);
         let everywhere = Dispatch { offset: 0, len: 0, ..plain };

@@ -33,10 +33,10 @@ pub fn find<'p>(
     patches: impl Iterator<Item = &'p PatchImage>,
 ) -> Option<Drift> {
     let range = |start: u64, len: u64| Range { start, end: start.saturating_add(len) };
-    let mut patched = Vec::new();
+    let mut owned_ranges = Vec::new();
     for PatchImage { record, .. } in patches {
-        patched.extend(record.sites.iter().map(|site| range(site.jump_address, JUMP_LEN as u64)));
-        patched.extend(record.overwrites.iter().map(|object| range(object.address, object.size)));
+        owned_ranges.extend(record.sites.iter().map(|site| range(site.jump_address, JUMP_LEN as u64)));
+        owned_ranges.extend(record.overwrites.iter().map(|object| range(object.address, object.size)));
     }
     let mut sections =
         build.sections().iter().filter(|section| section.is_loaded() && !section.is_writable());
@@ -51,7 +51,7 @@ pub fn find<'p>(
             (start..).zip(found.iter().zip(section.data)).filter(|(_, (found, wanted))| found != wanted);
         differing
             .map(|(address, _)| address)
-            .find(|address| !patched.iter().any(|range| range.contains(*address)))
+            .find(|address| !owned_ranges.iter().any(|range| range.contains(*address)))
             .map(drift)
     })
 }

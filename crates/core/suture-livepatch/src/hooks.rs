@@ -1,48 +1,50 @@
-//! Where the hooks of a patch lead: a walk of two steps, with the switch in the middle.
+//! The order of a patch's hooks: one runs before each switch and one after it.
 //!
 //! ```text
 //!  on    Old ── pre_apply ──► Both ── post_apply ──► New
 //!  off   Old ◄─ post_revert ─ Both ◄─ pre_revert ─── New
 //! ```
 //!
-//! Before a hook is called, the patch image says so. If nobody sees its end because the patcher is killed, it counts as not run for who goes on the same
-//! way, and as run for who goes back: it is run again, or undone by the hook that leads the other way.
+//! Each call is recorded in the patch image before it starts. If the patcher is killed during the
+//! call, the result is unknown. The next operation repeats the hook if it goes in the same
+//! direction, and otherwise undoes it with the opposite hook.
 
-use crate::image::RecordedHooks;
-use crate::switch::Direction;
+use serde::{Deserialize, Serialize};
+
+use crate::direction::Direction;
 
 /// Which code the hooks have prepared the process for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Prepared {
-    /// For the old alone: no hook has run, or all is cleared away.
+    /// Old code only: no hook has run, or all have been undone.
     Old,
     /// A hook between [`Prepared::Old`] and [`Prepared::Both`] has been called.
     OldOrBoth,
-    /// For either: between the hook before a switch and the one behind it.
+    /// For either: between the hook before a switch and the one after it.
     Both,
     /// A hook between [`Prepared::Both`] and [`Prepared::New`] has been called.
     BothOrNew,
-    /// For the new: all that comes with it is there.
+    /// New code: both apply hooks have run.
     New,
 }
 
-/// One step of the walk.
+/// One hook call and the states around it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hook {
     /// Its name in the source of the fix.
     pub name: &'static str,
     /// Where it is in the process; `None` if the patch lacks it.
     pub function: Option<u64>,
-    /// What the patch image says while it runs.
+    /// The state recorded in the patch image while the hook runs.
     pub during: Prepared,
-    /// What the patch image says when it has agreed.
+    /// The state recorded after the hook has succeeded.
     pub after: Prepared,
 }
 
 impl Prepared {
     const ALL: [Self; 5] = [Self::Old, Self::OldOrBoth, Self::Both, Self::BothOrNew, Self::New];
 
-    /// Behind the last hook of this way.
+    /// The state after the last hook of this direction.
     pub fn at_the_end_of(way: Direction) -> Self {
         match way {
             Direction::On => Self::New,
@@ -55,14 +57,27 @@ impl Prepared {
         self as u8
     }
 
-    /// What this byte means, if anything.
+    /// Decodes the byte; `None` if it is invalid.
     pub fn from_code(code: u8) -> Option<Self> {
         Self::ALL.into_iter().find(|prepared| prepared.code() == code)
     }
 }
 
+/// Addresses of the hooks in this process.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordedHooks {
+    /// Runs before new code is switched on.
+    pub pre_apply: Option<u64>,
+    /// Runs after new code is switched on.
+    pub post_apply: Option<u64>,
+    /// Runs before old code is switched on again.
+    pub pre_revert: Option<u64>,
+    /// Runs after old code is switched on again.
+    pub post_revert: Option<u64>,
+}
+
 impl RecordedHooks {
-    /// The hook that has to agree before the switch is thrown this way, if it has not yet.
+    /// The hook that must succeed before a switch in this direction, if it is still due.
     pub fn before_switch(&self, way: Direction, prepared: Prepared) -> Option<Hook> {
         let (name, function, during, is_due) = match way {
             Direction::On => {
@@ -75,7 +90,7 @@ impl RecordedHooks {
         (is_due && self.any()).then_some(Hook { name, function, during, after: Prepared::Both })
     }
 
-    /// The hook that runs behind the switch, if it has not yet.
+    /// The hook that runs after the switch, if it has not yet.
     pub fn behind_switch(&self, way: Direction, prepared: Prepared) -> Option<Hook> {
         let (name, function, during) = match way {
             Direction::On => ("suture_post_apply", self.post_apply, Prepared::BothOrNew),
@@ -85,7 +100,7 @@ impl RecordedHooks {
         (prepared != after && self.any()).then_some(Hook { name, function, during, after })
     }
 
-    /// Whether there is one.
+    /// Whether the patch has any hook.
     fn any(&self) -> bool {
         *self != Self::default()
     }

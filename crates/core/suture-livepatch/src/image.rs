@@ -1,14 +1,15 @@
 //! The patch image of a patch inside a process, and the record at its beginning.
 //!
-//! Every patch lives in one contiguous piece of memory of the target, its *patch image*. It begins with a
-//! record: which delta, where its jumps go, what stood there before, and one byte, the switch, which
-//! alone decides whether the process runs old or new code. All patch images together are the registry of
-//! what is applied: it lives and dies with the process, so it is right even when every file about it
-//! is lost, and a patcher that was killed leaves behind a truth that the next one can read.
+//! Each patch occupies one contiguous memory range of the target, its *patch image*. The image
+//! begins with a record: the delta's id, the jump targets, the original bytes and the switch. The
+//! switch byte alone decides whether the process runs old or new code.
+//!
+//! Together the images are the registry of applied patches. It has the lifetime of the process, so
+//! it stays correct when state files are lost or a patcher is killed.
 //!
 //! ```text
 //!  base ─► ┌──────────────────────────────┐
-//!          │ head, 256 bytes: mark, switch │ read-write
+//!          │ head, 320 bytes: mark, switch │ read-write
 //!          │ body: JSON of `Record`        │
 //!          │ saved bytes of overwrites     │
 //!          ├──────────────────────────────┤
@@ -20,20 +21,21 @@
 //!          └──────────────────────────────┘
 //! ```
 //!
-//! A patch image is never unmapped once its code may have run: pointers into it (a function, a string, a new
-//! static) can live on in the program's own data. A reverted patch leaves its patch image parked, and applying
-//! the same delta again uses it again.
+//! A patch image is never unmapped once its code may have run: pointers into it (a function, a
+//! string, a new static) can live on in the program's own data. The image of a reverted patch is
+//! retained, and applying the same delta again reuses it.
 
-mod sound;
+mod validate;
 
 use serde::{Deserialize, Serialize};
 use suture_delta::model::Range;
 use thiserror::Error;
 
+use crate::direction::Direction;
 use crate::hooks::Prepared;
+pub use crate::hooks::RecordedHooks;
 use crate::memory::Memory;
 use crate::modules::{MARK_OFFSET, Mark, Module};
-use crate::switch::Direction;
 
 /// First bytes of every patch image.
 pub const MAGIC: [u8; 16] = *b"\x7fSUTURE-HOME\0\0\0\x02";
@@ -41,27 +43,30 @@ pub const MAGIC: [u8; 16] = *b"\x7fSUTURE-HOME\0\0\0\x02";
 pub const HEAD_LEN: u64 = 320;
 /// Offset of the switch byte from the base of the patch image.
 pub const SWITCH_OFFSET: u64 = 40;
-/// Offset of the three bytes that say how far the patch has come ([`Head::progress`]); the first is its state.
+/// Offset of the three progress bytes ([`Head::progress`]). The first is the state.
 pub const STATE_OFFSET: u64 = 41;
-/// Offset of the byte that says whether the new code has ever been on, the last of them.
+/// Offset of the last progress byte: whether the new code has ever been on.
 pub const EVER_ON_OFFSET: u64 = 43;
-/// Offset of the byte that says whether the old content of the overwritten objects is saved in the patch image.
+/// Offset of the byte that says whether the old content of the overwritten objects is saved in the
+/// patch image.
 pub const DATA_SAVED_OFFSET: u64 = 44;
 /// Offset of the time of the last change, seconds since 1970, 8 bytes.
 pub const CHANGED_AT_OFFSET: u64 = 48;
-/// Offset of the word that is 1 from before a function of the patch image is called until its thread is patch image again, 4 bytes.
+/// Offset of a 4-byte flag that is 1 from before a remote call until the borrowed thread is back.
 pub const CALL_PENDING_OFFSET: u64 = 56;
-/// Offset of the user id of who applied the patch, 4 bytes.
+/// Offset of the id of the user who applied the patch, 4 bytes.
 const BY_UID_OFFSET: usize = 192;
 /// Offset of the name of that user, padded with zeros.
 const BY_OFFSET: usize = 196;
 /// Longest user name that is kept, in bytes.
 pub const BY_LEN_MAX: usize = 48;
-/// Offsets of what belongs to the unwinders of the process, that of the patched build and that of its libraries: the `struct object`
-/// of each for our frames.
+/// Offsets of the `struct object` in which each unwinder registers the patch's frames. The patched
+/// build and its libraries may each have an unwinder.
 pub const UNWINDER_OBJECT_OFFSETS: [u64; 2] = [128, 256];
 /// Length of each, in bytes.
 pub const UNWINDER_OBJECT_LEN: u64 = 64;
+/// Longest patch image that is accepted, in bytes.
+pub const IMAGE_LEN_MAX: u64 = 1 << 30;
 /// Longest body that is read back, in bytes.
 pub const BODY_LEN_MAX: u64 = 16 << 20;
 /// Longest bodies of all patch images of a process together that are read back, in bytes.
@@ -71,15 +76,15 @@ const SELF_ADDRESS_OFFSET: usize = 16;
 const BODY_LEN_OFFSET: usize = 24;
 const BODY_CHECK_OFFSET: usize = 32;
 
-/// How far a patch has come in one process.
+/// The lifecycle state of the patch in the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ImageState {
-    /// In place but not part of the program yet: its hooks have not agreed.
+    /// In place but not part of the program yet: its hooks have not succeeded.
     Installed,
     /// Part of the program, on or off as the switch says.
     Applied,
-    /// Taken back; the patch image waits for its next use.
+    /// Reverted. The image is retained for reuse.
     Reverted,
 }
 
@@ -88,19 +93,20 @@ pub enum ImageState {
 pub struct Head {
     /// Whether new code runs.
     pub switch: bool,
-    /// How far the patch has come.
+    /// The lifecycle state of the patch in the process.
     pub state: ImageState,
-    /// What its hooks have done; [`Prepared::Old`] for ever if it has none.
+    /// The progress of the hooks. Always [`Prepared::Old`] if the patch has none.
     pub prepared: Prepared,
     /// How many unwinders of the process know the frames of the patch image.
     pub frames_registered: u8,
     /// Whether the switch has ever been on since the patch was applied; if not, the patch is dark.
     pub ever_on: bool,
-    /// Whether the overwritten objects hold new content, or may hold it, and their old content is saved.
+    /// Whether the overwritten objects hold new content, or may hold it, and their old content is
+    /// saved.
     pub data_saved: bool,
     /// When the head last changed, seconds since 1970.
     pub changed_at: u64,
-    /// User id of who applied the patch.
+    /// Id of the user who applied the patch.
     pub by_uid: u32,
     /// Name of that user, or empty; at most [`BY_LEN_MAX`] bytes are kept.
     pub by: String,
@@ -117,12 +123,13 @@ pub struct Record {
     pub build_id: String,
     /// Name of that module.
     pub name: String,
-    /// What was added to the module's link-time addresses.
+    /// Load bias of the module.
     pub bias: u64,
-    /// Which loaded copy of a library it is; `None` for the program itself, and in records of earlier versions.
+    /// Which loaded copy of a library it is; `None` for the program itself, and in records of
+    /// earlier versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy: Option<RecordedCopy>,
-    /// Ids of the patches that this one stands on.
+    /// Ids of the base patches.
     #[serde(default)]
     pub on: Vec<String>,
     /// Ids of patches of other modules whose exported symbols this one uses.
@@ -136,7 +143,7 @@ pub struct Record {
     pub image: Range,
     /// The executable part.
     pub text: Range,
-    /// The part for the stack of injected calls.
+    /// The part for the stack of remote calls.
     pub call_stack: Range,
     /// The redirected functions.
     pub sites: Vec<RecordedSite>,
@@ -146,11 +153,12 @@ pub struct Record {
     /// Addresses of the hooks.
     #[serde(default)]
     pub hooks: RecordedHooks,
-    /// Addresses of the delta's symbols, for patches that stand on this one.
+    /// Addresses of the delta's symbols, for patches on top of this one.
     pub symbols: Vec<u64>,
     /// Address of the unwind table, if there is one.
     pub frames: Option<u64>,
-    /// Address of the function that gives the address of a thread's `errno`, if the process has one.
+    /// Address of the function that returns the address of a thread's `errno`, if the process has
+    /// one.
     #[serde(default)]
     pub errno: Option<u64>,
     /// The functions of the patch, for stacks and maps.
@@ -160,7 +168,7 @@ pub struct Record {
 /// The version of [`Record`], and of the code that patch images begin with, that this crate writes.
 pub const RECORD_SCHEMA: u32 = 3;
 
-/// How a loaded copy of a library is known again.
+/// Identifies one loaded copy of a library.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedCopy {
     /// Address of its mark.
@@ -169,7 +177,7 @@ pub struct RecordedCopy {
     pub mark: Mark,
 }
 
-/// A symbol that the patched library has for other modules since.
+/// A symbol that the patch adds to the exports of a library.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedExport {
     /// Symbol name.
@@ -182,7 +190,7 @@ pub struct RecordedExport {
 }
 
 impl RecordedExport {
-    /// Whether a reference to `name` with this version, or without one, means it.
+    /// Whether a reference to `name` with this version, or without one, matches this export.
     pub fn is_meant(&self, name: &str, version: Option<&str>) -> bool {
         self.name == name
             && (version.is_none() || self.version.is_none() || self.version.as_deref() == version)
@@ -196,15 +204,15 @@ pub struct RecordedSite {
     pub name: String,
     /// Entry of the old function.
     pub entry: u64,
-    /// Where the jump stands.
+    /// Address of the jump.
     pub jump_address: u64,
-    /// What stood there when the patch was applied.
+    /// The bytes at `jump_address` before the patch was applied.
     pub before: [u8; 5],
-    /// Where the jump goes while the switch is being thrown.
+    /// The trampoline: the jump target during a switch.
     pub stub: u64,
-    /// Where it goes while the patch is on.
+    /// The new code: the jump target while the patch is on.
     pub code: u64,
-    /// Old code that no thread may be in while the switch is thrown.
+    /// Old code that no thread may be in while the switch changes.
     pub ranges: Vec<Range>,
 }
 
@@ -219,9 +227,9 @@ pub struct RecordedOverwrite {
     pub size: u64,
     /// Where in the patch image its old content is kept.
     pub saved: u64,
-    /// Where in the patch image its new content stands.
+    /// Address of its new content in the patch image.
     pub content: u64,
-    /// Whether nobody changes it but patches: what is saved is then there from the beginning.
+    /// Whether only patches change the object. Its saved content is then present from the start.
     #[serde(default)]
     pub constant: bool,
 }
@@ -229,8 +237,9 @@ pub struct RecordedOverwrite {
 impl Record {
     /// Code that no thread may be in, or return into, when the switch goes this way, with its name.
     ///
-    /// On the way to the new code its functions may run already, in threads that a hook has started. Not so what leads from a
-    /// replaced function to one of its two codes, nor what an injected call runs in: where that goes on no stack tells.
+    /// When switching on, new functions may already run in threads that a hook has started.
+    /// Trampolines and the remote call code stay forbidden, because no stack shows where a thread
+    /// continues from there.
     pub fn forbidden(&self, direction: Direction) -> Vec<(Range, String)> {
         const OWN: &str = "the code of the patch";
         let is_free = |function: &&RecordedFunction| {
@@ -263,25 +272,12 @@ pub struct RecordedFunction {
     pub range: Range,
 }
 
-/// Addresses of the hooks in this process.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RecordedHooks {
-    /// Runs before new code is switched on.
-    pub pre_apply: Option<u64>,
-    /// Runs when it is on.
-    pub post_apply: Option<u64>,
-    /// Runs before old code is switched on again.
-    pub pre_revert: Option<u64>,
-    /// Runs when it is on.
-    pub post_revert: Option<u64>,
-}
-
 /// A patch as found in a process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PatchImage {
-    /// What changes.
+    /// The mutable state.
     pub head: Head,
-    /// What does not.
+    /// The immutable description.
     pub record: Record,
 }
 
@@ -304,7 +300,8 @@ impl Record {
 /// Why a patch image can't be read or written.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ImageError {
-    /// The memory is no patch image: leftover of a patcher that was killed before it finished mapping.
+    /// The memory is no patch image: leftover of a patcher that was killed before it finished
+    /// mapping.
     #[error("the memory at {0:#x} is named like a patch image but holds none")]
     NoImage(u64),
     /// The record is damaged.
@@ -312,7 +309,7 @@ pub enum ImageError {
     Damaged {
         /// Base of the patch image.
         address: u64,
-        /// What does not fit.
+        /// A description of the problem.
         what: String,
     },
     /// The record was written by another version.
@@ -351,8 +348,10 @@ pub fn encode(image: &PatchImage) -> Vec<u8> {
     bytes
 }
 
-/// How many unwinders have taken what is theirs in a head. They say so themselves: a mark of ours would be missing if the patcher were killed
-/// behind the call, and an object that is given twice makes a ring of the unwinder's list.
+/// Counts the unwinders that have filled in their `struct object` in the head.
+///
+/// A separate flag would be missing if the patcher were killed right after the call. Registering an
+/// object twice makes the unwinder's list circular.
 fn registered(head: &[u8]) -> u8 {
     let is_taken = |offset: &&u64| {
         head[**offset as usize..][..UNWINDER_OBJECT_LEN as usize].iter().any(|byte| *byte != 0)
@@ -360,7 +359,8 @@ fn registered(head: &[u8]) -> u8 {
     UNWINDER_OBJECT_OFFSETS.iter().take_while(is_taken).count() as u8
 }
 
-/// Reads the patch image that begins at `base`. Bodies may be as long as there is `room`, in bytes, which becomes less by what is read.
+/// Reads the patch image at `base`. `room` is the remaining byte budget for bodies, and is reduced
+/// by the length of this one.
 pub fn decode(memory: &dyn Memory, base: u64, room: &mut u64) -> Result<PatchImage, ImageError> {
     let damaged = |what: &str| ImageError::Damaged { address: base, what: what.to_owned() };
     let mut head = [0; HEAD_LEN as usize];
@@ -383,7 +383,7 @@ pub fn decode(memory: &dyn Memory, base: u64, room: &mut u64) -> Result<PatchIma
         return Err(ImageError::OtherVersion { address: base, found: version.schema });
     }
     let record = serde_json::from_slice(&body).map_err(|e| damaged(&e.to_string()))?;
-    sound::check(&record, base).map_err(damaged)?;
+    validate::check(&record, base).map_err(damaged)?;
     let state = ImageState::from_code(head[STATE_OFFSET as usize]).ok_or_else(|| damaged("unknown state"))?;
     let prepared = Prepared::from_code(head[STATE_OFFSET as usize + 1]);
     let prepared = prepared.ok_or_else(|| damaged("unknown state of its hooks"))?;
@@ -402,20 +402,21 @@ pub fn decode(memory: &dyn Memory, base: u64, room: &mut u64) -> Result<PatchIma
 }
 
 impl Head {
-    /// What stands at [`STATE_OFFSET`]: the state, what the hooks have done, and whether the switch has ever been on.
+    /// The bytes at [`STATE_OFFSET`]: state, hook progress, and whether the switch has ever been
+    /// on.
     pub fn progress(&self) -> [u8; 3] {
         [self.state.code(), self.prepared.code(), u8::from(self.ever_on)]
     }
 }
 
 impl PatchImage {
-    /// Whether the hooks have done what belongs to the switch as it stands.
+    /// Whether all hooks for the current position of the switch have run.
     pub fn hooks_settled(&self) -> bool {
         let way = Direction::of(self.head.switch);
         self.record.hooks.behind_switch(way, self.head.prepared).is_none()
     }
 
-    /// Whether the overwritten objects hold what the switch says.
+    /// Whether the content of the overwritten objects matches the switch.
     pub fn data_settled(&self) -> bool {
         self.head.data_saved == (self.head.switch && !self.record.overwrites.is_empty())
     }
@@ -447,7 +448,7 @@ fn word(bytes: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(word)
 }
 
-/// FNV-1a, 64 bits (Fowler, Noll, Vo; draft-eastlake-fnv): finds damage, not malice.
+/// FNV-1a, 64 bits (Fowler, Noll, Vo; draft-eastlake-fnv): detects corruption, not tampering.
 fn fnv1a(bytes: &[u8]) -> u64 {
     bytes
         .iter()

@@ -1,5 +1,4 @@
-//! From a delta and a place to a patch image: everything that will stand in the process, computed before the
-//! process is touched.
+//! Computes the whole patch image from a delta and a base address, before the process is changed.
 
 use std::collections::BTreeMap;
 
@@ -24,12 +23,13 @@ pub struct Installation {
     pub mapped: bool,
     /// Its memory, ascending; the first part is the encoded head.
     pub parts: Vec<Part>,
-    /// Words of it that get their values in the process, once it is mapped and before anything of it runs.
+    /// Words of it that get their values in the process, once it is mapped and before anything of
+    /// it runs.
     pub choices: Vec<Choice>,
 }
 
 impl Installation {
-    /// Has the patch image filled again that is parked at its place, with this head.
+    /// Reuses the retained image at the same address, whose head is `parked`.
     pub fn refill(&mut self, parked: &Head) {
         self.mapped = true;
         self.image.head.frames_registered = parked.frames_registered;
@@ -39,7 +39,7 @@ impl Installation {
     }
 }
 
-/// What is to be installed, and by whom.
+/// An installation request: the delta, the module and the user.
 #[derive(Debug, Clone, Copy)]
 pub struct Order<'a> {
     /// The delta.
@@ -60,13 +60,14 @@ pub struct Order<'a> {
     pub uid: u32,
     /// Name of that user, or empty.
     pub user: &'a str,
-    /// Address of the function that gives the address of a thread's `errno`, if the process has one.
+    /// Address of the function that returns the address of a thread's `errno`, if the process has
+    /// one.
     pub errno: Option<u64>,
 }
 
 /// A base and a bias with as many digits as any address has, for measuring a record.
 const WIDEST_ADDRESS: u64 = 0x7000_0000_0000;
-/// Stands for the code that a site had before, in measuring.
+/// A placeholder for the original bytes of a patch site, for measuring a record.
 const WIDEST_BYTES: [u8; JUMP_LEN] = [255; JUMP_LEN];
 
 /// The layout of the patch image of `order`'s delta.
@@ -76,7 +77,7 @@ pub fn layout(order: &Order<'_>) -> Result<ImageLayout, LinkError> {
     let sites: Vec<Found> = order.delta.meta.sites.iter().map(widest_found).collect();
     let record = record(&widest, &rough, WIDEST_ADDRESS, &sites)?;
     let bytes = image::encode(&PatchImage { head: head(order), record });
-    // What is not read back can't be taken back.
+    // A patch whose record is too long to read back could not be reverted.
     let body_len = bytes.len() as u64 - HEAD_LEN;
     if body_len > BODY_LEN_MAX {
         return Err(LinkError::RecordTooLong(body_len));
@@ -86,8 +87,7 @@ pub fn layout(order: &Order<'_>) -> Result<ImageLayout, LinkError> {
 
 /// The patch image of `order`'s delta at `base`.
 ///
-/// `before` is what stands at each site now: the code of the build, or the jump of the patch on which
-/// this one stands.
+/// `before` holds the current bytes of each patch site: the build's code or a base patch's jump.
 pub fn prepare(
     order: &Order<'_>,
     layout: &ImageLayout,
@@ -106,7 +106,7 @@ pub fn prepare(
     Ok(Installation { image, mapped: false, parts, choices })
 }
 
-/// What a site is found to be in the process.
+/// The current state of a patch site in the process.
 struct Found {
     before: [u8; JUMP_LEN],
     /// Code of earlier patches for the same function.
@@ -242,7 +242,7 @@ fn functions(delta: &Delta, addresses: &[u64]) -> Vec<RecordedFunction> {
     .collect()
 }
 
-/// The demangled name that the report has for a symbol; of several the first.
+/// Maps symbols to their demangled names in the report. The first of several names wins.
 fn demangled(delta: &Delta) -> BTreeMap<&str, &str> {
     let report = &delta.meta.report;
     let changed = report.changed.iter().map(|f| (f.symbol.as_str(), f.name.as_str()));

@@ -1,7 +1,7 @@
 //! Several patches that are switched in one stop of the process: all of them, or none.
 //!
-//! Each has an [`Operation`] of its own, which comes as far as it can by itself. When all that are left want to throw their switch, that is
-//! done at once:
+//! Each patch has its own [`Operation`], which advances independently. When all unfinished
+//! operations are ready to commit, they commit together:
 //!
 //! ```text
 //!  patch 1   hook ─► mark ─┐                     ┌─► hook
@@ -9,8 +9,8 @@
 //!  patch 3   hook ─► mark ─┘                     └─► hook
 //! ```
 //!
-//! If one is refused before that, the others are taken back. One that is refused behind it, by its last hook, is taken back alone;
-//! whoever asked for the operation sees that in the outcomes.
+//! If one is refused before the commit, the others are rolled back. If its last hook refuses after
+//! the commit, only that one is rolled back. The caller sees this in the outcomes.
 
 use std::collections::BTreeSet;
 
@@ -19,11 +19,11 @@ use crate::operation::{Commit, Effect, Input, Now, Operation};
 use crate::outcome::{End, Outcome, Refusal};
 use crate::switch::Write;
 
-/// Operations that throw their switches together.
+/// Operations that commit in the same stop.
 #[derive(Debug, Clone)]
 pub struct Joint {
     members: Vec<Member>,
-    asked: Asked,
+    pending: Pending,
 }
 
 #[derive(Debug, Clone)]
@@ -35,20 +35,20 @@ struct Member {
 /// How far a member has come.
 #[derive(Debug, Clone)]
 enum Progress {
-    /// It can go on with this.
+    /// It can continue with this input.
     Answered(Input),
-    Throws(Commit),
+    Commits(Commit),
     Waits(u64),
-    Over(Outcome),
+    Finished(Outcome),
 }
 
-/// Whose effect is carried out.
+/// The members whose effect is pending.
 #[derive(Debug, Clone, Copy)]
-enum Asked {
+enum Pending {
     One(usize),
-    /// Of all that want to throw.
+    /// All that are ready to commit.
     Commit,
-    /// Of all that wait.
+    /// All that are waiting.
     Wait,
 }
 
@@ -58,27 +58,28 @@ impl Joint {
         let members = operations
             .into_iter()
             .map(|operation| Member { operation, progress: Progress::Answered(Input::Start) });
-        Self { members: members.collect(), asked: Asked::One(0) }
+        Self { members: members.collect(), pending: Pending::One(0) }
     }
 
-    /// The patches as they stand now.
+    /// The current state of the patches.
     pub fn images(&self) -> impl Iterator<Item = &PatchImage> {
         self.members.iter().map(|member| member.operation.image())
     }
 
-    /// The patch that the effect is for which was asked for last; of a stop for several it is the first.
+    /// The patch that the last effect is for. For a joint effect this is the first patch.
     pub fn image(&self) -> &PatchImage {
-        let index = if let Asked::One(index) = self.asked { index } else { 0 };
+        let index = if let Pending::One(index) = self.pending { index } else { 0 };
         self.members[index].operation.image()
     }
 
-    /// What to do next, `input` being the answer to the effect before. [`Effect::Finish`] sums up how the members ended.
+    /// Takes the result of the previous effect and returns the next effect. [`Effect::Finish`] sums
+    /// up how the members ended.
     pub fn step(&mut self, input: &Input, now: Now) -> Effect {
         for (index, member) in self.members.iter_mut().enumerate() {
-            let is_answered = match (self.asked, &member.progress) {
-                (Asked::One(asked), _) => asked == index,
-                (Asked::Commit, progress) => matches!(progress, Progress::Throws(_)),
-                (Asked::Wait, progress) => matches!(progress, Progress::Waits(_)),
+            let is_answered = match (self.pending, &member.progress) {
+                (Pending::One(pending), _) => pending == index,
+                (Pending::Commit, progress) => matches!(progress, Progress::Commits(_)),
+                (Pending::Wait, progress) => matches!(progress, Progress::Waits(_)),
             };
             if is_answered {
                 member.progress = Progress::Answered(input.clone());
@@ -97,22 +98,22 @@ impl Joint {
     /// How each member ended, in their order, once all have.
     pub fn outcomes(&self) -> Vec<Outcome> {
         let outcomes = self.members.iter().filter_map(|member| match &member.progress {
-            Progress::Over(outcome) => Some(outcome.clone()),
+            Progress::Finished(outcome) => Some(outcome.clone()),
             _ => None,
         });
         outcomes.collect()
     }
 
-    /// Lets each member come as far as it can by itself. Gives the next effect that is for one of them alone.
+    /// Advances the members. Returns the next effect that concerns only one of them.
     fn advance(&mut self, now: Now) -> Option<Effect> {
         for (index, member) in self.members.iter_mut().enumerate() {
             let Progress::Answered(input) = &member.progress else { continue };
             member.progress = match member.operation.step(input.clone(), now) {
-                Effect::Commit(throw) => Progress::Throws(throw),
+                Effect::Commit(commit) => Progress::Commits(commit),
                 Effect::Wait { ms } => Progress::Waits(ms),
-                Effect::Finish(outcome) => Progress::Over(outcome),
+                Effect::Finish(outcome) => Progress::Finished(outcome),
                 effect => {
-                    self.asked = Asked::One(index);
+                    self.pending = Pending::One(index);
                     return Some(effect);
                 }
             };
@@ -120,11 +121,12 @@ impl Joint {
         None
     }
 
-    /// Where one has been refused, takes back those that have not been switched yet. Whether there are any.
+    /// After a refusal, rolls back the members that have not switched. Returns whether there are
+    /// any.
     fn abandon(&mut self) -> bool {
         let why = self.members.iter().find_map(|member| match &member.progress {
-            Progress::Over(Outcome { end: End::Refused(why), .. }) => Some(why.clone()),
-            Progress::Over(Outcome { end: End::Failed(why), .. }) => {
+            Progress::Finished(Outcome { end: End::Refused(why), .. }) => Some(why.clone()),
+            Progress::Finished(Outcome { end: End::Failed(why), .. }) => {
                 Some(Refusal::Unsupported(why.to_string()))
             }
             _ => None,
@@ -132,7 +134,7 @@ impl Joint {
         let Some(why) = why else { return false };
         let mut is_any = false;
         for member in &mut self.members {
-            let is_on_its_way = matches!(member.progress, Progress::Throws(_) | Progress::Waits(_));
+            let is_on_its_way = matches!(member.progress, Progress::Commits(_) | Progress::Waits(_));
             if is_on_its_way && !member.operation.is_taking_back() {
                 member.progress = Progress::Answered(Input::Abandoned { why: why.clone() });
                 is_any = true;
@@ -141,27 +143,27 @@ impl Joint {
         is_any
     }
 
-    /// Nobody comes further alone.
+    /// Returns the joint effect, once no member can advance alone.
     fn all_at_once(&mut self) -> Effect {
         let waits = self.members.iter().filter_map(|member| match &member.progress {
             Progress::Waits(ms) => Some(*ms),
             _ => None,
         });
         if let Some(ms) = waits.max() {
-            self.asked = Asked::Wait;
+            self.pending = Pending::Wait;
             return Effect::Wait { ms };
         }
-        let throws = self.members.iter().filter_map(|member| match &member.progress {
-            Progress::Throws(throw) => Some((member.operation.image(), throw)),
+        let commits = self.members.iter().filter_map(|member| match &member.progress {
+            Progress::Commits(commit) => Some((member.operation.image(), commit)),
             _ => None,
         });
-        let throws: Vec<_> = throws.collect();
-        if throws.is_empty() {
+        let commits: Vec<_> = commits.collect();
+        if commits.is_empty() {
             return Effect::Finish(sum(&self.outcomes()));
         }
-        let throw = together(&throws);
-        self.asked = Asked::Commit;
-        Effect::Commit(throw)
+        let commit = merge_commits(&commits);
+        self.pending = Pending::Commit;
+        Effect::Commit(commit)
     }
 }
 
@@ -177,17 +179,17 @@ fn sum(outcomes: &[Outcome]) -> Outcome {
     }
 }
 
-/// One stop for all.
-fn together(throws: &[(&PatchImage, &Commit)]) -> Commit {
-    if let [(_, only)] = throws {
+/// Merges the commits into one stop.
+fn merge_commits(commits: &[(&PatchImage, &Commit)]) -> Commit {
+    if let [(_, only)] = commits {
         return (*only).clone();
     }
     let mut all =
         Commit { forbidden: Vec::new(), entries: Vec::new(), expected: Vec::new(), writes: Vec::new() };
-    for (_, throw) in throws {
-        all.forbidden.extend_from_slice(&throw.forbidden);
-        all.entries.extend_from_slice(&throw.entries);
-        for expected in &throw.expected {
+    for (_, commit) in commits {
+        all.forbidden.extend_from_slice(&commit.forbidden);
+        all.entries.extend_from_slice(&commit.entries);
+        for expected in &commit.expected {
             // One patch may take the place of another.
             match all.expected.iter_mut().find(|known| known.address == expected.address) {
                 Some(known) => known.any_of.extend_from_slice(&expected.any_of),
@@ -195,25 +197,28 @@ fn together(throws: &[(&PatchImage, &Commit)]) -> Commit {
             }
         }
     }
-    all.writes = writes(throws);
+    all.writes = writes(commits);
     all
 }
 
-/// The writes of all. Where the patches are at different places, their switches are thrown by writes that follow each other, so that a
-/// patcher would have to be killed between these to leave some old and some new. One that takes the place of another comes behind it.
-fn writes(throws: &[(&PatchImage, &Commit)]) -> Vec<Write> {
+/// Orders the writes of all commits.
+///
+/// If the patches share no site, their switch bytes are written consecutively. Only a kill between
+/// these writes can leave some patches on and others off. A patch that replaces another is written
+/// after it.
+fn writes(commits: &[(&PatchImage, &Commit)]) -> Vec<Write> {
     let mut places = BTreeSet::new();
-    let is_apart = throws
+    let is_apart = commits
         .iter()
         .all(|(image, _)| image.record.sites.iter().all(|site| places.insert(site.jump_address)));
     if !is_apart {
-        return throws.iter().flat_map(|(_, throw)| throw.writes.clone()).collect();
+        return commits.iter().flat_map(|(_, commit)| commit.writes.clone()).collect();
     }
-    let parts = throws.iter().map(|(image, throw)| {
+    let parts = commits.iter().map(|(image, commit)| {
         let switch = image.record.image.start + SWITCH_OFFSET;
         let is_switch = |write: &Write| matches!(write, Write::Bytes { address, .. } if *address == switch);
-        let at = throw.writes.iter().position(is_switch).unwrap_or(throw.writes.len());
-        let (before, rest) = throw.writes.split_at(at);
+        let at = commit.writes.iter().position(is_switch).unwrap_or(commit.writes.len());
+        let (before, rest) = commit.writes.split_at(at);
         let (switch, behind) = rest.split_at(rest.len().min(1));
         [before, switch, behind]
     });

@@ -1,4 +1,4 @@
-//! What a patcher does next: a snapshot of a process and a delta in, steps and journal records out.
+//! Plans live patching: turns a process snapshot and a delta into steps and journal records.
 //!
 //! ```text
 //!  /proc/PID/maps, memory ──► maps, modules, image ─┐
@@ -7,13 +7,14 @@
 //!  registers and stacks of stopped threads ──► unwind, stack_check ───────────────────── verdict ┘
 //! ```
 //!
-//! Everything that can be known before the process is stopped is computed here from bytes; the crate
-//! `suture-process` fetches the bytes and carries out the effects. What must hold, whatever happens to the
-//! patcher, is that a process runs wholly old or wholly new code ([`switch`]) and that a thread that was
-//! borrowed finds its way back ([`resume_frame`]).
+//! Everything that can be known before the process is stopped is computed here from bytes; the
+//! crate `suture-process` fetches the bytes and carries out the effects. Two invariants hold even
+//! if the patcher is killed. A process runs wholly old or wholly new code ([`switch`]), and a
+//! borrowed thread resumes by itself ([`resume_frame`]).
 #![forbid(unsafe_code)]
 
 pub mod constants;
+mod direction;
 pub mod dispatch;
 pub mod drift;
 pub mod hooks;

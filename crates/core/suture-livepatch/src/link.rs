@@ -1,8 +1,8 @@
-//! Linking a delta to a place: section layout, and relocations against the live process.
+//! Links a delta at a base address: section layout, and relocations against the live process.
 //!
-//! What a static linker does for an executable is done here for a patch, in two steps, because where a
-//! patch image can be depends on how long it is: [`ImageLayout::new`] computes offsets from sizes alone, [`link`]
-//! the bytes for one base address. Relocations are those of the System V psABI for x86-64, §4.4.
+//! Linking takes two steps, because the address of a patch image depends on its length.
+//! [`ImageLayout::new`] computes offsets from sizes alone, [`link`] the bytes for one base address.
+//! Relocations are those of the System V psABI for x86-64, §4.4.
 
 use std::collections::HashSet;
 
@@ -11,21 +11,19 @@ use suture_delta::model::{
 };
 use thiserror::Error;
 
+pub use crate::image::IMAGE_LEN_MAX;
 use crate::image::{BODY_LEN_MAX, SWITCH_OFFSET};
+pub use crate::memory::PAGE;
 
-/// Page size of x86-64, bytes.
-pub const PAGE: u64 = 4096;
-/// Length of the stack on which injected functions run, bytes.
+/// Length of the stack on which injected functions run, in bytes.
 pub const CALL_STACK_LEN: u64 = 256 << 10;
-/// Longest patch image that is accepted, bytes.
-pub const IMAGE_LEN_MAX: u64 = 1 << 30;
 
 /// Where everything of a patch image is, as offsets from its base.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImageLayout {
     /// Head and record; read-write.
     pub header: Range,
-    /// Prelude, stubs and new code; read-execute.
+    /// Prelude, trampolines and new code; read-execute.
     pub text: Range,
     /// Constants and unwind tables; read-only.
     pub read_only: Range,
@@ -59,26 +57,27 @@ pub struct Part {
     pub protection: Protection,
     /// Its first bytes; the rest is zero.
     pub bytes: Vec<u8>,
-    /// How many of the zeros behind them are variables of the patch, which may hold something else by and by.
+    /// Number of zero bytes after `bytes` that are variables of the patch and may change later.
     pub zeros: u64,
 }
 
-/// A word of a patch image that gets its value in the process, before anything of the patch image runs.
+/// A word of a patch image that gets its value in the process, before anything of the patch image
+/// runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Choice {
     /// Address of the word.
     pub word: u64,
-    /// Address of the function of the process that gives the value: the resolver of an indirect function
-    /// (`STT_GNU_IFUNC`), which chooses the one that suits the processor.
+    /// Address of the function of the process that returns the value: the resolver of an indirect
+    /// function (`STT_GNU_IFUNC`), which chooses the one that suits the CPU.
     pub chooser: u64,
 }
 
-/// What a delta is at one place.
+/// A delta linked at one base address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Linked {
     /// The parts of the patch image, ascending.
     pub parts: Vec<Part>,
-    /// What is still open, ascending.
+    /// The words that still need an IFUNC resolver call, sorted by address.
     pub choices: Vec<Choice>,
 }
 
@@ -87,14 +86,14 @@ pub struct Linked {
 pub enum Value {
     /// An address, a thread-pointer offset or a TLS index.
     Known(u64),
-    /// What the function at this address gives when it is called in the process.
+    /// The result of calling the IFUNC resolver at this address in the process.
     ChosenBy(u64),
 }
 
-/// What [`Resolution`]s need that only the process knows.
+/// Supplies the values of [`Resolution`]s that depend on the process.
 pub trait Resolver {
-    /// The value of a reference that is not at a fixed place of the module. The error says why there is
-    /// none.
+    /// The value of a reference that is not at a fixed place of the module. The error says why
+    /// there is none.
     fn resolve(&self, reference: &Reference) -> Result<Value, String>;
 }
 
@@ -106,13 +105,13 @@ pub enum LinkError {
     Unresolved {
         /// Its name.
         symbol: String,
-        /// Why.
+        /// The reason.
         why: String,
     },
-    /// A value does not fit its place.
+    /// A value does not fit its relocation field.
     #[error("{symbol} at {value:#x} is out of reach of {section}+{offset:#x}")]
     Overflow {
-        /// What was referred to.
+        /// The referenced symbol.
         symbol: String,
         /// Where it is.
         value: u64,
@@ -133,8 +132,8 @@ pub enum LinkError {
 }
 
 impl ImageLayout {
-    /// The layout of `delta`'s patch image with a record of up to `record_len` bytes and `prelude_len` bytes of
-    /// the patcher's own code at the beginning of the text.
+    /// The layout of `delta`'s patch image with a record of up to `record_len` bytes and
+    /// `prelude_len` bytes of the patcher's own code at the beginning of the text.
     pub fn new(delta: &Delta, record_len: u64, prelude_len: u64) -> Result<Self, LinkError> {
         let mut sections = vec![0; delta.sections.len()];
         let mut next = Cursor { offset: 0 };
@@ -151,7 +150,7 @@ impl ImageLayout {
             for object in &delta.meta.overwrites {
                 overwrites.push((at.take(object.size, 16)?, at.take(object.size, 16)?));
             }
-            // Zeros come last: nothing stands behind them that would have to be held in memory with them.
+            // `.bss` comes last, so that the patcher need not hold its zeros in a buffer.
             at.sections(delta, &mut sections, &[SectionKind::Bss])
         })?;
         next.take(PAGE, PAGE)?;
@@ -159,7 +158,7 @@ impl ImageLayout {
         Ok(Self { header, text, read_only, writable, call_stack, sections, overwrites })
     }
 
-    /// Length of the patch image, bytes.
+    /// Length of the patch image, in bytes.
     pub fn len(&self) -> u64 {
         self.call_stack.end
     }
@@ -169,7 +168,7 @@ impl ImageLayout {
         self.len() == 0
     }
 
-    /// Where the variables end that begin as zeros.
+    /// The end offset of the zero-initialised variables.
     fn zeros_end(&self, delta: &Delta) -> u64 {
         let zeros =
             delta.sections.iter().zip(&self.sections).filter(|(section, _)| section.kind == SectionKind::Bss);
@@ -190,7 +189,7 @@ impl ImageLayout {
     }
 }
 
-/// Hands out offsets.
+/// A bump allocator for offsets.
 struct Cursor {
     offset: u64,
 }
@@ -231,8 +230,8 @@ impl Cursor {
     }
 }
 
-/// The parts of the patch image at `base` for a module loaded at `bias`, without the record: the header's bytes
-/// are left empty for the caller. `prelude` is the patcher's own code.
+/// The parts of the patch image at `base` for a module loaded at `bias`, without the record: the
+/// header's bytes are left empty for the caller. `prelude` is the patcher's own code.
 pub fn link(
     delta: &Delta,
     layout: &ImageLayout,
@@ -305,8 +304,8 @@ fn values(
     delta.references.iter().enumerate().map(value).collect()
 }
 
-/// The value of a reference that only the process knows. One that may be absent, and that something refers to, is a weak symbol: what
-/// the process has, or 0.
+/// Resolves a reference in the process. An `Absent` reference that is used is a weak symbol: its
+/// value is the process's definition, or 0.
 fn resolve(resolver: &dyn Resolver, reference: &Reference, is_used: bool) -> Result<Value, String> {
     match (resolver.resolve(reference), &reference.resolution) {
         (Err(_), Resolution::Absent { symbol, version }) if is_used => {
@@ -330,7 +329,7 @@ struct Linker<'a> {
     layout: &'a ImageLayout,
     base: u64,
     values: Vec<Value>,
-    /// Address of the module's global offset table, if the delta counts from it.
+    /// Address of the module's global offset table, if the delta is relative to it.
     offset_table: Option<u64>,
 }
 
@@ -340,13 +339,13 @@ impl Linker<'_> {
         Part { range, protection, bytes: Vec::new(), zeros: 0 }
     }
 
-    /// The content of a section that stands at `address`.
+    /// The content of a section that is at `address`.
     fn section(&self, section: &Section, address: u64) -> Result<Vec<u8>, LinkError> {
         let mut bytes = section.data.clone();
         for relocation in &section.relocations {
             let (name, value) = self.target(relocation.target)?;
             let Value::Known(value) = value else {
-                // The word stays empty until the choice is made.
+                // The word stays zero until the IFUNC resolver is called.
                 continue;
             };
             let sum = value.wrapping_add_signed(relocation.addend);
@@ -382,8 +381,8 @@ impl Linker<'_> {
         Ok(bytes)
     }
 
-    /// Words whose value is chosen in the process. Only whole words of the patch image itself can be: they are what
-    /// the delta's own slots are.
+    /// The words that IFUNC resolvers fill. Only whole words in the patch image qualify: the
+    /// delta's own GOT slots.
     fn choices(&self) -> Result<Vec<Choice>, LinkError> {
         let mut choices = Vec::new();
         for (section, offset) in self.delta.sections.iter().zip(&self.layout.sections) {
@@ -420,7 +419,7 @@ impl Linker<'_> {
         }
     }
 
-    /// New content of an object of the old build, relocated for the place where that object stands.
+    /// New content of an object of the old build, relocated for the object's address.
     fn template(&self, symbol: u32, size: u64, address: u64) -> Result<Vec<u8>, LinkError> {
         let malformed = |what: &str| LinkError::Malformed(format!("new content of an object: {what}"));
         let symbol = self.delta.symbols.get(symbol as usize).ok_or_else(|| malformed("no such symbol"))?;

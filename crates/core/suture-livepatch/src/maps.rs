@@ -3,7 +3,8 @@
 use suture_delta::model::Range;
 use thiserror::Error;
 
-/// Most mappings that are read; the kernel's own limit (`vm.max_map_count`) is 65,530 unless raised.
+/// Maximum number of mappings that are read; the kernel's own limit (`vm.max_map_count`) is 65,530
+/// unless raised.
 pub const MAPPINGS_MAX: usize = 1 << 21;
 
 /// One mapping.
@@ -20,7 +21,7 @@ pub struct Mapping {
     pub executable: bool,
     /// Writes are seen by others.
     pub shared: bool,
-    /// Offset in the file, bytes.
+    /// Offset in the file, in bytes.
     pub offset: u64,
     /// Device of the file, major and minor.
     pub device: (u32, u32),
@@ -32,7 +33,7 @@ pub struct Mapping {
     pub deleted: bool,
 }
 
-/// A line that is none of `/proc/PID/maps`.
+/// Why `/proc/PID/maps` can't be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum MapsError {
     /// Not of the form that the kernel writes.

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use thiserror::Error;
 
-use crate::link::PAGE;
-
-/// Most bytes that one call reads into new memory.
+/// Page size of x86-64, in bytes.
+pub const PAGE: u64 = 4096;
+/// Maximum number of bytes that one call reads into new memory.
 pub const READ_LEN_MAX: u64 = 256 << 20;
 
 /// Memory of a process.
@@ -61,7 +61,7 @@ pub struct MemoryError {
     pub len: u64,
 }
 
-/// Pieces of memory that were read before: a picture of a process.
+/// A copy of some memory ranges of a process.
 #[derive(Debug, Clone, Default)]
 pub struct Snapshot {
     /// First address and content, ascending and not overlapping.
@@ -88,22 +88,23 @@ impl Memory for Snapshot {
     }
 }
 
-/// Most pages that [`Paged`] keeps; then it begins anew.
+/// Maximum number of pages that [`Paged`] keeps before it clears its cache.
 const PAGES_MAX: usize = 4096;
 
-/// Memory that is read by the page, and each page once: for tables that are read word by word and do not change meanwhile.
+/// Memory that is read by the page, and each page once: for tables that are read word by word and
+/// do not change meanwhile.
 pub struct Paged<'m> {
     memory: &'m dyn Memory,
     pages: RefCell<BTreeMap<u64, Vec<u8>>>,
 }
 
 impl<'m> Paged<'m> {
-    /// Nothing has been read yet.
+    /// Creates an empty cache over `memory`.
     pub fn new(memory: &'m dyn Memory) -> Self {
         Self { memory, pages: RefCell::default() }
     }
 
-    /// Copies what `into` has room for out of the page at `page`, beginning `from` bytes behind its start.
+    /// Fills `into` from offset `from` of the page at `page`.
     fn read_of_page(&self, page: u64, from: usize, into: &mut [u8]) -> Result<(), MemoryError> {
         let mut pages = self.pages.borrow_mut();
         if !pages.contains_key(&page) {
@@ -122,7 +123,8 @@ impl<'m> Paged<'m> {
 impl Memory for Paged<'_> {
     fn read(&self, address: u64, into: &mut [u8]) -> Result<(), MemoryError> {
         let from = (address % PAGE) as usize;
-        // What is as long as a page gains nothing; what lies across two is rare.
+        // Reads that cross a page bypass the cache: long ones gain nothing, and short ones are
+        // rare.
         if from + into.len() <= PAGE as usize && self.read_of_page(address - from as u64, from, into).is_ok()
         {
             return Ok(());

@@ -1,8 +1,9 @@
-//! The programs and libraries that a process has loaded, found from its mappings and its memory alone.
+//! The programs and libraries that a process has loaded, found from its mappings and its memory
+//! alone.
 //!
-//! The files on disk are never asked: they may have been replaced, deleted, or belong to another mount
-//! namespace. What the loader has mapped always begins with the ELF header and the program headers, and they
-//! say where the rest stands.
+//! The files on disk are never read: they may have been replaced, deleted, or belong to another
+//! mount namespace. A loaded module always begins with the ELF header and the program headers,
+//! which locate the rest.
 
 mod headers;
 mod role;
@@ -23,8 +24,8 @@ pub struct Module {
     pub path: String,
     /// Address of its ELF header.
     pub base: u64,
-    /// What was added to the addresses of the link; 0 for `ET_EXEC`, wrapping for a file that was linked
-    /// to a higher address than it was loaded at.
+    /// The load bias; 0 for `ET_EXEC`, wrapping for a file that was linked to a higher address than
+    /// it was loaded at.
     pub bias: u64,
     /// From the lowest to one past the highest address of its loaded segments.
     pub range: Range,
@@ -50,18 +51,20 @@ pub struct Module {
     pub segments: Vec<Range>,
 }
 
-/// Tells a loaded copy of a module from any other, earlier ones at the same address included.
+/// Distinguishes a loaded copy of a module from any other, earlier ones at the same address
+/// included.
 pub type Mark = [u8; MARK_LEN];
 /// Length of a mark, in bytes.
 pub const MARK_LEN: usize = 5;
-/// Offset of the mark from the ELF header in memory: padding of `e_ident` (`EI_PAD`), which readers ignore. The loader maps it anew
-/// with every load, so a mark lives exactly as long as the copy that has it.
+/// Offset of the mark from the ELF header in memory: padding of `e_ident` (`EI_PAD`), which readers
+/// ignore. The loader maps it anew with every load, so a mark lives exactly as long as the copy
+/// that has it.
 pub const MARK_OFFSET: u64 = 9;
 
-/// The thread-local storage of a module: what each thread gets a copy of.
+/// The TLS segment of a module, of which each thread gets a copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tls {
-    /// Where the initial content stands.
+    /// Address of the initial content.
     pub image: u64,
     /// Its length in bytes; the rest of the copy is zero.
     pub file_size: u64,
@@ -76,8 +79,8 @@ const AT_PHDR: u64 = 3;
 const AT_BASE: u64 = 7;
 const AT_ENTRY: u64 = 9;
 
-/// One past the highest address of a user process with four-level page tables; five-level ones are used
-/// only by programs that ask for such addresses.
+/// One past the highest address of a user process with four-level page tables; five-level ones are
+/// used only by programs that ask for such addresses.
 const USER_SPACE_END: u64 = 1 << 47;
 /// Length of the smallest page.
 const PAGE_LEN: u64 = 4096;
@@ -86,11 +89,12 @@ const NOTES_LEN_MAX: u64 = 64 << 10;
 /// Longest build-id; they have 8, 16 or 20 bytes.
 const BUILD_ID_LEN_MAX: usize = 64;
 const NOTE_BUILD_ID: u32 = 3;
-/// What the kernel calls its own module in the list of mappings.
+/// The name of the vDSO in the list of mappings.
 const VDSO: &str = "[vdso]";
 
 impl Module {
-    /// Whether it is what the kernel was told to start (`AT_PHDR`): the program, unless that was started through its loader.
+    /// Whether the kernel executed this module (`AT_PHDR`): the program, unless that was started
+    /// through its loader.
     pub fn contains_headers(&self, auxv: &[u8]) -> bool {
         auxiliary(auxv, AT_PHDR).is_some_and(|address| self.range.contains(address))
     }
@@ -101,12 +105,12 @@ impl Module {
     }
 }
 
-/// The modules of the process with these mappings (ascending), this memory and this auxiliary vector
-/// (`/proc/PID/auxv`), by address.
+/// The modules of the process with these mappings (ascending), this memory and this auxiliary
+/// vector (`/proc/PID/auxv`), by address.
 ///
-/// A file that is mapped more than once is found as often as it is loaded: mappings that are plain copies of
-/// the file (a program that reads itself, a debugger's) are told from loaded ones by their text, which must
-/// be executable.
+/// A file that is mapped more than once is found as often as it is loaded: mappings that are plain
+/// copies of the file (a program that reads itself, a debugger's) are distinguished from loaded
+/// ones by their text, which must be executable.
 pub fn find(maps: &[Mapping], memory: &dyn Memory, auxv: &[u8]) -> Vec<Module> {
     let mut modules: Vec<Module> = Vec::new();
     for mapping in maps {
@@ -119,8 +123,8 @@ pub fn find(maps: &[Mapping], memory: &dyn Memory, auxv: &[u8]) -> Vec<Module> {
     modules
 }
 
-/// Where the kernel has mapped the loader of the program (`AT_BASE`), from the auxiliary vector. `None` if the program is static, or was
-/// started through its loader.
+/// Where the kernel has mapped the loader of the program (`AT_BASE`), from the auxiliary vector.
+/// `None` if the program is static, or was started through its loader.
 pub fn interpreter_base(auxv: &[u8]) -> Option<u64> {
     auxiliary(auxv, AT_BASE)
 }
@@ -130,8 +134,9 @@ pub fn entry_point(auxv: &[u8]) -> Option<u64> {
     auxiliary(auxv, AT_ENTRY)
 }
 
-/// Whether it is worth looking for an ELF header at the start of a mapping. The program's own headers may
-/// stand in anonymous memory, if it has moved its text to huge pages; devices must not be read.
+/// Whether it is worth looking for an ELF header at the start of a mapping. The program's own
+/// headers may be in anonymous memory, if it has moved its text to huge pages; devices must not be
+/// read.
 fn may_begin_module(mapping: &Mapping, auxv: &[u8]) -> bool {
     let holds = |entry| auxiliary(auxv, entry).is_some_and(|address| mapping.range.contains(address));
     let of_file = |path: &str| {
@@ -183,8 +188,8 @@ fn module_at(first: &Mapping, maps: &[Mapping], memory: &dyn Memory, auxv: &[u8]
     })
 }
 
-/// What the loader added to the addresses of the link: the segment with the first page of the file, which
-/// holds the headers, was loaded at `base`.
+/// The load bias, which the loader added to the link-time addresses: the segment with the first
+/// page of the file, which holds the headers, was loaded at `base`.
 fn bias(headers: &Headers, base: u64) -> Option<u64> {
     let first = headers.segments.iter().find(|s| s.kind == PT_LOAD && s.offset < PAGE_LEN)?;
     let bias = base.wrapping_sub(first.address & !(PAGE_LEN - 1));
@@ -203,7 +208,8 @@ fn is_executable_memory(maps: &[Mapping], address: u64) -> bool {
         .is_some_and(|mapping| mapping.executable && mapping.range.contains(address))
 }
 
-/// The path of the module's first mapping, or, if that is anonymous, of the next one that has a file.
+/// The path of the module's first mapping, or, if that is anonymous, of the next one that has a
+/// file.
 fn path_of(first: &Mapping, maps: &[Mapping], range: Range) -> String {
     let begin = maps.partition_point(|mapping| mapping.range.start < first.range.start);
     let mut inside = maps.iter().skip(begin).take_while(|mapping| mapping.range.start < range.end);
@@ -220,8 +226,8 @@ fn build_id(headers: &Headers, bias: u64, memory: &dyn Memory) -> Option<String>
     })
 }
 
-/// Walks `Elf64_Nhdr` records: three words (name length, content length, kind), the name and the content,
-/// each padded to `align`.
+/// Walks `Elf64_Nhdr` records: three words (name length, content length, kind), the name and the
+/// content, each padded to `align`.
 fn build_id_of_notes(mut notes: &[u8], align: usize) -> Option<String> {
     loop {
         let name_len = word(notes, 0)? as usize;

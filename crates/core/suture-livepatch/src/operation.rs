@@ -1,21 +1,21 @@
-//! One operation on one process, as a step function: what was observed in, what to do next out.
+//! One operation on one process, as a step function from observed results to effects.
 //!
 //! ```text
 //!  apply    install ─► register frames ─► on
 //!  toggle                                 on or off
 //!  revert                                 off ─► mark reverted
 //!
-//!  on       pre_apply  ─► mark applied ─► throw on  ─► post_apply
-//!  off      pre_revert ─►                 throw off ─► post_revert
+//!  on       pre_apply  ─► mark applied ─► switch on  ─► post_apply
+//!  off      pre_revert ─►                 switch off ─► post_revert
 //! ```
 //!
-//! A patch that is applied dark is marked without being switched on, so no hook runs. What is refused on one way is taken back on the other,
-//! hooks included, from where it has come to: a process that `pre_apply` has prepared gets `post_revert` if it can't be switched.
+//! A patch that is applied dark is marked but not switched on, so no hook runs. A refused operation
+//! rolls back from the point it has reached, hooks included. For example, `post_revert` runs if the
+//! switch is refused after `pre_apply`.
 //!
-//! The operation owns no process. It asks for one [`Effect`] at a time and is told how that went; the
-//! edge carries effects out, tests and the simulator invent the answers, and since the state of a patch
-//! is read from the process at the beginning of every operation, one that was killed anywhere is
-//! finished or undone by the next.
+//! The operation does no I/O. It requests one [`Effect`] at a time and receives the result.
+//! `suture-process` executes the effects, while tests and the simulator make up the results. Every
+//! operation starts from the state in the process, so it can finish or undo one that was killed.
 
 mod describe;
 
@@ -27,7 +27,7 @@ use crate::install::Installation;
 use crate::outcome::{End, Fault, Outcome, Refusal};
 use crate::switch::{self, Direction, Write};
 
-/// What is asked for.
+/// The state that the operation is to reach.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Goal {
     /// The patch is in the process; on, or, if dark, ready to be switched on.
@@ -35,7 +35,7 @@ pub enum Goal {
         /// Leave the switch off.
         dark: bool,
     },
-    /// The switch of an applied patch is thrown.
+    /// An applied patch is switched on or off.
     Toggle(Direction),
     /// The patch is no longer part of the process.
     Revert,
@@ -44,9 +44,9 @@ pub enum Goal {
 /// The time of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Now {
-    /// A clock that never goes back, milliseconds.
+    /// A clock that never goes back, in milliseconds.
     pub steady_ms: u64,
-    /// Seconds since 1970, for people.
+    /// Seconds since 1970, for display.
     pub unix_s: u64,
 }
 
@@ -55,28 +55,29 @@ pub struct Now {
 pub enum Effect {
     /// Map the patch image and fill it. Answered by [`Input::Done`].
     Install(Box<Installation>),
-    /// Fill a parked patch image again; its mapping stands. Answered by [`Input::Done`].
+    /// Refill a retained image, which is still mapped. Answered by [`Input::Done`].
     Refill(Box<Installation>),
-    /// Run a function of the process on a parked thread. Answered by [`Input::Returned`].
+    /// Run a function of the process on a borrowed thread. Answered by [`Input::Returned`].
     Call(Call),
-    /// Write into the running process, only ever into the head of a patch image. Answered by [`Input::Done`].
+    /// Write into the running process, only ever into the head of a patch image. Answered by
+    /// [`Input::Done`].
     Poke(Vec<Write>),
-    /// Stop every thread, make sure that none is in a forbidden range, write, and let go. Answered by
-    /// [`Input::Switched`].
+    /// Stop every thread, make sure that none is in a forbidden range, write, and resume. Answered
+    /// by [`Input::Switched`].
     Commit(Commit),
     /// Let time pass. Answered by [`Input::Done`].
     Wait {
         /// Milliseconds.
         ms: u64,
     },
-    /// It is over.
+    /// The operation has ended.
     Finish(Outcome),
 }
 
 /// A function to be called inside the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Call {
-    /// What it is, for refusals.
+    /// Its description in refusals.
     pub what: &'static str,
     /// Its address.
     pub function: u64,
@@ -89,54 +90,54 @@ pub struct Call {
 pub struct Commit {
     /// Code that no thread may be in or return into, with the function's name.
     pub forbidden: Vec<(Range, String)>,
-    /// Addresses in forbidden ranges at which a thread may stand all the same: entries, where nothing of
-    /// the function has run yet.
+    /// Function entries in forbidden ranges. A thread may be at one, because it has executed
+    /// nothing of the function yet.
     pub entries: Vec<u64>,
     /// The only bytes that may be found at the sites before anything is written.
     pub expected: Vec<Expected>,
-    /// What to write, in this order.
+    /// The writes, in order.
     pub writes: Vec<Write>,
 }
 
-/// What a site may hold before it is written.
+/// The bytes that a patch site may hold before it is written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Expected {
     /// The function, demangled.
     pub function: String,
-    /// Where.
+    /// The address.
     pub address: u64,
     /// Any of these.
     pub any_of: Vec<[u8; 5]>,
 }
 
-/// How an effect went.
+/// The result of an effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
     /// Nothing has happened yet: the first step.
     Start,
     /// It is done.
     Done,
-    /// The function came back.
+    /// The function returned this value.
     Returned(i64),
-    /// The function raised this signal; the thread was taken back from it.
+    /// The function raised this signal, and the borrowed thread was restored.
     Crashed(i32),
-    /// All threads were stopped, were clear, and the writes are done.
+    /// All threads were stopped and quiescent, and the writes are done.
     Switched {
-        /// How long the process was stopped, microseconds.
+        /// How long the process was stopped, in microseconds.
         pause_us: u64,
     },
     /// It was not possible, and nothing was changed.
     Refused {
-        /// Why.
+        /// The reason.
         why: Refusal,
-        /// How long the process was stopped to find that out, microseconds.
+        /// How long the process was stopped to find that out, in microseconds.
         pause_us: u64,
     },
     /// It went wrong.
     Failed(Fault),
     /// The effect was not carried out: another operation that belongs to this one was refused.
     Abandoned {
-        /// Why that one was.
+        /// The other operation's refusal.
         why: Refusal,
     },
 }
@@ -146,20 +147,21 @@ pub enum Input {
 pub struct Operation {
     goal: Goal,
     image: PatchImage,
-    /// What the switch and the state were, and will be again if the operation is refused.
+    /// The initial switch position and state, which a rollback restores.
     before: (Direction, ImageState),
     /// Where the switch is to go; `None` for a patch that is only to be put in place.
     way: Option<Direction>,
     settled: bool,
-    /// What the patch image in the process says of [`Head::progress`](crate::image::Head::progress).
-    said: [u8; 3],
-    /// Where the hooks were before the one that runs.
-    sure: Prepared,
+    /// The value that the patch image in the process holds for
+    /// [`Head::progress`](crate::image::Head::progress).
+    recorded: [u8; 3],
+    /// The last confirmed hook state, from before the running hook.
+    confirmed: Prepared,
     installation: Option<Box<Installation>>,
     register_frames: Vec<u64>,
     deadline_ms: u64,
     at: Step,
-    /// Why all is being taken back.
+    /// The refusal that caused the rollback.
     refusal: Option<Refusal>,
     pause_us_max: u64,
     attempts: u32,
@@ -183,12 +185,14 @@ const BACKOFF_FIRST_MS: u64 = 1;
 const BACKOFF_MAX_MS: u64 = 100;
 
 impl Operation {
-    /// An operation that is to reach `goal` for the patch whose patch image is, or will be, `patch image`.
+    /// Creates an operation that brings the patch with this existing or planned `image` to `goal`.
     ///
-    /// `settled` says whether every site and every overwritten object holds what the switch says, as it
-    /// does unless a patcher was killed; `installation` is what `apply` needs if the patch image is not there or has to be filled again;
-    /// `register_frames` the address of `__register_frame_info` of each unwinder in the process, always in the same order. At
-    /// `deadline_ms` (on the clock of [`Now::steady_ms`]) no further attempt is begun; the first always is.
+    /// `settled` is true if all patch sites and overwritten objects match the switch, as they do
+    /// unless a patcher was killed. `apply` needs `installation` if the image is missing or must be
+    /// refilled. `register_frames` holds each unwinder's `__register_frame_info`, always in the
+    /// same order.
+    ///
+    /// No retry begins after `deadline_ms` (see [`Now::steady_ms`]). The first attempt always runs.
     pub fn new(
         goal: Goal,
         image: PatchImage,
@@ -199,7 +203,7 @@ impl Operation {
     ) -> Self {
         let current = Direction::of(image.head.switch);
         let state = match (goal, image.head.state) {
-            // It never came to be part of the program.
+            // The patch was installed but never applied.
             (Goal::Apply { .. }, ImageState::Installed) => ImageState::Reverted,
             (_, state) => state,
         };
@@ -211,8 +215,8 @@ impl Operation {
         };
         Self {
             goal,
-            said: image.head.progress(),
-            sure: image.head.prepared,
+            recorded: image.head.progress(),
+            confirmed: image.head.prepared,
             image,
             before: (current, state),
             way,
@@ -228,22 +232,22 @@ impl Operation {
         }
     }
 
-    /// The patch as it stands now.
+    /// The current state of the patch.
     pub fn image(&self) -> &PatchImage {
         &self.image
     }
 
-    /// Whether it was refused, and goes back to where the process was before.
+    /// Whether the operation was refused and is rolling back.
     pub fn is_taking_back(&self) -> bool {
         self.refusal.is_some()
     }
 
-    /// What to do next, `input` being the answer to the effect before.
+    /// Takes the result of the previous effect and returns the next effect.
     pub fn step(&mut self, input: Input, now: Now) -> Effect {
         match input {
             Input::Failed(why) => self.finish(End::Failed(why)),
             Input::Refused { why, pause_us } => self.refused(why, pause_us, now),
-            Input::Abandoned { why } => self.take_back(why, now),
+            Input::Abandoned { why } => self.roll_back(why, now),
             Input::Returned(result) => self.returned(result, now),
             Input::Crashed(signal) => self.crashed(signal, now),
             Input::Switched { pause_us } => self.switched(pause_us, now),
@@ -255,10 +259,10 @@ impl Operation {
         match self.at {
             Step::Begin => self.begin(now),
             Step::Install => {
-                self.said = self.image.head.progress();
+                self.recorded = self.image.head.progress();
                 self.register_frames(now)
             }
-            Step::Mark | Step::Backoff => self.go_on(now),
+            Step::Mark | Step::Backoff => self.next_effect(now),
             Step::RegisterFrames | Step::Hook(_) | Step::Commit => {
                 self.finish(End::Failed(Fault::Bug("an input doesn't answer the last effect")))
             }
@@ -269,19 +273,19 @@ impl Operation {
     fn begin(&mut self, now: Now) -> Effect {
         match (self.goal, self.image.head.state) {
             (Goal::Revert, ImageState::Reverted) => self.finish(End::Already),
-            (Goal::Apply { .. } | Goal::Toggle(_), ImageState::Applied) if self.is_there() => {
+            (Goal::Apply { .. } | Goal::Toggle(_), ImageState::Applied) if self.is_complete() => {
                 self.finish(End::Already)
             }
             (Goal::Apply { .. }, ImageState::Installed | ImageState::Reverted) => self.install(),
             (Goal::Toggle(_), ImageState::Installed | ImageState::Reverted) => {
                 self.finish(End::Refused(Refusal::NotApplied))
             }
-            (_, ImageState::Applied) | (Goal::Revert, ImageState::Installed) => self.go_on(now),
+            (_, ImageState::Applied) | (Goal::Revert, ImageState::Installed) => self.next_effect(now),
         }
     }
 
-    /// Whether the switch is where it is to go, and nothing of the way is left.
-    fn is_there(&self) -> bool {
+    /// Whether the switch is in the requested position and no write or hook is outstanding.
+    fn is_complete(&self) -> bool {
         let head = &self.image.head;
         self.settled && self.way == Some(Direction::of(head.switch)) && self.image.hooks_settled()
     }
@@ -304,16 +308,16 @@ impl Operation {
                 let object = self.image.record.image.start + offset;
                 Effect::Call(Call { what: "__register_frame_info", function, arguments: [frames, object] })
             }
-            _ => self.go_on(now),
+            _ => self.next_effect(now),
         }
     }
 
-    /// The next step of the way: what it is can be seen from the head of the patch image alone, wherever the last patcher was killed.
-    fn go_on(&mut self, now: Now) -> Effect {
-        if self.image.head.progress() != self.said {
-            return self.say(now);
+    /// Derives the next step from the head of the image, wherever an earlier patcher was killed.
+    fn next_effect(&mut self, now: Now) -> Effect {
+        if self.image.head.progress() != self.recorded {
+            return self.record_progress(now);
         }
-        let Some(way) = self.way else { return self.arrive(now) };
+        let Some(way) = self.way else { return self.conclude(now) };
         let hooks = self.image.record.hooks;
         if let Some(hook) = hooks.before_switch(way, self.image.head.prepared) {
             return self.hook(hook, now);
@@ -321,53 +325,53 @@ impl Operation {
         let is_on = way == Direction::On;
         if is_on && self.image.head.state != ImageState::Applied {
             self.become_applied();
-            return self.say(now);
+            return self.record_progress(now);
         }
-        // What is taken back is left as it was found.
+        // A rollback leaves unsettled sites as it found them.
         if self.image.head.switch != is_on || (!self.settled && self.refusal.is_none()) {
-            return self.throw(way, now);
+            return self.commit(way, now);
         }
         match hooks.behind_switch(way, self.image.head.prepared) {
             Some(hook) => self.hook(hook, now),
-            None => self.arrive(now),
+            None => self.conclude(now),
         }
     }
 
-    /// At the end of the way: the state is told, and the outcome.
-    fn arrive(&mut self, now: Now) -> Effect {
+    /// Records the final state and returns the outcome.
+    fn conclude(&mut self, now: Now) -> Effect {
         match (&self.refusal, self.goal) {
             (Some(_), _) => self.image.head.state = self.before.1,
             (None, Goal::Revert) => self.image.head.state = ImageState::Reverted,
             (None, Goal::Apply { .. } | Goal::Toggle(_)) => self.become_applied(),
         }
-        if self.image.head.progress() != self.said {
-            return self.say(now);
+        if self.image.head.progress() != self.recorded {
+            return self.record_progress(now);
         }
         let end = self.refusal.take().map_or(End::Done, End::Refused);
         self.finish(end)
     }
 
-    /// Calls a hook, behind a word in the patch image that it has been called. With the first a patch becomes part of the program.
+    /// Records a hook call in the image, then makes it. The first hook marks the patch as applied.
     fn hook(&mut self, hook: Hook, now: Now) -> Effect {
         if hook.function.is_some() && self.image.head.prepared != hook.during {
             if self.way == Some(Direction::On) {
                 self.become_applied();
             }
             self.image.head.prepared = hook.during;
-            return self.say(now);
+            return self.record_progress(now);
         }
         self.at = Step::Hook(hook);
         match hook.function {
             Some(function) => Effect::Call(Call { what: hook.name, function, arguments: [0, 0] }),
-            None => self.agreed(hook, now),
+            None => self.hook_succeeded(hook, now),
         }
     }
 
-    /// A hook has agreed, or there is none.
-    fn agreed(&mut self, hook: Hook, now: Now) -> Effect {
+    /// Continues after a hook that succeeded or does not exist.
+    fn hook_succeeded(&mut self, hook: Hook, now: Now) -> Effect {
         self.image.head.prepared = hook.after;
-        self.sure = hook.after;
-        self.go_on(now)
+        self.confirmed = hook.after;
+        self.next_effect(now)
     }
 
     fn become_applied(&mut self) {
@@ -377,7 +381,7 @@ impl Operation {
         }
     }
 
-    fn throw(&mut self, direction: Direction, now: Now) -> Effect {
+    fn commit(&mut self, direction: Direction, now: Now) -> Effect {
         self.at = Step::Commit;
         self.attempts += 1;
         let record = &self.image.record;
@@ -415,9 +419,9 @@ impl Operation {
         head.switch = on;
         head.ever_on |= on;
         head.data_saved = on && !self.image.record.overwrites.is_empty();
-        self.said = head.progress();
+        self.recorded = head.progress();
         self.settled = true;
-        self.go_on(now)
+        self.next_effect(now)
     }
 
     fn returned(&mut self, result: i64, now: Now) -> Effect {
@@ -426,19 +430,19 @@ impl Operation {
                 self.image.head.frames_registered += 1;
                 self.register_frames(now)
             }
-            // A hook is an `int`; the upper half of the register is not its business.
-            Step::Hook(hook) if result as i32 == 0 => self.agreed(hook, now),
+            // A hook returns an `int`, so the upper half of the register is undefined.
+            Step::Hook(hook) if result as i32 == 0 => self.hook_succeeded(hook, now),
             Step::Hook(hook) => {
-                self.take_back(Refusal::Hook { hook: hook.name, result: i64::from(result as i32) }, now)
+                self.roll_back(Refusal::Hook { hook: hook.name, result: i64::from(result as i32) }, now)
             }
             _ => self.finish(End::Failed(Fault::Bug("a function returned that was not called"))),
         }
     }
 
-    /// A hook that crashes has not agreed. Of other functions nothing is known then.
+    /// A crash in a hook is a refusal. A crash in another function leaves an unknown state.
     fn crashed(&mut self, signal: i32, now: Now) -> Effect {
         match self.at {
-            Step::Hook(hook) => self.take_back(Refusal::HookCrashed { hook: hook.name, signal }, now),
+            Step::Hook(hook) => self.roll_back(Refusal::HookCrashed { hook: hook.name, signal }, now),
             _ => self.finish(End::Failed(Fault::CallCrashed { signal })),
         }
     }
@@ -455,28 +459,29 @@ impl Operation {
             self.at = Step::Backoff;
             return Effect::Wait { ms: wait_ms };
         }
-        self.take_back(why, now)
+        self.roll_back(why, now)
     }
 
-    /// Goes back to where the process was before the operation, and reports why. One that only finishes what another has begun goes no further.
-    fn take_back(&mut self, why: Refusal, now: Now) -> Effect {
+    /// Rolls back to the state before the operation and reports `why`. An operation that was only
+    /// finishing an interrupted one stops where it is.
+    fn roll_back(&mut self, why: Refusal, now: Now) -> Effect {
         if let Some(first) = &self.refusal {
             let why = Fault::RollbackRefused { first: Box::new(first.clone()), rollback: Box::new(why) };
             return self.finish(End::Failed(why));
         }
         self.refusal = Some(why);
-        self.image.head.prepared = self.sure;
+        self.image.head.prepared = self.confirmed;
         self.way = self.way.map(|_| self.before.0).filter(|before| self.way != Some(*before));
-        self.go_on(now)
+        self.next_effect(now)
     }
 
-    /// Tells the process how far the patch has come, in one write.
-    fn say(&mut self, now: Now) -> Effect {
+    /// Writes the progress bytes into the patch image, all in one write.
+    fn record_progress(&mut self, now: Now) -> Effect {
         self.at = Step::Mark;
-        self.said = self.image.head.progress();
+        self.recorded = self.image.head.progress();
         let base = self.image.record.image.start;
         Effect::Poke(vec![
-            Write::Bytes { address: base + STATE_OFFSET, bytes: self.said.to_vec() },
+            Write::Bytes { address: base + STATE_OFFSET, bytes: self.recorded.to_vec() },
             Write::Bytes { address: base + CHANGED_AT_OFFSET, bytes: now.unix_s.to_le_bytes().to_vec() },
         ])
     }

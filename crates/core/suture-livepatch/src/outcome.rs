@@ -1,4 +1,5 @@
-//! How an operation on one process ended: the one type from which command line, JSON and journal print.
+//! How an operation on one process ended: the one type from which command line, JSON and journal
+//! print.
 
 mod fault;
 
@@ -12,14 +13,14 @@ pub use fault::Fault;
 pub struct Outcome {
     /// How it ended.
     pub end: End,
-    /// The longest time that the process was stopped as a whole, microseconds; 0 if it was not.
+    /// The longest time that the process was stopped as a whole, in microseconds; 0 if it was not.
     pub pause_us: u64,
     /// How often the process was stopped.
     pub attempts: u32,
 }
 
 impl Outcome {
-    /// Whether the process is as it was wished.
+    /// Whether the process is in the requested state.
     pub fn is_success(&self) -> bool {
         matches!(self.end, End::Done | End::Already)
     }
@@ -28,9 +29,9 @@ impl Outcome {
 /// How an operation ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum End {
-    /// It is as asked for.
+    /// The requested state was reached.
     Done,
-    /// It was as asked for before.
+    /// The process was already in the requested state.
     Already,
     /// Nothing was changed, and this is why.
     Refused(Refusal),
@@ -47,7 +48,7 @@ pub struct FrameText {
     pub place: String,
 }
 
-/// What is to be known of a function with which a thread began.
+/// The message suffix for a thread's start function.
 const FIRST: &str = ", with which it began, and which returns only when it ends";
 
 /// Why nothing was changed. Every variant has a stable code ([`Refusal::code`]).
@@ -84,19 +85,19 @@ pub enum Refusal {
         /// Its stack, innermost frame first.
         stack: Vec<FrameText>,
     },
-    /// What a thread will return into is unknown.
+    /// A thread's return addresses can't be determined.
     #[error("where thread {thread} ({thread_name}) returns to is unknown: {why}")]
     UnknownStack {
         /// Thread id.
         thread: i32,
         /// Its name.
         thread_name: String,
-        /// What can't be followed, and what it may lead into.
+        /// Why unwinding failed, and which function the thread may return into.
         why: String,
         /// Its stack as far as it is known, innermost frame first.
         stack: Vec<FrameText>,
     },
-    /// Whoever started the operation has ended it while it waited. What it had begun was taken back.
+    /// The caller interrupted the operation while it waited. It was rolled back.
     #[error("interrupted while it waited: {0}")]
     Interrupted(Box<Refusal>),
     /// A thread could not be stopped in time.
@@ -106,24 +107,25 @@ pub enum Refusal {
         thread: i32,
         /// Its name.
         thread_name: String,
-        /// What it is doing.
+        /// A description of the current thread activity.
         why: String,
     },
     /// No thread was found on which injected code may run.
     #[error("no thread is parked where {what} may run: {why}")]
     NoSafeThread {
-        /// What was to run.
+        /// The code that was to run.
         what: String,
-        /// What the threads are doing.
+        /// A description of the current thread activity.
         why: String,
     },
-    /// It has been started and does not run its program yet.
+    /// The process is still in the dynamic loader.
     #[error("it is being started: the loader has not handed over to the program")]
     Starting,
-    /// It is frozen and runs nothing for anybody.
+    /// The cgroup of the process is frozen.
     #[error("its control group is frozen, as that of a paused container")]
     Frozen,
-    /// Another process runs in the same memory, and is no thread of this one: it would not be stopped.
+    /// Another process runs in the same memory, and is no thread of this one: it would not be
+    /// stopped.
     #[error("process {pid} ({name}) shares its memory and is no thread of it")]
     SharedMemory {
         /// The other process.
@@ -142,18 +144,18 @@ pub enum Refusal {
     /// Another patcher works on the process.
     #[error("another `suture` (process {0}) is working on it")]
     AnotherPatcher(i32),
-    /// The kernel does not let us.
+    /// The kernel denies permission.
     #[error("no permission to {what}: {missing}")]
     NoPermission {
-        /// What was tried.
+        /// The attempted action.
         what: String,
         /// The capability or setting that is missing.
         missing: String,
     },
-    /// The kernel has given an error that none of the other reasons stands for.
+    /// The kernel returned an error that no other variant covers.
     #[error("could not {what}: {error}")]
     System {
-        /// What was tried, with the process or thread.
+        /// The attempted action, with the process or thread.
         what: String,
         /// The error.
         error: String,
@@ -163,10 +165,10 @@ pub enum Refusal {
     Seccomp {
         /// Name of the system call.
         call: &'static str,
-        /// What the filter does.
+        /// The filter's action.
         answer: String,
     },
-    /// The program answers system calls of a thread itself, and the kernel can't be told to let that be for a moment.
+    /// A thread uses Syscall User Dispatch, and this kernel can't suspend it.
     #[error(
         "the program itself answers system calls of thread {thread} (Syscall User Dispatch), and this kernel can't suspend that"
     )]
@@ -180,7 +182,7 @@ pub enum Refusal {
     /// The process can't get what the patch needs.
     #[error("the process could not {call}: {error}")]
     NoResources {
-        /// What it could not do: mostly a system call.
+        /// The failed action, usually a system call.
         call: &'static str,
         /// Why not.
         error: String,
@@ -188,7 +190,7 @@ pub enum Refusal {
     /// A limit of the process, of its control group or of the machine is reached.
     #[error("the process could not {call}: {limit}")]
     LimitReached {
-        /// What it could not do: mostly a system call.
+        /// The failed action, usually a system call.
         call: &'static str,
         /// Which limit, and how much is missing.
         limit: String,
@@ -201,14 +203,14 @@ pub enum Refusal {
         /// Which rule.
         rule: String,
     },
-    /// Memory that the patch changes can't be written, by nobody.
+    /// Memory that the patch changes can't be written with any privileges.
     #[error("{object} at {address:#x} can't be written: {why}")]
     Unwritable {
         /// The function or constant, demangled.
         object: String,
-        /// Where.
+        /// The address.
         address: u64,
-        /// What kind of memory it is in.
+        /// The kind of memory that it is in.
         why: String,
     },
     /// The number given is that of a thread.
@@ -221,7 +223,7 @@ pub enum Refusal {
         /// Name of that process.
         name: String,
     },
-    /// No room for the patch image of the patch.
+    /// No free address range fits the patch image.
     #[error("no room for {len} bytes within 2 GiB of the module")]
     NoRoom {
         /// Length of the patch image.
@@ -232,7 +234,7 @@ pub enum Refusal {
     Unresolved {
         /// Symbol name.
         symbol: String,
-        /// Why.
+        /// The reason.
         why: String,
     },
     /// The code in memory is not the code of the build.
@@ -242,7 +244,7 @@ pub enum Refusal {
     ForeignCode {
         /// Function, demangled.
         function: String,
-        /// Where.
+        /// The address.
         address: u64,
         /// Bytes of the build, hex.
         expected: String,
@@ -263,12 +265,12 @@ pub enum Refusal {
         /// Bytes in memory, hex.
         found: String,
     },
-    /// A hook said no.
+    /// A hook returned a non-zero value.
     #[error("{hook} returned {result}")]
     Hook {
         /// Its name.
         hook: &'static str,
-        /// What it returned.
+        /// Its return value.
         result: i64,
     },
     /// A hook raised a signal.
@@ -279,10 +281,10 @@ pub enum Refusal {
         /// The number of the signal.
         signal: i32,
     },
-    /// Patches that stand on this one, or on which it must stand, are in the way.
+    /// Dependent patches must be handled first, or base patches are missing.
     #[error("{why}: {}", .order.join(", "))]
     Order {
-        /// What is wrong.
+        /// A description of the problem.
         why: String,
         /// Ids of the patches to deal with, in the order to do it.
         order: Vec<String>,
@@ -295,7 +297,7 @@ pub enum Refusal {
     Journal {
         /// Its file.
         path: String,
-        /// Why.
+        /// The reason.
         error: String,
     },
     /// The process is gone.
@@ -359,7 +361,7 @@ impl Refusal {
         )
     }
 
-    /// Whether an operation waits as long as this is in the way.
+    /// Whether an operation keeps waiting while this refusal persists.
     pub fn is_waited_for(&self) -> bool {
         self.is_passing() || matches!(self, Self::Starting | Self::AnotherPatcher(_))
     }
@@ -373,7 +375,7 @@ impl Refusal {
         }
     }
 
-    /// How to go on, one sentence.
+    /// Advice for the user, in one sentence.
     pub fn help(&self) -> &'static str {
         match self {
             Self::WrongBuild { .. } => {

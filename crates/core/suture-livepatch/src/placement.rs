@@ -1,31 +1,34 @@
-//! Where the patch image of a patch can be: near enough that a distance of 32 bits reaches from every byte of it
-//! to every byte of the module, and in nobody's way. Of a module that is longer than that, to what the patch refers to.
+//! Chooses a free address range for a patch image.
+//!
+//! A 32-bit displacement must reach every byte of the module from every byte of the image. In a
+//! larger module it only has to reach the addresses that the patch refers to.
 
 use suture_delta::model::{Delta, Range, Resolution, Target};
 
 use crate::link::PAGE;
 use crate::maps::Mapping;
 
-/// How far a signed distance of 32 bits reaches, less a margin for what lies behind a place.
+/// The range of a signed 32-bit displacement, less a margin for offsets past an address.
 const REACH: u64 = (1 << 31) - (1 << 16);
 /// One past the highest address of user space with four-level page tables.
 pub const USER_SPACE_END: u64 = 0x7fff_ffff_f000;
 /// One past the highest address that a sign-extended 32-bit operand can name.
 pub const LOW_SPACE_END: u64 = 0x7fff_f000;
 
-/// What bounds a patch image.
+/// The address limits for a patch image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     /// Lowest address that a process may map (`vm.mmap_min_addr`).
     pub lowest: u64,
-    /// One past the highest address: [`LOW_SPACE_END`] for code that holds absolute addresses of 32 bits.
+    /// One past the highest address: [`LOW_SPACE_END`] for code that holds absolute addresses of 32
+    /// bits.
     pub highest: u64,
 }
 
 /// A page-aligned base for `len` bytes (whole pages) near `image`, or `None` if there is no room.
 ///
-/// One page stays free on both sides. The nearest gap below the image comes first: above it the heap
-/// grows.
+/// One page stays free on both sides. The nearest gap below the image comes first: above it the
+/// heap grows.
 pub fn place(maps: &[Mapping], image: Range, len: u64, limits: Limits) -> Option<u64> {
     let lowest = image.end.saturating_sub(REACH).max(limits.lowest).next_multiple_of(PAGE);
     let highest = image.start.saturating_add(REACH).min(limits.highest) / PAGE * PAGE;
@@ -37,13 +40,13 @@ pub fn place(maps: &[Mapping], image: Range, len: u64, limits: Limits) -> Option
     let last = gaps.iter().find(|gap| gap.start >= image.end);
     match below {
         Some(gap) => Some(gap.end - PAGE - len),
-        // Behind the heap as far away from it as can be.
+        // In the gap after the heap, stay as far from the heap as possible.
         None => above.map(|gap| gap.start + PAGE).or_else(|| last.map(|gap| gap.end - PAGE - len)),
     }
 }
 
-/// The part of a module, loaded at `bias`, that a patch image must be near. Objects of the large code model may be gigabytes away from
-/// everything else, and are found by addresses of 64 bits.
+/// The part of a module, loaded at `bias`, that a patch image must be near. Objects of the large
+/// code model may be gigabytes away from everything else, and are found by addresses of 64 bits.
 pub fn near(delta: &Delta, module: Range, bias: u64) -> Range {
     if module.len() <= REACH / 2 {
         return module;

@@ -1,11 +1,11 @@
-//! Functions in which a thread may hold a lock that a function called on it would wait for, for ever.
+//! Functions that may hold a lock on which a remote call would deadlock.
 //!
-//! A function that is made to run on a borrowed thread stands to what the thread was doing as a signal handler does (signal-safety(7)): if
-//! the thread waits inside the allocator, the loader or the unwinder, it may hold the very lock that a hook asks for when it allocates,
-//! or a registration of unwind tables does. So no stack with one of these functions on it will do ([`crate::stack_check`]).
+//! A remote call interrupts the borrowed thread as a signal handler does (signal-safety(7)). A
+//! thread inside the allocator, loader or unwinder may hold a lock that a hook or a frame
+//! registration needs. Such a thread is therefore not borrowed ([`crate::stack_check`]).
 //!
-//! Where the loader is a module of its own (glibc), all of it counts; where loader and C library are one (musl), and in static
-//! programs, the functions are known by their names alone.
+//! Where the loader is a module of its own (glibc), all of it counts; where loader and C library
+//! are one (musl), and in static programs, the functions are known by their names alone.
 
 use suture_delta::model::Range;
 
@@ -13,7 +13,8 @@ use crate::memory::Memory;
 use crate::modules::Module;
 use crate::resolve::{self, ResolveError};
 
-/// The allocator's functions, as the C and C++ libraries and those that replace them export them; the loader's; the unwinder's.
+/// The allocator's functions, as the C and C++ libraries and those that replace them export them;
+/// the loader's; the unwinder's.
 const NAMES: [&str; 54] = [
     "malloc",
     "calloc",
@@ -70,8 +71,8 @@ const NAMES: [&str; 54] = [
     "__deregister_frame_info",
     "__register_frame",
 ];
-/// How the functions of allocators begin that are linked into programs: jemalloc's, mimalloc's, tcmalloc's, glibc's own parts, and
-/// Rust's front.
+/// Name prefixes of linked-in allocators: jemalloc, mimalloc, tcmalloc, glibc's internals and
+/// Rust's shims.
 const PREFIXES: [&str; 22] = [
     "je_",
     "_rjem_",
@@ -96,7 +97,7 @@ const PREFIXES: [&str; 22] = [
     "__rust_alloc",
     "__rust_dealloc",
 ];
-/// A C library has this; a loader that is nothing else has not.
+/// A symbol that a C library defines and a standalone loader does not.
 const OF_C_LIBRARIES: &str = "fopen";
 
 /// Whether a function of this name may hold one of the locks.
@@ -104,8 +105,8 @@ pub fn is_guarded(name: &str) -> bool {
     NAMES.contains(&name) || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
-/// What these modules export of such functions, each with its code at addresses of the process and its name; and, whole, those
-/// that are nothing but a loader or an unwinder.
+/// The address ranges and names of the guarded functions that `modules` export. A standalone loader
+/// or unwinder is included whole.
 ///
 /// # Errors
 /// A symbol table of the process can't be read.

@@ -1,10 +1,9 @@
-//! The general-purpose registers of a stopped thread, and what has to be done to them so that an
-//! interrupted system call goes on as if nothing had happened.
+//! The general-purpose registers of a stopped thread, and the restart of interrupted system calls.
 //!
 //! The layout is the kernel's `struct user_regs_struct`, but this crate only computes with values;
 //! `suture-process` reads and writes them.
 
-/// Registers of a stopped x86-64 thread, as `PTRACE_GETREGS` gives them.
+/// Registers of a stopped x86-64 thread, as `PTRACE_GETREGS` returns them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the names are the registers' own")]
 pub struct Registers {
@@ -58,23 +57,26 @@ const SYS_VFORK: u64 = 58;
 const SYS_CLONE3: u64 = 435;
 const SYS_CLOSE_RANGE: u64 = 436;
 const SYS_RESTART_SYSCALL: u64 = 219;
-/// The same call in the table of 32-bit programs, which a 64-bit program reaches through `int $0x80`. Number 0 of the other table
-/// is `read`, which the kernel never continues in this way.
+/// The same call in the table of 32-bit programs, which a 64-bit program reaches through
+/// `int $0x80`. Number 0 of the other table is `read`, which the kernel never continues in this
+/// way.
 const SYS_RESTART_SYSCALL_32: u64 = 0;
 /// Marks a call of the x32 table.
 const X32_BIT: u64 = 1 << 30;
 
 impl Registers {
-    /// Whether the kernel would continue the interrupted call of the thread through `restart_syscall`: a call that counts down
-    /// a time (`nanosleep`, `poll`, `futex`) goes on with what is left of it.
+    /// Whether the kernel would continue the interrupted call of the thread through
+    /// `restart_syscall`. A call with a timeout (`nanosleep`, `poll`, `futex`) then waits for the
+    /// remaining time.
     pub fn is_to_be_continued(&self) -> bool {
         self.orig_rax != NO_SYSTEM_CALL && self.rax as i64 == -ERESTART_RESTARTBLOCK
     }
 
-    /// Makes the kernel repeat such a call with its own number and its whole time. Gives whether it changed anything.
+    /// Makes the kernel repeat such a call with its own number and its full timeout. Returns
+    /// whether it changed anything.
     ///
-    /// The number of a call that has been continued before is lost. It ends as if its time were over: that is no error for any
-    /// of these calls.
+    /// The number of a call that has been continued before is lost. It ends as if its time were
+    /// over: that is no error for any of these calls.
     pub fn begin_anew(&mut self) -> bool {
         let is_to_be_continued = self.is_to_be_continued();
         if is_to_be_continued {
@@ -98,25 +100,26 @@ impl Registers {
         self.orig_rax != NO_SYSTEM_CALL && matches!(-(self.rax as i64), EINTR | 512..=516)
     }
 
-    /// Whether the thread stands at the end of a system call that has given its result. Not so one that has just
-    /// been born and stands at the end of the call that made it: it has not begun yet to be what it is to be.
+    /// Whether the thread is at the exit of a completed system call. False for a new thread at the
+    /// exit of the `clone` or `fork` that created it, because it is not initialised yet.
     pub fn at_end_of_system_call(&self) -> bool {
-        let is_newborn =
+        let is_new_thread =
             matches!(self.orig_rax, SYS_CLONE | SYS_FORK | SYS_VFORK | SYS_CLONE3) && self.rax == 0;
-        self.orig_rax != NO_SYSTEM_CALL && !self.in_system_call() && !is_newborn
+        self.orig_rax != NO_SYSTEM_CALL && !self.in_system_call() && !is_new_thread
     }
 
-    /// Makes an `EINTR` that only our stop has caused disappear; gives whether it changed anything.
+    /// Makes an `EINTR` that only our stop has caused disappear; returns whether it changed
+    /// anything.
     ///
     /// `epoll_wait`, `semop`, `rt_sigtimedwait`, `recv` with a timeout and others answer a wake-up
-    /// without a signal by a final `EINTR`. Turned into the kernel's own `-ERESTARTNOHAND`, the call is
-    /// restarted if no handler is to run, and gives `EINTR` if one is: exactly what the program would
-    /// have seen without us. (Rewinding the instruction pointer ourselves would swallow the `EINTR` of
-    /// a signal that arrives during the stop.) `close` has freed its descriptor when it gives `EINTR`;
-    /// repeating it could close another thread's file.
+    /// without a signal by a final `EINTR`. Turned into the kernel's own `-ERESTARTNOHAND`, the
+    /// call is restarted if no handler is to run, and returns `EINTR` if one is: exactly what the
+    /// program would have seen without us. (Rewinding the instruction pointer ourselves would
+    /// swallow the `EINTR` of a signal that arrives during the stop.) `close` has freed its
+    /// descriptor when it returns `EINTR`; repeating it could close another thread's file.
     ///
-    /// For a thread in an event stop or about to get a signal: the kernel looks at the result again when
-    /// it leaves such a stop (arch/x86/kernel/signal.c, `arch_do_signal_or_restart`).
+    /// For a thread in an event stop or about to get a signal: the kernel looks at the result again
+    /// when it leaves such a stop (arch/x86/kernel/signal.c, `arch_do_signal_or_restart`).
     pub fn hide_interruption(&mut self) -> bool {
         let restartable =
             self.orig_rax != NO_SYSTEM_CALL && self.orig_rax != SYS_CLOSE && self.orig_rax != SYS_CLOSE_RANGE;
@@ -127,8 +130,8 @@ impl Registers {
         false
     }
 
-    /// The registers from which the program goes on without the kernel's help: an interrupted system
-    /// call is repeated, one that counts down a time goes on with what is left of it.
+    /// The registers with which the thread resumes without the kernel's restart logic. An
+    /// interrupted system call is repeated, and one with a timeout waits for the remaining time.
     #[must_use]
     pub fn rewound(&self) -> Self {
         let mut registers = *self;
@@ -170,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_a_call_is_told_from_its_middle_and_from_a_birth() {
+    fn a_completed_call_differs_from_a_pending_call_and_a_new_thread() {
         assert!(interrupted(EPOLL_WAIT, 3).at_end_of_system_call());
         assert!(!interrupted(EPOLL_WAIT, -ERESTARTSYS).at_end_of_system_call());
         assert!(!interrupted(NO_SYSTEM_CALL, 3).at_end_of_system_call());

@@ -1,19 +1,19 @@
 //! Looking up symbols in a process as its dynamic linker would.
 //!
-//! A patch may call a function that the old build never imported. The dynamic linker is asked for nothing:
-//! its list of loaded objects and their symbol tables are in the memory of the process. The rules are those
-//! of glibc's `do_lookup_x` (elf/dl-lookup.c): the first definition in load order wins, weak or not, and the
-//! versions of a symbol are told apart.
+//! A patch may call a function that the old build never imported. The dynamic linker is never
+//! called: its list of loaded objects and their symbol tables are in the memory of the process. The
+//! rules are those of glibc's `do_lookup_x` (elf/dl-lookup.c): the first definition in load order
+//! wins, weak or not, and the versions of a symbol are told apart.
 //!
-//! Not everybody is shown the same: who was opened with `RTLD_LOCAL` is seen by those that came with it alone. The order in which
-//! the linker searches for one module is read from its own lists ([`Order`]). One thing differs from the linker itself: what it
-//! does not find for a module is looked for in all other objects of its namespace too, in load order, so that a fix may use a
-//! library that is there for somebody else.
+//! Each module has its own scope: an object opened with `RTLD_LOCAL` is visible only to the objects
+//! loaded with it. The search order is read from the linker's lists ([`Order`]). Unlike the linker,
+//! the lookup then falls back to the rest of the namespace, in load order. A fix can thus use a
+//! library that another module loaded.
 
-mod copies;
+mod bindings;
+mod copy_relocations;
 mod dynamic;
 mod hash;
-mod held;
 mod namespaces;
 mod order;
 
@@ -24,14 +24,15 @@ use thiserror::Error;
 use crate::memory::{Memory, MemoryError};
 use crate::modules::Module;
 
-pub use copies::Copied;
+pub use copy_relocations::Copied;
 use dynamic::{Dynamic, HIDDEN, Tables, number};
 pub use order::Order;
 
-/// Most objects of a link map.
+/// Maximum number of objects of a link map.
 const OBJECTS_MAX: usize = 1 << 14;
 
-/// Offset of `r_map` in `struct r_debug`, and of `l_ld` and `l_next` in `struct link_map`: what debuggers may rely on.
+/// Offset of `r_map` in `struct r_debug`, and of `l_ld` and `l_next` in `struct link_map`: what
+/// debuggers may rely on.
 const R_MAP_OFFSET: u64 = 8;
 const L_LD_OFFSET: u64 = 16;
 const L_NEXT_OFFSET: u64 = 24;
@@ -84,18 +85,19 @@ struct Object {
 pub struct Found {
     /// Its address in the process.
     pub address: u64,
-    /// Whether the address is that of a resolver, a function that gives the address of the one to call.
+    /// Whether the address is that of a resolver, a function that returns the address of the one to
+    /// call.
     pub is_ifunc: bool,
     /// Its size in bytes, 0 if unknown.
     pub size: u64,
-    /// Whether a process uses one of all definitions, whoever looks for it (`STB_GNU_UNIQUE`).
+    /// Whether all modules share one definition (`STB_GNU_UNIQUE`).
     pub is_unique: bool,
 }
 
 /// Why symbols can't be looked up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum ResolveError {
-    /// A table is where nothing can be read.
+    /// A table is in unreadable memory.
     #[error("a symbol table of the process can't be read")]
     Unreadable(#[from] MemoryError),
     /// More than one module defines it, and which the linker chooses can't be known.
@@ -104,17 +106,17 @@ pub enum ResolveError {
     /// The dynamic linker does not know the module, or does not tell which others it sees.
     #[error("the dynamic linker does not list the module, so which libraries it uses can't be told")]
     Unlisted,
-    /// A table has not the form that the System V ABI describes.
+    /// A table does not conform to the System V ABI.
     #[error("a module of the process is damaged: {what}")]
     Malformed {
-        /// What does not fit.
+        /// A description of the problem.
         what: &'static str,
     },
 }
 
 impl Scope {
-    /// Reads the link map of the process with these modules. A static program has none; then its own
-    /// dynamic symbols, if any, are the scope.
+    /// Reads the link map of the process with these modules. A static program has none; then its
+    /// own dynamic symbols, if any, are the scope.
     pub fn read(modules: &[Module], memory: &dyn Memory) -> Result<Self, ResolveError> {
         let debug = r_debug(modules, memory)?;
         let mut scope = Self { debug, program: None, objects: Vec::new(), maps: Vec::new() };
@@ -144,7 +146,7 @@ impl Scope {
     ) -> Result<(), ResolveError> {
         self.maps.push(map);
         let module = modules.iter().find(|module| module.dynamic == Some(dynamic));
-        // The linker lists the kernel's object but does not search it.
+        // The linker lists the vDSO but does not search it.
         if let Some(module) = module.filter(|module| !module.is_vdso()) {
             let tables = Tables::read(module, memory)?;
             self.objects.extend(tables.map(|tables| Object { map, dynamic, tables }));
@@ -157,7 +159,8 @@ impl Scope {
         self.objects.iter().any(|object| object.tables.bias == bias)
     }
 
-    /// The first definition of `symbol` with this version, or with its default version, in load order.
+    /// The first definition of `symbol` with this version, or with its default version, in load
+    /// order.
     pub fn find(
         &self,
         symbol: &str,
@@ -196,7 +199,7 @@ pub fn lookup_in(
     }
 }
 
-/// Of these names those that a module defines, each with its default version.
+/// Looks up the default version of each of `names` in a module, and returns those found.
 pub fn lookup_all_in<'n>(
     module: &Module,
     names: &[&'n str],
@@ -210,8 +213,8 @@ pub fn lookup_all_in<'n>(
     Ok(all)
 }
 
-/// Address of the linker's `struct r_debug`: the executable's `DT_DEBUG`, or, where the linker itself was
-/// run as the program, its own symbol.
+/// Address of the linker's `struct r_debug`: the executable's `DT_DEBUG`, or, where the linker
+/// itself was run as the program, its own symbol.
 fn r_debug(modules: &[Module], memory: &dyn Memory) -> Result<Option<u64>, ResolveError> {
     for module in modules.iter().filter(|module| module.is_executable) {
         let Some(address) = module.dynamic else { continue };
@@ -225,7 +228,7 @@ fn r_debug(modules: &[Module], memory: &dyn Memory) -> Result<Option<u64>, Resol
     Ok(None)
 }
 
-/// Of each loaded object the `struct link_map` and the dynamic section, in load order.
+/// The `struct link_map` and dynamic section of each loaded object, in load order.
 fn link_map(debug: u64, memory: &dyn Memory) -> Result<Vec<(u64, u64)>, ResolveError> {
     objects(memory.read_u64(debug.wrapping_add(R_MAP_OFFSET))?, memory)
 }
@@ -285,8 +288,8 @@ fn named(
     Ok(found)
 }
 
-/// Whether a reference to `version` may use a symbol. A module without versions satisfies any reference,
-/// as does an unversioned symbol.
+/// Whether a reference to `version` may use a symbol. A module without versions satisfies any
+/// reference, as does an unversioned symbol.
 fn has_version(
     tables: &Tables,
     symbol: u32,
@@ -305,7 +308,7 @@ fn has_version(
     })
 }
 
-/// What is used of an `Elf64_Sym`.
+/// The needed fields of an `Elf64_Sym`.
 struct Symbol {
     name: u64,
     kind: u8,
@@ -331,7 +334,7 @@ impl Symbol {
         })
     }
 
-    /// Where a definition of a module with this bias stands.
+    /// The definition in a module that is loaded with this bias.
     fn found(&self, bias: u64) -> Found {
         let bias = if self.section == SHN_ABS { 0 } else { bias };
         Found {
@@ -342,9 +345,9 @@ impl Symbol {
         }
     }
 
-    /// Whether the symbol has an address, or a place in a thread-local block, that other modules may use. One that is undefined but has a value
-    /// has, too: the procedure linkage stub that a program with fixed addresses uses as the function's
-    /// address, so that all compare it equal.
+    /// Whether other modules can bind to the symbol's address or TLS offset. This includes an
+    /// undefined function with a value: the PLT stub that a non-PIE program uses as the function's
+    /// canonical address.
     fn is_definition(&self) -> bool {
         let has_address = match self.section {
             SHN_ABS => true,

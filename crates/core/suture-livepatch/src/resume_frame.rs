@@ -1,18 +1,17 @@
-//! A resume frame for a thread that is made to run something for us.
+//! The resume frame, with which a borrowed thread returns by itself if the patcher dies.
 //!
-//! While a thread of the target runs an injected call its registers are ours. If the patcher died then,
-//! the kernel would let the thread go with them, into nowhere. So the thread is given its resume frame before
-//! it leaves: a frame with all that the call may change, below the red zone of its own stack, and behind
-//! the injected call the instructions that pick it up. A living patcher puts everything back itself and
-//! the frame is never used; without one the thread returns by itself.
+//! During a remote call the thread has registers that the patcher set. If the patcher died, the
+//! thread would run on with them and crash. So all state that the call may change is first saved
+//! below the red zone of the thread's stack. The instructions after the call restore it. Normally
+//! the patcher restores the thread and the frame stays unused.
 //!
-//! `rt_sigreturn` would do the same in one instruction, but it makes the kernel forget how to go on with
-//! an interrupted wait that counts down a time, and the program would see `EINTR`.
+//! `rt_sigreturn` would do the same in one instruction, but it makes the kernel forget how to go on
+//! with an interrupted wait that counts down a time, and the program would see `EINTR`.
 
 use crate::dispatch::Dispatch;
 use crate::registers::Registers;
 
-/// What a stopped thread has, complete.
+/// The complete saved state of a stopped thread.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ThreadContext {
     /// General-purpose registers.
@@ -34,12 +33,14 @@ pub struct ResumeFrame {
     pub bytes: Vec<u8>,
 }
 
-/// What a function may use below its stack pointer without moving it, in bytes (psABI §3.2.2).
+/// Number of bytes that a function may use below its stack pointer (psABI §3.2.2).
 pub const RED_ZONE: u64 = 128;
 
-/// Unblocks the signals, takes back the registers, and returns to where the thread was, over the red zone.
+/// Unblocks the signals, restores the registers, and returns to where the thread was, over the red
+/// zone.
 ///
-/// Registers that neither a system call nor a function may change (r12 to r15) are not in the frame.
+/// Registers that neither a system call nor a function may change (r12 to r15) are not in the
+/// frame.
 pub const RESUME_CODE: [u8; 28] = [
     0x58, // pop %rax               rt_sigprocmask
     0x5f, // pop %rdi               SIG_SETMASK
@@ -70,17 +71,17 @@ const SYS_PRCTL: u64 = 157;
 const PR_SET_SYSCALL_USER_DISPATCH: u64 = 59;
 const WORDS: u64 = 19;
 const MASK_INDEX: u64 = 5;
-/// What a frame takes of the stack, with the red zone above it.
+/// The stack space of one frame, including the red zone above it.
 const FRAME_LEN: u64 = RED_ZONE + WORDS * 8;
 
 impl ResumeFrame {
     /// The frame that takes a thread back to `context`, by [`RESUME_CODE`] at `code`.
     ///
-    /// A system call from which the thread was taken is repeated by the thread itself when it comes patch image
-    /// this way ([`Registers::rewound`]). `None` if the stack pointer leaves no room.
+    /// A thread that resumes through the frame repeats its interrupted system call
+    /// ([`Registers::rewound`]). `None` if the stack pointer leaves no room.
     ///
-    /// If the program answers system calls itself there are two frames. The first leads to the code once more, and the second makes
-    /// the call behind which the program answers again: it has to be the last.
+    /// A thread with Syscall User Dispatch gets two frames. The first returns to the resume code.
+    /// The second re-enables dispatch, which must be the last system call.
     pub fn new(context: &ThreadContext, code: u64) -> Option<Self> {
         let registers = context.registers.rewound();
         let Some(dispatch) = context.dispatch else {
@@ -105,7 +106,7 @@ fn unblocking(address: u64) -> [u64; 5] {
     [SYS_RT_SIGPROCMASK, SIG_SETMASK, address + MASK_INDEX * 8, 0, SIGNAL_MASK_LEN]
 }
 
-/// A system call, its number first, a mask that it may use, and the registers behind it.
+/// Lays out a frame: a system call (number first), a signal mask for it, and the saved registers.
 fn frame(call: &[u64; 5], mask: u64, r: &Registers) -> [u64; WORDS as usize] {
     let [number, rdi, rsi, rdx, r10] = *call;
     [

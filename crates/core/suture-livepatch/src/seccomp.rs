@@ -1,10 +1,9 @@
-//! What a process's seccomp filters would do with a system call, found out before the process is asked to
-//! make it.
+//! Evaluates the seccomp filters of a process before a remote system call is made.
 //!
 //! Filters are programs of the classic Berkeley packet filter, in the kernel's dialect: they read a
-//! `struct seccomp_data` instead of a packet (seccomp(2), Documentation/userspace-api/seccomp_filter.rst).
-//! Where the kernel would not have accepted a program, this evaluator does not guess: it answers with the
-//! strictest action.
+//! `struct seccomp_data` instead of a packet (seccomp(2),
+//! Documentation/userspace-api/seccomp_filter.rst). Where the kernel would not have accepted a
+//! program, this evaluator does not guess: it answers with the strictest action.
 
 use crate::registers::Registers;
 
@@ -15,13 +14,13 @@ pub struct SeccompData {
     pub nr: i32,
     /// `AUDIT_ARCH_X86_64` for 64-bit calls.
     pub arch: u32,
-    /// Address of the instruction behind the `syscall`.
+    /// Address of the instruction after the `syscall`.
     pub instruction_pointer: u64,
     /// Arguments.
     pub args: [u64; 6],
 }
 
-/// What a filter decides, from the mildest to the strictest.
+/// A filter's decision, from the mildest to the strictest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Action {
     /// The call is made.
@@ -47,7 +46,7 @@ pub const ARCH_X86_64: u32 = 0xc000_003e;
 /// `AUDIT_ARCH_I386`: calls through `int $0x80`.
 pub const ARCH_I386: u32 = 0x4000_0003;
 
-/// Most instructions of one program (`BPF_MAXINSNS`).
+/// Maximum number of instructions of one program (`BPF_MAXINSNS`).
 const INSTRUCTIONS_MAX: usize = 4096;
 /// Length of a `struct sock_filter` and of a `struct seccomp_data`, in bytes.
 const INSTRUCTION_LEN: usize = 8;
@@ -57,8 +56,8 @@ const MEMORY_WORDS: usize = 16;
 /// Larger error numbers are taken as this one (`MAX_ERRNO`).
 const ERRNO_MAX: u16 = 4095;
 
-/// What all filters of a process together decide about a call: each `program` is an array of
-/// `struct sock_filter`, as `PTRACE_SECCOMP_GET_FILTER` gives it; the strictest decision holds.
+/// Runs all filters of a process on a call. Each `program` is an array of `struct sock_filter`, as
+/// `PTRACE_SECCOMP_GET_FILTER` returns it; the strictest decision holds.
 pub fn evaluate(programs: &[Vec<u8>], data: &SeccompData) -> Action {
     let words = data.words();
     programs
@@ -69,7 +68,8 @@ pub fn evaluate(programs: &[Vec<u8>], data: &SeccompData) -> Action {
 }
 
 impl SeccompData {
-    /// The call with which the kernel continues the interrupted call of a thread, see [`Registers::is_to_be_continued`].
+    /// The call with which the kernel continues the interrupted call of a thread, see
+    /// [`Registers::is_to_be_continued`].
     pub fn continuing(registers: &Registers, is_32_bit: bool) -> Self {
         let r = registers;
         let (nr, arch, args) = if is_32_bit {
@@ -95,8 +95,8 @@ impl SeccompData {
 }
 
 impl Action {
-    /// Decodes a program's return value: the action in the upper half (`SECCOMP_RET_ACTION_FULL`), the
-    /// error number in the lower. Unknown actions kill the process.
+    /// Decodes a program's return value: the action in the upper half (`SECCOMP_RET_ACTION_FULL`),
+    /// the error number in the lower. Unknown actions kill the process.
     fn new(value: u32) -> Self {
         match value >> 16 {
             0x7fff => Self::Allow,
@@ -119,8 +119,8 @@ struct Instruction {
     k: u32,
 }
 
-/// Runs a program; its return value, or `None` where the kernel would not have accepted it. Jumps only go
-/// forward, so that each instruction runs at most once.
+/// Runs a program; its return value, or `None` where the kernel would not have accepted it. Jumps
+/// only go forward, so that each instruction runs at most once.
 fn run(program: &[u8], data: &[u32]) -> Option<u32> {
     let (instructions, rest) = program.as_chunks::<INSTRUCTION_LEN>();
     if !rest.is_empty() || instructions.len() > INSTRUCTIONS_MAX {
@@ -144,7 +144,7 @@ struct Machine {
 }
 
 enum Next {
-    /// Go on behind as many instructions.
+    /// Skip this many instructions.
     Skip(u32),
     Return(u32),
 }
@@ -174,7 +174,7 @@ impl Machine {
         let operand = if code & X == 0 { k } else { self.x };
         match code & 7 {
             LD => self.a = self.load(code & !7, k, data)?,
-            // Of a structure there are no header lengths to load.
+            // The input is not a packet, so there are no header lengths to load.
             LDX if code & !7 != ABS => self.x = self.load(code & !7, k, data)?,
             ST if code == ST => *self.memory.get_mut(k as usize)? = self.a,
             STX if code == STX => *self.memory.get_mut(k as usize)? = self.x,
@@ -213,8 +213,8 @@ impl Machine {
     }
 }
 
-/// The arithmetic operations; `None` for those that the kernel does not accept. A division by an index
-/// register of 0, which it can't foresee, ends the program with 0 before it comes here.
+/// The arithmetic operations; `None` for those that the kernel does not accept. A division by an
+/// index register of 0, which it can't foresee, ends the program with 0 before it comes here.
 fn arithmetic(operation: u16, a: u32, operand: u32) -> Option<u32> {
     let is_constant = operation & X == 0;
     Some(match operation & !X {
@@ -261,7 +261,7 @@ mod tests {
         SeccompData { nr, arch: ARCH_X86_64, instruction_pointer: 0x1234_5678_9abc, args }
     }
 
-    /// Gives what a program leaves in the accumulator after `instructions`.
+    /// Returns what a program leaves in the accumulator after `instructions`.
     fn accumulated(instructions: &[(u16, u8, u8, u32)]) -> Option<u32> {
         let program = program(&[instructions, &[(0x16, 0, 0, 0)]].concat());
         run(&program, &call(MMAP, [0x1_0000_0002, 7, 0, 0, 0, 0]).words())
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_kernel_refuses_kills() {
+    fn an_invalid_filter_kills_the_process() {
         let refused: [&[(u16, u8, u8, u32)]; 9] = [
             &[],
             &[(0x20, 0, 0, 64), (0x06, 0, 0, ALLOW)],

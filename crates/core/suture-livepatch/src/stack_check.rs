@@ -1,13 +1,15 @@
-//! Whether a stopped thread stands in code that must not be switched under it, or will return into it.
+//! Checks whether a stopped thread is in code that is about to be switched, or will return into it.
 //!
-//! A return address is an aligned word between the stack pointer and the end of the stack. So if no such
-//! word lies in a forbidden range, the thread is clear, and nothing has to be unwound: true for almost every
-//! thread, even in code that no unwind table covers. A word that does may be stale, left by a call that is
-//! long over; then the unwinder decides. Where it can't follow the stack to its end, words beyond count as
-//! what they could be. Doubt is never taken for clear.
+//! A return address is an aligned word between the stack pointer and the end of the stack. If no
+//! such word points into a forbidden range, the thread is quiescent and needs no unwinding. This
+//! covers almost every thread, even in code without unwind tables.
 //!
-//! A thread that runs on another stack than its own (a coroutine's, a signal's) is clear if that stack can be followed to its beginning, and
-//! its own one, to which it may return, is clear as well. Stacks of coroutines that no thread runs are not looked at.
+//! A matching word may be stale, so the unwinder decides. If unwinding stops early, all remaining
+//! words count as possible return addresses. An ambiguous stack never counts as quiescent.
+//!
+//! A thread on a coroutine or signal stack is quiescent only if that stack unwinds completely. Its
+//! original stack, to which it may return, must be quiescent too. Stacks of suspended coroutines
+//! are not checked.
 
 use std::borrow::Cow;
 
@@ -22,8 +24,8 @@ use crate::unwind::{End, Frame, Stack, StopReason, Unwinder};
 pub const PIECE_LEN_MAX: u64 = 1 << 20;
 /// Longest part of a stack that is searched for words in forbidden ranges, in bytes.
 pub const SEARCH_LEN_MAX: u64 = 16 << 20;
-/// Length of the area below the stack pointer that belongs to the running function (the red zone of the
-/// System V ABI), in bytes.
+/// Length of the area below the stack pointer that belongs to the running function (the red zone of
+/// the System V ABI), in bytes.
 const RED_ZONE_LEN: u64 = 128;
 const WORD_LEN: u64 = 8;
 
@@ -37,14 +39,14 @@ pub struct Forbidden {
     entries: Vec<u64>,
     /// From the first address to one past the last.
     span: Range,
-    /// Code that no thread may stand in, though one may return into it, with its name.
+    /// Code that no thread may be in, though one may return into it, with its name.
     passage: Option<(Range, String)>,
 }
 
-/// Whether a thread hinders a switch.
+/// Whether a thread blocks a switch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
-    /// It does not.
+    /// The thread is quiescent.
     Clear,
     /// It is in a forbidden function, or will return into it.
     Busy {
@@ -52,35 +54,36 @@ pub enum Verdict {
         function: String,
         /// The thread's stack.
         stack: Stack,
-        /// Where the thread will be clear: the place to which the outermost such function returns. `None` if the stack
-        /// could not be followed that far.
+        /// The return address of the outermost forbidden frame, where the thread becomes quiescent.
+        /// `None` if unwinding stopped before it.
         way_out: Option<u64>,
     },
-    /// Its stack can't be followed, and what lies beyond may lead into a forbidden function; to be treated like a busy one.
+    /// Unwinding failed, and the rest of the stack may return into a forbidden function. Treat the
+    /// thread as busy.
     Undecided {
-        /// What is unknown.
+        /// Why the stack check is inconclusive.
         doubt: Uncertainty,
         /// The forbidden function that a word of the stack may lead into, if there is one.
         function: Option<String>,
-        /// The stack as far as it could be.
+        /// The frames that could be unwound.
         stack: Stack,
     },
 }
 
-/// What is unknown of a thread's stacks.
+/// Why the stack check is inconclusive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum Uncertainty {
-    /// The stack on which it runs can't be followed.
+    /// The current stack can't be unwound.
     #[error("{0}")]
     Unfollowed(#[from] StopReason),
-    /// It runs on another stack than its own, and where it has left its own is unknown.
+    /// The thread is on an alternate stack, and its position on the original one is unknown.
     #[error("it runs on another stack than its own, to which it may return")]
     Left,
 }
 
 impl Forbidden {
-    /// Prepares ranges with the names of their functions. At an address of `entries` a thread may stand:
-    /// it has executed nothing of the function yet.
+    /// Prepares ranges with the names of their functions. A thread may be at one of `entries`: it
+    /// has executed nothing of the function yet.
     pub fn new(ranges: &[(Range, String)], entries: &[u64]) -> Self {
         let names = ranges.iter().map(|(_, name)| name.clone()).collect();
         let ranges = pieces(ranges.iter().enumerate().map(|(name, (range, _))| (*range, name)).collect());
@@ -93,8 +96,9 @@ impl Forbidden {
         Self { ranges, names, entries, span, passage: None }
     }
 
-    /// Forbids, under this name, to stand in a range through which threads go whose stacks don't tell where to. To return into it
-    /// is allowed: what a stack that can be followed leads to there is other code, which stood there before.
+    /// Forbids executing in a named range in which the stack does not show where a thread
+    /// continues. Return addresses into it are allowed, because they belong to other code that was
+    /// there before.
     #[must_use]
     pub fn with_passage(self, passage: Option<(Range, String)>) -> Self {
         Self { passage, ..self }
@@ -116,20 +120,21 @@ impl Forbidden {
         self.function_at(pc).filter(|_| !self.is_entry(pc))
     }
 
-    /// The forbidden function, or passage, that a thread with this program counter stands in.
-    fn standing_in(&self, pc: u64) -> Option<&str> {
+    /// The forbidden function, or passage, that a thread with this program counter is in.
+    fn forbidden_at(&self, pc: u64) -> Option<&str> {
         let passage = self.passage.iter().find(|(range, _)| range.contains(pc));
         self.function_executing(pc).or_else(|| passage.map(|(_, name)| name.as_str()))
     }
 
-    /// The forbidden function that a frame is in. A return address may be one past the end of the function
-    /// that made the call.
+    /// The forbidden function that a frame is in. A return address may be one past the end of the
+    /// function that made the call.
     fn function_of(&self, frame: &Frame) -> Option<&str> {
         let caller = self.function_at(frame.pc.wrapping_sub(1)).filter(|_| frame.is_return);
         caller.or_else(|| self.function_executing(frame.pc))
     }
 
-    /// The forbidden function that a word could lead to, as a return address or an interrupted place.
+    /// The forbidden function that a word could lead to, as a return address or an interrupted
+    /// place.
     fn function_meant_by(&self, word: u64) -> Option<&str> {
         if word < self.span.start || word > self.span.end {
             return None;
@@ -138,8 +143,9 @@ impl Forbidden {
     }
 }
 
-/// Ranges that may overlap, as pieces that don't, ascending. What two have in common belongs to the one that begins later: functions are named, not the
-/// code of which they are part. Functions that were folded into one have the name of the first.
+/// Splits overlapping ranges into sorted, disjoint pieces. An overlap goes to the range that begins
+/// later, so a function is named instead of the code around it. Folded functions get the first
+/// name.
 fn pieces(mut ranges: Vec<(Range, usize)>) -> Vec<(Range, usize)> {
     ranges.sort_by_key(|(range, _)| (range.start, std::cmp::Reverse(range.end)));
     ranges.dedup_by_key(|(range, _)| *range);
@@ -170,7 +176,7 @@ fn pieces(mut ranges: Vec<(Range, usize)>) -> Vec<(Range, usize)> {
 
 /// Judges a stopped thread with these registers and this stack.
 ///
-/// `forbidden` should have whatever return addresses can be hidden behind, too, such as `[uprobes]`.
+/// `forbidden` should include code that hides return addresses, such as `[uprobes]`.
 pub fn judge(
     forbidden: &Forbidden,
     registers: &Registers,
@@ -181,7 +187,7 @@ pub fn judge(
         let way_out = way_out(forbidden, &stack);
         Verdict::Busy { function: function.to_owned(), stack, way_out }
     };
-    if let Some(function) = forbidden.standing_in(registers.rip) {
+    if let Some(function) = forbidden.forbidden_at(registers.rip) {
         return busy(function, unwinder.unwind(registers, live));
     }
     if live.own == Own::Here && live.is_whole() && search(forbidden, &live.bytes, live.range).is_nothing() {
@@ -194,12 +200,14 @@ pub fn judge(
     let is_elsewhere = live.own != Own::Here;
     let found = match stack.end {
         End::Complete => Found::Nothing,
-        // Whoever made the stack has begun it with this address.
+        // The creator of the stack put this address at its base.
         End::Stopped(StopReason::NotCalled { .. }) if is_elsewhere => Found::Nothing,
         End::Stopped(_) => search_beyond(forbidden, reached(&stack).unwrap_or(registers.rsp), live),
     };
     match (found, stack.end, live.own) {
-        (Found::Nothing, _, Own::At(own)) => judge_left(forbidden, stack, own, live.memory, unwinder),
+        (Found::Nothing, _, Own::At(own)) => {
+            check_original_stack(forbidden, stack, own, live.memory, unwinder)
+        }
         (Found::Nothing, _, _) | (_, End::Complete, _) => Verdict::Clear,
         (found, End::Stopped(reason), _) => {
             Verdict::Undecided { doubt: reason.into(), function: found.function(), stack }
@@ -207,15 +215,15 @@ pub fn judge(
     }
 }
 
-/// Judges the stack that is a thread's own, `own`, while the thread runs on another one, which is clear.
-fn judge_left(
+/// Checks the original stack, `own`, of a thread whose current stack is quiescent.
+fn check_original_stack(
     forbidden: &Forbidden,
     stack: Stack,
     own: Range,
     memory: &dyn Memory,
     unwinder: &Unwinder,
 ) -> Verdict {
-    // A signal handler with a stack of its own: what it has interrupted was followed.
+    // A signal handler on an alternate stack: the interrupted frames were already unwound.
     if stack.frames.iter().any(|frame| frame.cfa.is_some_and(|cfa| own.contains(cfa))) {
         return Verdict::Clear;
     }
@@ -239,33 +247,33 @@ fn judge_left(
     }
 }
 
-/// The end of what is known of a stack.
+/// The stack address up to which unwinding succeeded.
 fn reached(stack: &Stack) -> Option<u64> {
     stack.frames.iter().rev().find_map(|frame| frame.cfa)
 }
 
-/// Whether a thread of which only the place and the stack are known is clear: nothing on its stack so much as looks like a way
-/// into a forbidden function. `false` says nothing.
+/// A fast check that needs only `pc` and the stack. Returns `true` if no stack word points into a
+/// forbidden function. `false` is inconclusive.
 pub fn is_clear(forbidden: &Forbidden, pc: u64, live: &LiveStack<'_>) -> bool {
-    forbidden.standing_in(pc).is_none()
+    forbidden.forbidden_at(pc).is_none()
         && live.own == Own::Here
         && live.is_whole()
         && search(forbidden, &live.bytes, live.range).is_nothing()
 }
 
-/// The place behind the outermost frame of a forbidden function.
+/// The return address of the outermost frame of a forbidden function.
 fn way_out(forbidden: &Forbidden, stack: &Stack) -> Option<u64> {
     let outermost = stack.frames.iter().rposition(|frame| forbidden.function_of(frame).is_some())?;
     stack.frames.get(outermost + 1).map(|frame| frame.pc)
 }
 
-/// What a search through the words of a stack has found.
+/// The result of scanning the words of a stack.
 enum Found<'a> {
     /// No word that could lead into a forbidden function.
     Nothing,
     /// One that could.
     Function(&'a str),
-    /// The words don't tell: not all can be read, or the thread may have left another stack behind.
+    /// Inconclusive: some words are unreadable, or the thread may have another stack.
     Uncertainty,
 }
 
@@ -290,8 +298,8 @@ fn search_beyond<'a>(forbidden: &'a Forbidden, reached: u64, live: &LiveStack<'_
     search_memory(forbidden, Range { start: reached, ..live.range }, live, &|_, _| true)
 }
 
-/// Searches a part of a stack that has to be read. A word that could lead into a forbidden function is asked for whether it `counts`, with its
-/// address.
+/// Reads and scans a part of a stack. `counts` receives each matching word with its address and
+/// decides whether it is a hit.
 fn search_memory<'a>(
     forbidden: &'a Forbidden,
     range: Range,
@@ -340,14 +348,14 @@ fn search_words<'a>(
 /// arch/x86/include/uapi/asm/sigcontext.h: rsp, rip, eflags, then cs, gs, fs and ss as half-words).
 const RSP_BEFORE_SEGMENTS: usize = 3;
 
-/// Whether a word is what the kernel saves of the segment registers when it interrupts 64-bit code for a
-/// signal handler: the code that it interrupted may be on another stack.
+/// Whether a word is what the kernel saves of the segment registers when it interrupts 64-bit code
+/// for a signal handler: the code that it interrupted may be on another stack.
 fn is_user_segments(word: u64) -> bool {
     word & 0xffff == 0x33 && word >> 48 == 0x2b
 }
 
-/// The live part of a stack, read at once, in front of the rest of the memory: unwinding then needs no
-/// further system call.
+/// The live part of a stack, read at once, in front of the rest of the memory: unwinding then needs
+/// no further system call.
 pub struct LiveStack<'a> {
     /// From below the red zone to the end of the stack; empty if that is unknown.
     range: Range,
@@ -357,26 +365,26 @@ pub struct LiveStack<'a> {
     own: Own,
 }
 
-/// Where a thread has the stack that it was started with.
+/// The location of a thread's original stack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Own {
-    /// It runs on it.
+    /// The thread is running on it.
     Here,
-    /// It runs on another one; its own lies there.
+    /// The thread is on an alternate stack, and the original one has this range.
     At(Range),
-    /// It runs on another one, and nothing is known of its own.
+    /// The thread is on an alternate stack, and the original one is unknown.
     Unknown,
 }
 
 impl<'a> LiveStack<'a> {
-    /// Where the live part of a stack lies: from below the red zone at the stack pointer `rsp` to `top`, the end of
-    /// the memory that it points into. Empty if that is unknown.
+    /// Where the live part of a stack lies: from below the red zone at the stack pointer `rsp` to
+    /// `top`, the end of the memory that it points into. Empty if that is unknown.
     pub fn range(rsp: u64, top: Option<u64>) -> Range {
         let start = rsp.saturating_sub(RED_ZONE_LEN) & !(WORD_LEN - 1);
         Range { start, end: top.filter(|top| rsp < *top).unwrap_or(start) }
     }
 
-    /// A stack that is still to be read.
+    /// Reads the stack from `memory`.
     pub fn read(rsp: u64, top: Option<u64>, memory: &'a dyn Memory) -> Self {
         let range = Self::range(rsp, top);
         let len = (range.end - range.start).min(PIECE_LEN_MAX);
@@ -384,7 +392,8 @@ impl<'a> LiveStack<'a> {
         Self { range, bytes: Cow::Owned(bytes), memory, own: Own::Here }
     }
 
-    /// A stack that is not the thread's own: it ends somewhere before `end`, the end of the memory that it is in.
+    /// A stack that is not the thread's own: it ends somewhere before `end`, the end of the memory
+    /// that it is in.
     pub fn elsewhere(rsp: u64, end: Option<u64>, own: Own, memory: &'a dyn Memory) -> Self {
         const FIRST_LEN: u64 = 4096;
         let range = Self::range(rsp, end);
@@ -393,14 +402,14 @@ impl<'a> LiveStack<'a> {
         Self { range, bytes: Cow::Owned(bytes), memory, own }
     }
 
-    /// The same where the thread's own stack does not matter if the thread runs on another one.
+    /// Ignores the original stack if the thread is on an alternate one.
     #[must_use]
     pub fn alone(self) -> Self {
         let own = if self.own == Own::Here { Own::Here } else { Own::Unknown };
         Self { own, ..self }
     }
 
-    /// One whose whole live part, `range`, has been read already: `bytes`.
+    /// A stack whose whole live part, `range`, has already been read into `bytes`.
     pub fn known(range: Range, bytes: &'a [u8], memory: &'a dyn Memory) -> Self {
         Self { range, bytes: Cow::Borrowed(bytes), memory, own: Own::Here }
     }

@@ -1,8 +1,9 @@
-//! Switching a patch: the order of writes that takes a stopped process from old code to new or back.
+//! Switching a patch: the order of writes that takes a stopped process from old code to new or
+//! back.
 //!
-//! A patch replaces several functions, each by a jump of five bytes at its entry, and a patcher may
-//! be killed between any two writes, whereupon the kernel lets all threads go. So no single jump may
-//! mean anything by itself:
+//! A patch redirects several functions, each with a five-byte jump at its entry. The patcher may be
+//! killed between any two writes, and the kernel then resumes all threads. So no single jump may
+//! change behaviour (`stub` is the trampoline):
 //!
 //! ```text
 //!   on:   every entry ─► stub      the stub sees the switch off: still old behaviour
@@ -15,11 +16,12 @@
 //! ```
 //!
 //! Whatever prefix of such a list has been written, every function is old or every function is new.
-//! Objects that are changed in place are written next to the switch, one write each; a patcher killed
-//! among them leaves a mark in the head, and the next operation finishes or undoes them.
+//! Objects that are changed in place are written next to the switch, one write each; a patcher
+//! killed among them leaves a mark in the head, and the next operation finishes or undoes them.
 
 use suture_delta::model::JUMP_LEN;
 
+pub use crate::direction::Direction;
 use crate::image::{
     CHANGED_AT_OFFSET, DATA_SAVED_OFFSET, EVER_ON_OFFSET, PatchImage, Record, RecordedSite, SWITCH_OFFSET,
 };
@@ -29,41 +31,25 @@ use crate::image::{
 pub enum Write {
     /// Put these bytes there.
     Bytes {
-        /// Where.
+        /// The address.
         address: u64,
-        /// What.
+        /// The bytes.
         bytes: Vec<u8>,
     },
     /// Copy inside the process.
     Copy {
-        /// From where.
+        /// Source address.
         from: u64,
-        /// To where.
+        /// Destination address.
         to: u64,
         /// How many bytes.
         len: u64,
     },
 }
 
-/// In which direction to switch.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Direction {
-    /// From old to new code.
-    On,
-    /// From new to old code.
-    Off,
-}
-
-impl Direction {
-    /// The direction that leaves the switch `on`, or not.
-    pub fn of(on: bool) -> Self {
-        if on { Self::On } else { Self::Off }
-    }
-}
-
 /// The writes, in order, that switch `image` in `direction` at time `now` (seconds since 1970).
 ///
-/// Writing them again, or finishing a list of which a prefix was written, gives the same result.
+/// Writing them again, or finishing a list of which a prefix was written, has the same result.
 pub fn writes(image: &PatchImage, direction: Direction, now: u64) -> Vec<Write> {
     let record = &image.record;
     let mut list = Vec::with_capacity(2 * record.sites.len() + 2 * record.overwrites.len() + 3);
@@ -88,20 +74,20 @@ pub fn writes(image: &PatchImage, direction: Direction, now: u64) -> Vec<Write> 
     list
 }
 
-/// What stands at a site.
+/// The current content of a patch site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SiteState {
-    /// What stood there before the patch.
+    /// The bytes from before the patch.
     Before,
-    /// A jump to the stub.
+    /// A jump to the trampoline.
     Stub,
     /// A jump to the new code.
     Code,
-    /// Something else: a stranger has written there, or a later patch.
+    /// Other bytes, written by another tool or a later patch.
     Foreign([u8; JUMP_LEN]),
 }
 
-/// What `found`, read at `site.jump_address`, means.
+/// Classifies the bytes `found` at `site.jump_address`.
 pub fn site_state(site: &RecordedSite, found: [u8; JUMP_LEN]) -> SiteState {
     if found == site.before {
         SiteState::Before

@@ -1,8 +1,9 @@
 //! The symbols of a patch in a process, as a file for debuggers and profilers.
 //!
-//! What runs in a patch image comes from no file, so gdb and perf know nothing of it. The file made here names its
-//! functions at their addresses and has their unwind rules; gdb takes it with `add-symbol-file`, and perf
-//! takes it for the memory file that `/proc/PID/maps` shows, for its code stands at the same offset.
+//! The code in a patch image comes from no file, so gdb and perf know nothing of it. The file made
+//! here names its functions at their addresses and has their unwind rules; gdb takes it with
+//! `add-symbol-file`, and perf takes it for the memory file that `/proc/PID/maps` shows, because
+//! its code is at the same offset.
 
 use object::LittleEndian as Le;
 use object::elf::{self, FileHeader64, SectionHeader64, Sym64};
@@ -11,7 +12,7 @@ use object::pod;
 
 use crate::image::PatchImage;
 
-/// What of a patch image a tool needs to see.
+/// The parts of a patch image that go into the symbol file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Content<'a> {
     /// The code: as long as [`Record::text`](crate::image::Record::text).
@@ -23,10 +24,10 @@ pub struct Content<'a> {
 const ALIGN: usize = 8;
 const STRTAB_INDEX: u32 = 4;
 const TEXT_INDEX: u16 = 1;
-/// Names of the sections, in the order of the table, after the one that is none.
+/// Names of the sections, in the order of the table, after the null section.
 const NAMES: [&str; 4] = [".text", ".eh_frame", ".symtab", ".strtab"];
 
-/// An executable file with the symbols of `patch image`.
+/// An executable file with the symbols of `image`.
 pub fn symbol_file(image: &PatchImage, content: Content<'_>) -> Vec<u8> {
     let record = &image.record;
     let mut strings = vec![0];

@@ -1,9 +1,9 @@
-//! The stacks of stopped threads, by the unwind tables that their code carries in memory.
+//! Unwinds the stacks of stopped threads with the unwind tables in process memory.
 //!
-//! Nothing here guesses: each step from a frame to its caller follows a table entry, the kernel's fixed
-//! layout of a signal frame, or the code that the frame will still execute. Where none of them leads on the stack ends with the
-//! reason, for the judge ([`crate::stack_check`]) to take into account. Tables are read and indexed before the process is stopped; during
-//! the stop a frame whose place was met before costs one look into a cache.
+//! Nothing here guesses: each step from a frame to its caller follows a table entry, the kernel's
+//! fixed layout of a signal frame, or the code that the frame will still execute. If none applies,
+//! the stack ends with a reason for [`crate::stack_check`]. Tables are read and indexed before the
+//! process is stopped. During the stop, a known program counter costs one cache lookup.
 
 mod code;
 mod context;
@@ -27,9 +27,9 @@ use frames::Scratch;
 pub use frames::{FramesError, ModuleFrames};
 use row::{Caller, Row};
 
-/// Most frames of one stack; deeper ones end with [`StopReason::TooDeep`].
+/// Maximum number of frames of one stack; deeper ones end with [`StopReason::TooDeep`].
 pub const FRAMES_MAX: usize = 1024;
-/// Number of places whose row is kept, a power of two.
+/// Number of cached rows, a power of two.
 const CACHE_LEN: usize = 2048;
 
 /// One frame of a stack.
@@ -37,13 +37,15 @@ const CACHE_LEN: usize = 2048;
 pub struct Frame {
     /// Where it executes: the next instruction, or the one it will return to.
     pub pc: u64,
-    /// Whether it has made a call, so that `pc` follows the call and may even be outside its function.
+    /// Whether it has made a call, so that `pc` follows the call and may even be outside its
+    /// function.
     pub is_return: bool,
     /// Whether it is the kernel's frame around a signal handler.
     pub is_signal: bool,
-    /// Where `pc` stands in memory; `None` for the innermost frame.
+    /// Where `pc` is in memory; `None` for the innermost frame.
     pub slot: Option<u64>,
-    /// Its canonical frame address: the stack pointer before it was called. `None` if no table covers it.
+    /// Its canonical frame address: the stack pointer before it was called. `None` if no table
+    /// covers it.
     pub cfa: Option<u64>,
 }
 
@@ -71,19 +73,19 @@ pub enum StopReason {
     /// No table covers the place.
     #[error("no unwind table covers {pc:#x}")]
     NoTable {
-        /// The place.
+        /// The program counter.
         pc: u64,
     },
-    /// No call has left the return address there: whoever made the stack has put it at its beginning.
+    /// The return address follows no call: the creator of the stack put it at the base.
     #[error("no call has left the return address {pc:#x}")]
     NotCalled {
-        /// The place.
+        /// The program counter.
         pc: u64,
     },
     /// The table can't be followed there.
     #[error("the unwind table for {pc:#x} can't be followed")]
     BadTable {
-        /// The place.
+        /// The program counter.
         pc: u64,
     },
     /// Memory that the table points to can't be read.
@@ -105,8 +107,8 @@ pub enum StopReason {
 
 /// Unwinds the stacks of one process.
 ///
-/// It may be sent to another thread but not shared: the cache is changed without a lock. A clone shares the
-/// tables and takes a copy of the cache.
+/// It may be sent to another thread but not shared: the cache is changed without a lock. A clone
+/// shares the tables and takes a copy of the cache.
 #[derive(Debug, Clone)]
 pub struct Unwinder {
     tables: Arc<Tables>,
@@ -121,17 +123,17 @@ struct Tables {
     text: Vec<(Range, usize)>,
 }
 
-/// What changes while unwinding, but not its results.
+/// Scratch space and cache. Neither affects the results.
 #[derive(Debug, Clone)]
 struct Memo {
     scratch: Scratch,
-    /// By the hash of the place.
-    rows: Vec<Option<Kept>>,
+    /// Indexed by the hash of the program counter.
+    rows: Vec<Option<CachedRow>>,
 }
 
 /// A row that was used before.
 #[derive(Debug, Clone, Copy)]
-struct Kept {
+struct CachedRow {
     place: u64,
     module: usize,
     row: Row,
@@ -160,20 +162,20 @@ impl Unwinder {
         self.follow(Context::new(registers), false, memory)
     }
 
-    /// The stack on which a thread goes on when the coroutine on whose stack it runs returns: the context that `makecontext` has linked
-    /// at `end`, where the coroutine's frames end. `None` if there is none that has been left in `own`. Gives its stack pointer too.
+    /// Unwinds the stack on which a thread continues when its coroutine returns, and returns that
+    /// stack pointer too. `makecontext` stores the link at `end`, where the coroutine's frames end.
+    /// `None` unless the linked context is in `own`.
     pub fn linked(&self, end: u64, own: Range, memory: &dyn Memory) -> Option<(u64, Stack)> {
         let link = memory.read_u64(end).ok().filter(|link| *link != 0)?;
         let context = trampoline::saved(&Context::new(&Registers::default()), link, memory)?;
-        let is_left =
-            own.contains(context.rsp()) && code::is_behind_call(context.rip(), memory) == Some(true);
+        let is_left = own.contains(context.rsp()) && code::follows_call(context.rip(), memory) == Some(true);
         is_left.then(|| (context.rsp(), self.follow(context, true, memory)))
     }
 
-    /// Whether a word that stands at `slot` of a stack that was left may be a return address that still counts. One that a call has left which
-    /// is over does not, if the frames beyond tell that others have been called since.
+    /// Whether `word`, at `slot` of a suspended stack, may be a live return address. It is stale if
+    /// the outer frames show that other functions have been called since.
     pub fn may_count(&self, word: u64, slot: u64, memory: &dyn Memory) -> bool {
-        if code::is_behind_call(word, memory) != Some(true) {
+        if code::follows_call(word, memory) != Some(true) {
             return true;
         }
         let stack = self.follow(Context::at(word, slot.wrapping_add(8)), true, memory);
@@ -218,11 +220,12 @@ impl Unwinder {
     }
 }
 
-/// Whether the last frame of a stack that no table describes was left there by no call. Where its address is that of no code, the frame
-/// before has to have been found at a call, where every table is exact: else the address may be anything.
+/// Detects a last frame without a table whose return address no call pushed. If the address is
+/// unreadable, the previous frame must be at a call, where every table is exact. Otherwise the
+/// address could be garbage.
 fn found_by_no_call(frames: &[Frame], memory: &dyn Memory) -> Option<StopReason> {
     let [.., before, last] = frames else { return None };
-    let is_exact = match code::is_behind_call(last.pc, memory) {
+    let is_exact = match code::follows_call(last.pc, memory) {
         Some(is_behind) => !is_behind,
         None => before.is_return,
     };
@@ -238,8 +241,8 @@ impl Tables {
 
     /// Finds the caller of `frame`, and completes what is known of the frame itself.
     ///
-    /// A call may be the last instruction of a function that never gets control back, so the place that is
-    /// looked up is the one before the return address, which is inside the call.
+    /// A call may be the last instruction of a function that never gets control back, so the place
+    /// that is looked up is the one before the return address, which is inside the call.
     fn step(
         &self,
         frame: &mut Frame,
@@ -250,8 +253,8 @@ impl Tables {
         let place = frame.pc.wrapping_sub(u64::from(frame.is_return));
         let found = match self.row(place, memo) {
             Ok(None) if frame.is_return => self.trampoline_row(frame.pc, memo),
-            // What stands before the place belongs to another function, and is no call.
-            Ok(Some(_)) if frame.is_return && self.is_made_beginning(frame.pc, memory) => {
+            // The preceding bytes belong to another function and are not a call.
+            Ok(Some(_)) if frame.is_return && self.is_uncalled_entry(frame.pc, memory) => {
                 self.trampoline_row(frame.pc, memo)
             }
             found => found,
@@ -268,7 +271,7 @@ impl Tables {
                     frame.is_signal = true;
                     interrupted
                 }
-                None if frame.is_return && code::is_behind_call(frame.pc, memory) != Some(true) => {
+                None if frame.is_return && code::follows_call(frame.pc, memory) != Some(true) => {
                     return Err(no_table);
                 }
                 None => code::caller(context, memory).ok_or(no_table)?,
@@ -279,36 +282,35 @@ impl Tables {
     }
 
     /// Whether a function begins at a return address that no call has left there.
-    fn is_made_beginning(&self, pc: u64, memory: &dyn Memory) -> bool {
+    fn is_uncalled_entry(&self, pc: u64, memory: &dyn Memory) -> bool {
         let module = self.module(pc).and_then(|module| self.modules.get(module));
-        module.is_some_and(|module| module.has_entry_at(pc))
-            && code::is_behind_call(pc, memory) == Some(false)
+        module.is_some_and(|module| module.has_entry_at(pc)) && code::follows_call(pc, memory) == Some(false)
     }
 
-    /// The row of a signal trampoline: a handler returns to its beginning without having been called from
-    /// there, so that no table need cover the place before.
+    /// The row of a signal trampoline: a handler returns to its beginning without having been
+    /// called from there, so that no table need cover the place before.
     fn trampoline_row(&self, pc: u64, memo: &mut Memo) -> Result<Option<(usize, Row)>, gimli::Error> {
         Ok(self.row(pc, memo)?.filter(|(_, row)| row.is_signal))
     }
 
     fn row(&self, place: u64, memo: &mut Memo) -> Result<Option<(usize, Row)>, gimli::Error> {
         let hash = place.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - CACHE_LEN.trailing_zeros());
-        if let Some(Some(kept)) = memo.rows.get(hash as usize)
-            && kept.place == place
+        if let Some(Some(cached)) = memo.rows.get(hash as usize)
+            && cached.place == place
         {
-            return Ok(Some((kept.module, kept.row)));
+            return Ok(Some((cached.module, cached.row)));
         }
         let Some(module) = self.module(place) else { return Ok(None) };
         let Some(frames) = self.modules.get(module) else { return Ok(None) };
         let row = frames.row(place, &mut memo.scratch)?;
         if let (Some(entry), Some(row)) = (memo.rows.get_mut(hash as usize), row) {
-            *entry = Some(Kept { place, module, row });
+            *entry = Some(CachedRow { place, module, row });
         }
         Ok(row.map(|row| (module, row)))
     }
 }
 
 #[cfg(test)]
-pub(crate) mod made;
+pub(crate) mod synthetic;
 #[cfg(test)]
 mod tests;

@@ -1,16 +1,17 @@
-//! Variables that a patch brings, and whether the process may know them when the patch is gone.
+//! Checks whether the address of a patch's new variable can escape and outlive a revert.
 //!
-//! A patch that comes back begins with first values. That would break what the program still has of before, if one of its variables is in a list or a
-//! registry: the patch needs another patch image then. Code that only reads and writes a variable gives its address to nobody.
+//! Reapplying a patch resets its variables. That would corrupt a list or registry that still links
+//! to one of them, so such a patch needs a fresh image. Plain loads and stores do not let an
+//! address escape.
 
 use suture_delta::model::{Delta, Relocation, RelocationKind, Section, SectionKind, Target};
 
-/// Opcode of `lea`, and what its operand byte has in common wherever that is relative to the next instruction (Intel SDM, volume 2, 2.1).
+/// The opcode of `lea`, and the `ModRM` bits of RIP-relative addressing (Intel SDM, volume 2, 2.1).
 const LEA: u8 = 0x8d;
 const RELATIVE_MASK: u8 = 0xc7;
 const RELATIVE: u8 = 0x05;
 
-/// Whether code or data of `delta` has the address of a variable that comes with it, other than to read and write it there.
+/// Whether `delta` uses the address of one of its new variables other than for a load or store.
 pub fn may_be_known(delta: &Delta) -> bool {
     let is_variable = |target: Target| {
         let Target::Symbol(symbol) = target else { return false };

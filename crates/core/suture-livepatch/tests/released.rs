@@ -4,7 +4,7 @@ use suture_livepatch::image::{ImageState, decode};
 use suture_livepatch::memory::{Memory, MemoryError};
 
 const RECORD: &[u8] = include_bytes!("../../../../fixtures/released/patch-record");
-/// Where it stood.
+/// The base address of the captured image.
 const BASE: u64 = 0x558b_d479_b000;
 
 struct Image {
@@ -25,7 +25,7 @@ impl Memory for Image {
 #[test]
 fn a_patch_of_the_released_version_is_known() {
     let mut bytes = RECORD.to_vec();
-    // What is zero at its end was left out.
+    // The fixture omits trailing zeros.
     bytes.resize(4096, 0);
     let image = Image { base: BASE, bytes };
     let image = decode(&image, BASE, &mut (1 << 20)).unwrap();

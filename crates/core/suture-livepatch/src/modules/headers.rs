@@ -1,9 +1,9 @@
-//! The ELF header and the program headers of a module, as they stand in memory.
+//! Reads the ELF header and the program headers of a module from memory.
 
 use super::{MARK_OFFSET, Mark};
 use crate::memory::Memory;
 
-/// Most program headers of a module that are read; real ones have about fifteen.
+/// Maximum number of program headers of a module that are read; real ones have about fifteen.
 const PROGRAM_HEADER_COUNT_MAX: u16 = 256;
 /// Lengths of `Elf64_Ehdr` and `Elf64_Phdr`, in bytes.
 const HEADER_LEN: usize = 64;
@@ -25,7 +25,7 @@ pub(super) const PT_GNU_EH_FRAME: u32 = 0x6474_e550;
 
 pub(super) const PF_X: u32 = 1;
 
-/// What is used of an `Elf64_Ehdr` and its program headers.
+/// The needed fields of an `Elf64_Ehdr` and its program headers.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Headers {
     /// `ET_EXEC` or `ET_DYN`.
@@ -35,7 +35,7 @@ pub(super) struct Headers {
     pub(super) segments: Vec<Segment>,
 }
 
-/// What is used of an `Elf64_Phdr`; addresses are the ones of the link.
+/// The needed fields of an `Elf64_Phdr`; addresses are link-time addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Segment {
     pub(super) kind: u32,
@@ -47,8 +47,8 @@ pub(super) struct Segment {
     pub(super) align: u64,
 }
 
-/// Reads the headers of the module whose first byte is at `base`; `None` if there is no x86-64 program or
-/// library.
+/// Reads the headers of the module whose first byte is at `base`; `None` if there is no x86-64
+/// program or library.
 pub(super) fn read(memory: &dyn Memory, base: u64) -> Option<Headers> {
     let mut header = [0; HEADER_LEN];
     memory.read(base, &mut header).ok()?;

@@ -1,17 +1,19 @@
-//! Which module is the program when it was started through its loader (`ld-linux-x86-64.so.2 ./program`).
+//! Which module is the program when it was started through its loader
+//! (`ld-linux-x86-64.so.2 ./program`).
 //!
-//! The kernel then takes the loader for the program, and says so in the auxiliary vector for good. The program is the module that asks for a
-//! loader (`PT_INTERP`) and has room for a debugger (`DT_DEBUG`): linkers give that to programs and to no library.
+//! The kernel then takes the loader for the program, and says so in the auxiliary vector for good.
+//! The program is the module that asks for a loader (`PT_INTERP`) and has room for a debugger
+//! (`DT_DEBUG`): linkers give that to programs and to no library.
 
 use super::headers::{self, PT_INTERP};
 use super::{AT_BASE, Module, auxiliary};
 use crate::memory::Memory;
 
-/// Most entries of a dynamic section that are read; real ones have about thirty.
+/// Maximum number of entries of a dynamic section that are read; real ones have about thirty.
 const ENTRIES_MAX: u64 = 1024;
 const DT_DEBUG: u64 = 21;
 
-/// Gives the program and its loader their roles, if the kernel knows the loader alone.
+/// Identifies the program and its loader if the kernel executed the loader directly.
 pub(super) fn settle(modules: &mut [Module], auxv: &[u8], memory: &dyn Memory) {
     if auxiliary(auxv, AT_BASE).is_some() {
         return;

@@ -182,8 +182,8 @@ fn a_program_that_moved_itself_to_anonymous_memory_keeps_its_name() {
 }
 
 proptest! {
-    /// Whatever a process has in its first page, looking for modules neither panics nor finds one that
-    /// reaches beyond user space.
+    /// Whatever a process has in its first page, looking for modules neither panics nor finds one
+    /// that reaches beyond user space.
     #[test]
     fn damaged_headers_are_read_safely(
         damage in prop::collection::vec((0..0x840_usize, any::<u8>()), 0..40),

@@ -4,9 +4,9 @@ use super::{ResolveError, VERSION_NAMED_MIN};
 use crate::memory::{Memory, MemoryError};
 use crate::modules::Module;
 
-/// Most entries of a dynamic section; real ones have about thirty.
+/// Maximum number of entries of a dynamic section; real ones have about thirty.
 const ENTRIES_MAX: usize = 1024;
-/// Most symbol versions of one module; glibc has about fifty.
+/// Maximum number of symbol versions of one module; glibc has about fifty.
 const VERSIONS_MAX: usize = 4096;
 /// Length of an `Elf64_Rela`, in bytes.
 pub(super) const RELOCATION_LEN: u64 = 24;
@@ -79,7 +79,7 @@ impl Tables {
     pub(super) fn read(module: &Module, memory: &dyn Memory) -> Result<Option<Self>, ResolveError> {
         let Some(address) = module.dynamic else { return Ok(None) };
         let dynamic = Dynamic::read(address, memory)?;
-        // glibc adds the bias to these entries where they stand, musl and the kernel do not.
+        // glibc adds the bias to these entries in place, musl and the kernel do not.
         let place = |key| {
             let value = dynamic.get(key)?;
             let relocated = module.range.contains(value);
@@ -185,8 +185,8 @@ impl Tables {
         Ok(named.and_then(|(_, name)| std::str::from_utf8(name).ok()))
     }
 
-    /// The version of a symbol: its number with [`HIDDEN`] set if it is not the default one of its name;
-    /// `None` if the module has no versions.
+    /// The version of a symbol: its number with [`HIDDEN`] set if it is not the default one of its
+    /// name; `None` if the module has no versions.
     pub(super) fn version_of(&self, symbol: u32, memory: &dyn Memory) -> Result<Option<u16>, MemoryError> {
         let Some(table) = self.symbol_versions else { return Ok(None) };
         let mut version = [0; 2];

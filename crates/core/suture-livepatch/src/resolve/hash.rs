@@ -4,7 +4,7 @@ use super::ResolveError;
 use super::dynamic::{Tables, number};
 use crate::memory::{Memory, MemoryError};
 
-/// Most symbols in one chain; a chain that does not end is damaged.
+/// Maximum number of symbols in one chain; a chain that does not end is damaged.
 const CHAIN_LEN_MAX: u32 = 1 << 16;
 
 /// The numbers of the symbols whose name has the hash of `name`: those that may have that name.
@@ -20,8 +20,9 @@ pub(super) fn candidates(
     }
 }
 
-/// The table of `DT_GNU_HASH`: four words (number of buckets, first symbol, words of the Bloom filter,
-/// its shift), the filter, the buckets, and the chains of hashes, whose lowest bit marks the last one.
+/// The table of `DT_GNU_HASH`: four words (number of buckets, first symbol, words of the Bloom
+/// filter, its shift), the filter, the buckets, and the chains of hashes, whose lowest bit marks
+/// the last one.
 fn in_gnu_table(table: u64, hash: u32, memory: &dyn Memory) -> Result<Vec<u32>, ResolveError> {
     let word = |at: u64| word(memory, table.wrapping_add(at));
     let (buckets, first, filter_len, shift) = (word(0)?, word(4)?, word(8)?, word(12)?);

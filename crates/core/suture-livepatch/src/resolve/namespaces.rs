@@ -1,30 +1,33 @@
-//! Namespaces of the dynamic linker (`dlmopen`): each has a list of loaded objects of its own, and symbols are looked up in one alone.
+//! Namespaces of the dynamic linker (`dlmopen`): each has a list of loaded objects of its own, and
+//! symbols are looked up in one alone.
 //!
-//! glibc 2.35 and later link the lists for debuggers (`struct r_debug_extended` in `<link.h>`: from `r_version` 2 on, `r_next` leads to
-//! the next). Before that, only the linker's own table `_dl_ns` at the beginning of `_rtld_global` has them: there a list is known by
-//! its length, which stands behind it. musl has one namespace.
+//! glibc 2.35 and later link the lists for debuggers (`struct r_debug_extended` in `<link.h>`: from
+//! `r_version` 2 on, `r_next` leads to the next). Before that, only the linker's own table `_dl_ns`
+//! at the beginning of `_rtld_global` has them: there a list is recognised by the length that
+//! follows its head pointer. musl has one namespace.
 
 use super::{RTLD_GLOBAL, ResolveError, Scope, link_map};
 use crate::memory::Memory;
 use crate::modules::Module;
 
-/// Offset of `r_next` in `struct r_debug_extended`, and the version of `struct r_debug` from which on it is there.
+/// Offset of `r_next` in `struct r_debug_extended`, and the version of `struct r_debug` from which
+/// on it is there.
 const R_NEXT_OFFSET: u64 = 40;
 const R_VERSION_EXTENDED: u64 = 2;
 /// Offset of `_ns_nloaded` in `struct link_namespaces`; `_ns_loaded` is its first word.
 const NS_NLOADED_OFFSET: u64 = 8;
 /// Offset of `l_prev` in `struct link_map`.
 const L_PREV_OFFSET: u64 = 32;
-/// Most namespaces; glibc has sixteen (`DL_NNS`).
+/// Maximum number of namespaces; glibc has sixteen (`DL_NNS`).
 const NAMESPACES_MAX: usize = 64;
-/// Most bytes of `_rtld_global` that are looked through; it has about 4500.
+/// Maximum number of bytes of `_rtld_global` that are searched; it has about 4500.
 const RTLD_GLOBAL_LEN_MAX: u64 = 1 << 14;
 
-/// Of each object in a namespace the `struct link_map` and the dynamic section.
+/// The `struct link_map` and dynamic section of each object in a namespace.
 type Objects = Vec<(u64, u64)>;
 
 impl Scope {
-    /// Whether it is what the program itself sees.
+    /// Whether this is the main program's namespace.
     pub fn is_programs(&self) -> bool {
         self.maps.first().copied() == self.program
     }
@@ -57,7 +60,7 @@ impl Scope {
     ) -> Result<Self, ResolveError> {
         let mut scope = Self { objects: Vec::new(), maps: Vec::new(), ..self };
         for (map, dynamic) in objects {
-            // The linker itself is the same in all; old ones do not say where it is in any but the first.
+            // All namespaces share the linker. Old versions record its address only in the first.
             let linker = modules.iter().find(|module| module.is_interpreter && *dynamic == 0);
             let dynamic = linker.and_then(|linker| linker.dynamic).unwrap_or(*dynamic);
             scope.add(*map, dynamic, modules, memory)?;
@@ -82,7 +85,7 @@ impl Scope {
     }
 }
 
-/// The lists that the linker shows debuggers behind the first.
+/// The lists that the linker shows debuggers after the first.
 fn linked(debug: u64, memory: &dyn Memory) -> Result<Vec<Objects>, ResolveError> {
     let mut lists = Vec::new();
     let version = memory.read_u64(debug)? & u64::from(u32::MAX);

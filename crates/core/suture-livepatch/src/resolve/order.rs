@@ -1,8 +1,9 @@
 //! In which order the dynamic linker searches the objects of a process for one module.
 //!
-//! What is opened with `dlopen` sees the objects of the program's start and those opened with `RTLD_GLOBAL`, then itself and what
-//! came with it; with `RTLD_DEEPBIND` or `-Bsymbolic` the other way round. glibc keeps the list for each module: `l_scope` of its
-//! `struct link_map`, an array of pointers to lists of objects (elf/dl-object.c, elf/dl-open.c).
+//! An object that is opened with `dlopen` sees the objects of the program's start and those opened
+//! with `RTLD_GLOBAL`, then itself and its dependencies; with `RTLD_DEEPBIND` or `-Bsymbolic` the
+//! other way round. glibc keeps the list for each module: `l_scope` of its `struct link_map`, an
+//! array of pointers to lists of objects (elf/dl-object.c, elf/dl-open.c).
 //!
 //! ```text
 //!  _rtld_global ─► _dl_ns[0] = { _ns_loaded, _ns_nloaded, _ns_main_searchlist, … }
@@ -11,20 +12,21 @@
 //!                    the program's link_map { … l_searchlist = { r_list, r_nlist } … l_scope ─► [ &l_searchlist, …, 0 ] … }
 //! ```
 //!
-//! Where `l_scope` is in a `struct link_map` differs between versions, so it is looked for in the program's: the one word that
-//! points to a pointer to the program's own list. All that is read is checked against the list of loaded objects. Where it does not
-//! agree with that, or with another C library, the order is not known; then a symbol that the module has itself must be the only
-//! one, or the program's.
+//! Where `l_scope` is in a `struct link_map` differs between versions, so it is looked for in the
+//! program's: the one word that points to a pointer to the program's own list. All that is read is
+//! checked against the list of loaded objects. Where it does not agree with that, or with another C
+//! library, the order is not known; then a symbol that the module has itself must be the only one,
+//! or the program's.
 
-use super::{OBJECTS_MAX, Object, RTLD_GLOBAL, ResolveError, Scope, find_in, held, named};
+use super::{OBJECTS_MAX, Object, RTLD_GLOBAL, ResolveError, Scope, bindings, find_in, named};
 use crate::memory::{Memory, MemoryError};
 use crate::resolve::Found;
 
 /// Offset of `_ns_main_searchlist` in `struct link_namespaces`; `_ns_loaded` is its first word.
 const NS_MAIN_SEARCHLIST_OFFSET: u64 = 16;
-/// How many bytes of a `struct link_map` are looked through; it has about 1200.
+/// How many bytes of a `struct link_map` are searched; it has about 1200.
 const LINK_MAP_LEN_MAX: u64 = 2048;
-/// Most lists for one module: one for each `dlopen` that brought it.
+/// Maximum number of lists for one module: one for each `dlopen` that loaded it.
 const LISTS_MAX: u64 = 1 << 10;
 
 /// In which order objects are searched for one module.
@@ -47,7 +49,8 @@ impl Scope {
         Order { known, module }
     }
 
-    /// The definition of `symbol`, with this version or with its default version, that a reference of a module means.
+    /// The definition of `symbol`, with this version or with its default version, that a reference
+    /// of a module binds to.
     pub fn find_for(
         &self,
         order: &Order,
@@ -57,19 +60,20 @@ impl Scope {
     ) -> Result<Option<Found>, ResolveError> {
         let found = match &order.known {
             Some(objects) => self.find_among(objects.iter().copied(), symbol, version, memory)?,
-            None => self.only_one(order, symbol, version, memory)?,
+            None => self.unambiguous_definition(order, symbol, version, memory)?,
         };
         match found {
-            Some(found) if found.is_unique => {
-                self.agreed(symbol, version, memory).map(|agreed| agreed.or(Some(found)))
-            }
+            Some(found) if found.is_unique => self
+                .unique_definition(symbol, version, memory)
+                .map(|unique_definition| unique_definition.or(Some(found))),
             Some(found) => Ok(Some(found)),
             None => self.find(symbol, version, memory),
         }
     }
 
-    /// The first object of another module that has the symbol, a thread-local variable perhaps, so that a reference of this module
-    /// would mean that one: its name in the list of objects is not known here, its dynamic section is.
+    /// Finds the first other module whose definition of the symbol, thread-local or not, would
+    /// interpose this module's. Returns the address of its dynamic section, because names are not
+    /// known here.
     pub fn others(
         &self,
         order: &Order,
@@ -82,7 +86,7 @@ impl Scope {
         for index in seen.iter().copied() {
             let Some(object) = self.objects.get(index) else { continue };
             if !named(&object.tables, symbol, version, memory)?.is_empty() {
-                // Where the order is not known, it may be another's all the same.
+                // If the order is unknown, a later module may still interpose it.
                 let is_own = order.module == Some(index);
                 if !is_own || order.known.is_some() {
                     return Ok((!is_own).then_some(object.dynamic));
@@ -98,8 +102,8 @@ impl Scope {
         Ok(None)
     }
 
-    /// What a module means that has the symbol itself, if it can be nothing else.
-    fn only_one(
+    /// Resolves a symbol that the module itself defines, provided the result is unambiguous.
+    fn unambiguous_definition(
         &self,
         order: &Order,
         symbol: &str,
@@ -119,16 +123,17 @@ impl Scope {
         if is_only { Ok(own) } else { Err(ResolveError::Ambiguous) }
     }
 
-    /// The definition that all modules use of a symbol of which a process uses one (`STB_GNU_UNIQUE`): the linker keeps a table of
-    /// them by name, whatever the order, and those that have looked for it hold the answer. `None` if nobody has.
-    fn agreed(
+    /// The shared definition of an `STB_GNU_UNIQUE` symbol. The linker keeps these in a table by
+    /// name, regardless of search order. The result is read from a module that has bound the
+    /// symbol; `None` if none has.
+    fn unique_definition(
         &self,
         symbol: &str,
         version: Option<&str>,
         memory: &dyn Memory,
     ) -> Result<Option<Found>, ResolveError> {
         for Object { tables, .. } in &self.objects {
-            if let Some(found) = held::held_by(tables, symbol, version, memory)? {
+            if let Some(found) = bindings::bound_in(tables, symbol, version, memory)? {
                 return Ok(Some(found));
             }
         }

@@ -4,12 +4,15 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::memory::Snapshot;
-use crate::unwind::made::{CODE, DEF_CFA_OFFSET, OUTERMOST, STACK, at, function, stack, table, unwinder};
+use crate::unwind::synthetic::{
+    CODE, DEF_CFA_OFFSET, OUTERMOST, STACK, at, function, stack, table, unwinder,
+};
 
 /// Code without unwind tables.
 const UNDESCRIBED: u64 = CODE + 0x800;
 
-/// Function 0 calls; function 1 is `victim`, forbidden; function 2 is outermost. All frames are 16 bytes.
+/// Function 0 calls; function 1 is `victim`, forbidden; function 2 is outermost. All frames are 16
+/// bytes.
 fn judged(registers: &Registers, top: Option<u64>, memory: &Snapshot) -> Verdict {
     let sixteen = &[DEF_CFA_OFFSET, 16][..];
     let functions = [(function(0), sixteen), (function(1), sixteen), (function(2), OUTERMOST)];
@@ -36,7 +39,7 @@ fn whole_stack(words: &[u64]) -> Snapshot {
 }
 
 #[test]
-fn who_executes_the_function_is_busy_except_at_its_entry() {
+fn a_thread_in_the_function_is_busy_except_at_its_entry() {
     let words = [0, CODE + 0x204, 0, 0];
     let memory = whole_stack(&words);
     assert!(is_busy(&judged(&at(CODE + 0x101), Some(top(&words)), &memory)));
@@ -49,7 +52,7 @@ fn who_executes_the_function_is_busy_except_at_its_entry() {
 }
 
 #[test]
-fn in_a_passage_nobody_may_stand_but_return_into_it() {
+fn a_passage_forbids_execution_but_allows_return_addresses() {
     let words = [0, CODE + 0x204, 0, 0];
     let memory = whole_stack(&words);
     let unwinder =
@@ -83,7 +86,7 @@ fn where_the_stack_ends_too_early_there_is_no_way_out() {
 }
 
 #[test]
-fn who_returns_into_the_function_is_busy() {
+fn a_thread_that_returns_into_the_function_is_busy() {
     let words = [0, CODE + 0x150, 0, CODE + 0x204];
     let memory = whole_stack(&words);
     assert!(is_busy(&judged(&at(CODE + 4), Some(top(&words)), &memory)));
@@ -132,7 +135,8 @@ fn without_tables_and_without_an_end_there_is_no_verdict() {
     assert!(matches!(verdict, Verdict::Undecided { doubt, function: None, .. } if doubt == unknown));
 }
 
-/// A stack that is not the thread's own: function 0 was called by function 2, whose return address is `beginning`.
+/// A stack that is not the thread's own: function 0 was called by function 2, whose return address
+/// is `beginning`.
 fn elsewhere(beginning: u64, own: Own, memory: &mut Snapshot) -> Verdict {
     let sixteen = &[DEF_CFA_OFFSET, 16][..];
     let functions =
@@ -160,12 +164,13 @@ const OWN: Range = Range { start: 0x7300_0000, end: 0x7300_0040 };
 
 #[test]
 fn a_stack_begins_with_an_address_that_no_call_has_left() {
-    // The beginning of a function, right behind another; a place without tables; an address that is none.
+    // The beginning of a function, right after another; a place without tables; an address that is
+    // none.
     for beginning in [CODE + 0x300, CODE + 0x3f0, 0xdead_dead_dead_dead, 0] {
         let verdict = elsewhere(beginning, Own::Unknown, &mut Snapshot::default());
         assert_eq!(verdict, Verdict::Clear, "{beginning:#x}");
     }
-    // A call without a table behind it: nobody knows who made that.
+    // A call without an unwind table: its caller is unknown.
     let mut memory = Snapshot::default();
     memory.insert(CODE + 0x7f8, [&[0x90; 8][..], &[0xe8, 0, 0, 0, 0, 0xff, 0xe0]].concat());
     let verdict = elsewhere(CODE + 0x805, Own::Unknown, &mut memory);
@@ -173,7 +178,7 @@ fn a_stack_begins_with_an_address_that_no_call_has_left() {
 }
 
 #[test]
-fn who_runs_elsewhere_may_return_to_its_own_stack() {
+fn the_original_stack_is_checked_too() {
     let own = |words: [u64; 8], link: Option<(u64, u64)>| {
         let mut memory = Snapshot::default();
         memory.insert(OWN.start, words.map(u64::to_le_bytes).concat());
@@ -186,7 +191,8 @@ fn who_runs_elsewhere_may_return_to_its_own_stack() {
     };
     let clear = [0, CODE + 0x204, 0, 0, 0, 0, 0, 0];
     assert_eq!(own(clear, None), Verdict::Clear);
-    // Where it was left is known by the context that the coroutine returns to: what is below is stale.
+    // The coroutine's linked context gives the position on the original stack. Words below are
+    // stale.
     let stale = [CODE + 0x150, 0, 0, 0, 0, 0, 0, 0];
     let verdict = own(stale, None);
     assert!(
@@ -203,8 +209,8 @@ fn who_runs_elsewhere_may_return_to_its_own_stack() {
 fn a_handler_on_another_stack_does_not_hide_what_it_interrupted() {
     const OTHER: u64 = 0x7100_0000;
     let trampoline = CODE + 0x2000;
-    // Function 0 is the handler; its return address is followed by the kernel's `struct ucontext`, whose
-    // `uc_mcontext` ends with rsp, rip, eflags and the segments.
+    // Function 0 is the handler; its return address is followed by the kernel's `struct ucontext`,
+    // whose `uc_mcontext` ends with rsp, rip, eflags and the segments.
     let interrupted = |rip: u64| {
         let mut words = vec![0; 32];
         words[1] = trampoline;
@@ -216,7 +222,7 @@ fn a_handler_on_another_stack_does_not_hide_what_it_interrupted() {
         (Some(top(&words)), memory)
     };
     let (end, mut memory) = interrupted(CODE + 0x20);
-    // As long as the trampoline is unknown, nobody can tell.
+    // The check is inconclusive while the signal trampoline is unreadable.
     assert!(matches!(judged(&at(CODE + 4), end, &memory), Verdict::Undecided { .. }));
     memory.insert(trampoline, vec![0x48, 0xc7, 0xc0, 15, 0, 0, 0, 0x0f, 0x05]);
     assert!(is_busy(&judged(&at(CODE + 4), end, &memory)));

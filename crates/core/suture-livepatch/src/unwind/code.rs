@@ -1,8 +1,9 @@
-//! The callers of code that no unwind table describes: generated code, assembler, C libraries without tables.
+//! The callers of code that no unwind table describes: generated code, assembler, C libraries
+//! without tables.
 //!
-//! What the thread will execute says where it returns to. So the code is followed from the frame's place to its `ret`, with the
-//! stack pointer and the registers that it takes from the stack. Every way that is found has to lead to the same place, and the
-//! return address there has to stand behind a call. Otherwise nothing is known of the caller.
+//! The code is emulated from the program counter to its `ret`, tracking the stack pointer and the
+//! registers loaded from the stack. All paths must agree, and the return address must follow a
+//! call. Otherwise the caller is unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +19,7 @@ use suture_delta::model::Range;
 use crate::link::PAGE;
 use crate::memory::{Memory, Paged};
 
-/// Most instructions that are followed for one frame.
+/// Maximum number of instructions that are followed for one frame.
 const INSTRUCTIONS_MAX: usize = 1000;
 /// Longest instruction in bytes.
 const INSTRUCTION_LEN_MAX: u64 = 15;
@@ -26,20 +27,22 @@ const INSTRUCTION_LEN_MAX: u64 = 15;
 const CALL_LEN_MAX: u64 = 7;
 /// DWARF numbers of the general-purpose registers in the order of their encoding.
 const NUMBERS: [usize; 16] = [0, 2, 1, 3, 7, 6, 4, 5, 8, 9, 10, 11, 12, 13, 14, 15];
-/// DWARF numbers of the registers that a function may change (psABI, figure 3.4): rax, rdx, rcx, rsi, rdi, r8 to r11.
+/// DWARF numbers of the registers that a function may change (psABI, figure 3.4): rax, rdx, rcx,
+/// rsi, rdi, r8 to r11.
 const NOT_PRESERVED: [usize; 9] = [0, 1, 2, 4, 5, 8, 9, 10, 11];
 
-/// Whether a call stands before `address`: a return address that was left there by a call has one. `None` if no memory is there.
-pub(super) fn is_behind_call(address: u64, memory: &dyn Memory) -> Option<bool> {
+/// Whether a call instruction ends at `address`. `None` if the memory is unreadable.
+pub(super) fn follows_call(address: u64, memory: &dyn Memory) -> Option<bool> {
     let code = before(address, memory)?;
     Some(code[2] == 0xe8 || ends_with_indirect_call(code))
 }
 
-fn is_behind_indirect_call(address: u64, memory: &dyn Memory) -> Option<bool> {
+fn follows_indirect_call(address: u64, memory: &dyn Memory) -> Option<bool> {
     before(address, memory).map(ends_with_indirect_call)
 }
 
-/// The code before an address; zeros where there is none. `None` if there is no code at the address either.
+/// The code before an address; zeros where there is none. `None` if there is no code at the address
+/// either.
 fn before(address: u64, memory: &dyn Memory) -> Option<[u8; CALL_LEN_MAX as usize]> {
     let mut code = [0; CALL_LEN_MAX as usize];
     let start = address.checked_sub(CALL_LEN_MAX)?;
@@ -67,7 +70,8 @@ fn ends_with_indirect_call(code: [u8; CALL_LEN_MAX as usize]) -> bool {
     })
 }
 
-/// Length of an instruction with an opcode of one byte and this `ModRM` byte, and the SIB byte that may follow (Intel SDM, volume 2, 2.1.5).
+/// Length of an instruction with an opcode of one byte and this `ModRM` byte, and the SIB byte that
+/// may follow (Intel SDM, volume 2, 2.1.5).
 fn indirect_len(modrm: u8, sib: Option<&u8>) -> usize {
     let (mode, base) = (modrm >> 6, modrm & 7);
     if mode == 3 {
@@ -83,31 +87,31 @@ fn indirect_len(modrm: u8, sib: Option<&u8>) -> usize {
     2 + usize::from(has_index) + displacement
 }
 
-/// The caller of a frame whose code is to be followed, if that leads anywhere.
+/// Finds the caller of a frame by emulating its code.
 pub(super) fn caller(context: &Context, memory: &dyn Memory) -> Option<Caller> {
     let code = Paged::new(memory);
     let mut factory = InstructionInfoFactory::new();
-    let mut ways = vec![*context];
-    // With the stack pointer at each place: ways that meet have to agree on it.
+    let mut paths = vec![*context];
+    // The stack pointer at each visited address. Paths that meet must agree on it.
     let mut seen = BTreeMap::new();
     let mut found: Option<Context> = None;
-    while let Some(mut way) = ways.pop() {
-        let mut is_behind_call = false;
+    while let Some(mut path) = paths.pop() {
+        let mut follows_call = false;
         loop {
-            match seen.insert(way.rip(), way.rsp()) {
-                Some(rsp) if rsp == way.rsp() => break,
+            match seen.insert(path.rip(), path.rsp()) {
+                Some(rsp) if rsp == path.rsp() => break,
                 None if seen.len() <= INSTRUCTIONS_MAX => {}
                 _ => return None,
             }
-            let instruction = decode(way.rip(), &code)?;
+            let instruction = decode(path.rip(), &code)?;
             let next = instruction.next_ip();
-            // Behind a call that never returns the function ends, and others follow after a gap.
-            if std::mem::take(&mut is_behind_call) && instruction.mnemonic() == Mnemonic::Nop {
+            // Padding after a call means that the call never returns and the function ends here.
+            if std::mem::take(&mut follows_call) && instruction.mnemonic() == Mnemonic::Nop {
                 break;
             }
             match instruction.flow_control() {
                 FlowControl::Return => {
-                    let back = returned(&way, &instruction, context.rsp(), memory)?;
+                    let back = returned(&path, &instruction, context.rsp(), memory)?;
                     if found.as_ref().is_some_and(|found| found.rsp() != back.rsp()) {
                         return None;
                     }
@@ -116,41 +120,42 @@ pub(super) fn caller(context: &Context, memory: &dyn Memory) -> Option<Caller> {
                 }
                 FlowControl::Exception | FlowControl::Interrupt => break,
                 FlowControl::IndirectBranch => return None,
-                FlowControl::UnconditionalBranch => way.set(RIP, Some(instruction.near_branch_target())),
+                FlowControl::UnconditionalBranch => path.set(RIP, Some(instruction.near_branch_target())),
                 FlowControl::ConditionalBranch => {
-                    let mut other = way;
+                    let mut other = path;
                     other.set(RIP, Some(instruction.near_branch_target()));
-                    ways.push(other);
-                    way.set(RIP, Some(next));
+                    paths.push(other);
+                    path.set(RIP, Some(next));
                 }
                 FlowControl::Call | FlowControl::IndirectCall => {
                     for register in NOT_PRESERVED {
-                        way.set(register, None);
+                        path.set(register, None);
                     }
-                    way.set(RIP, Some(next));
-                    is_behind_call = true;
+                    path.set(RIP, Some(next));
+                    follows_call = true;
                 }
                 FlowControl::Next | FlowControl::XbeginXabortXend => {
                     if instruction.mnemonic() == Mnemonic::Hlt {
                         break;
                     }
-                    execute(&instruction, &mut way, context.rsp(), &mut factory, memory)?;
-                    way.set(RIP, Some(next));
+                    execute(&instruction, &mut path, context.rsp(), &mut factory, memory)?;
+                    path.set(RIP, Some(next));
                 }
             }
         }
     }
     let caller = found?;
-    is_behind_call(caller.rip(), memory).filter(|is_behind| *is_behind)?;
+    follows_call(caller.rip(), memory).filter(|is_behind| *is_behind)?;
     let cfa = caller.rsp();
     Some(Caller { context: caller, cfa, slot: Some(cfa.wrapping_sub(8)), exists: true })
 }
 
-/// Whether a call that returns to `address` may have led into `function`, perhaps by jumps from one function to the next.
+/// Whether a call that returns to `address` may have led into `function`, perhaps by jumps from one
+/// function to the next.
 pub(super) fn may_have_called(address: u64, function: Range, memory: &dyn Memory) -> bool {
     let mut call = [0; 5];
     let is_direct = memory.read(address.wrapping_sub(5), &mut call).is_ok() && call[0] == 0xe8;
-    if !is_direct || is_behind_indirect_call(address, memory) != Some(false) {
+    if !is_direct || follows_indirect_call(address, memory) != Some(false) {
         return true;
     }
     let distance = i32::from_le_bytes([call[1], call[2], call[3], call[4]]);
@@ -160,9 +165,9 @@ pub(super) fn may_have_called(address: u64, function: Range, memory: &dyn Memory
 /// Whether code that is entered at `from` may go on in `function` without a call.
 fn may_reach(from: u64, function: Range, memory: &dyn Memory) -> bool {
     let code = Paged::new(memory);
-    let mut ways = vec![from];
+    let mut paths = vec![from];
     let mut seen = BTreeSet::new();
-    while let Some(mut at) = ways.pop() {
+    while let Some(mut at) = paths.pop() {
         while seen.insert(at) {
             if function.contains(at) || seen.len() > INSTRUCTIONS_MAX {
                 return true;
@@ -171,7 +176,7 @@ fn may_reach(from: u64, function: Range, memory: &dyn Memory) -> bool {
             at = instruction.next_ip();
             match instruction.flow_control() {
                 FlowControl::Return | FlowControl::Exception | FlowControl::Interrupt => break,
-                // As in a table of linkage (`jmp *slot(%rip)`).
+                // As in a PLT (`jmp *slot(%rip)`).
                 FlowControl::IndirectBranch if instruction.is_ip_rel_memory_operand() => {
                     let Ok(target) = memory.read_u64(instruction.ip_rel_memory_address()) else {
                         return true;
@@ -180,7 +185,7 @@ fn may_reach(from: u64, function: Range, memory: &dyn Memory) -> bool {
                 }
                 FlowControl::IndirectBranch => return true,
                 FlowControl::UnconditionalBranch => at = instruction.near_branch_target(),
-                FlowControl::ConditionalBranch => ways.push(instruction.near_branch_target()),
+                FlowControl::ConditionalBranch => paths.push(instruction.near_branch_target()),
                 _ if instruction.mnemonic() == Mnemonic::Hlt => break,
                 _ => {}
             }
@@ -198,50 +203,51 @@ fn decode(address: u64, code: &Paged<'_>) -> Option<Instruction> {
     (!instruction.is_invalid()).then_some(instruction)
 }
 
-/// The registers behind a `ret`.
-fn returned(way: &Context, instruction: &Instruction, from: u64, memory: &dyn Memory) -> Option<Context> {
+/// The registers after a `ret`.
+fn returned(path: &Context, instruction: &Instruction, from: u64, memory: &dyn Memory) -> Option<Context> {
     let taken = if instruction.op_count() == 1 { instruction.immediate(0) } else { 0 };
-    let mut back = *way;
-    back.set(RIP, Some(load(way.rsp(), from, memory)?));
-    back.set(RSP, Some(way.rsp().wrapping_add(8 + taken)));
+    let mut back = *path;
+    back.set(RIP, Some(load(path.rsp(), from, memory)?));
+    back.set(RSP, Some(path.rsp().wrapping_add(8 + taken)));
     Some(back)
 }
 
-/// What stands on the stack; `None` below the stack pointer `from` that the frame has now: the code will have written there.
+/// Reads a stack word. `None` below the current stack pointer `from`, where the emulated code will
+/// have written.
 fn load(address: u64, from: u64, memory: &dyn Memory) -> Option<u64> {
     if address < from { None } else { memory.read_u64(address).ok() }
 }
 
-/// Follows an instruction that is no jump, as far as the stack pointer and what is taken from the stack are concerned. `None` if the stack
-/// pointer is unknown behind it.
+/// Emulates the effect of a non-jump instruction on the stack pointer and on registers loaded from
+/// the stack. `None` if the stack pointer becomes unknown.
 fn execute(
     instruction: &Instruction,
-    way: &mut Context,
+    path: &mut Context,
     from: u64,
     factory: &mut InstructionInfoFactory,
     memory: &dyn Memory,
 ) -> Option<()> {
     let target = number(instruction.op0_register()).filter(|_| instruction.op0_kind() == OpKind::Register);
-    let rsp = way.rsp();
+    let rsp = path.rsp();
     let value = match (instruction.mnemonic(), target) {
         (Mnemonic::Leave, _) => {
-            let frame = way.get(gimli::Register(NUMBERS[5] as u16))?;
-            way.set(NUMBERS[5], load(frame, from, memory));
-            way.set(RSP, Some(frame.wrapping_add(8)));
+            let frame = path.get(gimli::Register(NUMBERS[5] as u16))?;
+            path.set(NUMBERS[5], load(frame, from, memory));
+            path.set(RSP, Some(frame.wrapping_add(8)));
             return Some(());
         }
         (Mnemonic::Pop, Some(register)) if instruction.op0_register().is_gpr64() => {
-            way.set(RSP, Some(rsp.wrapping_add(8)));
-            way.set(register, load(rsp, from, memory));
+            path.set(RSP, Some(rsp.wrapping_add(8)));
+            path.set(register, load(rsp, from, memory));
             return (register != RSP).then_some(());
         }
         (Mnemonic::Mov, Some(_)) if instruction.op1_kind() == OpKind::Register => {
-            number(instruction.op1_register()).and_then(|from| way.get(gimli::Register(from as u16)))
+            number(instruction.op1_register()).and_then(|from| path.get(gimli::Register(from as u16)))
         }
         (Mnemonic::Mov, Some(_)) if instruction.op1_kind() == OpKind::Memory => {
-            address(instruction, way).and_then(|address| load(address, from, memory))
+            address(instruction, path).and_then(|address| load(address, from, memory))
         }
-        (Mnemonic::Lea, Some(_)) => address(instruction, way),
+        (Mnemonic::Lea, Some(_)) => address(instruction, path),
         (Mnemonic::Add, Some(RSP)) if is_immediate(instruction) => {
             Some(rsp.wrapping_add(instruction.immediate(1)))
         }
@@ -257,17 +263,17 @@ fn execute(
                 match number(used.register().full_register()) {
                     Some(RSP) if moved == 0 => return None,
                     Some(RSP) | None => {}
-                    Some(register) => way.set(register, None),
+                    Some(register) => path.set(register, None),
                 }
             }
-            way.set(RSP, Some(rsp.wrapping_add_signed(moved.into())));
+            path.set(RSP, Some(rsp.wrapping_add_signed(moved.into())));
             return Some(());
         }
     };
     let is_whole = instruction.op0_register().is_gpr64();
     let value = value.filter(|_| is_whole);
     let register = target?;
-    way.set(register, value);
+    path.set(register, value);
     (register != RSP || value.is_some()).then_some(())
 }
 
@@ -276,11 +282,11 @@ fn is_immediate(instruction: &Instruction) -> bool {
 }
 
 /// The address that an instruction means by a base and a displacement, if it is known.
-fn address(instruction: &Instruction, way: &Context) -> Option<u64> {
+fn address(instruction: &Instruction, path: &Context) -> Option<u64> {
     let is_plain = instruction.memory_index() == Register::None && !instruction.has_segment_prefix();
     let base =
         number(instruction.memory_base()).filter(|_| is_plain && instruction.memory_base().is_gpr64())?;
-    let base = way.get(gimli::Register(base as u16))?;
+    let base = path.get(gimli::Register(base as u16))?;
     Some(base.wrapping_add(instruction.memory_displacement64()))
 }
 
@@ -299,7 +305,7 @@ mod tests {
     const STACK: u64 = 0x7000_0000;
     const CALLER: u64 = 0x50_0000;
 
-    /// Follows `code` with this stack; behind a call at [`CALLER`] stands the return address that it should find.
+    /// Emulates `code` with this stack. The expected return address, [`CALLER`], follows a call.
     fn followed(code: &[u8], words: &[u64]) -> Option<Context> {
         let mut memory = Snapshot::default();
         memory.insert(CODE, [code, &[0xcc; 32]].concat());
@@ -317,20 +323,21 @@ mod tests {
         // test %eax,%eax; je +2; leave; ret; leave; ret
         let found = followed(&[0x85, 0xc0, 0x74, 2, 0xc9, 0xc3, 0xc9, 0xc3], &[0, 0, 78, CALLER, 0]).unwrap();
         assert_eq!((found.rip(), found.rsp(), found.get(gimli::Register(6))), (CALLER, STACK + 32, Some(78)));
-        // push %rbx; call +0; pop %rbx; ret: what is taken back is not on the stack yet.
+        // push %rbx; call +0; pop %rbx; ret: the popped value is not on the stack yet.
         let found = followed(&[0x53, 0xe8, 0, 0, 0, 0, 0x5b, 0xc3], &[CALLER, 0]).unwrap();
         assert_eq!((found.rip(), found.get(gimli::Register(3))), (CALLER, None));
     }
 
     #[test]
-    fn ways_that_contradict_each_other_or_lead_nowhere_tell_nothing() {
+    fn conflicting_or_endless_paths_give_no_caller() {
         // je +1; pop %rax; ret
         assert!(followed(&[0x74, 1, 0x58, 0xc3], &[CALLER, CALLER, 0]).is_none());
         // jmp *%rax
         assert!(followed(&[0xff, 0xe0], &[CALLER, 0]).is_none());
         // jmp -2, for ever; hlt
         assert!(followed(&[0xeb, 0xfe], &[CALLER, 0]).is_none() && followed(&[0xf4], &[CALLER, 0]).is_none());
-        // mov %rax,%rsp and and $-16,%rsp, of which the first is known; ret to what no call has left.
+        // mov %rax,%rsp and and $-16,%rsp, of which the first is known; ret to what no call has
+        // left.
         assert!(followed(&[0x48, 0x83, 0xe4, 0xf0, 0xc3], &[CALLER, 0]).is_none());
         assert!(followed(&[0xc3], &[CALLER - 1, 0]).is_none());
     }
@@ -340,7 +347,7 @@ mod tests {
         let is_behind = |code: &[u8]| {
             let mut memory = Snapshot::default();
             memory.insert(CODE, [&[0x90; 8], code, &[0x90; 8]].concat());
-            is_behind_call(CODE + 8 + code.len() as u64, &memory)
+            follows_call(CODE + 8 + code.len() as u64, &memory)
         };
         let calls: [&[u8]; 10] = [
             &[0xe8, 0, 0, 0, 0],
@@ -363,10 +370,10 @@ mod tests {
                 false
             ))
         );
-        assert_eq!(is_behind_call(0xdead_dead_dead, &Snapshot::default()), None);
-        // At the beginning of its memory no call can stand before it.
+        assert_eq!(follows_call(0xdead_dead_dead, &Snapshot::default()), None);
+        // No call can precede the start of a mapping.
         let mut memory = Snapshot::default();
         memory.insert(CODE, vec![0x90; 8]);
-        assert_eq!(is_behind_call(CODE, &memory), Some(false));
+        assert_eq!(follows_call(CODE, &memory), Some(false));
     }
 }

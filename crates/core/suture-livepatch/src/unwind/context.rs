@@ -4,7 +4,8 @@ use gimli::Register;
 
 use crate::registers::Registers;
 
-/// Number of registers that unwinding computes with: sixteen general-purpose ones and the return address.
+/// Number of registers that unwinding computes with: sixteen general-purpose ones and the return
+/// address.
 pub(super) const COUNT: usize = 17;
 pub(super) const RSP: usize = 7;
 /// The return address; in a frame's own registers, where it executes.
@@ -27,7 +28,8 @@ impl Context {
         Self { values, known: (1 << COUNT) - 1 }
     }
 
-    /// A frame of which nothing is known but where it executes and where its part of the stack begins.
+    /// A frame of which nothing is known but where it executes and where its part of the stack
+    /// begins.
     pub(super) fn at(rip: u64, rsp: u64) -> Self {
         let mut context = Self { values: [0; COUNT], known: 0 };
         context.set(RIP, Some(rip));

@@ -1,5 +1,5 @@
-//! DWARF expressions in unwind tables: procedure linkage stubs, signal trampolines and hand-written code
-//! say with them where the caller's registers are.
+//! DWARF expressions in unwind tables: procedure PLT stubs, signal trampolines and hand-written
+//! code say with them where the caller's registers are.
 
 use gimli::{
     Encoding, EndianSlice, Evaluation, EvaluationResult, EvaluationStorage, Format, LittleEndian, Piece,
@@ -12,15 +12,15 @@ use crate::memory::Memory;
 
 type Bytes<'a> = EndianSlice<'a, LittleEndian>;
 
-/// Most operations of one evaluation; an expression can loop.
+/// Maximum number of operations of one evaluation; an expression can loop.
 const OPERATIONS_MAX: u32 = 1000;
 
 const ENCODING: Encoding = Encoding { address_size: 8, format: Format::Dwarf32, version: 4 };
 
 /// Room for one evaluation without the heap; deeper ones are refused.
-struct Room;
+struct Storage;
 
-impl<'a> EvaluationStorage<Bytes<'a>> for Room {
+impl<'a> EvaluationStorage<Bytes<'a>> for Storage {
     type Stack = [Value; 32];
     type ExpressionStack = [(Bytes<'a>, Bytes<'a>); 1];
     type Result = [Piece<Bytes<'a>>; 1];
@@ -36,7 +36,7 @@ pub(super) fn evaluate(
     let bad = |_| StopReason::BadTable { pc: context.rip() };
     let refused = StopReason::BadTable { pc: context.rip() };
     let bytecode = EndianSlice::new(expression, LittleEndian);
-    let mut evaluation = Evaluation::<_, Room>::new_in(bytecode, ENCODING);
+    let mut evaluation = Evaluation::<_, Storage>::new_in(bytecode, ENCODING);
     evaluation.set_max_iterations(OPERATIONS_MAX);
     if let Some(value) = initial {
         evaluation.set_initial_value(value);

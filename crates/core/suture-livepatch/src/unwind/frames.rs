@@ -19,10 +19,10 @@ const HEADER_LEN_MAX: u64 = 64 << 20;
 const SECTION_LEN_MAX: u64 = 256 << 20;
 const ADDRESS_SIZE: u8 = 8;
 
-/// Where code is, and how to get from any place of it to its caller.
+/// The code ranges and unwind tables of one module.
 #[derive(Debug, Clone)]
 pub struct ModuleFrames {
-    /// What the code belongs to, for people.
+    /// The module's display name.
     pub(super) name: String,
     /// The code.
     pub(super) text: Vec<Range>,
@@ -42,7 +42,7 @@ pub enum FramesError {
     /// Their memory can't be read.
     #[error("its unwind tables can't be read")]
     Unreadable(#[from] MemoryError),
-    /// They have not the form that DWARF and the LSB describe.
+    /// They do not conform to DWARF and the LSB.
     #[error("its unwind tables are malformed")]
     Malformed(#[from] gimli::Error),
     /// They are longer than this version reads.
@@ -52,18 +52,18 @@ pub enum FramesError {
 
 /// Room for evaluating one table entry: registers with rules, and nested `DW_CFA_remember_state`.
 #[derive(Debug, Clone)]
-pub(super) struct Room;
+pub(super) struct Storage;
 
-impl UnwindContextStorage<usize> for Room {
+impl UnwindContextStorage<usize> for Storage {
     type Rules = [(Register, gimli::RegisterRule<usize>); 64];
     type Stack = Box<[UnwindTableRow<usize, Self>; 16]>;
 }
 
-pub(super) type Scratch = UnwindContext<usize, Room>;
+pub(super) type Scratch = UnwindContext<usize, Storage>;
 
 impl ModuleFrames {
-    /// The tables of a loaded module: by its `.eh_frame_hdr`, or, since static programs often have none,
-    /// by looking for an `.eh_frame` in its read-only memory.
+    /// The tables of a loaded module: by its `.eh_frame_hdr`, or, since static programs often have
+    /// none, by looking for an `.eh_frame` in its read-only memory.
     pub fn of_module(module: &Module, memory: &dyn Memory) -> Result<Self, FramesError> {
         let (name, text) = (module.name.clone(), module.text.clone());
         if let Some(header) = module.eh_frame_hdr {
@@ -73,8 +73,8 @@ impl ModuleFrames {
         Self::indexed(name, text, address, section)
     }
 
-    /// The tables of code that is in no module, such as a patch: the `.eh_frame` is in `table`, up to its
-    /// terminator or the end of the range.
+    /// The tables of code that is in no module, such as a patch: the `.eh_frame` is in `table`, up
+    /// to its terminator or the end of the range.
     pub fn of_eh_frame(
         name: &str,
         text: Vec<Range>,
@@ -111,8 +111,8 @@ impl ModuleFrames {
             index.push((code.direct()?, offset.ok_or(gimli::Error::OffsetOutOfBounds(start))?));
         }
         index.sort_unstable();
-        // The header does not say where the section ends: behind its last entry, which is a function's,
-        // since what functions share comes before them.
+        // The header does not record the section's length. The section ends with its last FDE,
+        // because CIEs precede their FDEs.
         let last = index.iter().map(|(_, offset)| *offset).max().ok_or(FramesError::Missing)?;
         let last = start.wrapping_add(last.into());
         let mut len = [0; 4];

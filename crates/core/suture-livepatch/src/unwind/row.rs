@@ -1,7 +1,7 @@
 //! One row of an unwind table: how to compute the registers of the caller from those of a frame.
 //!
-//! The rules are those of DWARF 5, section 6.4.1. What the psABI leaves open is taken as GCC's unwinder
-//! takes it: a register without a rule keeps its value, and the stack pointer of the caller is the
+//! The rules are those of DWARF 5, section 6.4.1. Where the psABI is silent, this follows GCC's
+//! unwinder: a register without a rule keeps its value, and the stack pointer of the caller is the
 //! canonical frame address (CFA).
 
 use gimli::{CfaRule, RegisterRule, UnwindContextStorage, UnwindExpression, UnwindTableRow};
@@ -18,8 +18,8 @@ pub(super) struct Row {
     rules: [Rule; COUNT],
     /// One bit for each register whose rule is not [`Rule::Same`].
     changed: u32,
-    /// Whether the frame is the one that the kernel makes for a signal handler to return to: its caller
-    /// was interrupted and made no call.
+    /// Whether the frame is the one that the kernel makes for a signal handler to return to: its
+    /// caller was interrupted and made no call.
     pub(super) is_signal: bool,
 }
 
@@ -53,15 +53,15 @@ struct Span {
 pub(super) struct Caller {
     pub(super) context: Context,
     pub(super) cfa: u64,
-    /// Where the return address stands.
+    /// The stack slot of the return address.
     pub(super) slot: Option<u64>,
     /// Whether there is a caller at all; the outermost frame declares its return address undefined.
     pub(super) exists: bool,
 }
 
 impl Row {
-    /// Compiles a row of gimli's; `None` if it has rules that x86-64 tables have not, or does not say
-    /// where the return address is.
+    /// Compiles a row of gimli's; `None` if it has rules that x86-64 tables have not, or does not
+    /// say where the return address is.
     pub(super) fn new<S>(row: &UnwindTableRow<usize, S>, is_signal: bool) -> Option<Self>
     where
         S: UnwindContextStorage<usize>,
@@ -85,8 +85,8 @@ impl Row {
         leads_on.then_some(Self { cfa, rules, changed, is_signal })
     }
 
-    /// The registers of the caller of the frame with these registers. `section` is the `.eh_frame` that the
-    /// row came from.
+    /// The registers of the caller of the frame with these registers. `section` is the `.eh_frame`
+    /// that the row came from.
     pub(super) fn apply(
         &self,
         context: &Context,

@@ -1,10 +1,10 @@
 //! Finding the `.eh_frame` of a program that has no header for it.
 //!
 //! GCC passes `--eh-frame-hdr` to the linker only for programs that are linked dynamically or
-//! position-independently; a plain static program registers its table at start-up through an address that
-//! only its code knows. The section is still in its read-only memory, and hard to mistake: a chain of
-//! records that ends in a zero length, in which each entry belongs to an earlier description in the same
-//! chain and speaks about the code of this very module.
+//! position-independently; a plain static program registers its table at start-up through an
+//! address that only its code knows. The section is still in its read-only memory, and hard to
+//! mistake: a chain of records that ends in a zero length, in which each FDE belongs to an earlier
+//! CIE in the same chain and covers code of this module.
 
 use gimli::{BaseAddresses, CieOrFde, EhFrame, LittleEndian, UnwindSection};
 use suture_delta::model::Range;
@@ -16,7 +16,7 @@ use crate::modules::Module;
 const ALIGN: usize = 4;
 /// Fewest entries of a table; the start-up code of any program has as many.
 const ENTRIES_MIN: usize = 2;
-/// Most beginnings in one segment that are followed, so that a hostile one can't hold us up.
+/// Maximum number of candidates tried in one segment, which bounds the time spent on hostile input.
 const BEGINNINGS_MAX: usize = 64;
 
 /// Address of the module's `.eh_frame`, and the bytes from there to the end of its segment.
@@ -30,15 +30,15 @@ pub(super) fn eh_frame(module: &Module, memory: &dyn Memory) -> Option<(u64, Vec
         let skipped = segment.start.next_multiple_of(ALIGN as u64) - segment.start;
         let places = (skipped as usize..bytes.len()).step_by(ALIGN);
         let tails = places.filter_map(|at| Some((segment.start + at as u64, bytes.get(at..)?)));
-        let mut beginnings = tails.filter(|(_, tail)| begins_description(tail)).take(BEGINNINGS_MAX);
+        let mut beginnings = tails.filter(|(_, tail)| begins_cie(tail)).take(BEGINNINGS_MAX);
         let (address, tail) = beginnings.find(|(address, tail)| is_table(module, *address, tail))?;
         Some((address, tail.to_vec()))
     })
 }
 
-/// Whether the bytes look like a CIE: a short length, identifier 0, version 1 and an augmentation that
-/// begins as compilers write it.
-fn begins_description(bytes: &[u8]) -> bool {
+/// Whether the bytes look like a CIE: a short length, identifier 0, version 1 and an augmentation
+/// that begins as compilers write it.
+fn begins_cie(bytes: &[u8]) -> bool {
     let Some([len, 0, 0, 0, 0, 0, 0, 0, 1, augmentation]) = bytes.first_chunk() else { return false };
     (9..=64).contains(len) && matches!(augmentation, b'z' | 0)
 }

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::made::*;
+use super::synthetic::*;
 use super::*;
 use crate::memory::Snapshot;
 use crate::modules::Module;
@@ -36,7 +36,7 @@ fn a_call_at_the_end_of_a_function_belongs_to_it() {
     let functions =
         [(function(0), &[][..]), (function(1), &[DEF_CFA_OFFSET, 16][..]), (function(2), OUTERMOST)];
     let unwinder = unwinder(table(b"zR", &functions)).unwrap();
-    // The return address is the first one behind function 1, where another function begins.
+    // The return address is the first one after function 1, where another function begins.
     let memory = stack(&[CODE + 0x200, 0, CODE + 0x201]);
     let stack = unwinder.unwind(&at(CODE), &memory);
     assert_eq!(pcs(&stack), [CODE, CODE + 0x200, CODE + 0x201]);
@@ -52,7 +52,8 @@ fn a_remembered_state_comes_back_with_its_registers() {
     .concat();
     let functions = [(function(0), &instructions[..]), (function(1), &[DEF_CFA, 6, 16])];
     let unwinder = unwinder(table(b"zR", &functions)).unwrap();
-    // In function 1 the CFA is rbp + 16: it can only be followed if rbp was restored from the stack.
+    // In function 1 the CFA is rbp + 16: it can only be followed if rbp was restored from the
+    // stack.
     let memory = stack(&[STACK + 16, CODE + 0x110, 0, 0]);
     let stack = unwinder.unwind(&at(CODE + 12), &memory);
     assert_eq!(pcs(&stack), [CODE + 12, CODE + 0x110]);
@@ -83,8 +84,8 @@ fn behind_a_signal_frame_the_place_itself_counts() {
     let handler = (function(0), &[][..]);
     let trampoline = (function(1), &[DEF_CFA_OFFSET, 16][..]);
     let interrupted = (function(2), OUTERMOST);
-    // All entries are signal frames here; what matters is that function 2 is interrupted at its very first
-    // instruction and function 1 is returned to at its own.
+    // All entries are signal frames here; what matters is that function 2 is interrupted at its
+    // very first instruction and function 1 is returned to at its own.
     let unwinder = unwinder(table(b"zRS", &[handler, trampoline, interrupted])).unwrap();
     let memory = stack(&[CODE + 0x100, 0, CODE + 0x200]);
     let stack = unwinder.unwind(&at(CODE), &memory);
@@ -99,7 +100,8 @@ fn an_undescribed_trampoline_is_known_by_its_code() {
     let trampoline = CODE + 0x2000;
     let mut words = vec![0; 40];
     words[0] = trampoline;
-    // Return popped: the stack pointer is at word 1, `uc_mcontext` 40 bytes on; rsp is its 15th word.
+    // Return popped: the stack pointer is at word 1, `uc_mcontext` 40 bytes on; rsp is its 15th
+    // word.
     words[6 + 15] = STACK + 0x100;
     words[6 + 16] = CODE + 0x100;
     let mut memory = stack(&words);
@@ -112,7 +114,7 @@ fn an_undescribed_trampoline_is_known_by_its_code() {
 }
 
 #[test]
-fn what_can_not_be_followed_ends_with_the_reason() {
+fn failed_unwinding_reports_the_reason() {
     let functions = [
         (function(0), &[][..]),
         (function(1), &[DEF_CFA_OFFSET, 0, VAL_OFFSET, 16, 0]),
@@ -145,7 +147,7 @@ fn endless_stacks_are_cut() {
     assert_eq!(end, End::Stopped(StopReason::Circular { pc }));
 }
 
-/// Where the header of the table stands in the made-up module.
+/// Where the header of the table is in the made-up module.
 const HEADER: u64 = TABLE - 0x1000;
 
 /// A module whose table has this header before it.
@@ -208,7 +210,7 @@ fn a_header_finds_the_entries_with_and_without_a_search_table() {
 }
 
 proptest! {
-    /// A damaged header gives an error or another stack, and no panic.
+    /// A damaged header yields an error or another stack, and no panic.
     #[test]
     fn damaged_headers_are_read_safely(
         damage in prop::collection::vec((0..28_usize, any::<u8>()), 1..6),

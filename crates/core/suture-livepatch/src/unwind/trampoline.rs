@@ -1,8 +1,8 @@
 //! The code that a signal handler returns to, where no table describes it.
 //!
-//! glibc describes its own; musl, Go and others do not. GCC's unwinder and gdb then recognise the two
-//! instructions, and so do we: the layout of what the kernel saved is fixed (arch/x86/include/uapi/asm,
-//! `struct ucontext` and `struct sigcontext_64`).
+//! glibc describes its own; musl, Go and others do not. GCC's unwinder and gdb then recognise the
+//! two instructions, and so do we: the layout of what the kernel saved is fixed
+//! (arch/x86/include/uapi/asm, `struct ucontext` and `struct sigcontext_64`).
 
 use super::context::{COUNT, Context, RIP};
 use super::row::Caller;
@@ -15,7 +15,7 @@ const MCONTEXT_OFFSET: u64 = 40;
 /// DWARF numbers of the registers in the order in which they are saved.
 const SAVED: [usize; COUNT] = [8, 9, 10, 11, 12, 13, 14, 15, 5, 4, 6, 3, 1, 0, 2, 7, 16];
 
-/// The interrupted registers, if the frame stands at such code.
+/// The interrupted registers, if the frame is at such code.
 pub(super) fn interrupted(context: &Context, memory: &dyn Memory) -> Option<Caller> {
     let mut code = [0; RT_SIGRETURN.len()];
     memory.read(context.rip(), &mut code).ok()?;
@@ -28,7 +28,8 @@ pub(super) fn interrupted(context: &Context, memory: &dyn Memory) -> Option<Call
     Some(Caller { context: interrupted, cfa: interrupted.rsp(), slot, exists: true })
 }
 
-/// The registers in the `struct ucontext` at an address; C libraries save theirs (`swapcontext`) in the kernel's layout.
+/// The registers in the `struct ucontext` at an address; C libraries save theirs (`swapcontext`) in
+/// the kernel's layout.
 pub(super) fn saved(context: &Context, ucontext: u64, memory: &dyn Memory) -> Option<Context> {
     let mut bytes = [0; COUNT * 8];
     memory.read(ucontext.wrapping_add(MCONTEXT_OFFSET), &mut bytes).ok()?;

@@ -13,7 +13,7 @@ use crate::model::{ALL_HOOKS, HOOK, Killed, Model, NO_HOOKS, fresh, record};
 const APART: u64 = 0x100_0000;
 const DEADLINE_MS: u64 = 50;
 
-/// A patch that is in the process and off, the `nth` of its kind.
+/// A dark patch. `nth` selects its addresses.
 fn dark(nth: u64, hooks: suture_livepatch::image::RecordedHooks) -> PatchImage {
     let mut record = Record { overwrites: Vec::new(), ..record(3, hooks) };
     let by = nth * APART;
@@ -36,7 +36,7 @@ fn model(images: &[PatchImage]) -> Model {
     model
 }
 
-/// Brings both to `goal`; gives the outcomes and how often the process was stopped.
+/// Brings both to `goal`; returns the outcomes and how often the process was stopped.
 fn run(model: &mut Model, images: &[PatchImage], goal: Goal) -> Result<(Vec<Outcome>, usize), Killed> {
     let operation =
         |image: &PatchImage| Operation::new(goal, image.clone(), true, None, Vec::new(), DEADLINE_MS);
@@ -82,14 +82,15 @@ fn if_one_is_refused_neither_is_switched() {
     assert!(outcomes.iter().all(is_refused), "{outcomes:?}");
     assert_eq!(stops, 0);
     assert!(images.iter().all(|image| !model.runs_new_code(&image.record)));
-    assert!(!model.agreed.contains(&HOOK));
+    assert!(!model.succeeded.contains(&HOOK));
 
     let mut model = Model { busy_stops: u32::MAX, ..self::model(&images) };
     let Ok((outcomes, _)) = run(&mut model, &images, ON) else { panic!("nobody was to be killed") };
     assert!(outcomes.iter().all(|outcome| matches!(outcome.end, End::Refused(Refusal::Busy { .. }))));
 }
 
-/// The place of one patch is taken by the other: the writes of the first come first, and what it had written is expected.
+/// The place of one patch is taken by the other: the writes of the first come first, and what it
+/// had written is expected.
 #[test]
 fn one_takes_the_place_of_the_other() {
     let old = dark(0, NO_HOOKS);

@@ -1,5 +1,6 @@
-//! The operation against an invented process: every goal is reached, and a patcher killed between any two
-//! writes leaves all functions old or all functions new, from where the next operation goes on.
+//! The operation against a simulated process: every goal is reached, and a patcher killed between
+//! any two writes leaves all functions old or all functions new, from where the next operation goes
+//! on.
 
 mod joint;
 mod model;
@@ -37,14 +38,14 @@ fn each_goal_is_reached_once_and_then_is_already() {
 #[test]
 fn each_unwinder_is_told_once_wherever_the_patcher_is_killed() {
     let record = Record { frames: Some(FRAMES), ..record(1, NO_HOOKS) };
-    for told_max in 0..=UNWINDERS.len() {
-        let mut model = Model { told_max: Some(told_max), ..Model::new(&record) };
+    for registered_max in 0..=UNWINDERS.len() {
+        let mut model = Model { registered_max: Some(registered_max), ..Model::new(&record) };
         let is_killed = run(&mut model, &record, APPLY).is_err();
-        assert_eq!(is_killed, told_max > 0);
+        assert_eq!(is_killed, registered_max > 0);
         for goal in [APPLY, OFF, Goal::Revert, APPLY] {
             assert!(matches!(end(&mut model, &record, goal), End::Done | End::Already), "{goal:?}");
         }
-        assert_eq!(model.told, UNWINDERS);
+        assert_eq!(model.registered, UNWINDERS);
     }
 }
 
@@ -90,7 +91,7 @@ fn hooks_run_around_each_switch() {
         (APPLY, &[0, 1]),
     ] {
         assert_eq!(end(&mut model, &record, goal), End::Done, "{goal:?}");
-        assert_eq!(std::mem::take(&mut model.agreed), hooks, "{goal:?}");
+        assert_eq!(std::mem::take(&mut model.succeeded), hooks, "{goal:?}");
     }
 }
 
@@ -99,7 +100,7 @@ fn a_process_that_stays_busy_is_not_left_prepared_for_the_new_code() {
     let record = record(2, ALL_HOOKS);
     let mut model = Model { busy_stops: u32::MAX, ..Model::new(&record) };
     assert_eq!(end(&mut model, &record, APPLY), End::Refused(busy()));
-    assert_eq!(model.agreed, [0, 3]);
+    assert_eq!(model.succeeded, [0, 3]);
     model.busy_stops = 0;
     assert_eq!(end(&mut model, &record, DARK), End::Done);
     model.busy_stops = u32::MAX;
@@ -109,7 +110,7 @@ fn a_process_that_stays_busy_is_not_left_prepared_for_the_new_code() {
     assert_eq!(end(&mut model, &record, ON), End::Done);
     model.busy_stops = u32::MAX;
     assert_eq!(end(&mut model, &record, Goal::Revert), End::Refused(busy()));
-    assert_eq!(model.agreed, [0, 3, 0, 3, 0, 1, 2, 1]);
+    assert_eq!(model.succeeded, [0, 3, 0, 3, 0, 1, 2, 1]);
     assert!(model.runs_new_code(&record));
 }
 
@@ -151,11 +152,12 @@ fn a_hook_that_says_no_or_crashes_leaves_everything_as_it_was() {
     }
 }
 
-/// Whether the hooks could run in this order, and have prepared the process for the code that runs at last.
-fn is_walk(agreed: &[u64], is_new: bool) -> bool {
-    let begins = agreed.first().is_none_or(|first| leads_to(None, *first));
+/// Whether the hooks could run in this order, and have prepared the process for the code that runs
+/// at last.
+fn is_valid_hook_order(succeeded: &[u64], is_new: bool) -> bool {
+    let begins = succeeded.first().is_none_or(|first| leads_to(None, *first));
     let follows = |pair: &[u64]| leads_to(Some(pair[0]), pair[1]);
-    begins && agreed.windows(2).all(follows) && (agreed.last() == Some(&1)) == is_new
+    begins && succeeded.windows(2).all(follows) && (succeeded.last() == Some(&1)) == is_new
 }
 
 fn any_goal() -> impl Strategy<Value = Goal> {
@@ -163,8 +165,8 @@ fn any_goal() -> impl Strategy<Value = Goal> {
 }
 
 proptest! {
-    /// Kill after any write of any sequence of operations: never half applied, and the last, unkilled,
-    /// operation reaches its goal.
+    /// Kill after any write of any sequence of operations: never half applied, and the last,
+    /// unkilled, operation reaches its goal.
     #[test]
     fn a_killed_patcher_leaves_one_side_or_the_other(
         sites in 1_u64..6,
@@ -188,6 +190,6 @@ proptest! {
         }
         prop_assert_eq!(model.runs_new_code(&record), new_at_last);
         prop_assert_eq!(model.get(OBJECT), if new_at_last { NEW_DATA } else { OLD_DATA });
-        prop_assert!(is_walk(&model.agreed, new_at_last && hooks != NO_HOOKS), "{:?}", model.agreed);
+        prop_assert!(is_valid_hook_order(&model.succeeded, new_at_last && hooks != NO_HOOKS), "{:?}", model.succeeded);
     }
 }

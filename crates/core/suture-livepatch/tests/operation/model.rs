@@ -1,4 +1,4 @@
-//! An invented process, as far as an operation can see it.
+//! A simulated process for testing operations.
 
 use std::collections::BTreeMap;
 
@@ -35,22 +35,23 @@ pub(crate) const ALL_HOOKS: RecordedHooks = RecordedHooks {
 pub(crate) struct Model {
     pub(crate) bytes: BTreeMap<u64, u8>,
     pub(crate) mapped: bool,
-    /// What the hooks answer.
+    /// The return value of the hooks.
     pub(crate) hook_result: i64,
     pub(crate) hook_signal: Option<i32>,
-    /// The hooks that have agreed, by their place in [`ALL_HOOKS`].
-    pub(crate) agreed: Vec<u64>,
-    /// Whether the patch image says so of the last.
-    pub(crate) is_said: bool,
-    /// Whether the patch image says of a hook that it has been called, and nobody knows more. It counts unless it is run again.
+    /// The hooks that have succeeded, by their index in [`ALL_HOOKS`].
+    pub(crate) succeeded: Vec<u64>,
+    /// Whether the patch image records the success of the last hook.
+    pub(crate) is_recorded: bool,
+    /// Whether the image records a hook call without a result. It counts as run unless it is
+    /// repeated.
     pub(crate) is_half: bool,
     pub(crate) busy_stops: u32,
     /// Writes that may still happen before the patcher is killed.
     pub(crate) writes_left: Option<usize>,
-    /// The unwinders that have been told of frames.
-    pub(crate) told: Vec<u64>,
-    /// The patcher is killed when so many have been.
-    pub(crate) told_max: Option<usize>,
+    /// The unwinders with which the frames are registered.
+    pub(crate) registered: Vec<u64>,
+    /// The patcher is killed after this many registrations.
+    pub(crate) registered_max: Option<usize>,
 }
 
 pub(crate) struct Killed;
@@ -90,9 +91,9 @@ impl Model {
     pub(crate) fn write(&mut self, write: &Write) -> Result<(), Killed> {
         match &mut self.writes_left {
             Some(0) => {
-                if !self.is_said {
-                    self.agreed.pop();
-                    self.is_said = true;
+                if !self.is_recorded {
+                    self.succeeded.pop();
+                    self.is_recorded = true;
                 }
                 self.is_half = self.get::<1>(BASE + image::STATE_OFFSET + 1)[0] % 2 == 1;
                 return Err(Killed);
@@ -100,7 +101,7 @@ impl Model {
             Some(left) => *left -= 1,
             None => {}
         }
-        self.is_said = true;
+        self.is_recorded = true;
         match write {
             Write::Bytes { address, bytes } => self.put(*address, bytes),
             Write::Copy { from, to, len } => {
@@ -146,11 +147,11 @@ impl Model {
             Effect::Call(call) if (HOOK..HOOK + 4).contains(&call.function) => {
                 let hook = call.function - HOOK;
                 if (self.hook_result, self.hook_signal) == (0, None) {
-                    let follows = leads_to(self.agreed.last().copied(), hook);
-                    self.agreed.extend((self.is_half && !follows).then_some(3 - hook));
+                    let follows = leads_to(self.succeeded.last().copied(), hook);
+                    self.succeeded.extend((self.is_half && !follows).then_some(3 - hook));
                     self.is_half = false;
-                    self.agreed.push(hook);
-                    self.is_said = false;
+                    self.succeeded.push(hook);
+                    self.is_recorded = false;
                 }
                 let crashed = self.hook_signal.map(Input::Crashed);
                 return Ok(crashed.unwrap_or(Input::Returned(self.hook_result)));
@@ -163,8 +164,8 @@ impl Model {
                     "it belongs to an unwinder already"
                 );
                 self.put(object, &frames.to_le_bytes());
-                self.told.push(call.function);
-                if self.told_max == Some(self.told.len()) {
+                self.registered.push(call.function);
+                if self.registered_max == Some(self.registered.len()) {
                     return Err(Killed);
                 }
                 return Ok(Input::Returned(0));
@@ -312,7 +313,7 @@ pub(crate) fn end(model: &mut Model, record: &Record, goal: Goal) -> End {
     }
 }
 
-/// Whether a hook may run behind this one, on the way or back.
+/// Whether `next` may run after `hook`, in either direction.
 pub(crate) fn leads_to(hook: Option<u64>, next: u64) -> bool {
     match hook {
         Some(0 | 2) => next == 1 || next == 3,

@@ -1,5 +1,5 @@
-//! Modules, stacks, judgements and symbols of real processes, compared with what the processes say about
-//! themselves.
+//! Modules, stacks, judgements and symbols of real processes, compared with what the processes say
+//! about themselves.
 
 mod scenario;
 

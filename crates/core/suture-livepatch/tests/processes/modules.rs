@@ -7,7 +7,7 @@ use suture_livepatch::modules::entry_point;
 
 use crate::scenario::{Process, compile};
 
-/// What `readelf` says about a file: the number or text behind `label`.
+/// The value after `label` in the output of `readelf`.
 fn readelf(path: &str, option: &str, label: &str) -> String {
     let output = Command::new("readelf").args([option, "-W", path]).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();

@@ -1,5 +1,5 @@
-//! Programs that are compiled, started and blocked, for comparing what the crate computes with what they
-//! say about themselves.
+//! Programs that are compiled, started and blocked, for comparing what the crate computes with what
+//! they say about themselves.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -50,7 +50,7 @@ pub(crate) struct Process {
     child: Child,
     pub(crate) memory: ProcessMemory,
     /// Lines before "ready": their first word and the rest.
-    said: Vec<(String, String)>,
+    printed: Vec<(String, String)>,
     /// Stopped threads other than the first.
     stopped: RefCell<Vec<Pid>>,
 }
@@ -59,14 +59,14 @@ impl Process {
     pub(crate) fn start(command: &mut Command) -> Self {
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let memory = ProcessMemory(File::open(format!("/proc/{}/mem", child.id())).unwrap());
-        let mut said = Vec::new();
+        let mut printed = Vec::new();
         for line in BufReader::new(child.stdout.take().unwrap()).lines() {
             let line = line.unwrap();
             if line == "ready" {
-                return Self { child, memory, said, stopped: RefCell::default() };
+                return Self { child, memory, printed, stopped: RefCell::default() };
             }
             let (word, rest) = line.split_once(' ').unwrap();
-            said.push((word.to_owned(), rest.to_owned()));
+            printed.push((word.to_owned(), rest.to_owned()));
         }
         panic!("the program ended: {:?}", child.wait().unwrap());
     }
@@ -109,19 +109,19 @@ impl Process {
 
     /// Numbers that the program printed after `word`.
     pub(crate) fn addresses(&self, word: &str) -> Vec<u64> {
-        self.said.iter().filter(|(said, _)| said == word).map(|(_, rest)| address(rest)).collect()
+        self.printed.iter().filter(|(printed, _)| printed == word).map(|(_, rest)| address(rest)).collect()
     }
 
     /// Names and numbers that the program printed after `word`.
     pub(crate) fn named(&self, word: &str) -> HashMap<String, u64> {
-        let lines = self.said.iter().filter(|(said, _)| said == word);
+        let lines = self.printed.iter().filter(|(printed, _)| printed == word);
         lines
             .map(|(_, rest)| rest.split_once(' ').unwrap())
             .map(|(name, at)| (name.to_owned(), address(at)))
             .collect()
     }
 
-    /// Stops a thread where it is, which must be a system call, and gives its registers.
+    /// Stops a thread where it is, which must be a system call, and returns its registers.
     pub(crate) fn stop(&self, thread: i32) -> Registers {
         let thread = Pid::from_raw(thread);
         if thread != Pid::from_raw(self.id()) {
@@ -162,8 +162,8 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // The process may have ended by itself; a test that failed has said why already. A thread that is
-        // traced has to be waited for itself, before its process is gone.
+        // The process may have ended by itself; a test that failed has said why already. A thread
+        // that is traced has to be waited for itself, before its process is gone.
         let _ = self.child.kill();
         for thread in self.stopped.take() {
             let _ = wait::waitpid(thread, Some(wait::WaitPidFlag::__WALL));

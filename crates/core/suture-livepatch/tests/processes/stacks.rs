@@ -12,8 +12,8 @@ use crate::scenario::{Process, Program, compile};
 
 const KINDS: [&str; 7] = ["deep", "aligned", "variable", "callback", "signal", "other-stack", "fault"];
 
-/// Runs the program on each kind of stack and compares all frames but the innermost ones, which stand at
-/// different calls by then.
+/// Runs the program on each kind of stack and compares all frames but the innermost ones, which are
+/// at different calls by then.
 fn check(program: &Program, kinds: &[&str]) {
     for kind in kinds {
         let process = Process::start(Command::new(&program.path).arg(kind));

@@ -1,4 +1,4 @@
-//! Unwind tables, code and stacks made up for tests.
+//! Synthetic unwind tables, code and stacks for tests.
 
 use suture_delta::model::Range;
 
@@ -29,7 +29,7 @@ pub(crate) fn record(mut body: Vec<u8>) -> Vec<u8> {
     [(body.len() as u32).to_le_bytes().to_vec(), body].concat()
 }
 
-/// A table with one description, like a compiler's, and an entry for each function: its range and its
+/// A table with one CIE, like a compiler's, and an FDE for each function: its range and its
 /// instructions.
 pub(crate) fn table(augmentation: &[u8], functions: &[(Range, &[u8])]) -> Vec<u8> {
     let mut body = [&[0, 0, 0, 0, 1][..], augmentation, &[0, 1, 0x78, 16, 1, 0]].concat();

@@ -1,10 +1,11 @@
 //! Objects of libraries of which the program has a copy (`R_X86_64_COPY`).
 //!
-//! A program that is not position-independent throughout names such an object by an address of its own. The
-//! loader copies the content there when it starts the program, and leads everybody to the copy, the library too.
+//! A program that is not position-independent throughout names such an object by an address of its
+//! own. The loader copies the content there when it starts the program, and binds all references to
+//! the copy, including the library's own.
 
+use super::bindings::{self, SymbolRelocation};
 use super::dynamic::Tables;
-use super::held::{self, Named};
 use super::{Object, ResolveError, Scope, Symbol, find_in};
 use crate::memory::Memory;
 
@@ -15,20 +16,21 @@ const R_X86_64_COPY: u64 = 5;
 /// An object of a library and the program's copy of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Copied {
-    /// Where it stands in the library.
+    /// Its address in the library.
     pub original: u64,
-    /// Where the copy stands.
+    /// Address of the copy.
     pub copy: u64,
-    /// How many bytes the program has for it: as many as the library had when the program was linked.
+    /// How many bytes the program has for it: as many as the library had when the program was
+    /// linked.
     pub room: u64,
 }
 
 impl Scope {
-    /// All of which the program has a copy.
+    /// All objects for which the program has a copy relocation.
     pub fn copies(&self, memory: &dyn Memory) -> Result<Vec<Copied>, ResolveError> {
         let mut found = Vec::new();
         let Some((program, libraries)) = self.objects.split_first() else { return Ok(found) };
-        for relocation in held::relocations(&program.tables, memory)? {
+        for relocation in bindings::relocations(&program.tables, memory)? {
             if relocation.kind == R_X86_64_COPY {
                 found.extend(copied(&program.tables, libraries, &relocation, memory)?);
             }
@@ -40,7 +42,7 @@ impl Scope {
 fn copied(
     program: &Tables,
     libraries: &[Object],
-    relocation: &Named,
+    relocation: &SymbolRelocation,
     memory: &dyn Memory,
 ) -> Result<Option<Copied>, ResolveError> {
     let Symbol { name, size, .. } = Symbol::read(program, relocation.symbol, memory)?;

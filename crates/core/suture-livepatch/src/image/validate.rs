@@ -1,17 +1,19 @@
-//! Whether a record can be true. A checksum finds damage; but the memory that a record lies in belongs to the program, which may
-//! write there what it likes. Whoever works by a record relies on what is checked here: that everything of the patch image lies in it,
-//! that ranges have an end behind their beginning, and that nothing is longer than a patcher can hold.
+//! Validates a patch record that was read from a process.
+//!
+//! The checksum only detects corruption, and the target can write anything into the record. Users
+//! of a record rely on these checks: all parts are inside the image, ranges are ordered, and
+//! lengths are bounded.
 
 use suture_delta::format::{EXPORTS_MAX, STACK_MAX, SYMBOLS_MAX};
 use suture_delta::model::{INSTRUCTION_LEN_MAX, JUMP_LEN, Range};
 
-use super::{BODY_LEN_MAX, HEAD_LEN, Record, RecordedOverwrite, RecordedSite};
-use crate::link::{IMAGE_LEN_MAX, PAGE};
+use super::{BODY_LEN_MAX, HEAD_LEN, IMAGE_LEN_MAX, Record, RecordedOverwrite, RecordedSite};
+use crate::memory::PAGE;
 
-/// Most patches of other modules that one may use.
+/// Maximum number of patches of other modules that one may use.
 const USES_MAX: usize = 1024;
 
-/// The first thing in the record of the patch image at `base` that can't be.
+/// Returns the first inconsistency in the record of the patch image at `base`.
 pub(super) fn check(record: &Record, base: u64) -> Result<(), &'static str> {
     let Record { image, text, call_stack, .. } = record;
     let ids = || record.on.iter().chain(&record.uses).chain([&record.id]);

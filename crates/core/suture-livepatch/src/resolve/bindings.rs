@@ -1,31 +1,34 @@
-//! What modules hold that have looked for a symbol: the words that the linker has filled with its address.
+//! Reads symbol bindings from the words that the dynamic linker has relocated.
 
 use super::dynamic::{RELOCATION_LEN, Tables, number};
 use super::{Found, ResolveError, definitions};
 use crate::memory::Memory;
 
-/// Most relocations with symbols of a module; a browser has some thousands.
+/// Maximum number of relocations with symbols of a module; a browser has some thousands.
 pub(super) const RELOCATIONS_MAX: u64 = 1 << 20;
 const R_X86_64_64: u64 = 1;
 const R_X86_64_GLOB_DAT: u64 = 6;
 
 /// A relocation that names a symbol, `Elf64_Rela`.
-pub(super) struct Named {
+pub(super) struct SymbolRelocation {
     pub(super) place: u64,
     pub(super) kind: u64,
     pub(super) symbol: u32,
     addend: u64,
 }
 
-/// All of a module.
-pub(super) fn relocations(tables: &Tables, memory: &dyn Memory) -> Result<Vec<Named>, ResolveError> {
+/// All relocations of a module that name a symbol.
+pub(super) fn relocations(
+    tables: &Tables,
+    memory: &dyn Memory,
+) -> Result<Vec<SymbolRelocation>, ResolveError> {
     let Some((start, len)) = tables.relocations else { return Ok(Vec::new()) };
     let count = len / RELOCATION_LEN;
     if count > RELOCATIONS_MAX {
         return Err(ResolveError::Malformed { what: "it has too many relocations" });
     }
     let bytes = memory.read_vec(start, count * RELOCATION_LEN)?;
-    let named = |entry: &[u8]| Named {
+    let named = |entry: &[u8]| SymbolRelocation {
         place: number(&entry[..8]).wrapping_add(tables.bias),
         kind: number(&entry[8..12]),
         symbol: number(&entry[12..16]) as u32,
@@ -34,8 +37,8 @@ pub(super) fn relocations(tables: &Tables, memory: &dyn Memory) -> Result<Vec<Na
     Ok(bytes.chunks_exact(RELOCATION_LEN as usize).map(named).collect())
 }
 
-/// What a module that defines the symbol holds as its address, if it has looked for it.
-pub(super) fn held_by(
+/// The definition to which a module's references to its own symbol are bound, if it has any.
+pub(super) fn bound_in(
     tables: &Tables,
     name: &str,
     version: Option<&str>,
