@@ -1,8 +1,8 @@
-//! Text that people write and read: files as editors and shells save them, and pages for a terminal ([`page`]).
+//! Decodes user-edited text files and formats terminal output ([`page`]).
 //!
-//! Windows programs put a byte-order mark before UTF-8, write UTF-16 (`>` of PowerShell 5, "Unicode" of Notepad), and end
-//! lines with CR LF. [`decoded`] gives the text without any of that. What is digested or signed is the bytes of the file, never
-//! this text.
+//! Windows programs put a byte-order mark before UTF-8, write UTF-16 (`>` of PowerShell 5,
+//! "Unicode" of Notepad), and end lines with CR LF. [`decoded`] normalizes all of that. Digests and
+//! signatures always cover the bytes of the file, never the decoded text.
 #![forbid(unsafe_code)]
 
 pub mod page;
@@ -17,19 +17,19 @@ pub use written::{WrittenTime, mistake};
 /// The byte-order mark in UTF-8.
 const MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Why bytes are no text.
+/// Why bytes can't be decoded as text.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum TextError {
     /// Neither UTF-8 nor marked as anything else.
     #[error("it is no UTF-8 text from byte {at} on, in line {line}")]
     NotUtf8 {
-        /// The first byte that does not fit, from 0.
+        /// Offset of the first invalid byte, from 0.
         at: usize,
         /// Its line, from 1.
         line: usize,
     },
-    /// UTF-16 with half a character.
+    /// UTF-16 with an odd length or an unpaired surrogate.
     #[error("it is UTF-16, and damaged: it has half a character")]
     HalfUtf16,
     /// UTF-32, which no editor writes by itself.
@@ -38,16 +38,16 @@ pub enum TextError {
 }
 
 impl TextError {
-    /// What to do.
+    /// Advice for the user.
     pub fn help(&self) -> &'static str {
         "write it as UTF-8"
     }
 }
 
-/// The text that `bytes` are, without a mark, and with a line feed at the end of each line.
+/// Decodes `bytes`, drops the byte-order mark and converts CR LF to LF.
 ///
 /// # Errors
-/// They are no text in UTF-8 or UTF-16.
+/// The bytes are neither valid UTF-8 nor valid UTF-16.
 pub fn decoded(bytes: &[u8]) -> Result<String, TextError> {
     let bytes = converted(bytes)?;
     let text = std::str::from_utf8(&bytes).map_err(|error| {
@@ -57,8 +57,8 @@ pub fn decoded(bytes: &[u8]) -> Result<String, TextError> {
     Ok(with_line_feeds(text).into_owned())
 }
 
-/// `bytes` in UTF-8 and without a mark where they are text that says how it is encoded; as they are where they are not.
-/// For files that are read line by line, and of which one damaged line must not hide the others.
+/// Converts `bytes` to UTF-8 without a byte-order mark, or returns them unchanged if that fails.
+/// Use it for line-oriented files, where one damaged line must not hide the others.
 pub fn unmarked(bytes: &[u8]) -> Cow<'_, [u8]> {
     converted(bytes).unwrap_or(Cow::Borrowed(bytes))
 }
@@ -73,7 +73,7 @@ fn converted(bytes: &[u8]) -> Result<Cow<'_, [u8]>, TextError> {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Err(TextError::Utf32),
         [0xff, 0xfe, rest @ ..] => from_utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => from_utf16(rest, u16::from_be_bytes),
-        // Without a mark: what people write begins with a sign of ASCII, and has no zeros in UTF-8.
+        // Detect unmarked UTF-16: text starts with an ASCII character, and UTF-8 text has no NULs.
         [1..=0x7f, 0] => from_utf16(bytes, u16::from_le_bytes),
         [1..=0x7f, 0, next, ..] if *next != 0 => from_utf16(bytes, u16::from_le_bytes),
         [0, 1..=0x7f, ..] => from_utf16(bytes, u16::from_be_bytes),
@@ -124,14 +124,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_says_where() {
+    fn decoding_errors_have_a_position() {
         let line_2 = TextError::NotUtf8 { at: 6, line: 2 };
         assert_eq!(decoded(b"one\ntw\xf6\n"), Err(line_2.clone()));
         assert_eq!(decoded(b"\xef\xbb\xbfone\ntw\xf6\n"), Err(line_2));
         assert_eq!(decoded(b"\xff\xfea"), Err(TextError::HalfUtf16));
         assert_eq!(decoded(b"\xff\xfe\x00\xd8a\x00"), Err(TextError::HalfUtf16));
         assert_eq!(decoded(b"\xff\xfe\0\0a\0\0\0"), Err(TextError::Utf32));
-        // Lines that are read one by one go on without a damaged one.
+        // A damaged line does not keep the others from being read.
         assert_eq!(*unmarked(b"one\ntw\xf6\n"), *b"one\ntw\xf6\n");
         assert_eq!(*unmarked(b"\xff\xfea"), *b"\xff\xfea");
     }

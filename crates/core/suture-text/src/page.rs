@@ -1,14 +1,13 @@
 //! Text for people: headings, prose that wraps, tables that line up.
 //!
-//! Pure: what the terminal can do comes in as a [`Look`]. Names may come from a stranger's file, so whatever
-//! a [`Page`] is given for a table or as prose is shown without the characters that could move a cursor or
-//! reverse a line.
+//! Pure: the caller passes the terminal's capabilities as a [`Look`]. Names may come from untrusted
+//! files, so [`Page`] escapes control and bidirectional characters in tables and prose.
 
 mod table;
 
 pub use table::{Cell, Column};
 
-/// What the reader's terminal can show.
+/// The capabilities of the terminal.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Look {
     /// Columns to stay within; `None` where lines may be of any length, as in a file.
@@ -17,20 +16,20 @@ pub struct Look {
     pub colour: bool,
 }
 
-/// What a piece of text is to the reader.
+/// The style of a piece of text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tone {
-    /// As it is.
+    /// Unstyled.
     Plain,
-    /// What the eye should find first.
+    /// Emphasized.
     Strong,
-    /// What may be skipped.
+    /// Secondary detail.
     Faint,
-    /// As it should be.
+    /// Success.
     Good,
     /// A refusal, a failure, something removed.
     Bad,
-    /// To be looked at.
+    /// A warning.
     Warn,
 }
 
@@ -43,9 +42,9 @@ pub struct Page {
 
 /// Left margin below a heading.
 pub const INDENT: usize = 2;
-/// Where no terminal says otherwise, running text is wrapped as in a book.
+/// Width of prose if the terminal's width is unknown.
 const PROSE_WIDTH: usize = 100;
-/// However narrow the terminal, words need some room.
+/// Minimum width of prose, however narrow the terminal.
 const PROSE_WIDTH_MIN: usize = 20;
 
 impl Page {
@@ -66,20 +65,20 @@ impl Page {
         self.text.push('\n');
     }
 
-    /// An empty line, unless nothing stands before it.
+    /// Adds an empty line, unless the page is empty.
     pub fn gap(&mut self) {
         if !self.text.is_empty() {
             self.text.push('\n');
         }
     }
 
-    /// One line, as it is: painted and cleaned by the caller.
+    /// Adds one line verbatim. The caller colours and escapes it.
     pub fn line(&mut self, line: &str) {
         self.text += line.trim_end();
         self.text.push('\n');
     }
 
-    /// Running text behind a mark, wrapped so that it stands beside the mark.
+    /// Adds wrapped text after `mark`, with a hanging indent.
     pub fn prose(&mut self, indent: usize, mark: &str, tone: Tone, words: &str) {
         let margin = indent + if mark.is_empty() { 0 } else { mark.chars().count() + 1 };
         let width = self.look.width.unwrap_or(PROSE_WIDTH).saturating_sub(margin).max(PROSE_WIDTH_MIN);
@@ -93,8 +92,8 @@ impl Page {
         }
     }
 
-    /// Columns that line up; those of [`Column::Name`] and [`Column::Path`] give way where the line would be too long,
-    /// those with nothing in them are left out. Each row has one cell for each of `columns`.
+    /// Adds a table with one cell per column in each row. [`Column::Name`] and [`Column::Path`]
+    /// shrink if a line would be too long. Empty columns are omitted.
     pub fn table(&mut self, columns: &[Column], rows: Vec<Vec<Cell>>) {
         table::write(self, columns, rows);
     }
@@ -118,7 +117,7 @@ pub fn paint(look: Look, text: &str, tone: Tone) -> String {
     if look.colour && !text.is_empty() { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
 }
 
-/// A foreign text without characters that act on a terminal instead of being shown.
+/// Escapes control and bidirectional characters, so that untrusted text is safe to print.
 pub fn clean(text: &str) -> String {
     let mut cleaned = String::with_capacity(text.len());
     for c in text.chars() {
@@ -198,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn prose_stands_beside_its_mark() {
+    fn prose_has_a_hanging_indent() {
         let mut text = Page::new(Look { width: Some(26), colour: false });
         text.prose(2, "-", Tone::Plain, "one two three four five six");
         assert_eq!(text.finish(), "  - one two three four\n    five six\n");

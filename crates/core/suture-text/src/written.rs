@@ -1,4 +1,4 @@
-//! Values of TOML as people write them: a time with or without quotes, and what to say where quotes are missing.
+//! Lenient TOML input: times with or without quotes, and a hint for missing quotes.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -7,7 +7,7 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
 use toml::value::Datetime;
 
-/// A time or date as text, from a text or from a time of TOML, which has no quotes.
+/// A time or date as text, read from a TOML string or an unquoted TOML datetime.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WrittenTime(pub String);
 
@@ -35,7 +35,7 @@ impl<'de> Visitor<'de> for Either {
     }
 }
 
-/// What a reader of TOML says about a mistake, in words that say what to do where quotes are missing.
+/// Replaces a TOML error about missing quotes with advice. Other messages are unchanged.
 pub fn mistake(message: &str) -> Cow<'_, str> {
     let is_bare =
         message.strip_prefix("invalid type: ").and_then(|rest| rest.split_once(", expected a string"));
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_without_quotes_is_told_so() {
+    fn missing_quotes_get_a_hint() {
         #[derive(Debug, Deserialize)]
         struct Text {
             #[serde(rename = "text")]

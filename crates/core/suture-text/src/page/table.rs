@@ -1,8 +1,8 @@
-//! Columns that line up, and give way where the terminal is narrow. Where that is not enough, a row takes several lines.
+//! Aligned tables that shrink or wrap to fit a narrow terminal.
 
 use super::{INDENT, Page, Tone, clean, paint, wrap};
 
-/// How a column stands.
+/// The alignment and truncation of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Column {
     /// Left, as wide as its widest cell.
@@ -54,7 +54,7 @@ pub(super) fn write(page: &mut Page, columns: &[Column], rows: Vec<Vec<Cell>>) {
     }
 }
 
-/// Writes one row that does not fit: as many cells on a line as there is room for, the next below them and further in.
+/// Writes a row that is too wide, continuing on indented lines.
 fn fold(page: &mut Page, columns: &[Column], row: &[Cell], widths: &[usize], limit: usize) {
     let (mut line, mut used) = (String::new(), 0);
     for (((cell, tone), column), width) in row.iter().zip(columns).zip(widths) {
@@ -68,7 +68,8 @@ fn fold(page: &mut Page, columns: &[Column], row: &[Cell], widths: &[usize], lim
             (line, used) = (" ".repeat(INDENT), INDENT);
         }
         let margin = used + column.gap();
-        // A cell that is longer than a line is wrapped at its words; a word is never cut, so that it can be copied.
+        // A cell that is longer than a line is wrapped at its words; a word is never cut, so that
+        // it can be copied.
         let mut parts = wrap(&cell, limit.saturating_sub(margin).max(1)).into_iter();
         let first = parts.next().unwrap_or_default();
         line += &" ".repeat(column.gap());
@@ -92,7 +93,7 @@ impl Column {
         }
     }
 
-    fn gives_way(self) -> bool {
+    fn can_shrink(self) -> bool {
         matches!(self, Self::Name | Self::Path)
     }
 
@@ -108,7 +109,7 @@ fn widths(limit: Option<usize>, columns: &[Column], rows: &[Vec<Cell>]) -> Vec<u
     let Some(limit) = limit else { return widths };
     let mut excess = total(columns, &widths).saturating_sub(limit);
     while excess > 0 {
-        let names = widths.iter_mut().zip(columns).filter(|(_, column)| column.gives_way());
+        let names = widths.iter_mut().zip(columns).filter(|(_, column)| column.can_shrink());
         let Some((widest, _)) = names.max_by_key(|(width, _)| **width).filter(|(w, _)| **w > NAME_WIDTH_MIN)
         else {
             break;
@@ -160,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn names_give_way() {
+    fn name_columns_shrink() {
         assert_eq!(shown(Some(30)), "  core::ptr:…onnection>      8\n  main                   1,024\n");
     }
 
