@@ -1,4 +1,4 @@
-//! What the agent needs of a machine, and how soon it patches a program that starts again.
+//! Measures the agent's resource use, and how soon it patches a restarted program.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -15,10 +15,10 @@ const REST: Duration = Duration::from_mins(1);
 const RESTARTS: usize = 300;
 /// Programs that start each second during the restarts.
 const OTHERS_PER_SECOND: u32 = 1000;
-/// Each waits for the end of what it has started.
+/// Number of starters. Each waits for the program that it started to exit.
 const STARTERS: u32 = 4;
 const TAKEN_BACK: usize = 20;
-/// Nothing that is waited for here takes so long.
+/// Timeout of every wait.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// An agent; it ends when this is dropped.
@@ -26,7 +26,7 @@ struct Agent(Child);
 
 impl Drop for Agent {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -52,25 +52,25 @@ fn start(suture: &Path, pair: &Pair, more: &str) -> Result<Agent, Failure> {
     std::fs::write(&settings, text)?;
     let mut command = Command::new(suture);
     command.arg("agent").arg("--settings").arg(settings).arg("--state").arg(&state);
-    // Journals are where they always are: in memory.
+    // Use the default journal directory, which is in memory.
     command.env_remove("SUTURE_STATE_DIR").env("SUTURE_TRUST_DIR", "");
     let agent = Agent(command.stderr(Stdio::null()).spawn()?);
-    // Whoever is patched was seen: the agent is at work.
+    // A patched process shows that the agent is up.
     version_becomes(&launch(pair)?.1, 2)?;
     Ok(agent)
 }
 
-/// Starts the old build, and gives when that had begun.
+/// Starts the old build. Also returns the start time.
 fn launch(pair: &Pair) -> Result<(Running, Version, u64), Failure> {
     let stats = pair.path("stats");
-    // What another has left there would be read.
+    // Remove stale statistics of an earlier process.
     let _ = std::fs::remove_file(&stats);
     let name = stats.to_str().ok_or("the directory has an odd name")?;
     let running = pair.start(&["1", "paced", name, "quiet"], 0, Stdio::null())?;
     Ok((running, Version::of(&stats), now_ns()?))
 }
 
-/// Waits until calls are answered by a version, and gives since when.
+/// Waits until the `wanted` version answers calls, and returns when it first did.
 fn version_becomes(version: &Version, wanted: u64) -> Result<u64, Failure> {
     let begun = Instant::now();
     while begun.elapsed() < WAIT_MAX {
@@ -87,7 +87,7 @@ fn version_becomes(version: &Version, wanted: u64) -> Result<u64, Failure> {
 fn at_rest(agent: &Agent) -> Result<(), Failure> {
     let start = || Command::new("sleep").arg("1000").spawn().map(Agent);
     let _watched = (0..WATCHED).map(|_| start()).collect::<Result<Vec<_>, _>>()?;
-    // Until it has seen them all.
+    // Let the agent discover all of them.
     std::thread::sleep(Duration::from_secs(12));
     let pid = agent.0.id();
     let begun = Instant::now();
@@ -169,7 +169,7 @@ fn taken_back(suture: &Path, pair: &Pair) -> Result<(), Failure> {
     );
     let mut delays = Vec::new();
     for _ in 0..TAKEN_BACK {
-        // What another agent remembers would keep the patch away.
+        // The state of an earlier agent would block the patch.
         let _ = std::fs::remove_dir_all(pair.path("agent"));
         let _ = std::fs::remove_file(&ill);
         let _agent = start(suture, pair, &check)?;

@@ -112,7 +112,7 @@ fn proofs(directory: &Path, key: &Key) -> Result<(), Failure> {
     const SIZE: u64 = 10_000_000;
     const PROOFS: u64 = 500;
     let place = tempfile::tempdir_in(directory)?;
-    // Real entries are made where they are asked for; the others are hashes of their numbers.
+    // Only the entries to be proved are real. The others are hashes of their indices.
     let bundles: Vec<u64> = (0..PROOFS).map(|number| scattered(number) % (SIZE / WIDTH)).collect();
     synthesise(place.path(), SIZE, &bundles, key)?;
     let policy = Policy::of_log(vkey(key)?);
@@ -137,7 +137,7 @@ fn proofs(directory: &Path, key: &Key) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The files of a log of `size` entries, of whose bundles only those named are there.
+/// Writes a log of `size` entries, but only the listed entry bundles.
 fn synthesise(directory: &Path, size: u64, bundles: &[u64], key: &Key) -> Result<(), Failure> {
     let public = directory.join("public");
     let mut frontier = Frontier::default();

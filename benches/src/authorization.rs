@@ -1,4 +1,4 @@
-//! What it costs to decide whether a bundle may run: `suture policy check`, as a process.
+//! Measures the authorization of a bundle: one run of `suture policy check`.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -8,7 +8,7 @@ use crate::Failure;
 use crate::bundles::{answer, fastest_ms};
 use crate::program::Pair;
 
-/// Who signs the bundle in which role; the default policy asks for the first three.
+/// Signers and their roles. The default policy requires the first three.
 const SIGNERS: [(&str, &str); 10] = [
     ("author", "core"),
     ("rehearser", "build"),
@@ -21,13 +21,13 @@ const SIGNERS: [(&str, &str); 10] = [
     ("commander", "response"),
     ("operator", "fleet"),
 ];
-/// What a rehearser says, and what a builder does.
+/// Predicates of the rehearser and the builder.
 const REHEARSED: &str = r#"{ "result": "PASSED", "configuration": [], "passedTests": ["load"] }"#;
 const BUILT: &str = r#"{ "buildDefinition": { "buildType": "urn:suture:build:v1", "externalParameters": {} },
     "runDetails": { "builder": { "id": "urn:bench" } } }"#;
 
-/// Prints the fastest of some runs of `suture policy check` on a bundle with ten statements, beside that of a `suture` that
-/// does nothing.
+/// Prints the fastest of some runs of `suture policy check` on a bundle with ten statements, beside
+/// that of a `suture` that does nothing.
 pub(crate) fn measure(suture: &Path) -> Result<(), Failure> {
     let pair = Pair::build(suture)?;
     let here = pair.directory();

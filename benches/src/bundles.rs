@@ -10,8 +10,8 @@ use crate::program::Pair;
 const DOCUMENT_BYTES: usize = 10 << 20;
 const RUNS: usize = 20;
 
-/// Prints the fastest of some runs of `suture bundle verify`, beside those of `sha256sum` on the same file and of a
-/// `suture` that does nothing.
+/// Prints the fastest of some runs of `suture bundle verify`, beside those of `sha256sum` on the
+/// same file and of a `suture` that does nothing.
 pub(crate) fn measure(suture: &Path) -> Result<(), Failure> {
     let pair = Pair::build(suture)?;
     let here = pair.directory();
@@ -64,7 +64,7 @@ fn noise() -> Vec<u8> {
     std::iter::repeat_with(word).take(DOCUMENT_BYTES / 8).flat_map(u64::to_le_bytes).collect()
 }
 
-/// Puts an answer wherever one is open.
+/// Answers every open question of the dossier.
 pub(crate) fn answer(path: &Path) -> Result<(), Failure> {
     let text = std::fs::read_to_string(path)?;
     let answered = text.lines().map(|line| match line.split_once(" = ") {

@@ -1,4 +1,4 @@
-//! What a call through a patched function costs.
+//! Measures the overhead of calling a patched function.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::process::{ChildStdout, Stdio};
 use crate::Failure;
 use crate::program::Pair;
 
-/// Measurements of twenty million calls each; the fastest counts, because everything else is the machine.
+/// Measurements of twenty million calls each. The fastest is used, since it has the least noise.
 const MEASUREMENTS: usize = 8;
 
 /// Prints nanoseconds for each call, without the patch and with it.
@@ -33,7 +33,7 @@ fn fastest(lines: &mut BufReader<ChildStdout>, version: &str) -> Result<f64, Fai
             return Err("the target has ended".into());
         }
         let Some(rest) = line.strip_prefix(version) else { continue };
-        // The first after a change has calls of both kinds.
+        // The first measurement after a switch mixes old and new calls.
         if measured > 0 {
             let ns = rest.split_whitespace().next().ok_or("a line without a figure")?.parse::<f64>()?;
             fastest = fastest.min(ns);

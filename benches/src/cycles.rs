@@ -1,11 +1,13 @@
-//! Apply and revert again and again: nothing may fail, and nothing may pile up.
+//! Applies and reverts repeatedly, and checks that nothing fails or leaks.
 //!
-//! What piles up grows with the cycles. Descriptors, threads, mappings and address space are counted exactly by the kernel and belong
-//! to patching alone as soon as the target has all its threads: they must stay as they were after the first cycle, in which
-//! the patch gets its patch image. Resident memory moves by itself: the target touches a page of a stack for the first time, the kernel
-//! takes pages of files away and gives them back. So it is what the page tables have (`smaps_rollup`; the counters behind
-//! `VmRSS` are kept by processor and off by some pages for each), and may be [`SETTLING_KIB`] more than after the
-//! first tenth of the cycles: a leak of one page in a hundred cycles passes that within ten thousand.
+//! The kernel counts descriptors, threads, mappings and address space exactly. Once the target has
+//! all its threads, only patching changes them. They must stay constant after the first cycle,
+//! which maps the patch image.
+//!
+//! Resident memory varies by itself: the target touches new stack pages, and the kernel evicts and
+//! reloads file pages. It is read from `smaps_rollup`, because the per-CPU counters behind `VmRSS`
+//! are each off by some pages. It may grow by [`SETTLING_KIB`] after the first tenth of the cycles.
+//! A leak of one page in a hundred cycles exceeds that within ten thousand.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -13,26 +15,25 @@ use std::process::Stdio;
 use crate::Failure;
 use crate::program::Pair;
 
-/// How much more memory may be resident at the end: less than any leak comes to, more than a target that settles.
+/// Allowed growth of resident memory: more than warm-up needs, less than a leak adds.
 const SETTLING_KIB: u64 = 256;
 
-/// What could pile up in a process.
+/// Resources of a process that could leak.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Holdings {
     address_space_kib: u64,
     resident_kib: u64,
-    /// The part of it that is the process's own.
+    /// The anonymous part of resident memory.
     anonymous_kib: u64,
     mappings: usize,
     descriptors: usize,
     threads: usize,
 }
 
-/// How many threads, and how they work: those that sleep are left asleep, those that run are stopped.
+/// Thread count and mode. Blocked threads are not woken, running threads are stopped.
 const TARGETS: [(&str, &str); 2] = [("64", "paced"), ("16", "spin")];
 
-/// Goes through the cycles with one target after the other. Prints what the target held after the first cycle and as it goes on;
-/// what piles up is a failure.
+/// Runs the cycles on each target and prints its resource use along the way. Fails on a leak.
 pub(crate) fn measure(suture: &Path, count: usize, only: Option<&str>) -> Result<(), Failure> {
     let pair = Pair::build(suture)?;
     for (threads, mode) in TARGETS.into_iter().filter(|(_, mode)| only.is_none_or(|only| only == *mode)) {
@@ -63,10 +64,10 @@ fn cycle(pair: &Pair, threads: &str, mode: &str, count: usize) -> Result<(), Fai
     Ok(())
 }
 
-/// What has become more, of holdings after the first cycle, the first tenth, and so on.
+/// Returns the resource that leaked, given samples after the first cycle and after each tenth.
 fn piled_up(seen: &[Holdings]) -> Option<&'static str> {
     let (first, now) = (seen.first()?, seen.last()?);
-    // What was not there any more would be as wrong: the target does not give anything back by itself.
+    // A decrease is an error too: the target never releases these by itself.
     let exact = [
         ("address space", first.address_space_kib == now.address_space_kib),
         ("mappings", first.mappings == now.mappings),
@@ -113,9 +114,10 @@ mod tests {
     };
 
     #[test]
-    fn what_grows_is_found_and_what_settles_is_not() {
+    fn leaks_are_detected_and_warm_up_is_not() {
         let page = |resident_kib, anonymous_kib| Holdings { resident_kib, anonymous_kib, ..FLAT };
-        // It settles within the first tenth as much as it likes, then within the bound; less is never wrong.
+        // Growth is free during the first tenth and bounded afterwards. Shrinking is always
+        // allowed.
         let settles = [FLAT, page(9000, 5000), page(9256, 5256), page(100, 50), page(9256, 5256)];
         for end in 1..=settles.len() {
             assert_eq!(piled_up(&settles[..end]), None);

@@ -10,10 +10,11 @@ use serde_json::Value;
 use crate::Failure;
 
 const RUNS: usize = 5;
-/// Most functions that are named.
+/// Maximum number of function names to print.
 const NAMED: usize = 5;
 
-/// Prints the fastest of some runs and the most memory that one had; how large the delta is, and what it replaces.
+/// Prints the fastest of some runs and the most memory that one had; how large the delta is, and
+/// what it replaces.
 pub(crate) fn measure(suture: &Path, old: &Path, new: &Path) -> Result<(), Failure> {
     let directory = tempfile::tempdir()?;
     let delta = directory.path().join("delta");

@@ -1,5 +1,7 @@
-//! Measures what the documents quote. Every figure stands beside its baseline from the same run, because the
-//! machine is not ours alone; no figure is asserted. What must not grow (`cycles`) is.
+//! Measures the figures in the documentation.
+//!
+//! The machine is shared, so each figure is printed beside a baseline from the same run. Only the
+//! leak check (`cycles`) asserts anything.
 #![expect(clippy::cast_precision_loss, reason = "times that people read have no 53 bits")]
 
 mod agent;

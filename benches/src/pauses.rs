@@ -1,4 +1,4 @@
-//! How long the threads of a target are kept from running: by apply, by revert, and by nothing but the machine.
+//! Measures how long a target's threads are paused by apply, by revert, and with no operation.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -19,8 +19,8 @@ const ROWS: [(&str, &str, u32); 8] = [
     ("64", "spin", 64),
     ("256", "spin", 64),
 ];
-/// Time between operations: long enough that each of 256 threads on two processors has had its turn, so that
-/// gaps that an operation caused are over and recorded.
+/// Time between operations. It lets each of 256 threads on two CPUs get a time slice and record the
+/// gap that the operation caused.
 const QUIET_PACED: Duration = Duration::from_millis(400);
 const QUIET_SPIN: Duration = Duration::from_secs(3);
 

@@ -18,8 +18,8 @@ pub(crate) struct Running {
     pub(crate) child: Child,
 }
 
-/// One operation: when its command ran (nanoseconds of the monotonic clock), and how long the patcher had the
-/// process stopped.
+/// One operation: when its command ran (nanoseconds of the monotonic clock), and how long the
+/// patcher had the process stopped.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Operation {
     pub(crate) begin_ns: u64,
@@ -103,7 +103,7 @@ impl Pair {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -115,7 +115,7 @@ pub(crate) fn now_ns() -> Result<u64, Failure> {
     Ok(now.tv_sec() as u64 * 1_000_000_000 + now.tv_nsec() as u64)
 }
 
-/// The one in the middle; 0 of none.
+/// Returns the median, or 0 if there are no values.
 pub(crate) fn median(mut values: Vec<u64>) -> u64 {
     values.sort_unstable();
     values.get(values.len() / 2).copied().unwrap_or(0)

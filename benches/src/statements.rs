@@ -1,18 +1,18 @@
-//! What it costs to verify the statements about a bundle.
+//! Measures the verification of a bundle's statements.
 
 use std::time::{Duration, Instant};
 
 use ed25519_dalek::{Signer as _, SigningKey};
 use suture_trust::{
-    Digest, Envelope, IN_TOTO, Predicate, PublicKey, Received, Role, Said, SignError, Signer, Statement,
-    Subject, TrustRoot, read_lines, verify,
+    Digest, Envelope, IN_TOTO, OutputBuffer, Predicate, PublicKey, Received, Role, SignError, Signer,
+    Statement, Subject, TrustRoot, read_lines, verify,
 };
 
 use crate::Failure;
 
 /// Statements about a bundle, each by somebody else.
 const STATEMENTS: u8 = 10;
-/// The median of so many counts.
+/// Number of rounds. The median is reported.
 const ROUNDS: usize = 1001;
 
 struct MemoryKey {
@@ -38,8 +38,8 @@ impl Signer for MemoryKey {
     }
 }
 
-/// Prints microseconds for everything from the bytes of a trust root and a file of statements to what counts, and for
-/// the bare signatures in it.
+/// Prints the microseconds to parse and verify a trust root and statements, and those for the
+/// signatures alone.
 pub(crate) fn measure() -> Result<(), Failure> {
     let keys = (1..=STATEMENTS).map(MemoryKey::new).collect::<Result<Vec<_>, _>>()?;
     let bundle = Digest::of(b"the bundle");
@@ -90,7 +90,8 @@ fn file(keys: &[MemoryKey], bundle: Digest) -> Result<String, Failure> {
     let signed_on = "2030-05-20T10:00:00Z".parse()?;
     let mut file = String::new();
     for key in keys {
-        let said = Said { signed_on, role: Role::Approver, comment: "read, rehearsed, fine".to_owned() };
+        let said =
+            OutputBuffer { signed_on, role: Role::Approver, comment: "read, rehearsed, fine".to_owned() };
         let subjects = vec![Subject { name: "fix.bundle".to_owned(), digest: bundle }];
         let statement = Statement { subjects, predicate: Predicate::Approved(said) };
         file += &Envelope::sign(IN_TOTO, statement.to_json(), key)?.to_json();

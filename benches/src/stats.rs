@@ -38,7 +38,7 @@ impl Gaps {
         Ok(Some(Self(gaps)))
     }
 
-    /// The longest gap, in nanoseconds, that any thread had at any moment between two.
+    /// Returns the longest gap of any thread in the interval, in nanoseconds.
     pub(crate) fn longest_ns(&self, begin_ns: u64, end_ns: u64) -> u64 {
         let during = self.0.iter().filter(|(begin, end)| *begin <= end_ns && *end >= begin_ns);
         during.map(|(begin, end)| end - begin).max().unwrap_or(0)

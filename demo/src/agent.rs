@@ -1,5 +1,5 @@
-//! The agent on a redis under a supervisor: it patches, patches again after each restart, takes a bad patch back, and may be killed at any
-//! moment.
+//! The agent on a redis under a supervisor: it patches, patches again after each restart, takes a
+//! bad patch back, and may be killed at any moment.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -9,10 +9,10 @@ use serde_json::Value;
 
 use crate::probe::Hole;
 use crate::resp::{Client, Reply};
-use crate::story::say;
+use crate::scenario::say;
 use crate::{Failure, server};
 
-/// Nothing that is waited for takes so long.
+/// Timeout of every wait.
 const WAIT_MAX: Duration = Duration::from_mins(1);
 const RESTARTS: usize = 10;
 const KILLS: u64 = 20;
@@ -24,7 +24,7 @@ struct Killed(Child);
 
 impl Drop for Killed {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -39,7 +39,7 @@ struct Stage {
     port: u16,
 }
 
-/// Tells the story, and checks that it is true.
+/// Runs the scenario, printing and checking each step.
 pub(crate) fn tell(suture: &Path, redis: &Path) -> Result<(), Failure> {
     let stage = Stage {
         suture: suture.canonicalize()?,
@@ -114,7 +114,8 @@ impl Stage {
         Ok(Killed(command.stderr(Stdio::null()).spawn()?))
     }
 
-    /// Makes the delta from the build that runs to another, and puts it into the agent's folder as a whole.
+    /// Makes the delta from the build that runs to another, and puts it into the agent's folder as
+    /// a whole.
     fn offer(&self, build: &str, name: &str) -> Result<(), Failure> {
         let made = self.path("made.delta");
         let mut command = Command::new(&self.suture);
@@ -142,7 +143,7 @@ impl Stage {
         Ok(Killed(command.spawn()?))
     }
 
-    /// What the agent says of the bundle with this name.
+    /// Returns the agent's status of the bundle `name`.
     fn bundle(&self, name: &str) -> Option<Value> {
         let output = self.command(&["--json", "agent", "status"]).output().ok()?;
         let status: Value = serde_json::from_slice(&output.stdout).ok()?;
@@ -157,7 +158,7 @@ impl Stage {
         command
     }
 
-    /// Whether the hole is open; nothing while no server answers.
+    /// Whether the server is vulnerable, or `None` while it does not answer.
     fn is_open(&self) -> Option<bool> {
         Hole::Rule.is_open(self.port, 0).ok()
     }

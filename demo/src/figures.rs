@@ -1,4 +1,4 @@
-//! What the samples say: latency during each operation, beside stretches of the same length without one.
+//! Latency during each operation, compared with idle intervals of the same length.
 
 use serde::Serialize;
 
@@ -8,7 +8,7 @@ use crate::patching::Operation;
 /// Figures of the whole demo.
 #[derive(Debug, Serialize)]
 pub(crate) struct Figures {
-    /// Seconds that it took to make the delta, of packages with their builds.
+    /// Seconds to make the delta, including any package builds.
     pub(crate) diff_s: f64,
     /// Length of the delta's file, bytes.
     pub(crate) delta_bytes: u64,
@@ -18,7 +18,7 @@ pub(crate) struct Figures {
     pub(crate) uptime_s: [u64; 2],
     /// Commands that the server ran in all.
     pub(crate) commands: u64,
-    /// Of them each second.
+    /// Commands per second.
     pub(crate) commands_per_s: u64,
     /// Requests that were timed; all were answered rightly.
     pub(crate) requests_timed: usize,
@@ -36,12 +36,13 @@ pub(crate) struct OperationFigures {
     pub(crate) attempts: u64,
     /// Longest latency of a request that was under way while the command ran.
     pub(crate) longest_us: u64,
-    /// The same for stretches of the same length without an operation: the median and the longest of them.
+    /// The same for stretches of the same length without an operation: the median and the longest
+    /// of them.
     pub(crate) quiet_median_us: u64,
     pub(crate) quiet_longest_us: u64,
 }
 
-/// Figures of one operation. Every other of `all` is no quiet time either.
+/// Computes the figures of one operation. The baseline excludes every operation in `all`.
 pub(crate) fn of_operation(operation: &Operation, all: &[Operation], samples: &[Sample]) -> OperationFigures {
     let len = operation.end_us - operation.begin_us;
     let longest = longest_in(samples, operation.begin_us, operation.end_us);

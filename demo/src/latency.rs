@@ -65,7 +65,7 @@ impl Meter {
         Ok(())
     }
 
-    /// Ends it; every answer was right, or this is the error.
+    /// Stops measuring. Fails if any answer was wrong.
     pub(crate) fn end(self) -> Result<Vec<Sample>, Failure> {
         self.stop.store(true, Ordering::Relaxed);
         match self.thread.join() {

@@ -1,4 +1,5 @@
-//! The demo: a redis with a known hole, as the distribution ships it, under load, is patched, switched back and forth, and restored.
+//! The demo: a redis with a known vulnerability, as the distribution ships it, under load, is
+//! patched, switched back and forth, and restored.
 //!
 //! ```text
 //!  server (vulnerable build) ◄── redis-benchmark           load
@@ -7,7 +8,7 @@
 //!  suture build or diff, apply, toggle, revert             as a user runs it
 //! ```
 //!
-//! Everything that is told is checked; what does not hold ends the demo with an error.
+//! Every printed claim is checked. A failed check ends the demo with an error.
 
 #![expect(clippy::cast_precision_loss, reason = "times and counts that people read have no 53 bits")]
 
@@ -18,8 +19,8 @@ mod patching;
 mod plot;
 mod probe;
 mod resp;
+mod scenario;
 mod server;
-mod story;
 mod watched;
 
 use std::path::PathBuf;
@@ -63,7 +64,7 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let told = match &arguments.redis {
         Some(redis) if arguments.agent => agent::tell(&arguments.suture, redis),
-        _ => story::tell(&arguments),
+        _ => scenario::tell(&arguments),
     };
     match told {
         Ok(()) => ExitCode::SUCCESS,

@@ -22,20 +22,20 @@ pub(crate) struct Operation {
     pub(crate) name: &'static str,
     pub(crate) begin_us: u64,
     pub(crate) end_us: u64,
-    /// How long the process stood still, as the patcher measured it.
+    /// How long the process was stopped, as the patcher measured it.
     pub(crate) pause_us: u64,
     pub(crate) attempts: u64,
 }
 
 impl Patching {
-    /// Compares the two builds and writes the delta; gives the report.
+    /// Compares the two builds and writes the delta. Returns the report.
     pub(crate) fn diff(&self, old: &Path, new: &Path) -> Result<Value, Failure> {
         let mut command = self.command(&["diff"]);
         command.arg("--old").arg(old).arg("--new").arg(new).arg("-o").arg(&self.delta);
         document(&mut command)
     }
 
-    /// Makes the delta from the packages of two versions; gives the report.
+    /// Makes the delta from the packages of two versions. Returns the report.
     pub(crate) fn build(
         &self,
         [shipped, update]: &[String; 2],
@@ -69,7 +69,7 @@ impl Patching {
         Ok(Operation { name, begin_us, end_us, pause_us: number("pause_us"), attempts: number("attempts") })
     }
 
-    /// What `suture ps` says of the patch: on, off, dark, or `none`.
+    /// Returns the patch state from `suture ps`: on, off, dark, or `none`.
     pub(crate) fn state(&self) -> Result<String, Failure> {
         let answer = document(self.command(&["ps", "--pid"]).arg(self.pid.to_string()))?;
         let state = answer["processes"][0]["patches"][0]["state"].as_str();

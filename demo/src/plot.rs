@@ -1,6 +1,6 @@
-//! The plot of latency over time, as SVG.
+//! Plots latency over time as SVG.
 //!
-//! Thousands of requests fall on one pixel; of those the longest is drawn, because the longest is the question.
+//! Thousands of requests fall on one pixel. The longest is drawn, because the worst case matters.
 
 use std::fmt::Write as _;
 
@@ -77,7 +77,8 @@ pub(crate) fn svg(samples: &[Sample], operations: &[Operation], begin_us: u64) -
     text
 }
 
-/// For each column its time (microseconds from the beginning) and its longest latency, where it has any.
+/// For each column its time (microseconds from the beginning) and its longest latency, where it has
+/// any.
 fn envelope(samples: &[Sample], begin_us: u64, end_us: u64) -> Vec<(f64, f64)> {
     let mut longest = vec![0_u64; COLUMNS];
     let len = (end_us - begin_us).max(1) as f64;
@@ -138,8 +139,7 @@ fn marks(text: &mut String, axes: &Axes, operations: &[Operation], begin_us: u64
     }
 }
 
-/// Where labels stand that want to be at these places and have these widths: as near as they can without lying over each other,
-/// in the same order, and within the plot.
+/// Places labels near their wanted positions: in order, without overlap and within the plot.
 fn side_by_side(wanted: &[(f64, f64)]) -> Vec<f64> {
     let mut places: Vec<f64> = Vec::with_capacity(wanted.len());
     let mut free_from = 0.0;
@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn labels_do_not_lie_over_each_other() {
+    fn labels_do_not_overlap() {
         for middles in
             [vec![300.0, 310.0, 320.0, 900.0], vec![5.0, 6.0], vec![1190.0, 1195.0, 1199.0], vec![600.0]]
         {

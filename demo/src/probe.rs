@@ -1,20 +1,21 @@
-//! Asks a server whether a hole is open, without harm to it.
+//! Checks whether a server is vulnerable, without harming it.
 
 use crate::Failure;
 use crate::resp::{Client, Reply};
 
-/// A hole that the demo closes.
+/// A vulnerability that the demo fixes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Hole {
-    /// CVE-2024-51741: a rule for access that can't be evaluated is accepted, and crashes the server when it is used.
+    /// CVE-2024-51741: a rule for access that can't be evaluated is accepted, and crashes the
+    /// server when it is used.
     Rule,
-    /// CVE-2026-66373: a dumped stream in which two consumers share one pending entry is accepted. The entry is freed twice when the
-    /// stream is deleted.
+    /// CVE-2026-66373: a dumped stream in which two consumers share one pending entry is accepted.
+    /// The entry is freed twice when the stream is deleted.
     Stream,
 }
 
 impl Hole {
-    /// What is open, in a sentence.
+    /// Describes the vulnerability in one sentence.
     pub(crate) fn sentence(self) -> &'static str {
         match self {
             Self::Rule => {
@@ -26,7 +27,7 @@ impl Hole {
         }
     }
 
-    /// Whether it is open. `number` differs with each question.
+    /// Whether the server is vulnerable. `number` must differ for each call.
     pub(crate) fn is_open(self, port: u16, number: usize) -> Result<bool, Failure> {
         let mut client = Client::connect(port)?;
         let (answer, refused) = match self {
@@ -38,7 +39,7 @@ impl Hole {
             }
             Self::Stream => {
                 let forged = forged_stream(&mut client)?;
-                // What is accepted stays where it is until the server ends: to delete it would be the harm.
+                // An accepted stream is never deleted, because that would trigger the double free.
                 let key = format!("probe:{number}");
                 let words: [&[u8]; 4] = [b"RESTORE", key.as_bytes(), b"0", &forged];
                 (client.ask_bytes(&words)?, "Bad data format")
@@ -86,7 +87,7 @@ fn share_entry(dump: &[u8]) -> Option<Vec<u8>> {
     Some(forged)
 }
 
-/// The CRC-64 that redis puts behind dumps (Jones' polynomial, reflected).
+/// The CRC-64 that redis appends to dumps (Jones' polynomial, reflected).
 fn checksum(bytes: &[u8]) -> u64 {
     const POLYNOMIAL: u64 = 0x95ac_9329_ac4b_c9b5;
     bytes.iter().fold(0, |crc, byte| {
@@ -98,7 +99,7 @@ fn checksum(bytes: &[u8]) -> u64 {
 mod tests {
     use super::*;
 
-    /// The value that the definition of the algorithm gives to check implementations by.
+    /// Uses the check value from the algorithm's definition.
     #[test]
     fn checksums_are_those_of_redis() {
         assert_eq!(checksum(b"123456789"), 0xe9c6_d914_c4b8_d9ca);

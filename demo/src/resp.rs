@@ -1,7 +1,7 @@
-//! A blocking client of redis' protocol (RESP2): one connection, one request at a time.
+//! A blocking redis (RESP2) client: one connection, one request at a time.
 //!
-//! Our own, because what is measured is the time between two system calls on a socket; a client library puts
-//! pools, timeouts and reconnection between them, and a connection that is lost must be seen and not mended.
+//! The demo measures the time between two system calls on a socket. A client library would add
+//! pools and timeouts, and would hide a lost connection by reconnecting.
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
@@ -15,18 +15,18 @@ pub(crate) struct Client {
     stream: BufReader<TcpStream>,
 }
 
-/// What the server answers.
+/// A reply of the server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Reply {
     /// A status or a value.
     Text(String),
-    /// A refusal.
+    /// An error reply.
     Error(String),
     /// A number.
     Number(i64),
     /// No value.
     Nil,
-    /// Several.
+    /// An array.
     Many(Vec<Reply>),
 }
 
@@ -61,7 +61,7 @@ impl Client {
         self.raw_value(len.ok_or_else(other)?)
     }
 
-    /// Asks, and takes nothing but a text for an answer.
+    /// Sends a request whose reply must be text.
     pub(crate) fn text(&mut self, words: &[&str]) -> io::Result<String> {
         match self.ask(words)? {
             Reply::Text(text) => Ok(text),

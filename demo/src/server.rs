@@ -44,7 +44,7 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -55,7 +55,7 @@ pub(crate) fn free_port() -> io::Result<u16> {
     Ok(TcpListener::bind(("127.0.0.1", 0))?.local_addr()?.port())
 }
 
-/// Starts `program` as a server without persistence; gives it and its port.
+/// Starts `program` as a server without persistence. Returns it and its port.
 pub(crate) fn start(program: &Path, directory: &Path) -> Result<(Running, u16), Failure> {
     let port = free_port()?;
     let mut command = ending_with_us(program);

@@ -1,4 +1,4 @@
-//! What must not change while the server is operated on: process, data, connections.
+//! Checks that patching preserves the server's process, data and connections.
 
 use crate::Failure;
 use crate::resp::{Client, Reply, request};
@@ -16,7 +16,7 @@ pub(crate) struct Watched {
     uptime_s: u64,
 }
 
-/// What tells one run of a server from another.
+/// Identifies one run of a server.
 #[derive(Debug, PartialEq, Eq)]
 struct Process {
     process_id: String,
@@ -57,8 +57,8 @@ impl Watched {
         Ok(Self { keys, connections, subscriber, process, uptime_s })
     }
 
-    /// Checks that all is as it was; gives a sentence for each thing that was checked, and how long the server had been up
-    /// in the beginning and is now.
+    /// Checks that nothing changed. Returns a sentence per check, and the initial and current
+    /// uptime.
     pub(crate) fn check(mut self, port: u16) -> Result<(Vec<String>, [u64; 2]), Failure> {
         let mut client = Client::connect(port)?;
         let (now, uptime_s) = process(&mut client)?;
@@ -104,7 +104,7 @@ impl Watched {
     }
 }
 
-/// Which run of a server it is, and for how many seconds.
+/// Returns the server's identity and its uptime in seconds.
 fn process(client: &mut Client) -> Result<(Process, u64), Failure> {
     let info = client.text(&["INFO", "server"])?;
     let field = |name: &str| {

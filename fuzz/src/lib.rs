@@ -1,11 +1,11 @@
-//! What must hold for any bytes: the bodies of the fuzz targets.
+//! Properties that must hold for any input: the bodies of the fuzz targets.
 //!
 //! ```text
 //!  cargo +nightly fuzz run --features libfuzzer delta_read      search for new inputs
 //!  cargo test -p suture-fuzz                                    every input that was kept
 //! ```
 //!
-//! An input that has found a defect is kept in `corpus/TARGET/` with the mending commit.
+//! An input that has found a defect is kept in `corpus/TARGET/` with the commit that fixes it.
 #![forbid(unsafe_code)]
 
 pub mod patch_image;
@@ -31,11 +31,10 @@ use suture_elf::debug::{DebugInfo, DebugSections};
 use suture_policy::{Pack, Source, example};
 use suture_text::page::Look;
 
-/// Any file as an advisory: it is one, which is rendered and written and read again as the same, or there is one error with a
-/// place. As a text that is looked through for secrets it is looked through.
+/// Parses, renders and round-trips an advisory. Also runs the leak check on the bytes.
 ///
 /// # Panics
-/// If an advisory that is accepted can't be written and read again as the same, or an error has no place.
+/// If an accepted advisory does not round-trip, or an error has no location.
 pub fn advisory_read(file: &[u8]) {
     let secrets = Secrets { symbols: vec!["strbuf_resize".to_owned()], ..Secrets::default() };
     if let Ok(watch) = Watch::new(&secrets) {
@@ -56,10 +55,10 @@ pub fn advisory_read(file: &[u8]) {
     }
 }
 
-/// Any file as each of the texts of a case: it is one, which then can be written and classified, or there is one error.
+/// Parses the bytes as each input of a case, then writes and classifies it.
 ///
 /// # Panics
-/// If a case that is accepted can't be written and read again as the same, or an error has no place.
+/// If an accepted case does not round-trip, or an error has no location.
 pub fn case_read(file: &[u8]) {
     let Ok(text) = std::str::from_utf8(file) else { return };
     let cves: Vec<VulnerabilityId> = "CVE-2022-24834".parse().into_iter().collect();
@@ -89,10 +88,10 @@ use suture_audit_log::{
     ConsistencyFile, Entry, ExportReader, Note, Policy, ProofFile, SignedCheckpoint, VerifierKey, tile,
 };
 
-/// Any file: it is a delta, which then has exactly these bytes and can be shown, or there is one error.
+/// Parses and displays a delta.
 ///
 /// # Panics
-/// If a file that is accepted does not mean its bytes, or breaks a rule that readers rely on.
+/// If an accepted delta encodes to other bytes, or breaks a rule that readers rely on.
 pub fn delta_read(file: &[u8]) {
     match format::read(file) {
         Ok(delta) => {
@@ -112,7 +111,8 @@ pub fn delta_read(file: &[u8]) {
     }
 }
 
-/// Any pair of files: they are compared, or there is one error; a delta that comes of it is one that can be read.
+/// Any pair of files: they are compared, or there is one error; a delta that comes of it is one
+/// that can be read.
 ///
 /// A pair is the length of the old file, four bytes little-endian, then the two files.
 ///
@@ -145,7 +145,8 @@ pub fn diff(pair: &[u8]) {
     inspect::disassemble(&delta, "", Some(&old)).expect("the delta is for the old build");
 }
 
-/// Any text as rules and as example cases: they can be used, or there is one error with its place.
+/// Any text as rules and as example cases: they can be used, or there is one error with its
+/// location.
 ///
 /// # Panics
 /// If a pack is accepted that has no rule, or an error does not explain itself.
@@ -163,11 +164,10 @@ pub fn policy(bytes: &[u8]) {
     }
 }
 
-/// Any file: it is a bundle, which then has exactly these bytes, or there is one error. What is in it is a patch, or there is one
-/// error more.
+/// Parses a bundle and the patch in it. Either step may fail with one error.
 ///
 /// # Panics
-/// If a file that is accepted has another spelling than its own.
+/// If an accepted file is not in canonical encoding.
 pub fn bundle_read(file: &[u8]) {
     let bundle = match Bundle::read(file) {
         Ok(bundle) => bundle,
@@ -190,10 +190,10 @@ pub fn bundle_read(file: &[u8]) {
     }
 }
 
-/// Any text: it is a dossier, which can be linted, rendered and drafted again, or there is one error.
+/// Parses, lints, renders and redrafts a dossier.
 ///
 /// # Panics
-/// If a paper can't be rendered, or a draft of what was read can't be read.
+/// If a document can't be rendered, or the new draft can't be parsed.
 pub fn dossier_read(text: &[u8]) {
     let dossier = match Dossier::parse(&String::from_utf8_lossy(text)) {
         Ok(dossier) => dossier,
@@ -213,10 +213,10 @@ pub fn dossier_read(text: &[u8]) {
     Dossier::parse(&suture_dossier::draft(&draft)).expect("a draft is a dossier");
 }
 
-/// Any bytes as each of those that come to a channel or out of one: TUF's root, a parcel, names, keys, recipients.
+/// Parses the bytes as each channel format: TUF root, padded archive, names, keys and recipients.
 ///
 /// # Panics
-/// If a name that is accepted is written differently, or an error can't be shown.
+/// If an accepted name does not round-trip, or an error can't be shown.
 pub fn channel_texts(file: &[u8]) {
     let check = |error: &dyn std::fmt::Display| check_sentence(&error.to_string());
     match show_root(file, jiff::Timestamp::UNIX_EPOCH) {
@@ -236,11 +236,10 @@ pub fn channel_texts(file: &[u8]) {
     let _ = PublicKey::from_openssh(text).inspect_err(|error| check(error));
 }
 
-/// Any text as each of those that the audit log knows: it is one, which is then written as it was read, or there is one
-/// error.
+/// Parses and round-trips each text format of the audit log.
 ///
 /// # Panics
-/// If what is accepted has two spellings, or an error can't be shown.
+/// If an accepted value has two encodings, or an error can't be shown.
 pub fn log_texts(text: &[u8]) {
     match Note::parse(text) {
         Ok(note) => {

@@ -13,11 +13,11 @@ const BASE_AT: usize = 16;
 const LEN_AT: usize = 24;
 const CHECK_AT: usize = 32;
 
-/// Any memory, as it is and with its length and checksum made right: it holds a patch image, whose switch can be thrown, or there is one
-/// error.
+/// Parses memory as a patch image, both as is and with length and checksum repaired. An accepted
+/// image must be switchable.
 ///
 /// # Panics
-/// If a record that is accepted can't be written and read again as the same.
+/// If an accepted record does not round-trip.
 pub fn home_read(memory: &[u8]) {
     let mut sealed = memory.to_vec();
     seal(&mut sealed);

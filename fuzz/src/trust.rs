@@ -1,4 +1,4 @@
-//! Statements and trust roots: what strangers send, and what operators write.
+//! Statements and trust roots: what untrusted signers send, and what operators write.
 
 use suture_trust::{
     Digest, Received, Statement, TrustRoot, is_untrusted, read_lines, read_lines_for, verify,
@@ -6,7 +6,7 @@ use suture_trust::{
 
 use crate::check_sentence;
 
-/// A root with one key, that of the secret of 32 bytes 1.
+/// A root with one key, whose secret is 32 bytes of value 1.
 const ROOT: &str = "schema = 1
 [[principal]]
 name = \"alice\"
@@ -18,10 +18,11 @@ valid_from = 2020-01-01T00:00:00Z
 valid_until = 2040-01-01T00:00:00Z
 ";
 
-/// Any file: every line is an envelope or is told, every signature is judged, and what is read is written again alike.
+/// Parses a statements file and checks every signature.
 ///
 /// # Panics
-/// If one of that does not hold.
+/// If a line is neither an envelope nor reported, a signature gets no verdict, or a value does not
+/// round-trip.
 pub fn statements(file: &[u8]) {
     let lines = match read_lines(file) {
         Ok(lines) => lines,
@@ -55,10 +56,10 @@ pub fn statements(file: &[u8]) {
     }
 }
 
-/// Any text: it is a trust root whose keys are all found, or there is one error with its place.
+/// Parses a trust root.
 ///
 /// # Panics
-/// If one of that does not hold.
+/// If a key of an accepted root can't be looked up, or an error has no location.
 pub fn trust_root(file: &[u8]) {
     match TrustRoot::parse(&String::from_utf8_lossy(file)) {
         Ok(root) => {

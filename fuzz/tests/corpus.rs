@@ -1,6 +1,7 @@
 //! Every kept input, every truncation of it, and mutants of it, through the check of its target.
 //!
-//! The mutants are the same in each run, unless `SUTURE_MUTANTS` says how many there are to be: `make mutants`.
+//! The mutants are the same in each run, unless `SUTURE_MUTANTS` says how many there are to be:
+//! `make mutants`.
 
 use std::fs;
 use std::path::Path;

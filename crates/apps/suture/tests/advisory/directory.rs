@@ -1,11 +1,11 @@
-//! Runs the binary in a directory of its own and writes down what a person would see.
+//! Runs the binary in a directory of its own and records what a person would see.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use serde_json::Value;
 
-/// A directory of its own for one test, with one case in it.
+/// A fresh directory for one test, with one case in it.
 pub(crate) fn directory(name: &str) -> PathBuf {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("advisory").join(name);
     let _ = std::fs::remove_dir_all(&directory);
@@ -37,7 +37,7 @@ pub(crate) fn directory(name: &str) -> PathBuf {
     directory
 }
 
-/// Says in the advisory in which order its versions are.
+/// Names the package in the advisory, which defines how versions are ordered.
 pub(crate) fn name_package(here: &Path) {
     let path = here.join("cases/redis-24834/advisory.toml");
     let text = std::fs::read_to_string(&path).unwrap();
@@ -57,14 +57,14 @@ pub(crate) fn run(here: &Path, arguments: &[&str]) -> Output {
         .unwrap()
 }
 
-/// Runs a command line that must be done, and gives its document.
+/// Runs a command line that must succeed, and returns its document.
 pub(crate) fn document(here: &Path, arguments: &[&str]) -> Value {
     let output = run(here, &[arguments, &["--json"]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// The command line and its answer as one text, the times of versions left out.
+/// The command line and its output as one text, the times of versions left out.
 pub(crate) fn transcript(here: &Path, arguments: &[&str]) -> String {
     let output = run(here, arguments);
     let part = |name: &str, bytes: &[u8]| match String::from_utf8_lossy(bytes) {

@@ -1,4 +1,4 @@
-//! What must not be told is found in what is public; a delta brings its own names.
+//! `leak-check` finds embargoed terms in public files, including names taken from a delta.
 
 use std::fs;
 use std::path::Path;
@@ -33,9 +33,9 @@ fn findings_have_their_place_and_the_exit_code_of_a_refusal() {
     assert_eq!((output.status.code(), &found["count"]), (Some(5), &5.into()), "{found}");
 }
 
-/// What is compressed or encrypted may have it all: that nothing is found there says nothing.
+/// A compressed or encrypted file can hide any secret, so finding nothing in it proves nothing.
 #[test]
-fn what_can_not_be_looked_into_is_named_and_is_no_success() {
+fn unsearchable_files_are_named_and_fail_the_check() {
     let here = directory("closed");
     fs::write(here.join("notes"), "the moonstone\n").unwrap();
     let made = |program: &str, arguments: &[&str]| {
@@ -62,7 +62,7 @@ fn what_can_not_be_looked_into_is_named_and_is_no_success() {
     let output = run(&here, &["leak-check", "notes.bz2", "--term", "moonstone", "--json"]);
     let found: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((&found["count"], &found["closed"][0]["file"]), (&0.into(), &"notes.bz2".into()), "{found}");
-    // What gzip has packed is unpacked.
+    // gzip files are decompressed.
     for (file, place) in [
         ("notes.gz", "notes.gz:1: `moonstone`"),
         ("notes.tgz", "notes.tgz:"),
@@ -74,15 +74,15 @@ fn what_can_not_be_looked_into_is_named_and_is_no_success() {
         assert!(told.contains(place), "{file}: {told}");
     }
     assert_eq!(document(&here, &["leak-check", "plain.tar", "plain", "--term", "moonstone"])["count"], 0);
-    // What a tar archive has in the clear is found as it is.
+    // Plain text in a tar archive is found directly.
     made("tar", &["-cf", "notes.tar", "notes"]);
     let output = run(&here, &["leak-check", "notes.tar", "--term", "moonstone"]);
     assert!(String::from_utf8(output.stdout).unwrap().contains("1 finding"));
 }
 
-/// A link is a name like another, and what it leads to is looked through where it is, or not at all.
+/// The name of a symlink is searched like any other. The link is not followed.
 #[test]
-fn links_are_no_files() {
+fn symlinks_are_not_followed() {
     let here = directory("links");
     let term = ["--term", "moonstone"];
     let check = |more: &[&str]| run(&here, &[&["leak-check"], more, &term[..]].concat());
@@ -108,9 +108,9 @@ fn links_are_no_files() {
     assert!(String::from_utf8_lossy(&found.stdout).contains("public/four:1: `moonstone`"), "{found:?}");
 }
 
-/// The objects of git are packed; what is in them is found, and the others are named.
+/// Git objects are compressed. Their content is searched, and unsearchable ones are named.
 #[test]
-fn a_repository_is_looked_into() {
+fn a_git_repository_is_searched() {
     let here = directory("objects");
     let git = |arguments: &[&str]| {
         let who = ["-c", "user.name=x", "-c", "user.email=x@example.org", "-c", "init.defaultBranch=main"];

@@ -2,4 +2,4 @@
 
 mod directory;
 mod leaks;
-mod story;
+mod scenario;

@@ -1,4 +1,4 @@
-//! What can go wrong, and what is said about it.
+//! Failures of `suture build` and their messages.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -73,7 +73,7 @@ fn an_artifact_of_an_earlier_build() {
     assert_eq!(project.changed("rm server && make", "server"), ["limit"]);
 }
 
-/// Whoever interrupts a build finds nothing of it left: no process, no directory.
+/// An interrupted build leaves no process and no directory behind.
 #[test]
 fn a_build_that_is_interrupted() {
     let project = Project::c(&[("Makefile", MAKEFILE)]);
@@ -100,7 +100,7 @@ fn a_build_that_is_interrupted() {
     }
 }
 
-/// The same while nothing is run yet.
+/// An interruption before any build command runs leaves nothing behind either.
 #[test]
 fn a_copy_that_is_interrupted() {
     let project = Project::c(&[("Makefile", MAKEFILE)]);

@@ -1,4 +1,5 @@
-//! `suture build` on real little projects of every build system, and on what can go wrong with them.
+//! `suture build` on real little projects of every build system, and on what can go wrong with
+//! them.
 
 mod failures;
 mod project;

@@ -86,7 +86,7 @@ impl Project {
         self.root().join("fix.patch")
     }
 
-    /// What the project's own build makes in the tree, which is cleaned afterwards.
+    /// Runs the project's own build and returns the artifact. Cleans the tree afterwards.
     pub(crate) fn release(&self, run: &str, artifact: &str) -> PathBuf {
         let kept = self.root().join("kept");
         let before = self.root().join("before");
@@ -105,7 +105,7 @@ impl Project {
         kept
     }
 
-    /// Runs `suture build`, and sees that the tree is as it was.
+    /// Runs `suture build`, and checks that the tree is as it was.
     pub(crate) fn build(&self, run: &str, artifact: &str, more: &[&str]) -> Built {
         self.build_with(self.command(run, artifact).args(more))
     }
@@ -119,7 +119,7 @@ impl Project {
         command
     }
 
-    /// Runs a command, and sees that the tree is as it was.
+    /// Runs a command, and checks that the tree is as it was.
     pub(crate) fn build_with(&self, command: &mut Command) -> Built {
         let before = listing(&self.source());
         let output = command.output().unwrap();
@@ -133,7 +133,7 @@ impl Project {
         }
     }
 
-    /// Builds, and gives the names of the functions that the delta replaces.
+    /// Builds, and returns the names of the functions that the delta replaces.
     pub(crate) fn changed(&self, run: &str, artifact: &str) -> Vec<String> {
         self.build(run, artifact, &[]).changed()
     }

@@ -1,4 +1,4 @@
-//! Each build system, with nothing in the project that knows of Suture.
+//! Each supported build system, on projects that were not adapted to Suture.
 
 use std::io::Read as _;
 use std::process::{Command, Stdio};
@@ -82,7 +82,7 @@ fn the_builds_and_where_they_come_from_are_kept() {
     assert!(String::from_utf8_lossy(&files.stdout).contains(&source), "built at the tree's own path");
 }
 
-/// Both builds are told the same date, and a scratch directory is never inside the tree that is copied.
+/// Both builds get the same date, and the scratch directory is never inside the copied tree.
 #[test]
 fn builds_have_one_date_and_stay_out_of_the_tree() {
     let rule = "server: src/server.c\n\tcc -O2 -DDATE=$(SOURCE_DATE_EPOCH) -o $@ src/server.c\n";
@@ -96,7 +96,7 @@ fn builds_have_one_date_and_stay_out_of_the_tree() {
     assert_eq!(built.changed(), ["limit"]);
 }
 
-/// `git diff > fix.patch` of a Windows shell writes UTF-16 with a mark and CR LF.
+/// In a Windows shell, `git diff > fix.patch` writes UTF-16 with a BOM and CR LF.
 #[test]
 fn a_patch_as_another_shell_saves_it() {
     let project = Project::c(&[("Makefile", MAKEFILE)]);
@@ -123,7 +123,8 @@ fn a_compiler_cache_in_the_path() {
     assert_eq!(project.build_with(project.command("make", "server").env("PATH", path)).changed(), ["limit"]);
 }
 
-/// A release that was made with the three flags is what `suture build` makes without the fix, down to its build-id.
+/// A release that was made with the three flags is what `suture build` makes without the fix, down
+/// to its build-id.
 #[test]
 fn the_old_build_is_the_release() {
     let make = "CFLAGS = -O2 -g -ffunction-sections -fdata-sections\nLDFLAGS = -Wl,--emit-relocs\n\
@@ -160,7 +161,7 @@ fn the_old_build_is_the_release_of_cargo() {
     assert_eq!(built.changed(), ["server::limit"]);
 }
 
-/// The process itself tells which build runs, though its file has been replaced.
+/// The running build is read from the process, even if its file was replaced.
 #[test]
 fn the_release_that_a_process_runs() {
     let make = "CFLAGS = -O2 -g -ffunction-sections -fdata-sections\nLDFLAGS = -Wl,--emit-relocs\n\
@@ -170,7 +171,7 @@ fn the_release_that_a_process_runs() {
     std::fs::write(project.source().join("src/server.c"), waits).unwrap();
     let release = project.release("make", "server");
     let mut process = Command::new(&release).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-    // Before that it may still be this program.
+    // Until the child answers, it may not have called `exec` yet.
     let mut answer = [0; 2];
     process.stdout.take().unwrap().read_exact(&mut answer).unwrap();
     std::fs::remove_file(&release).unwrap();

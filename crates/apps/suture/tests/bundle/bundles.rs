@@ -64,7 +64,7 @@ fn a_bundle_is_made_shown_and_verified() {
     assert!(text.lines().any(|line| line.contains("check") && line.contains("check.c:5")), "{text}");
 }
 
-/// Names and order of the files that it is made from are nothing to it, and its bytes are for ever the same.
+/// The bytes of a bundle are stable, whatever the names and order of its input files.
 #[test]
 fn the_same_inputs_give_the_same_bytes() {
     let here = directory("bundle-same");
@@ -111,7 +111,7 @@ fn two_bundles_are_compared() {
     assert!(!parts.is_empty(), "{found}");
 }
 
-/// What can't be a patch does not become a bundle, and nothing is left of the attempt.
+/// Invalid input produces no bundle and leaves no files behind.
 #[test]
 fn what_can_not_be_used_is_refused() {
     let here = directory("bundle-unusable");
@@ -131,7 +131,7 @@ fn what_can_not_be_used_is_refused() {
 
     let mut cold = fs::read(here.join("fix.delta")).unwrap();
     let at = cold.windows(5).position(|window| window == b"\"hot\"").unwrap();
-    // As many letters less elsewhere in the report as the other verdict has more.
+    // Shorten the report elsewhere to make up for the longer verdict.
     let reason = cold.windows(8).position(|window| window == b"function").unwrap();
     assert!(reason > at);
     cold.drain(reason..reason + 8);

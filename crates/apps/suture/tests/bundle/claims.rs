@@ -1,4 +1,4 @@
-//! Ten gigabytes, said a header: what bundles, deltas and builds claim costs no memory.
+//! Sizes claimed in headers of bundles, deltas and builds cause no large allocations.
 
 use std::fs;
 use std::path::Path;
@@ -35,8 +35,8 @@ fn sections(bytes: &[u8]) -> (usize, usize) {
     (usize::try_from(table).unwrap(), u16::from_le_bytes([bytes[0x3c], bytes[0x3d]]).into())
 }
 
-/// `file` once for each claim of each section: its place and its length; and for the length of one that takes no room in the
-/// file but in the process.
+/// Forges `file` once for each section's offset and length, and for the length of a section that
+/// occupies only memory.
 fn with_claims(here: &Path, file: &str, mut found: impl FnMut(&str)) {
     const NOBITS: u32 = 8;
     let (kind, place, length) = (0x04, 0x18, 0x20);
@@ -74,7 +74,7 @@ fn sections_of_a_delta() {
     assert!(in_little_memory(&here, &["inspect", "fix.delta"]).status.success());
 }
 
-/// What is not looked at in a build may be wrong in it; what is looked at is refused. Nothing else happens.
+/// A forged field is refused if it is read, and ignored otherwise.
 #[test]
 fn sections_of_a_build() {
     let here = directory("claims-build");

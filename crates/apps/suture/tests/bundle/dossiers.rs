@@ -41,7 +41,7 @@ fn answers_are_not_lost() {
     insta::assert_snapshot!(transcript(&here, &["dossier", "new", "fix.delta"]));
     assert_eq!(fs::read_to_string(here.join("dossier.toml")).unwrap(), before);
 
-    // The fix is made again: the dossier no longer speaks of it, until its computed part is computed again.
+    // After the fix is rebuilt, the dossier is stale until its computed part is refreshed.
     patch::delta(&here, "server", "fix", "fixed again %d");
     let stale = json(&here, 5, &["dossier", "lint", "dossier.toml", "fix.delta"]);
     assert_eq!(stale["gaps"].as_array().unwrap().len(), 2, "{stale}");
@@ -82,7 +82,7 @@ fn a_record_of_another_build_is_refused() {
     assert!(!here.join("dossier.toml").exists());
 }
 
-/// What `suture build` says of its builds is taken over as it is.
+/// The build record from `suture build` is copied unchanged.
 #[test]
 fn the_record_of_a_real_build_is_taken_over() {
     let here = directory("dossier-build");

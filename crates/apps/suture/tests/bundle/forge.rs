@@ -1,4 +1,4 @@
-//! A bundle changed byte by byte, or made with other tools, as somebody does who means harm.
+//! Forges bundles by editing bytes or by using other tools.
 
 use std::fs;
 use std::path::Path;
@@ -19,8 +19,8 @@ pub(crate) fn seal(bytes: &mut [u8], at: usize) {
     bytes[at + 148..at + 156].copy_from_slice(format!("{sum:06o}\0 ").as_bytes());
 }
 
-/// `bad.bundle`: the same archive as `fix.bundle` by GNU tar, with another dossier, the manifest mended: sound, but for what the
-/// dossier says.
+/// Repacks `fix.bundle` as `bad.bundle` with GNU tar, an edited dossier and a matching manifest.
+/// Only the dossier's content is invalid.
 pub(crate) fn with_dossier(here: &Path, edit: impl FnOnce(&str) -> String) {
     let unpacked = Command::new("tar").args(["-xf", "fix.bundle"]).current_dir(here).status();
     assert!(unpacked.unwrap().success());

@@ -1,4 +1,4 @@
-//! Bundles by someone who means harm: made with tools that are not ours, refused with exit code 5 and the reason.
+//! Malicious bundles, made with other tools, are refused with exit code 5 and a reason.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,7 @@ use crate::forge::{BLOCK, header, seal};
 use crate::patch;
 use crate::transcript::{directory, run, transcript};
 
-/// Where something is depends on the compiler that made the delta before it.
+/// Masks offsets, which depend on the compiler that built the delta.
 fn without_offset(text: &str) -> String {
     let Some((before, rest)) = text.split_once("0x") else { return text.to_owned() };
     format!("{before}0x…{}", rest.trim_start_matches(|c: char| c.is_ascii_hexdigit()))
@@ -98,7 +98,8 @@ fn another_kind_of_file_is_a_mistake() {
     insta::assert_snapshot!(transcript(&here, &["bundle", "verify", "sparse.bundle"]));
 }
 
-/// A dossier that speaks of other deltas can't be smuggled into a bundle by hand: `verify` compares.
+/// A dossier that speaks of other deltas can't be smuggled into a bundle by hand: `verify`
+/// compares.
 #[test]
 fn a_dossier_with_gaps_does_not_verify_and_is_not_signed() {
     let here = directory("bundle-gaps");
@@ -108,7 +109,7 @@ fn a_dossier_with_gaps_does_not_verify_and_is_not_signed() {
     assert_eq!(found["ok"], false, "{found}");
     assert!(found["checks"][3]["what"].as_str().unwrap().contains("data.traces"), "{found}");
 
-    // Nor is it signed, but by somebody who says that it must not run; what is no bundle any more is not either.
+    // Only a refusal can be signed for it. A damaged bundle is not signed either.
     let mut damaged = fs::read(here.join("fix.bundle")).unwrap();
     let at = damaged.windows(9).position(|window| window == b"answer to").unwrap();
     damaged[at] ^= 1;

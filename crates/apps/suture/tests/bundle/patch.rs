@@ -25,7 +25,7 @@ int main(void) {
 }
 "#;
 
-/// Who has run the build, by the dossier.
+/// The builder that the dossier names.
 pub(crate) const BUILDER: &str = "https://ci.example.com";
 
 /// Compiles `source` to `name`.
@@ -37,7 +37,7 @@ pub(crate) fn compile(directory: &Path, name: &str, source: &str) {
     assert!(command.status().unwrap().success());
 }
 
-/// Runs a command line that must end with this code; gives its document.
+/// Runs a command line that must end with this code. Returns its document.
 pub(crate) fn json(directory: &Path, exit: i32, arguments: &[&str]) -> Value {
     let output = run(directory, &[arguments, &["--json"]].concat());
     let (said, why) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
@@ -45,7 +45,8 @@ pub(crate) fn json(directory: &Path, exit: i32, arguments: &[&str]) -> Value {
     serde_json::from_str(&said).unwrap_or_else(|error| panic!("{arguments:?}: {error}\n{said}"))
 }
 
-/// The delta `NAME.delta` of a fix of `program` that prints another text. Unless a test has marks of its own nothing is critical.
+/// The delta `NAME.delta` of a fix of `program` that prints another text. Unless a test has marks
+/// of its own nothing is critical.
 pub(crate) fn delta(directory: &Path, program: &str, name: &str, text: &str) {
     let marks = directory.join("suture.toml");
     if !marks.exists() {
@@ -85,7 +86,7 @@ pub(crate) fn dossier_with(directory: &Path, deltas: &[&str], more: &[&str]) {
     answer(&path);
 }
 
-/// Puts an answer in the place of each that is open.
+/// Answers every open question of the dossier.
 pub(crate) fn answer(path: &Path) {
     let text = std::fs::read_to_string(path).unwrap();
     let lines = text.lines().map(|line| match line.split_once(" = ") {
@@ -99,7 +100,7 @@ pub(crate) fn answer(path: &Path) {
     std::fs::write(path, lines.collect::<Vec<_>>().join("\n")).unwrap();
 }
 
-/// What `suture build --json` says of the builds.
+/// A build record as `suture build --json` prints it.
 fn record(id: &str) -> String {
     let provenance = serde_json::json!({
         "source_sha256": "11".repeat(32), "patch_sha256": "22".repeat(32),
@@ -110,14 +111,15 @@ fn record(id: &str) -> String {
     serde_json::json!({"schema": 1, "id": id, "provenance": provenance}).to_string()
 }
 
-/// A directory with `fix.delta`, a complete `dossier.toml` and `fix.bundle` of both; gives the bundle's id.
+/// A directory with `fix.delta`, a complete `dossier.toml` and `fix.bundle` of both. Returns the
+/// bundle's id.
 pub(crate) fn bundle(directory: &Path) -> String {
     delta(directory, "server", "fix", "fixed %d");
     dossier(directory, &["fix.delta"]);
     bundle_of_fix(directory)
 }
 
-/// `fix.bundle` of `fix.delta` and `dossier.toml`; gives its id.
+/// `fix.bundle` of `fix.delta` and `dossier.toml`. Returns its id.
 pub(crate) fn bundle_of_fix(directory: &Path) -> String {
     let arguments = ["bundle", "create", "fix.delta", "--dossier", "dossier.toml", "-o", "fix.bundle"];
     json(directory, 0, &arguments)["id"].as_str().unwrap().to_owned()

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::directory::{directory, document, run};
 
-/// `raft_apply` judges by `check`, which the fix changes; `send_reply` calls the protocol.
+/// `raft_apply` depends on `check`, which the fix changes. `send_reply` calls the protocol.
 const SOURCE: &str = r#"
 #include <stdio.h>
 static int count;
@@ -69,7 +69,7 @@ fn class(here: &Path) -> Value {
 }
 
 #[test]
-fn what_consensus_depends_on_is_replicated() {
+fn a_dependency_of_consensus_code_is_replicated() {
     let here = prepared("replicated", "-DFIX_CHECK", Some(MARKS));
     let class = class(&here);
     assert_eq!((&class["computed"]["class"], &class["counts"]), (&"replicated".into(), &"replicated".into()));
@@ -86,19 +86,19 @@ fn what_consensus_depends_on_is_replicated() {
 }
 
 #[test]
-fn what_calls_the_protocol_is_wire() {
+fn a_caller_of_the_protocol_is_wire() {
     let class = class(&prepared("wire", "-DFIX_REPLY", Some(MARKS)));
     assert_eq!((&class["computed"]["class"], &class["is_laxer"]), (&"wire".into(), &true.into()));
 }
 
 #[test]
-fn what_touches_no_mark_is_local() {
+fn a_change_that_touches_no_mark_is_local() {
     let class = class(&prepared("local", "-DFIX_ALONE", Some(MARKS)));
     assert_eq!((&class["computed"]["class"], &class["is_laxer"]), (&"local".into(), &false.into()));
 }
 
-/// A delta that was made without marks, or with a mark that marks nothing, is not taken for harmless: to ship it as less takes an
-/// approval of its own.
+/// A delta without marks, or with a mark that matches nothing, gets the strictest class. A laxer
+/// class needs a separate approval.
 #[test]
 fn without_marks_the_strictest_is_computed() {
     let rows = [
@@ -118,7 +118,7 @@ fn without_marks_the_strictest_is_computed() {
     }
 }
 
-/// A project that has no consensus says so once, with its reason, which everybody sees.
+/// A project without consensus code declares that once, with a visible reason.
 #[test]
 fn a_project_says_that_nothing_of_it_is_critical() {
     let here = prepared("none", "-DFIX_CHECK", Some("[critical]\nnone = \"a single server\"\n"));

@@ -1,11 +1,11 @@
-//! Runs the binary in a directory of its own and writes down what a person would see.
+//! Runs the binary in a directory of its own and records what a person would see.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use serde_json::Value;
 
-/// A directory of its own for one test.
+/// A fresh directory for one test.
 pub(crate) fn directory(name: &str) -> PathBuf {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("case").join(name);
     let _ = std::fs::remove_dir_all(&directory);
@@ -24,14 +24,14 @@ pub(crate) fn run(here: &Path, arguments: &[&str]) -> Output {
         .unwrap()
 }
 
-/// Runs a command line that must be done, and gives its document.
+/// Runs a command line that must succeed, and returns its document.
 pub(crate) fn document(here: &Path, arguments: &[&str]) -> Value {
     let output = run(here, &[arguments, &["--json"]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// The command line and its answer as one text, the times of acts left out.
+/// The command line and its output as one text, the times of operations left out.
 pub(crate) fn transcript(here: &Path, arguments: &[&str]) -> String {
     let output = run(here, arguments);
     let part = |name: &str, bytes: &[u8]| match String::from_utf8_lossy(bytes) {
@@ -48,7 +48,7 @@ pub(crate) fn transcript(here: &Path, arguments: &[&str]) -> String {
     without_act_times(here, text)
 }
 
-/// The times of acts are those of the clock: a word stands for them.
+/// Replaces the timestamps of operations with a placeholder.
 fn without_act_times(here: &Path, mut text: String) -> String {
     let cases = std::fs::read_dir(here.join("cases")).into_iter().flatten().flatten();
     for case in cases {

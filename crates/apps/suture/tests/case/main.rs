@@ -6,5 +6,5 @@ mod route;
 #[path = "../cli/saved.rs"]
 mod saved;
 mod saved_files;
-mod story;
+mod scenario;
 mod terminal;

@@ -46,7 +46,7 @@ fn rules_against<'a>(route: &'a Value, name: &str) -> Vec<&'a str> {
 }
 
 #[test]
-fn what_is_grave_and_reachable_goes_hot() {
+fn a_severe_reachable_flaw_is_patched_hot() {
     let here = opened("hot", &[&GRAVE, &NEUTRAL]);
     let shown = document(&here, &["case", "show", "one"]);
     let route = &shown["route"];
@@ -70,7 +70,7 @@ fn what_is_grave_and_reachable_goes_hot() {
 }
 
 #[test]
-fn what_nobody_is_in_a_hurry_about_is_a_full_update() {
+fn a_case_without_urgency_gets_a_full_update() {
     let here = opened(
         "calm",
         &[
@@ -91,11 +91,11 @@ fn what_nobody_is_in_a_hurry_about_is_a_full_update() {
         ],
     );
     let route = &document(&here, &["case", "show", "one"])["route"];
-    // KEV was not looked at: the due day is the worst that is possible, and still more than two weeks away.
+    // Without a KEV lookup the earliest possible due date applies. It is still over two weeks away.
     assert_eq!(route["route"], "full-update", "{route}");
 }
 
-/// What nobody has said is taken for the worst and named; that it is exploited has to be said.
+/// Missing answers are listed and assume the worst. Only exploitation must be stated explicitly.
 #[test]
 fn open_answers_are_named() {
     let here = opened("open-answers", &[]);
@@ -129,7 +129,7 @@ fn a_switch_comes_before_a_delta_that_does_not_exist_yet() {
     assert_eq!(what, "no switch turns it off; route hot-patch instead of mitigate-by-toggle");
 }
 
-/// The call graph shows that consensus depends on it: what was a hot patch is none once the delta is there.
+/// The delta's call graph shows that consensus depends on the change, which rules out a hot patch.
 #[test]
 fn a_delta_changes_the_route() {
     let here = prepared("route-replicated", "-DFIX_CHECK", Some(MARKS));

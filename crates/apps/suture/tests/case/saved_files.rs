@@ -1,4 +1,4 @@
-//! Files as people save them, and words as people type them, are read as meant.
+//! Case input is accepted in the encodings and spellings that people use.
 
 use std::fs;
 
@@ -6,12 +6,12 @@ use serde_json::Value;
 
 use crate::directory::{directory, document, run};
 use crate::saved::saved;
-use crate::story::{EPSS, KEV};
+use crate::scenario::{EPSS, KEV};
 
 const NEW: [&str; 10] =
     ["case", "new", "c1", "--title", "A hole", "--program", "greet", "--id", "CVE-2022-24834", "--by=me"];
 
-/// What a case says of itself, without what depends on the time and on how its file is saved.
+/// The content of a case, without fields that depend on the time or the file's encoding.
 fn said(shown: &Value) -> (Value, Value) {
     (shown["case"].clone(), shown["classification"]["severity"].clone())
 }
@@ -60,7 +60,7 @@ fn catalogues_are_the_same_however_they_are_saved() {
 }
 
 #[test]
-fn a_time_needs_no_quotes_and_a_text_without_them_is_told_so() {
+fn times_need_no_quotes_and_unquoted_text_is_reported() {
     let here = directory("unquoted");
     document(&here, &[&NEW[..], &["--detected", "2026-10-28T10:00:00Z"]].concat());
     let path = here.join("cases/c1/case.toml");
@@ -86,7 +86,7 @@ fn a_time_needs_no_quotes_and_a_text_without_them_is_told_so() {
 
 /// The score, and the route that follows from it, are those of what the vector says.
 #[test]
-fn what_a_vector_does_not_define_changes_nothing() {
+fn undefined_vector_metrics_change_nothing() {
     let plain3 = "CVSS:3.1/AV:N/AC:L/PR:N/UI:N/S:U/C:H/I:N/A:N/E:U/RL:O/RC:U";
     let plain4 = "CVSS:4.0/AV:N/AC:L/AT:N/PR:N/UI:N/VC:H/VI:N/VA:N/SC:N/SI:N/SA:N/E:P/U:Amber";
     let shown = |name: &str, option: &str, vector: &str| {

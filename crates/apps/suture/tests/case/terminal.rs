@@ -1,4 +1,4 @@
-//! Questions on a real terminal, which `script` gives.
+//! Interactive prompts on a real terminal, provided by `script`.
 
 use std::fs;
 use std::io::Write as _;
@@ -7,7 +7,8 @@ use std::process::{Command, Stdio};
 
 use crate::directory::{directory, document, names};
 
-/// Runs a command line on a terminal, types `typed`, and gives what was on the screen and how it ended.
+/// Runs a command line on a terminal, types `typed`, and returns what was on the screen and how it
+/// ended.
 fn on_a_terminal(here: &Path, line: &str, typed: &str) -> (String, Option<i32>) {
     let command = format!("{} {line}", env!("CARGO_BIN_EXE_suture"));
     let mut child = Command::new("script")
@@ -26,7 +27,7 @@ fn on_a_terminal(here: &Path, line: &str, typed: &str) -> (String, Option<i32>) 
 }
 
 #[test]
-fn a_case_is_asked_for() {
+fn a_new_case_prompts_for_its_fields() {
     let here = directory("asked");
     let typed = "\nHeap overflow\nredis-server\nCVE-12\nCVE-2022-24834\n9.8\n\n\n2999-01-01T00:00:00Z\n2026-10-28T10:00:00Z\nCONFIG SET x\n";
     let (screen, exit) = on_a_terminal(&here, "case new one --by alice", typed);
@@ -44,11 +45,12 @@ fn a_case_is_asked_for() {
 }
 
 #[test]
-fn what_is_open_is_asked_for() {
+fn open_questions_are_prompted_for() {
     let here = directory("open");
     let new = ["case", "new", "one", "--title", "t", "--program", "p", "--by", "alice"];
     document(&here, &new);
-    // Exposed, automatable, technical impact, exploitation, mission, system exposure, human impact; axes; class; roles.
+    // Exposed, automatable, technical impact, exploitation, mission, system exposure, human impact;
+    // axes; class; roles.
     let answers = "perhaps\nyes\nno\ntotal\nnone\nlow\n\n\n";
     let axes = "none\n\nscripts run on one node\n\n\n";
     let class = "local\na bounds check\n";
@@ -85,7 +87,7 @@ fn an_interruption_leaves_nothing() {
     assert_eq!(names(&here.join("cases/one")), ["case.toml", "timeline.jsonl"]);
 }
 
-/// The input ends where an answer is owed: said, and nothing is written.
+/// End of input at a prompt is reported, and nothing is written.
 #[test]
 fn an_end_of_input_leaves_nothing() {
     let here = directory("ended");

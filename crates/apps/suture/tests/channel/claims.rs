@@ -1,4 +1,4 @@
-//! Ten gigabytes, said the metadata: what a channel claims costs no memory, though its own keys have signed it.
+//! Sizes claimed in channel metadata cause no large allocations, even if validly signed.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use suture_trust::{Digest, Signer as _};
 use crate::fixture::Fixture;
 use crate::little_memory::{TEN_GIGABYTES, in_little_memory, refused_in_little_memory, sparse};
 
-/// The fetch of the channel; its words if it must end so.
+/// Fetches the channel, checks the exit code and returns the message.
 fn fetch(fixture: &Fixture, exit: i32) -> String {
     let url = format!("file://{}", fixture.path("channel/public").display());
     let arguments = ["fetch", &url, "--root", "pinned.json", "--datastore", "seen", "--out", "got"];
@@ -37,7 +37,8 @@ fn canonical(value: &Value) -> String {
     }
 }
 
-/// Changes a metadata file and signs it with the key of its role; gives how another one lists it.
+/// Edits a metadata file and signs it with its role's key. Returns its entry for the parent
+/// metadata.
 fn forge(fixture: &Fixture, file: &str, key: &str, change: impl FnOnce(&mut Value)) -> Value {
     let path = fixture.path("channel/public/metadata").join(file);
     let mut document: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
@@ -52,7 +53,7 @@ fn forge(fixture: &Fixture, file: &str, key: &str, change: impl FnOnce(&mut Valu
     serde_json::json!({ "version": version, "length": text.len(), "hashes": { "sha256": digest } })
 }
 
-/// A channel whose targets say of the policy what `change` does, all of it signed as it must be.
+/// A validly signed channel whose targets entry for the policy was edited by `change`.
 fn claiming(change: impl FnOnce(&mut Value)) -> Fixture {
     let fixture = Fixture::new();
     fixture.publish_first(&[]);
@@ -68,7 +69,7 @@ fn claiming(change: impl FnOnce(&mut Value)) -> Fixture {
 
 #[test]
 fn the_length_of_a_target() {
-    // Signed anew without a claim it is fetched: what follows is refused for the claim alone.
+    // Control: re-signing alone does not make the fetch fail.
     fetch(&claiming(|_| {}), 0);
     for length in [TEN_GIGABYTES, u64::MAX / 2] {
         let fixture = claiming(|target| target["length"] = length.into());
@@ -79,7 +80,7 @@ fn the_length_of_a_target() {
 
 /// Files that have ten gigabytes, where a few bytes were promised.
 #[test]
-fn files_without_end() {
+fn oversized_files() {
     let fixture = Fixture::new();
     fixture.publish_first(&[]);
     let mut count = 0;
@@ -102,9 +103,9 @@ fn files_without_end() {
     fetch(&fixture, 0);
 }
 
-/// The root is what a machine is given first, and by others.
+/// The initial root comes from others, so it needs a size limit too.
 #[test]
-fn a_root_without_end() {
+fn an_oversized_root() {
     let fixture = Fixture::new();
     fixture.publish_first(&[]);
     let root = fixture.path("pinned.json");

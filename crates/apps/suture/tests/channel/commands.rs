@@ -1,4 +1,4 @@
-//! A channel's life, typed.
+//! The life cycle of a channel on the command line.
 
 use std::fs;
 
@@ -22,7 +22,7 @@ fn from_founding_to_fetching() {
     assert_eq!(fixture.read("got/trust/root.toml"), fixture.root());
     assert_eq!(fixture.read("got/trust/policy/1.cedar"), RULE);
     assert!(!fixture.path("got/trust/node.toml").exists(), "that is about one machine");
-    // The rules that came are the rules that hold.
+    // The fetched rules are in force.
     let answer = fixture.does("--json policy check got/bundles/fix.bundle --trust got/trust", &[]).json();
     assert_eq!(answer["rules"][0]["rule"], "all");
     let shown = fixture.does("--json channel show channel", &[]).json();
@@ -87,9 +87,9 @@ fn keys_are_changed() {
     assert_eq!((&document["versions"]["root"], &document["versions"]["patches"]), (&2.into(), &2.into()));
 }
 
-/// Before a root is trusted its keys are looked at; one that was changed is no root.
+/// A root's keys can be inspected before it is trusted. A modified root is rejected.
 #[test]
-fn a_root_file_is_looked_at() {
+fn a_root_file_is_inspected() {
     let fixture = Fixture::new();
     fixture.publish_first(&[]);
     let shown = fixture.does("--json channel show pinned.json", &[]).json();

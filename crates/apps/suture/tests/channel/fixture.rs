@@ -12,10 +12,10 @@ use tempfile::TempDir;
 pub(crate) const RULE: &str =
     "@id(\"all\")\n@says(\"Everything may run.\")\npermit (principal, action, resource);\n";
 
-/// A room of one's own for one test.
+/// A temporary directory for one test.
 pub(crate) struct Fixture(TempDir);
 
-/// What one command did.
+/// The result of one command.
 pub(crate) struct Outcome {
     pub(crate) exit: i32,
     pub(crate) stdout: String,
@@ -45,7 +45,8 @@ impl Fixture {
         )
     }
 
-    /// Makes `fix.bundle` for the case `count-1`, and a file of statements; gives the bundle's bytes.
+    /// Makes `fix.bundle` for the case `count-1`, and a file of statements. Returns the bundle's
+    /// bytes.
     pub(crate) fn bundle(&self) -> Vec<u8> {
         let here = self.0.path();
         self.does("case new count-1 --title Overflow --program server --by ada", &[]);
@@ -73,7 +74,7 @@ impl Fixture {
         path
     }
 
-    /// The beginning that most tests have: a channel with a policy, published; `at` dates it.
+    /// Publishes a channel with a policy, dated by `at`. Most tests start here.
     pub(crate) fn publish_first(&self, at: &[&str]) {
         let init = "channel init channel --root-key ada --root-key bob --root-key cleo.pub --root-threshold 2 \
                     --targets-key policy.pub --patches-key team.pub --snapshot-key machine.pub --timestamp-key machine.pub";

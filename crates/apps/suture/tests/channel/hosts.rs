@@ -1,4 +1,4 @@
-//! A channel on a host that has a name.
+//! Fetching a channel by host name.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -28,7 +28,7 @@ impl Drop for Server {
     }
 }
 
-/// The program is static: what it asks for a name is built in, since modules want the C library that they were made with.
+/// The static binary resolves names without NSS modules, which need the libc they were built with.
 #[test]
 fn the_name_of_a_host_is_found_without_modules() {
     let fixture = Fixture::new();
@@ -51,7 +51,7 @@ fn the_name_of_a_host_is_found_without_modules() {
 }
 
 #[test]
-fn a_host_that_nobody_knows() {
+fn an_unknown_host() {
     let fixture = Fixture::new();
     fixture.publish_first(&[]);
     let outcome =

@@ -1,4 +1,4 @@
-//! Where the keys of roles are: in encrypted files and with an agent.
+//! Role keys in encrypted files and in an ssh-agent.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -30,7 +30,7 @@ fn encrypted_keys_sign() {
     let sign = "channel rotate channel --key ada";
     let signed = fixture.run_with(sign, &[], &variable(&words));
     assert!(signed.exit == 0 && signed.stdout.contains("it is signed"), "{}", signed.stderr);
-    // The file that is named comes before that of the environment.
+    // The file on the command line overrides the one in the environment.
     let signed = fixture.run_with(sign, &["--passphrase-file", "words"], &variable(&other));
     assert_eq!(signed.exit, 0, "{}", signed.stderr);
     let refused = fixture.run_with(sign, &[], &variable(&other));
@@ -60,7 +60,7 @@ fn keys_of_an_agent_sign_for_every_role() {
     fixture.does("channel add channel --policy rules", &[]);
     with_agent("channel publish channel --agent policy --agent team --agent machine");
     with_agent("channel refresh channel --agent machine");
-    // A file beside an agent, for one act.
+    // One operation uses both a key file and the ssh-agent.
     fixture.key("next", "");
     with_agent("channel rotate channel --timestamp-key next.pub --agent ada --key bob");
     with_agent("channel publish channel --agent policy --agent machine --key next");

@@ -1,5 +1,5 @@
-//! `suture channel` and `suture fetch` on the command line: what an operator types, with keys that ssh-keygen made, and how
-//! it ends.
+//! `suture channel` and `suture fetch` on the command line: what an operator types, with keys that
+//! ssh-keygen made, and how it ends.
 
 #[path = "../trust/agent.rs"]
 mod agent;

@@ -1,7 +1,7 @@
-//! What the pages in `docs/guides` tell their readers to type is typed.
+//! Runs the commands in `docs/guides`.
 //!
-//! Blocks marked `sh run` are run by one shell for each page, in their order, in a directory that has what the page takes for
-//! granted: the keys, a bundle, and a machine with a trust root.
+//! One shell per page runs its `sh run` blocks in order. The directory holds the page's
+//! prerequisites: keys, a bundle and a machine with a trust root.
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +17,7 @@ const KEV: &str = r#"{"title": "CISA Catalog of Known Exploited Vulnerabilities"
 const EPSS: &str = "#model_version:v2025.03.14,score_date:2026-10-30T12:55:00Z\ncve,epss,percentile\n\
 CVE-2022-24834,0.73123,0.98001\n";
 
-/// Runs a page. What a reader has and a test has not is replaced: each pair has to be in the page.
+/// Runs a page with the substitutions in `replaced`, each of which must match.
 fn run(fixture: &Fixture, page: &str, replaced: &[(&str, &str)]) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/guides").join(page);
     let text = fs::read_to_string(path).unwrap();
@@ -43,7 +43,7 @@ fn run(fixture: &Fixture, page: &str, replaced: &[(&str, &str)]) {
     assert!(output.status.success(), "{page}\n{said}\n{why}");
 }
 
-/// A directory with what the pages speak of.
+/// A directory with the prerequisites of the pages.
 fn fixture() -> Fixture {
     let fixture = Fixture::new();
     fixture.bundle();
@@ -81,7 +81,7 @@ fn a_channel_is_run_as_its_page_says() {
         // The embargo lasts, and is ended before its time.
         ("2026-12-01T14:00:00Z", "2999-01-01T00:00:00Z"),
         ("reveal channel cve.bundle", "reveal channel cve.bundle --early"),
-        // The way by which nodes get their software.
+        // Stands in for the way nodes receive their software.
         ("suture fetch", "cp channel/public/metadata/1.root.json etc/root.json; suture fetch"),
         ("https://patches.example.org/channel", "\"file://$PWD/channel/public\""),
         ("/etc/suture/", "etc/"),

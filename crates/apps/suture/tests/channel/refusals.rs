@@ -1,4 +1,4 @@
-//! How it ends when it does not succeed: 5 for want of trust, 2 for bad input, each with the reason in words.
+//! Channel failures: exit code 5 for trust errors and 2 for bad input, each with a reason.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -62,11 +62,11 @@ fn another_root() {
     refused(&fixture, &[], "the pinned root can't be trusted");
 }
 
-/// One memory for two channels would be none for either.
+/// Two channels can't share a datastore: it would protect neither.
 #[test]
 fn another_channel() {
     let fixture = Fixture::new();
-    // In the same second the same keys would found the same channel.
+    // The same keys in the same second would create an identical channel.
     let earlier = jiff::Timestamp::now() - jiff::SignedDuration::from_mins(10);
     fixture.publish_first(&["--at", &earlier.to_string()]);
     assert_eq!(fixture.fetch(&[]).exit, 0);
@@ -137,7 +137,7 @@ fn bad_input() {
         ("channel init channel --root-key ada", "there are none"),
         ("channel init other --root-key ada --root-threshold 2", "2 of 1"),
         ("channel init other --expires timestamp=soon", "no time span"),
-        // It would wait for whoever writes to it, for ever.
+        // Reading a FIFO would block forever.
         ("fetch file:///x --root pipe --datastore seen --out got", "it is no file"),
         ("fetch nowhere --root pinned.json --datastore seen --out got", "no URL"),
         ("fetch ftp://x --root pinned.json --datastore seen --out got", "neither https, http nor file"),

@@ -71,7 +71,7 @@ fn a_fix_becomes_a_delta() {
     assert!(String::from_utf8_lossy(&digest.stdout).starts_with(document["id"].as_str().unwrap()));
 }
 
-/// A fix moves every line behind it; a line number in an instruction is then no change.
+/// A fix shifts all later lines. A shifted line number in an instruction is not a change.
 #[test]
 fn a_moved_line_number_is_no_change() {
     const SOURCE: &str = r#"
@@ -100,10 +100,10 @@ int main(int argc, char **argv) { (void)argv; trace(); return check(argc) < 0; }
     assert_eq!((exit, changed), (Some(0), vec!["check"]));
 }
 
-/// The linker lets `": %d\\n"` be the end of a longer text. The longer one is still one text: a change in its end is
-/// a change, and it travels as a whole.
+/// The linker merges `": %d\\n"` into the tail of a longer string. A change in that tail changes
+/// the longer string, which is included in the delta whole.
 #[test]
-fn a_text_whose_end_is_another_text_is_one_text() {
+fn a_tail_merged_string_stays_one_string() {
     const SOURCE: &str = r#"
 #include <stdio.h>
 __attribute__((noinline)) int check(int n) {
@@ -166,7 +166,7 @@ fn no_difference_is_refused() {
     assert!(!here.join("none.delta").exists());
 }
 
-/// Bytes of another machine are an answer, with the code that scripts look for.
+/// Another architecture is a regular refusal, with a code for scripts.
 #[test]
 fn another_architecture_is_refused() {
     const EM_AARCH64: u8 = 183;

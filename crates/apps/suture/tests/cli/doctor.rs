@@ -1,4 +1,4 @@
-//! What `suture doctor` says of builds and processes that are ready for a patch, and of others.
+//! `suture doctor` on builds and processes that can and can't be patched.
 
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -68,7 +68,7 @@ fn example(topic: &str, begin: &str) -> String {
 }
 
 #[test]
-fn the_examples_of_a_policy_are_one() {
+fn the_policy_examples_are_valid() {
     let here = directory("help-policy");
     let default = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../policies/default");
     std::fs::create_dir(here.join("tests")).unwrap();
@@ -87,7 +87,7 @@ fn the_examples_of_a_policy_are_one() {
 }
 
 #[test]
-fn the_example_of_a_case_is_one() {
+fn the_case_example_is_valid() {
     let here = directory("help-case");
     let case = here.join("cases/redis-24834");
     std::fs::create_dir_all(&case).unwrap();

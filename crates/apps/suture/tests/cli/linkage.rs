@@ -1,4 +1,5 @@
-//! How the program itself is linked, and what it does before anything else (docs/decisions/link-suture-statically.md).
+//! How the program itself is linked, and what it does before anything else
+//! (docs/decisions/link-suture-statically.md).
 
 use std::path::Path;
 use std::process::Command;
@@ -7,7 +8,7 @@ use object::{Object as _, ObjectKind};
 
 const SUTURE: &str = env!("CARGO_BIN_EXE_suture");
 
-/// A dynamic linker would take a processor from the target before the first instruction of the program, and relocations after it.
+/// Dynamic linking and relocation would take CPU time from the target during startup.
 #[test]
 fn nothing_is_linked_or_relocated_when_the_program_starts() {
     let bytes = std::fs::read(SUTURE).unwrap();
@@ -18,7 +19,8 @@ fn nothing_is_linked_or_relocated_when_the_program_starts() {
     assert!(file.section_by_name(".interp").is_none());
 }
 
-/// Calls that set and read how the first thread is scheduled, as strace writes them, from the start of the program on.
+/// Calls that set and read how the first thread is scheduled, as strace writes them, from the start
+/// of the program on.
 fn scheduling(before: &[&str], arguments: &[&str]) -> Vec<String> {
     let (first, rest) =
         [before, &["strace", "-qq", "-e", "trace=sched_getattr,sched_setattr,brk", SUTURE], arguments]
@@ -39,7 +41,7 @@ fn turn_of(call: &str) -> u64 {
 }
 
 #[test]
-fn short_turns_are_the_first_that_is_asked_for() {
+fn short_time_slices_are_requested_first() {
     let calls = scheduling(&[], &["--version"]);
     assert!(calls[0].starts_with("sched_getattr(0, "), "{calls:?}");
     assert!(calls[1].starts_with("sched_setattr(0, "), "{calls:?}");
@@ -50,7 +52,7 @@ fn short_turns_are_the_first_that_is_asked_for() {
 }
 
 #[test]
-fn who_is_scheduled_in_another_way_stays_so() {
+fn another_scheduling_policy_is_kept() {
     for policy in ["-i", "-b"] {
         let calls = scheduling(&["chrt", policy, "0"], &["--version"]);
         let sets = calls.iter().filter(|call| call.starts_with("sched_setattr(0, ")).count();
@@ -62,7 +64,7 @@ fn who_is_scheduled_in_another_way_stays_so() {
     }
 }
 
-/// Opens a case as a user who is not in the system's file, and says who the case says did so.
+/// Opens a case as a user who is not in `/etc/passwd`, and returns the recorded name.
 fn opened_by(here: &Path, path: &str) -> (Option<i32>, String) {
     const NOBODY_KNOWS: &str = "54321";
     let mut command = Command::new("setpriv");
@@ -73,7 +75,7 @@ fn opened_by(here: &Path, path: &str) -> (Option<i32>, String) {
     (output.status.code(), String::from_utf8(text).unwrap())
 }
 
-/// A static program can't load what knows the users of a directory service; `getent` can.
+/// A static program can't load NSS modules for a directory service, but `getent` can.
 #[test]
 fn users_of_a_directory_service_have_names() {
     use std::os::unix::fs::PermissionsExt as _;

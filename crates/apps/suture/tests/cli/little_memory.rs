@@ -1,9 +1,9 @@
-//! The program with little memory: what a file claims to hold must cost none.
+//! Runs `suture` under a memory limit, to check that claimed sizes are not allocated.
 
 use std::path::Path;
 use std::process::{Command, Output};
 
-/// What no file here has, and some claim.
+/// The size that forged files claim.
 pub(crate) const TEN_GIGABYTES: u64 = 10 << 30;
 
 /// Runs a command line with an address space of half a gigabyte.
@@ -11,7 +11,7 @@ pub(crate) fn in_little_memory(here: &Path, arguments: &[&str]) -> Output {
     command(here, arguments).output().unwrap()
 }
 
-/// The same to be run.
+/// Builds the memory-limited command without running it.
 pub(crate) fn command(here: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new("bash");
     command.args(["-c", "ulimit -v 500000; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_suture")]);
@@ -19,7 +19,7 @@ pub(crate) fn command(here: &Path, arguments: &[&str]) -> Command {
     command
 }
 
-/// The same for one that must be refused with this code, not because memory was wanting.
+/// Checks that the command fails with `exit`, and not for lack of memory.
 pub(crate) fn refused_in_little_memory(here: &Path, exit: i32, arguments: &[&str]) -> String {
     let output = in_little_memory(here, arguments);
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -28,7 +28,7 @@ pub(crate) fn refused_in_little_memory(here: &Path, exit: i32, arguments: &[&str
     said
 }
 
-/// A file of ten gigabytes that takes no room.
+/// Creates a sparse file of ten gigabytes.
 pub(crate) fn sparse(path: &Path) {
     std::fs::File::create(path).unwrap().set_len(TEN_GIGABYTES).unwrap();
 }

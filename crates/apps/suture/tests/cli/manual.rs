@@ -1,4 +1,4 @@
-//! The page of all commands says what the program says.
+//! The command reference matches the program's help.
 
 use std::path::Path;
 

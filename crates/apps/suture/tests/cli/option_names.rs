@@ -2,7 +2,7 @@
 
 use crate::transcript::{directory, run};
 
-/// What stands between `[` and `]` is the new name, then the earlier one.
+/// Brackets hold the new name, then the earlier one.
 const PAIRS: &[&str] = &[
     "apply x.delta --pid 1 [--timeout|--deadline] 0",
     "toggle abcd [enable|on] --pid 4194304",

@@ -1,4 +1,4 @@
-//! Where a command writes its result: over another of its kind, and over nothing else.
+//! An output file replaces only a file of the same kind.
 
 use std::path::Path;
 
@@ -25,7 +25,7 @@ fn nothing_but_a_delta_is_overwritten_by_one() {
         assert!(said.contains(file) && said.contains("is not overwritten"), "{said}");
         assert!(std::fs::read(here.join(file)).unwrap() == before, "{file} is as it was");
     }
-    // Nothing is lost of an empty file, nor of an earlier delta.
+    // An empty file or an earlier delta may be overwritten.
     std::fs::write(here.join("fix.delta"), "").unwrap();
     for _ in 0..2 {
         assert_eq!(diff(&here, "fix.delta", &[]).0, Some(0));
@@ -34,9 +34,9 @@ fn nothing_but_a_delta_is_overwritten_by_one() {
     assert!(exit == Some(1) && said.contains("does not exist"), "{said}");
 }
 
-/// A patch that the new one stands on is a delta, and needed.
+/// A base patch is a delta too, but it is still needed.
 #[test]
-fn what_a_command_reads_is_not_overwritten() {
+fn an_input_file_is_not_overwritten() {
     let here = directory("outputs-on");
     let fix = delta(&here);
     let (exit, said) = diff(&here, &fix, &["--on", &fix]);

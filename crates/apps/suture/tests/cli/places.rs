@@ -1,4 +1,4 @@
-//! What the documents say of functions and objects is what other people's tools say of the builds.
+//! Reported locations and sizes of functions and objects agree with third-party tools.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -48,7 +48,7 @@ fn output(command: &mut Command) -> String {
     String::from_utf8(command.output().unwrap().stdout).unwrap()
 }
 
-/// Address and size of the symbols of a build, as `nm` tells them; what is split off a function counts with it.
+/// Address and size of each symbol according to `nm`. Split-off parts count toward their function.
 fn symbols(build: &Path) -> BTreeMap<String, (u64, u64)> {
     let mut found: BTreeMap<String, (u64, u64)> = BTreeMap::new();
     for line in output(Command::new("nm").arg("-S").arg(build)).lines() {
@@ -80,7 +80,7 @@ fn names(list: &Value) -> Vec<&str> {
     names
 }
 
-/// That each function of a list is where it is in this build, and of this size.
+/// Checks the location and size of each listed function against the build.
 fn agrees(list: &Value, build: &Path, size: &str) {
     let symbols = symbols(build);
     for function in list.as_array().unwrap() {

@@ -1,4 +1,4 @@
-//! How people choose processes, and what they are told about one that can't be patched.
+//! Process selection, and the messages about processes that can't be patched.
 
 use std::path::Path;
 use std::process::{Child, Command};
@@ -97,7 +97,7 @@ fn a_wrong_choice_is_explained() {
 }
 
 #[test]
-fn a_thread_of_the_kernel_is_called_that() {
+fn a_kernel_thread_is_reported_as_such() {
     // In a container there may be none.
     if std::fs::read_to_string("/proc/2/comm").is_ok_and(|name| name.trim() == "kthreadd") {
         let here = directory("kernel-thread");

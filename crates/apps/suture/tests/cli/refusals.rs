@@ -1,4 +1,4 @@
-//! Every way in which a change can't be hot: its code, what it is about, and where that is.
+//! Every reason to refuse a hot patch, with its code, symbol and location.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,7 +8,7 @@ use serde_json::Value;
 pub(crate) const FLAGS: &str = "-O2 -g -ffunction-sections -fdata-sections -Wl,--emit-relocs";
 pub(crate) const MAIN: &str = "int main(int argc, char **argv) { return work(argc); }\n";
 
-/// Compares the builds of two C sources; gives the document and the exit code.
+/// Compares the builds of two C sources. Returns the document and the exit code.
 fn diff((old, old_compiler): (&str, &str), (new, new_compiler): (&str, &str), more: &[&str]) -> (Value, i32) {
     let directory = tempfile::tempdir().unwrap();
     let build = |name, source, compiler| compile(directory.path(), name, source, compiler);
@@ -83,7 +83,7 @@ fn the_size_of_a_variable() {
 }
 
 #[test]
-fn a_new_variable_of_threads() {
+fn a_new_thread_local_variable() {
     let source =
         format!("__thread int a;\n__attribute__((noinline)) int work(int x) {{ return x + a++; }}\n{MAIN}");
     has_place(&refused("gcc", &source, ("int a;", "int a, b;"), "tls-changed", "b"), 1);
@@ -100,7 +100,7 @@ fn code_that_runs_at_start() {
     has_place(&refused("gcc", &source, ("state += 3", "state -= 99"), "init-changed", "begin"), 2);
 }
 
-/// What only new code begins: in C, and what C++ computes for a variable before `main`.
+/// New initializers: in C, and for C++ variables that are computed before `main`.
 #[test]
 fn new_code_that_runs_at_start() {
     let work = "__attribute__((noinline)) int work(int x) { return x + state * 3; }\n";
@@ -135,7 +135,7 @@ fn the_layout_of_a_type() {
 }
 
 #[test]
-fn the_table_of_a_class() {
+fn the_vtable_of_a_class() {
     let source = "struct Shape { virtual int area(); virtual int edges() { return 4; } };\n\
                   __attribute__((noinline)) int Shape::area() { return 1; }\n\
                   Shape *volatile shape = new Shape;\nint main() { return shape->area() + shape->edges(); }\n";
@@ -143,7 +143,7 @@ fn the_table_of_a_class() {
     has_place(&refused("g++", source, change, "vtable-changed", "{vtable(Shape)}"), 1);
 }
 
-/// Data of assembler: the author gives it a type and a size, or says that the process may keep it.
+/// Assembly data needs a type and a size, or the author's decision to keep it.
 #[test]
 fn bytes_that_only_a_label_names() {
     let source = format!(
@@ -159,7 +159,8 @@ fn bytes_that_only_a_label_names() {
     assert_eq!(exit, 0, "{document}");
 }
 
-/// What other modules may refer to can't move; what fits stays where it is, and what nobody else knows travels.
+/// An exported constant can't move. One that still fits stays in place, and a private one is
+/// included in the delta.
 #[test]
 fn a_constant_that_others_use_grows() {
     let source = "const int table[3] = {1, 2, 3};\nint work(int x) { return table[x % 3]; }\n";
@@ -179,7 +180,8 @@ fn a_constant_that_others_use_grows() {
     assert_eq!(action(&own, &own.replace(change.0, change.1)), "carried");
 }
 
-/// Objects of libraries may be anywhere. Compilers name them in ways that can be changed; in assembly there are others.
+/// Library objects may be out of 32-bit range. Compilers emit references that can be rewritten, but
+/// assembly may not.
 #[test]
 fn half_the_address_of_what_is_far_away() {
     let source = format!(
@@ -196,7 +198,8 @@ fn half_the_address_of_what_is_far_away() {
     assert_eq!(exit, 0, "{document}");
 }
 
-/// The end of a table, or what stands behind it: nothing tells them apart where it is handed on, or where both may be meant.
+/// A one-past-the-end address equals that of the next object. It is ambiguous if it escapes or may
+/// mean both.
 #[test]
 fn an_address_that_may_be_the_end_of_a_table_or_another_object() {
     let tables = "#define OWN __attribute__((noipa))\nstatic const int table[8] = {1, 2, 3, 4, 5, 6, 7, 8};\n\
@@ -216,7 +219,7 @@ fn an_address_that_may_be_the_end_of_a_table_or_another_object() {
          OWN int work(int x) { return sum(x, pick(&all)->from, pick(&all)->to); }\n";
     let refusal = refused("gcc", &format!("{tables}{pair}{MAIN}"), change, "unresolved-reference", "all");
     assert!(refusal["message"].as_str().unwrap().contains("the end of table"), "{refusal}");
-    // Of what has no elements nobody has a use for the end alone.
+    // Code has no use for just the end address of a scalar.
     let single = "#define OWN __attribute__((noipa))\nstatic long single = 1;\nOWN long bump(long *p) { return ++*p; }\n\
          OWN int work(int x) { return x + bump(&single); }\n";
     let fixed = single
@@ -245,7 +248,7 @@ fn an_entry_on_two_pages() {
     has_place(&refusal, 2);
 }
 
-/// Where instructions begin, and which of them come back, has to be known of both old and new code.
+/// Instruction boundaries and returns must be known in both old and new code.
 #[test]
 fn code_that_can_not_be_read() {
     let naked = |code: &str| {
@@ -267,7 +270,7 @@ fn code_that_can_not_be_read() {
     }
 }
 
-/// A symbol table that leads out of the build.
+/// A symbol table that points outside the build.
 #[test]
 fn tables_that_contradict_each_other() {
     let source =
@@ -303,7 +306,7 @@ fn tables_that_contradict_each_other() {
 }
 
 #[test]
-fn builds_that_are_not_as_they_must_be() {
+fn unsuitable_builds() {
     let source = format!("__attribute__((noinline)) int work(int x) {{ return x * 3; }}\n{MAIN}");
     let new = source.replace("x * 3", "x * 5 + 1");
     let whole = format!("gcc {FLAGS}");
@@ -336,9 +339,9 @@ fn two_programs() {
     assert_eq!((exit, &document["refusals"][0]["code"]), (3, &"unrelated-builds".into()), "{document}");
 }
 
-/// Of the unwinder that is linked into a program nobody but us calls the function that is told of new code.
+/// In a statically linked unwinder, only Suture would call the function that registers new frames.
 #[test]
-fn an_unwinder_that_cannot_be_told() {
+fn an_unwinder_without_frame_registration() {
     let source = "__attribute__((noipa)) int work(int x) { if (x > 5) throw x; return x; }\n\
                   int main(int argc, char **) { try { return work(argc); } catch (int x) { return x; } }\n";
     let directory = tempfile::tempdir().unwrap();
@@ -404,7 +407,8 @@ fn functions_that_never_return() {
     assert_eq!((exit, &document["changed"][0]["name"]), (0, &Value::from("work")), "{document}");
 }
 
-/// gcc lets callers keep values in registers that a function leaves alone: a fix of that function changes `main`.
+/// gcc lets callers keep values in registers that a function leaves alone: a fix of that function
+/// changes `main`.
 #[test]
 fn a_caller_that_was_fitted_to_the_function() {
     let source = "#include <stdio.h>\n\

@@ -1,4 +1,4 @@
-//! Relocation types that are not carried over, build-ids that say nothing, and instrumented builds: each is refused by its name.
+//! Unsupported relocation types, ambiguous build-ids and instrumented builds are refused by name.
 
 use std::path::{Path, PathBuf};
 
@@ -23,7 +23,7 @@ fn refused([old, new]: &[PathBuf; 2], code: &str) -> Value {
     refusals[0].clone()
 }
 
-/// Where the file says of what type the first relocation in a function is that has `kind` now.
+/// Returns the file offset of the type field of the first `kind` relocation in `function`.
 fn place_of_type(file: &[u8], function: &str, kind: u32) -> usize {
     let elf = ElfFile64::<LittleEndian>::parse(file).unwrap();
     let symbol = elf.symbols().find(|symbol| symbol.name() == Ok(function)).unwrap();
@@ -58,7 +58,7 @@ fn types_that_no_linker_leaves_and_types_that_nobody_knows() {
     }
 }
 
-/// What only an assembler writes: an address of 16 bits. A plain number with a name is none.
+/// Only assembly has 16-bit addresses. A named plain number is not an address.
 #[test]
 fn short_addresses() {
     let directory = tempfile::tempdir().unwrap();

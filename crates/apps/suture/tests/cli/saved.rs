@@ -1,4 +1,4 @@
-//! A text as the programs of other systems save it.
+//! Encodes a text as editors on other systems save it.
 
 /// The name of each way, and the bytes of the file.
 pub(crate) fn saved(text: &str) -> Vec<(&'static str, Vec<u8>)> {

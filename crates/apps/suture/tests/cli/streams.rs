@@ -49,7 +49,7 @@ fn logs_go_to_stderr() {
 
 /// Writing a delta replaces a file, follows a link, and leaves a device the device that it is.
 #[test]
-fn a_delta_is_written_where_it_is_told() {
+fn a_delta_is_written_to_files_links_and_devices() {
     let here = directory("output");
     builds::pair(&here);
     let to = |name: &str| run(&here, &["diff", "--old", "old", "--new", "new", "-o", name]).status.code();

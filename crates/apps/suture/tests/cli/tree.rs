@@ -1,4 +1,4 @@
-//! What a tree of files is, to see whether it was left as it was found.
+//! Lists a directory tree, to check that it was not modified.
 
 use std::collections::BTreeMap;
 use std::fs;

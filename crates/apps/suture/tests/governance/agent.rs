@@ -1,4 +1,4 @@
-//! The agent of a machine runs what the policy there lets run, from a directory or from a channel.
+//! The agent applies the bundles that the machine's policy allows, from a directory or a channel.
 
 use std::fs;
 use std::path::Path;
@@ -18,7 +18,7 @@ struct Agent(Child);
 
 impl Drop for Agent {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -30,7 +30,7 @@ fn start(here: &Path, settings: &str) -> Agent {
     Agent(command.stderr(Stdio::null()).spawn().unwrap())
 }
 
-/// Waits until the agent says of its only bundle what is wanted.
+/// Waits until the status of the agent's only bundle satisfies `holds`.
 fn until(here: &Path, what: &str, holds: impl Fn(&Value) -> bool) {
     let begun = Instant::now();
     loop {
@@ -56,7 +56,7 @@ fn the_agent_waits_for_those_who_have_to_approve() {
     server.awaits("count");
     sign_all(&here, "fix.bundle");
     server.awaits("fixed");
-    // Who refuses now keeps it out of what starts from here on. What runs is for people to decide.
+    // A refusal keeps the patch out of new processes. Operators decide about those already patched.
     sign(&here, "fix.bundle", "cora", "commander", &["--refuse", "--reason", "it breaks the cache"]);
     until(&here, "the objection", |bundle| bundle["why"].to_string().contains("it breaks the cache"));
     fs::copy(here.join("server"), here.join("server-2")).unwrap();
@@ -87,7 +87,7 @@ fn the_agent_follows_a_channel() {
     add(&here, &[]);
     publish(&here, "cora", &[]).unwrap();
     server.awaits("fixed");
-    // A channel that is gone takes nothing away, and is told.
+    // A missing channel is reported and reverts nothing.
     fs::rename(here.join("channel/public"), here.join("channel/elsewhere")).unwrap();
     let begun = Instant::now();
     loop {

@@ -1,4 +1,4 @@
-//! "It was built so": provenance that nobody writes by hand, from what the dossier has on record.
+//! Provenance statements generated from the dossier's build records.
 
 use std::fs;
 use std::path::Path;
@@ -73,7 +73,7 @@ fn a_bundle_says_itself_how_it_was_built() {
     deltas.sort_unstable();
     assert_eq!(made, deltas);
 
-    // Others read it as theirs, and here it counts.
+    // Third-party tools read the statement, and Suture accepts it.
     let public = fs::read_to_string(here.join("ann.pub")).unwrap();
     let told = foreign(&here, STATEMENTS, public.trim());
     assert_eq!((&told[0]["verified"], &told[0]["typed"]), (&json!(1), &json!(true)));
@@ -102,7 +102,7 @@ fn builds_that_differ_are_told_apart() {
 }
 
 #[test]
-fn what_does_not_say_how_it_was_built_needs_a_predicate() {
+fn signing_without_a_build_record_needs_a_predicate() {
     let here = open("built-refused");
     bundle(&here, str::to_owned);
     let output = run(&here, &[&["sign", "--as", "author", "--key", "ann", "fix.delta"], &BUILT[..]].concat());
@@ -112,7 +112,7 @@ fn what_does_not_say_how_it_was_built_needs_a_predicate() {
     assert!(!here.join("fix.delta.intoto.jsonl").exists());
 }
 
-/// A builder that is no URI is a gap: nobody finds out when all have signed.
+/// A builder that is not a URI is a dossier gap, so it is caught before anybody signs.
 #[test]
 fn no_bundle_is_made_whose_builder_is_no_uri() {
     let here = open("built-by-ann");

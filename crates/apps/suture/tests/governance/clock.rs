@@ -1,5 +1,5 @@
-//! A clock that stands before the last entry of the log: nothing is begun, and a log that nothing can follow any more is followed by
-//! another that vouches for it.
+//! A clock behind the last log entry blocks operations. A log that can take no more entries gets a
+//! successor that vouches for it.
 
 use suture_audit_log::{Actor, Draft, Outcome, SignError, Signer, Subject, Time};
 use suture_keys::FileKey;
@@ -30,12 +30,12 @@ fn key(log: &Log) -> LogKey {
     LogKey(FileKey::read(&log.here.join("log.key"), 1, &mut |_| panic!("it has no passphrase")).unwrap())
 }
 
-/// The log, which nobody else writes as long as this is held.
+/// Opens the log, locking out other writers until the value is dropped.
 pub(crate) fn writer(log: &Log) -> suture_audit_store::Log {
     suture_audit_store::Log::open(&log.here.join("log"), &key(log)).unwrap()
 }
 
-/// Records an act as it would be with a clock that is set ahead by so much.
+/// Records an operation as if the clock were `ahead_ms` ahead.
 pub(crate) fn record_ahead(log: &Log, ahead_ms: i64) {
     record(&mut writer(log), log, ahead_ms);
 }
@@ -53,7 +53,7 @@ pub(crate) fn record(opened: &mut suture_audit_store::Log, log: &Log, ahead_ms: 
     opened.append(later, &[draft], &key(log)).unwrap();
 }
 
-/// By a day.
+/// Records an operation dated one day ahead.
 fn record_tomorrow(log: &Log) {
     record_ahead(log, 24 * 3_600_000);
 }

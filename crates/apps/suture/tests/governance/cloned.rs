@@ -1,4 +1,5 @@
-//! A channel that came through git, an object store or an archive lacks the directories that were empty.
+//! A channel that came through git, an object store or an archive lacks the directories that were
+//! empty.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! A file of statements that is damaged may hide a refusal: no command that lets a patch run goes by it.
+//! A damaged statements file may hide a refusal, so no command enables a patch based on it.
 
 use std::fs;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::patch::{self, json};
 
 const STATEMENTS: &str = "fix.bundle.intoto.jsonl";
 
-/// Everything that is asked is signed, and then the patch is refused; the refusal loses its last ten bytes.
+/// Signs all required statements and a refusal, then cuts off the refusal's last ten bytes.
 fn cut_refusal(here: &Path) {
     sign(here, "fix.bundle", "cora", "commander", &["--refuse", "--reason", "it breaks the cache"]);
     let whole = fs::read(here.join(STATEMENTS)).unwrap();
@@ -20,7 +20,7 @@ fn cut_refusal(here: &Path) {
 }
 
 #[test]
-fn a_refusal_that_is_cut_off_goes_on_stopping() {
+fn a_truncated_refusal_still_blocks() {
     let here = open("doubt-cut");
     patch::bundle(&here);
     sign_all(&here, "fix.bundle");
@@ -40,7 +40,7 @@ fn a_refusal_that_is_cut_off_goes_on_stopping() {
         assert!(error["help"].as_str().unwrap().starts_with("get the file again"), "{told}");
     }
     server.awaits("count");
-    // What takes back needs nobody's permission.
+    // A rollback needs no authorization.
     server.operate(&here, 0, &["revert", "fix.bundle"]);
 
     let verified = json(&here, 5, &["bundle", "verify", "fix.bundle", "--trust", "trust"]);
@@ -49,7 +49,7 @@ fn a_refusal_that_is_cut_off_goes_on_stopping() {
     assert_eq!(failed, ["statements", "policy"]);
 }
 
-/// Genuinely signed, and written so that it can't be read: it may be a refusal.
+/// A validly signed but unreadable statement may be a refusal.
 #[test]
 fn a_refusal_that_can_not_be_read_stops() {
     let here = open("doubt-unread");
@@ -72,10 +72,10 @@ fn a_refusal_that_can_not_be_read_stops() {
     server.awaits("count");
 }
 
-/// Strangers fill the file with more lines than are read: nothing runs, or it runs as without them; nothing is a mistake of the one
-/// who asks.
+/// Untrusted signers exceed the line limit. The patch is blocked or their lines are ignored, but
+/// this is never a usage error.
 #[test]
-fn strangers_who_fill_the_file_decide_nothing() {
+fn a_flood_of_untrusted_statements_decides_nothing() {
     let here = open("doubt-filled");
     patch::bundle(&here);
     done(&here, &["key", "new", "-o", "eve", "--no-passphrase"]);
@@ -89,7 +89,7 @@ fn strangers_who_fill_the_file_decide_nothing() {
     json(&here, 0, &["bundle", "verify", "fix.bundle", "--trust", "trust"]);
     sign(&here, "fix.bundle", "cora", "commander", &["--refuse", "--reason", "it breaks the cache"]);
     assert_eq!(check(&here, "fix.bundle", &[]), (vec!["refusal-blocks".to_owned()], false));
-    // As many that may be of somebody who is known are too many to say anything.
+    // The same number of lines that may be from trusted signers prevents a decision.
     let whole = fs::read_to_string(here.join(STATEMENTS)).unwrap();
     let key = String::from_utf8(
         Command::new("ssh-keygen").arg("-lf").arg(here.join("eve.pub")).output().unwrap().stdout,
@@ -130,9 +130,9 @@ fn nothing_is_published_with_a_refusal_that_is_cut_off() {
     assert!(told["error"]["why"].as_str().unwrap().contains("line 4: "), "{told}");
 }
 
-/// The signature of a refusal that no longer fits is damage as well: one letter of what was signed is another.
+/// One changed letter invalidates a refusal's signature. That counts as damage too.
 #[test]
-fn a_refusal_whose_signature_no_longer_fits_goes_on_stopping() {
+fn a_refusal_with_a_broken_signature_still_blocks() {
     let here = open("doubt-signature");
     patch::bundle(&here);
     sign_all(&here, "fix.bundle");

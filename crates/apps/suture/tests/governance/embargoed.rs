@@ -1,5 +1,5 @@
-//! An embargo that was declared holds until its time: whatever has become of the bundle in the channel, of what is known of it,
-//! and of the time that was said first.
+//! An embargo holds until it expires, even if the bundle is removed, its record is lost or the date
+//! moves.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use crate::transcript::run;
 const PUBLISH: [&str; 9] =
     ["channel", "publish", "channel", "--key", "cora", "--key", "team", "--trust", "trust"];
 const SEALED: [&str; 4] = ["--embargo-until", LATER, "--to-file", "node.pub"];
-/// What both bundles of a test have in common, as they are of one program.
+/// Terms that both bundles share, because they patch the same program.
 const KNOWN: [&str; 3] = ["check", "count", "check.c"];
 const TITLE: &str = "The greeting reveals the moonstone.\n";
 
@@ -39,7 +39,7 @@ fn add_more(here: &Path, document: &str) {
     done(here, &["channel", "add", "channel", "--bundle", "more.bundle"]);
 }
 
-/// Publishes what must be refused, with these words.
+/// Checks that publishing is refused with `words`.
 fn refused(here: &Path, words: &str) -> String {
     let known: Vec<&str> = KNOWN.iter().flat_map(|word| ["--known", word]).collect();
     let told = json(here, 5, &[&PUBLISH[..], &known].concat());
@@ -52,9 +52,9 @@ fn opaque(here: &Path) -> String {
     json(here, 0, &["channel", "show", "channel"])["embargo"][0]["opaque"].as_str().unwrap().to_owned()
 }
 
-/// Taken out of the channel it is as secret as in it.
+/// Removing a bundle from the channel does not end its embargo.
 #[test]
-fn what_was_taken_out_stays_secret() {
+fn a_removed_bundle_stays_secret() {
     let here = sealed("held-removed");
     let removed = json(&here, 0, &["channel", "remove", "channel", "fix.bundle"]);
     assert_eq!((&removed["held"][0]["until"], &removed["ended"]), (&LATER.into(), &serde_json::json!([])));
@@ -78,7 +78,7 @@ fn what_was_taken_out_stays_secret() {
     add_more(&here, TITLE);
     let why = refused(&here, "reveal a bundle under embargo");
     assert!(why.contains("is in the title"), "{why}");
-    // A reason ends that, and is on record.
+    // Ending the embargo takes a reason, which is logged.
     let log = Log::begin(&here);
     let ended = log.done(&["channel", "remove", "channel", "fix.bundle", "--early"]);
     assert_eq!(ended["detail"]["early"], true);
@@ -87,9 +87,9 @@ fn what_was_taken_out_stays_secret() {
     assert!(public(&here).iter().any(|name| name.ends_with(".bundle.more.bundle")));
 }
 
-/// A disclosure that is postponed is one in the case; the time that was said of the bundle first is not the end.
+/// A disclosure date postponed in the case overrides the bundle's original date.
 #[test]
-fn a_disclosure_that_was_postponed_is_still_to_come() {
+fn a_postponed_disclosure_extends_the_embargo() {
     let here = prepared("held-postponed", &["--embargo-until", LATER]);
     sign_all(&here, "fix.bundle");
     add(&here, &["--embargo-until", "2020-01-01T00:00:00Z", "--to-file", "node.pub"]);
@@ -99,7 +99,7 @@ fn a_disclosure_that_was_postponed_is_still_to_come() {
     fs::write(here.join("trust/policy/1.cedar"), rule).unwrap();
     done(&here, &["channel", "add", "channel", "--policy", "trust"]);
     refused(&here, "reveal a bundle under embargo");
-    // Taken out as well, and as long as the case says so.
+    // This also holds after removal, for as long as the case says.
     done(&here, &["channel", "remove", "channel", "fix.bundle"]);
     refused(&here, "reveal a bundle under embargo");
     let over = ["case", "classify", "greet-1", "--embargo-until", "2020-01-02T00:00:00Z", "--by", "ann"];
@@ -109,9 +109,10 @@ fn a_disclosure_that_was_postponed_is_still_to_come() {
     assert_eq!(kept, 0, "what is secret no more is kept no longer");
 }
 
-/// A bundle that is revealed in time is secret for as long as its case is, and so is what gives it away.
+/// A bundle revealed on schedule stays secret while its case does, and so do terms that would leak
+/// it.
 #[test]
-fn what_was_revealed_while_its_case_is_secret_stays_secret() {
+fn a_revealed_bundle_stays_secret_while_its_case_does() {
     let here = prepared("held-revealed", &["--embargo-until", LATER]);
     sign_all(&here, "fix.bundle");
     add(&here, &["--embargo-until", "2020-01-01T00:00:00Z", "--to-file", "node.pub"]);
@@ -124,15 +125,16 @@ fn what_was_revealed_while_its_case_is_secret_stays_secret() {
     fs::write(here.join("trust/policy/1.cedar"), rule).unwrap();
     done(&here, &["channel", "add", "channel", "--policy", "trust"]);
     refused(&here, "reveal a bundle under embargo");
-    // What ends the embargo of a bundle does not end that of its case.
+    // Ending a bundle's embargo does not end that of its case.
     done(&here, &["channel", "add", "channel", "--bundle", "fix.bundle"]);
     done(&here, &["channel", "remove", "channel", "fix.bundle", "--early"]);
     refused(&here, "reveal a bundle under embargo");
 }
 
-/// What is under embargo and not known here stops what is new, but not refusals, and goes with a reason.
+/// An embargoed bundle without a local record blocks new content, except refusals. Removing it
+/// takes a reason.
 #[test]
-fn nothing_new_is_published_beside_what_nobody_knows() {
+fn an_unknown_embargoed_bundle_blocks_new_content() {
     let here = prepared("held-lost", &[]);
     sign_all(&here, "fix.bundle");
     add_more(&here, "nothing of interest\n");
@@ -154,7 +156,7 @@ fn nothing_new_is_published_beside_what_nobody_knows() {
     sign(&here, "more.bundle", "ray", "reviewer", &["--refuse", "--reason", "it drops every packet"]);
     done(&here, &["channel", "add", "channel", "--bundle", "more.bundle"]);
     done(&here, &["channel", "publish", "channel", "--key", "team", "--trust", "trust"]);
-    // With it all is as it was; and what it does not fit is not what was agreed to.
+    // Restoring the record unblocks it. Content that does not match the record was not approved.
     fs::rename(here.join("lost"), &record).unwrap();
     let content = here.join("channel/content").join(format!("sealed.{name}"));
     let encrypted = fs::read(&content).unwrap();
@@ -180,9 +182,9 @@ fn a_directory_is_no_record_of_a_case() {
     assert!(told["error"]["why"].as_str().unwrap().contains("is not in `elsewhere`"), "{told}");
 }
 
-/// An addition that fails takes nothing out.
+/// A failed `add` removes nothing.
 #[test]
-fn what_can_not_be_encrypted_stays_as_it_was() {
+fn failed_encryption_changes_nothing() {
     let here = prepared("held-full", &[]);
     add(&here, &[]);
     let before = fs::read(here.join("channel/content/bundle.fix.bundle")).unwrap();
@@ -203,9 +205,9 @@ fn what_can_not_be_encrypted_stays_as_it_was() {
     assert!(!here.join("channel/content/bundle.fix.bundle").exists());
 }
 
-/// Words of a refusal can be words of another bundle's embargo: it is said what waits for that.
+/// A refusal may contain another bundle's embargoed terms. The message says that it is held back.
 #[test]
-fn a_refusal_that_gives_something_away_is_said_to_wait() {
+fn a_leaking_refusal_is_reported_as_held_back() {
     let here = prepared("held-refusal", &[]);
     sign_all(&here, "fix.bundle");
     add_more(&here, "nothing of interest\n");
@@ -223,7 +225,7 @@ fn a_refusal_that_gives_something_away_is_said_to_wait() {
 
 /// A bundle like any other goes out while another is secret.
 #[test]
-fn what_gives_nothing_away_is_published_meanwhile() {
+fn unrelated_bundles_are_published_during_an_embargo() {
     let here = sealed("held-meanwhile");
     add_more(&here, "nothing of interest\n");
     let known: Vec<&str> = KNOWN.iter().flat_map(|word| ["--known", word]).collect();

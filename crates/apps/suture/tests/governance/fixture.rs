@@ -53,19 +53,19 @@ pub(crate) fn done(here: &Path, arguments: &[&str]) {
     assert!(output.status.success(), "{arguments:?}: {why}");
 }
 
-/// Signs `file`: as whom, in which role, and what else.
+/// Signs `file` with `key` in `role`, with `more` arguments.
 pub(crate) fn sign(here: &Path, file: &str, key: &str, role: &str, more: &[&str]) {
     done(here, &[&["sign", "--as", role, "--key", key, file], more].concat());
 }
 
-/// What the default policy asks of a patch that touches nothing critical.
+/// Signs everything that the default policy requires for a non-critical patch.
 pub(crate) fn sign_all(here: &Path, file: &str) {
     sign(here, file, "ann", "author", &[]);
     sign(here, file, "bot", "rehearser", &["--predicate", "passed.json"]);
     sign(here, file, "rob", "reviewer", &[]);
 }
 
-/// Rules of what `policy check` finds missing, and whether it would run.
+/// Returns the unmet rules from `policy check`, and whether the patch may run.
 pub(crate) fn check(here: &Path, file: &str, more: &[&str]) -> (Vec<String>, bool) {
     let arguments = [&["policy", "check", file, "--trust", "trust", "--json"], more].concat();
     let output = run(here, &arguments);
@@ -98,7 +98,7 @@ impl Server {
         self.child.id().to_string()
     }
 
-    /// Waits until the newest line begins so.
+    /// Waits until the newest line starts with `text`.
     pub(crate) fn awaits(&self, text: &str) {
         let begun = Instant::now();
         while !self.newest().is_some_and(|line| line.starts_with(text)) {
@@ -114,7 +114,7 @@ impl Server {
         whole.lines().next_back().map(str::to_owned)
     }
 
-    /// Runs `VERB ARGUMENTS --pid PID`; gives the document.
+    /// Runs `VERB ARGUMENTS --pid PID`. Returns the document.
     pub(crate) fn operate(&self, here: &Path, exit: i32, arguments: &[&str]) -> Value {
         json(here, exit, &[arguments, &["--pid", &self.pid()]].concat())
     }
@@ -122,7 +122,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

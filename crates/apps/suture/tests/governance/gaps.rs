@@ -1,4 +1,4 @@
-//! A bundle whose dossier has gaps, made by hand and signed by everybody: whoever is asked about it says the same.
+//! Every command rejects a hand-made bundle with dossier gaps, even if it is fully signed.
 
 use std::fs;
 
@@ -10,7 +10,8 @@ use crate::patch::{self, json};
 fn a_bundle_with_gaps_runs_nowhere_and_is_not_published() {
     let here = open("gaps");
     patch::bundle(&here);
-    // Signed before it is known what is missing: another tool signs everything, and so statements are those of the whole bundle.
+    // Signed before it is known what is missing: another tool signs everything, and so statements
+    // are those of the whole bundle.
     forge::with_dossier(&here, |text| text.replace("answer to traces", "?? somebody will know"));
     fs::rename(here.join("bad.bundle"), here.join("bad")).unwrap();
     let signer = |name: &str, role: &str, more: &[&str]| {
@@ -53,9 +54,9 @@ fn a_bundle_with_gaps_runs_nowhere_and_is_not_published() {
     }
 }
 
-/// The way back is open whatever a dossier says.
+/// A rollback is allowed whatever the dossier says.
 #[test]
-fn a_bundle_with_gaps_is_taken_back() {
+fn a_bundle_with_gaps_is_rolled_back() {
     let here = open("gaps-back");
     patch::bundle(&here);
     forge::with_dossier(&here, |text| text.replace("answer to traces", "?? somebody will know"));

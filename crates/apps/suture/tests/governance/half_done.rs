@@ -1,4 +1,4 @@
-//! What is public is so, whatever fails afterwards: the publication says it, and so does the log.
+//! A publication is reported and logged even if a later step fails.
 
 use std::fs;
 use std::process::Command;
@@ -10,11 +10,11 @@ use crate::log::Log;
 use crate::publishing::{add, prepared};
 
 #[test]
-fn what_is_public_is_recorded_though_cleaning_up_fails() {
+fn a_publication_is_recorded_though_cleanup_fails() {
     let log = Log::begin(&prepared("half-done", &[]));
     sign_all(&log.here, "fix.bundle");
     add(&log.here, &[]);
-    // What an `add` that was killed has left, deeper than a program can follow that may open few files.
+    // Leftovers of a killed `add`, nested too deep to remove under a low descriptor limit.
     let old = log.here.join("channel/embargo/.new-0123456789abcdef0123456789abcdef");
     fs::create_dir_all((0..80).fold(old.clone(), |path, _| path.join("x"))).unwrap();
     let line =
@@ -41,7 +41,7 @@ fn what_is_public_is_recorded_though_cleaning_up_fails() {
     let names: Vec<_> =
         entry["subjects"].as_array().unwrap().iter().filter_map(|of| of["id"].as_str()).collect();
     assert!(names.contains(&"bundle.fix.bundle"), "{entry}");
-    // With nothing in its way the next one finishes that.
+    // The next run finishes the cleanup.
     let entry = log.done(&line[..line.len() - 1]);
     assert_eq!(entry["outcome"], json!({"result": "done"}));
     assert!(!old.exists());

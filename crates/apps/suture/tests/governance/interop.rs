@@ -1,4 +1,4 @@
-//! What other people's tools say of statements: securesystemslib and in-toto-attestation.
+//! Checks statements with securesystemslib and in-toto-attestation.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,7 +8,7 @@ use serde_json::Value;
 const FOREIGN: &str = include_str!("../trust/foreign.py");
 const PACKAGES: [&str; 3] = ["securesystemslib==1.3.1", "cryptography==46.0.3", "in-toto-attestation==0.9.3"];
 
-/// What they say of each line in a file.
+/// Returns their result for each line of `file`.
 pub(crate) fn foreign(here: &Path, file: &str, key: &str) -> Vec<Value> {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../scripts/foreign");
     let output = Command::new(script).arg("pypi").args(PACKAGES).output().unwrap();

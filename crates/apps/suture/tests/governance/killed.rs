@@ -1,4 +1,4 @@
-//! The program is killed at many points: whatever it has done by then is told by the log once another act is recorded, and only once.
+//! Kills `suture` at many points. The next operation logs the interrupted one exactly once.
 
 use std::os::unix::process::ExitStatusExt as _;
 
@@ -8,7 +8,7 @@ use crate::fixture::{Server, open};
 use crate::log::{Log, ended, subject};
 use crate::patch;
 
-/// Runs a command that a fault ends; whether it was killed.
+/// Runs a command with an injected fault. Returns whether it was killed.
 fn is_killed(log: &Log, arguments: &[&str], (variable, fault): (&str, &str)) -> bool {
     const SIGKILL: i32 = 9;
     let output = log.suture(arguments).env(variable, fault).output().unwrap();
@@ -17,7 +17,7 @@ fn is_killed(log: &Log, arguments: &[&str], (variable, fault): (&str, &str)) -> 
     killed
 }
 
-/// Records another act, and gives the entries before its own that are new.
+/// Records another operation, and returns the entries before its own that are new.
 fn settled(log: &Log) -> Vec<Value> {
     let looked = log.run(&["leak-check", "ann.pub", "--term", "a secret"]);
     assert!(looked.status.success(), "{}", String::from_utf8_lossy(&looked.stderr));
@@ -27,7 +27,7 @@ fn settled(log: &Log) -> Vec<Value> {
 }
 
 #[test]
-fn a_key_is_told_whenever_its_maker_is_killed() {
+fn key_creation_is_logged_wherever_it_is_killed() {
     let log = Log::begin(&open("govern-killed-key"));
     let mut seen = [false; 4];
     for number in 1.. {
@@ -65,15 +65,15 @@ fn a_key_is_told_whenever_its_maker_is_killed() {
     assert_eq!(seen, [true; 4], "not begun, not ended, not appended, not removed");
 }
 
-/// In the process there is no journal to look into later: the entry says of which process, and which patch.
+/// The process keeps no journal, so the entry must name the process and the patch.
 #[test]
-fn a_patch_is_told_whenever_the_patcher_is_killed() {
+fn a_patch_is_logged_wherever_the_patcher_is_killed() {
     let log = Log::begin(&open("govern-killed-surgeon"));
     patch::delta(&log.here, "server", "fix", "fixed %d");
     let server = Server::start(&log.here, "server");
     let pid = server.pid();
     let apply = ["apply", "fix.delta", "--pid", &pid];
-    // Behind the first call it knows the name of the process.
+    // The patcher knows the process name after its first system call.
     for number in (2..).step_by(9) {
         let killed = is_killed(&log, &apply, ("SUTURE_FAULT", &format!("kill-after:{number}")));
         if !killed {
@@ -94,7 +94,7 @@ fn a_patch_is_told_whenever_the_patcher_is_killed() {
 }
 
 #[test]
-fn whoever_looks_at_the_log_is_told_of_what_is_not_in_it_yet() {
+fn reading_the_log_reports_pending_operations() {
     let log = Log::begin(&open("govern-killed-seen"));
     let verify = ["audit", "verify", "log", "--key", log.vkey(), "--json"];
     let document = |arguments: &[&str]| -> Value {
@@ -104,7 +104,7 @@ fn whoever_looks_at_the_log_is_told_of_what_is_not_in_it_yet() {
     };
     assert_eq!(document(&verify).get("unrecorded"), None);
     let new = ["key", "new", "-o", "key", "--no-passphrase"];
-    // Behind the file, its line, the two syncs and what more is known.
+    // Kill after the pending record's file, its line, both syncs and its details.
     assert!(is_killed(&log, &new, ("SUTURE_TILES_FAULT", "kill-after:10")));
     for look in [&verify[..], &["audit", "show", "--json"]] {
         let seen = document(look);

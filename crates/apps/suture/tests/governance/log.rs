@@ -1,4 +1,4 @@
-//! An audit log, and the program run with it: what each command leaves in it.
+//! Runs `suture` with an audit log and reads the entries that each command adds.
 
 use std::cell::Cell;
 use std::fs;
@@ -31,7 +31,7 @@ impl Log {
         &self.vkey
     }
 
-    /// The program, with acts recorded.
+    /// The program, with operations recorded.
     pub(crate) fn suture(&self, arguments: &[&str]) -> Command {
         let mut command = suture(&self.here, arguments);
         command.env("SUTURE_AUDIT_DIR", "log");
@@ -45,7 +45,8 @@ impl Log {
         self.suture(arguments).output().unwrap()
     }
 
-    /// Runs a command that ends with this code and is one act; gives its document and its entry.
+    /// Runs a command that ends with this code and is one operation. Returns its document and its
+    /// entry.
     pub(crate) fn act(&self, exit: i32, arguments: &[&str]) -> (Value, Value) {
         let output = self.run(&[arguments, &["--json"]].concat());
         let told = String::from_utf8_lossy(&output.stderr);
@@ -55,14 +56,14 @@ impl Log {
         (serde_json::from_slice(&output.stdout).unwrap_or_default(), entries.remove(0))
     }
 
-    /// The same of a command that is done; gives its entry.
+    /// Runs an operation that must succeed, and returns its entry.
     pub(crate) fn done(&self, arguments: &[&str]) -> Value {
         let (_, entry) = self.act(0, arguments);
         assert_eq!(entry["outcome"]["result"], "done", "{entry}");
         entry
     }
 
-    /// What has come since this was asked last, from a log that verifies.
+    /// Verifies the log and returns the entries added since the last call.
     pub(crate) fn new_entries(&self) -> Vec<Value> {
         let verified = self.run(&["audit", "verify", "--key", &self.vkey]);
         assert_eq!(verified.status.code(), Some(0), "{}", String::from_utf8_lossy(&verified.stderr));
@@ -72,7 +73,7 @@ impl Log {
         entries[self.seen.replace(entries.len())..].to_vec()
     }
 
-    /// Everything that the log tells, as whoever is given it reads it.
+    /// The whole log as a recipient would read it.
     pub(crate) fn text(&self) -> String {
         let exported = self.run(&["audit", "export", "-o", "log.export"]);
         assert_eq!(exported.status.code(), Some(0));
@@ -100,7 +101,7 @@ pub(crate) fn subject<'a>(entry: &'a Value, kind: &str) -> &'a Value {
     found.unwrap_or_else(|| panic!("no {kind}: {entry}"))
 }
 
-/// Act, result and code of an entry.
+/// Operation, result and code of an entry.
 pub(crate) fn ended(entry: &Value) -> [&str; 3] {
     let outcome = &entry["outcome"];
     [&entry["act"], &outcome["result"], &outcome["code"]].map(|value| value.as_str().unwrap_or_default())

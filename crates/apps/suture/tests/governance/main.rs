@@ -1,5 +1,4 @@
-//! Signed patches on real processes: what the policy of a machine lets run and what it stops, and whom
-//! the world thanks.
+//! Signed patches on real processes: policy decisions, and credits in advisories.
 
 mod agent;
 mod built;

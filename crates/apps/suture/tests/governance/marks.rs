@@ -1,5 +1,6 @@
-//! The consensus class is what call graph and data show, and not what the author says: not without marks, not with marks that mark
-//! nothing, and not with a report that was changed, where somebody has to have built the patch again.
+//! The consensus class is computed from call graph and data. The author can't lower it by omitting
+//! marks or with marks that match nothing. An edited report is caught where reproduction is
+//! required.
 
 use std::fs;
 use std::path::Path;
@@ -29,7 +30,8 @@ fn documented_rule(here: &Path) {
     fs::write(policy.join("own.cedar"), rule).unwrap();
 }
 
-/// A bundle that its author declares to be local, made with this `suture.toml`, with all that such a patch needs.
+/// A bundle that its author declares to be local, made with this `suture.toml`, with all that such
+/// a patch needs.
 fn declared_local(name: &str, marks: &str) -> std::path::PathBuf {
     let here = open(name);
     fs::write(here.join("suture.toml"), marks).unwrap();
@@ -39,7 +41,7 @@ fn declared_local(name: &str, marks: &str) -> std::path::PathBuf {
 }
 
 #[test]
-fn a_class_that_nobody_has_computed_is_not_the_author_s_to_choose() {
+fn the_author_cannot_choose_an_uncomputed_class() {
     let rows = ["# nothing", "[critical]\nfunctions = [\"no_such_function\"]\n"];
     for (number, marks) in rows.into_iter().enumerate() {
         let here = declared_local(&format!("marks-{number}"), marks);
@@ -49,16 +51,16 @@ fn a_class_that_nobody_has_computed_is_not_the_author_s_to_choose() {
         for rule in ["laxer-class-is-accepted", "replicated-goes-dark"] {
             assert!(missing.iter().any(|missing| missing == rule), "{missing:?}");
         }
-        // Somebody of another team says with a reason that it is so.
+        // A member of another team accepts the laxer class, with a reason.
         let laxer = ["--says", "laxer", "--reason", "it only changes what is printed"];
         sign(&here, "fix.bundle", "rob", "reviewer", &laxer);
-        // That is no approval, and two teams are asked for what nobody has computed.
+        // That is not an approval, and an uncomputed class needs two teams.
         let (missing, _) = check(&here, "fix.bundle", &[]);
         assert_eq!(missing, ["consensus-is-approved", "consensus-by-two-teams"]);
         sign(&here, "fix.bundle", "rob", "reviewer", &["--says", "approved"]);
         sign(&here, "fix.bundle", "cora", "commander", &[]);
         assert_eq!(check(&here, "fix.bundle", &[]), (Vec::new(), true));
-        // What only another class asks for is not there, and not needed.
+        // Requirements of other classes are neither met nor needed.
         let told = json(&here, 0, &asked);
         let dark = told["requirements"].as_array().unwrap().iter();
         let dark: Vec<_> = dark.filter(|row| row["rule"] == "replicated-goes-dark").collect();
@@ -73,9 +75,9 @@ fn a_class_that_nobody_has_computed_is_not_the_author_s_to_choose() {
     assert_eq!(check(&here, "fix.bundle", &[]), (Vec::new(), true));
 }
 
-/// What looks like marks and is none.
+/// Files that look like marks but mark nothing.
 #[test]
-fn a_file_that_marks_nothing_by_a_slip_is_refused_with_the_place() {
+fn mistyped_marks_are_refused_with_their_location() {
     let here = open("marks-slips");
     patch::bundle(&here);
     let rows = [
@@ -89,13 +91,15 @@ fn a_file_that_marks_nothing_by_a_slip_is_refused_with_the_place() {
     }
 }
 
-/// `validate` reads a table, of which one element changes: its code stays, and what it answers does not.
+/// `validate` reads a table, of which one element changes: its code stays, and what it answers does
+/// not.
 const TABLE: &str = "#include <stdio.h>\n#include <unistd.h>\nconst int block_limit[4] = {10, 20, 30, 40};\n\
     __attribute__((noinline)) int validate(int x) { return x < block_limit[x & 3]; }\n\
     __attribute__((noinline)) int hello(int c) { printf(\"valid %d\\n\", c); return c; }\n\
     int main(void) { for (;;) { hello(validate(35)); fflush(stdout); usleep(20000); } }\n";
 
-/// A bundle of the delta between two sources, with all that a local patch needs, and `validate` marked.
+/// A bundle of the delta between two sources, with all that a local patch needs, and `validate`
+/// marked.
 fn of_sources(name: &str, old: &str, new: &str) -> std::path::PathBuf {
     let here = open(name);
     fs::write(here.join("suture.toml"), "[critical]\nfunctions = [\"validate\"]\n").unwrap();
@@ -109,7 +113,7 @@ fn of_sources(name: &str, old: &str, new: &str) -> std::path::PathBuf {
 }
 
 #[test]
-fn data_that_marked_code_reads_is_its_change() {
+fn changing_data_that_marked_code_reads_changes_that_code() {
     let here = of_sources("marks-data", TABLE, &TABLE.replace("30, 40", "30, 20"));
     let asked = ["policy", "check", "fix.bundle", "--trust", "trust"];
     let told = json(&here, 5, &asked);
@@ -137,7 +141,7 @@ fn a_hook_that_calls_marked_code_is_no_local_change() {
 }
 
 #[test]
-fn a_pattern_that_marks_nothing_is_told_with_its_place_and_its_cure() {
+fn an_unmatched_pattern_is_reported_with_location_and_help() {
     let here = declared_local("marks-told", "[critical]\nfunctions = [\n\"check\",\n\"no_such_function\"]\n");
     let diff = ["diff", "--old", "server", "--new", "new"];
     let lost = &json(&here, 0, &diff)["unmatched"];
@@ -153,9 +157,10 @@ fn a_pattern_that_marks_nothing_is_told_with_its_place_and_its_cure() {
     }
 }
 
-/// The call paths are taken out of the report, the code stays: the class is laxer, and only a second build tells.
+/// Removing call paths from the report lowers the class without changing code. Only a rebuild
+/// detects it.
 #[test]
-fn a_report_that_was_changed_is_found_by_who_builds_it_again() {
+fn reproduction_detects_an_edited_report() {
     let here = open("marks-edited");
     C.write(&here, "author");
     C.build(&here, "author", "fix", &[]);
@@ -188,9 +193,9 @@ fn a_report_that_was_changed_is_found_by_who_builds_it_again() {
     assert_eq!(check(&here, "fix.bundle", &[]), (vec!["class-is-reproduced".to_owned()], false));
 }
 
-/// A report that says that less was looked at differs too: `reproduce` compares what was followed.
+/// `reproduce` also detects a report that claims a narrower analysis.
 #[test]
-fn what_was_followed_is_compared() {
+fn the_scope_of_the_analysis_is_compared() {
     let here = open("marks-followed");
     C.write(&here, "author");
     C.build(&here, "author", "fix", &[]);
@@ -211,7 +216,7 @@ fn what_was_followed_is_compared() {
     assert_eq!(row["here"], "-");
 }
 
-/// The same patch as it was made: what a second build confirms counts on a validator too.
+/// With the unedited patch, a class confirmed by a rebuild is accepted on a validator too.
 #[test]
 fn a_class_that_was_computed_twice_counts() {
     let here = open("marks-twice");

@@ -1,6 +1,7 @@
-//! The program on a machine whose clock is years off.
+//! Runs `suture` with a clock that is years off.
 //!
-//! It is static, so that no library can be put before its C library: in a copy of it, the function that reads the clock is another.
+//! The binary is static, so `LD_PRELOAD` does not work. Instead, `clock_gettime` is overwritten in
+//! a copy.
 
 use std::fs;
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
@@ -45,7 +46,8 @@ pub(crate) fn jump(pid: u32, years: i64) {
     }
 }
 
-/// `int clock_gettime(clockid_t clock, struct timespec *now)` by the system call, with so many seconds more on `CLOCK_REALTIME`.
+/// `int clock_gettime(clockid_t clock, struct timespec *now)` by the system call, with so many
+/// seconds more on `CLOCK_REALTIME`.
 fn clock_ahead_by(seconds: i64) -> Vec<u8> {
     let mut code = vec![0xb8];
     code.extend(u32::try_from(libc::SYS_clock_gettime).unwrap().to_le_bytes()); // mov eax, SYS_clock_gettime
@@ -59,7 +61,7 @@ fn clock_ahead_by(seconds: i64) -> Vec<u8> {
     code
 }
 
-/// Where the function stands in the file, which is at least so long.
+/// Returns the file offset of function `name`, which must have at least `length` bytes.
 fn place_of(bytes: &[u8], name: &str, length: usize) -> usize {
     let file = object::File::parse(bytes).unwrap();
     let symbol =

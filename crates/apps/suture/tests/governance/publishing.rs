@@ -1,5 +1,5 @@
-//! What becomes public: only what the policy lets somebody publish whose key is at hand, and nothing that gives away what is
-//! under embargo.
+//! Publishing needs the key of a person whom the policy allows, and must leak nothing under
+//! embargo.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use crate::transcript::run;
 
 pub(crate) const LATER: &str = "2999-01-01T00:00:00Z";
 
-/// Everybody, a channel that nothing is in yet, and a bundle for the case `greet-1`.
+/// Sets up all people, an empty channel and a bundle for the case `greet-1`.
 pub(crate) fn prepared(name: &str, case: &[&str]) -> PathBuf {
     let here = open(name);
     for key in ["team", "node"] {
@@ -29,10 +29,11 @@ pub(crate) fn prepared(name: &str, case: &[&str]) -> PathBuf {
     here
 }
 
-/// Publishes with the keys of the channel, as the person whose key is given as well; what is wrong, if it is refused.
+/// Publishes with the channel's keys and that of `person`. Returns the message if refused.
 pub(crate) fn publish(here: &Path, person: &str, more: &[&str]) -> Result<(), String> {
     let line = ["channel", "publish", "channel", "--key", "cora", "--key", "team", "--trust", "trust"];
-    // The commander's key signs for targets; as another person's it must not count as the commander's word.
+    // The commander's key signs for targets; as another person's it must not count as the
+    // commander's word.
     let line = [&line[..], &["--key", person], more].concat();
     let output = run(here, &line);
     match output.status.code() {
@@ -66,7 +67,7 @@ fn the_policy_is_asked_before_a_bundle_is_public() {
         assert!(why.contains(rule), "{why}");
     }
     assert!(why.contains("published by cora"), "{why}");
-    // Who could mend it is said here: to run it is another question than to publish it.
+    // The message names who can resolve it, since publishing and running have different rules.
     assert!(
         why.contains("independent-review could be given by art, rob, ray") && !why.contains("policy check"),
         "{why}"
@@ -76,17 +77,17 @@ fn the_policy_is_asked_before_a_bundle_is_public() {
     add(&here, &[]);
     publish(&here, "cora", &[]).unwrap();
     assert!(public(&here).iter().any(|name| name.ends_with(".bundle.fix.bundle")));
-    // What is public is not asked about again: another policy does not keep a channel from being refreshed.
+    // Published bundles are not checked again, so a policy change does not block a refresh.
     fs::remove_file(here.join("fix.bundle.intoto.jsonl")).unwrap();
     publish(&here, "cora", &[]).unwrap();
 }
 
 #[test]
-fn who_publishes_is_whose_key_is_at_hand() {
+fn the_publisher_is_identified_by_key() {
     let here = prepared("publish-who", &[]);
     sign_all(&here, "fix.bundle");
     add(&here, &[]);
-    // A machine's key is nobody's.
+    // A machine key belongs to no person.
     let keys = ["channel", "rotate", "channel", "--targets-key", "team", "--key", "cora"];
     done(&here, &keys);
     let output = run(&here, &["channel", "publish", "channel", "--key", "team", "--trust", "trust"]);
@@ -104,37 +105,37 @@ fn who_publishes_is_whose_key_is_at_hand() {
 
 /// The case says until when it is secret; a bundle for it goes out encrypted, or not at all.
 #[test]
-fn what_is_under_embargo_is_encrypted() {
+fn an_embargoed_bundle_is_encrypted() {
     let here = prepared("publish-embargo", &["--embargo-until", LATER]);
     sign_all(&here, "fix.bundle");
     add(&here, &[]);
     let why = publish(&here, "cora", &[]).unwrap_err();
     assert!(why.contains("embargo-is-encrypted"), "{why}");
-    // Nobody has seen it: it is encrypted in its place.
+    // It was never published, so the encrypted bundle replaces it.
     add(&here, &["--embargo-until", LATER, "--to-file", "node.pub"]);
     publish(&here, "cora", &[]).unwrap();
     assert!(public(&here).iter().any(|name| name.contains(".sealed.")));
-    // What is told too early is told against the policy.
+    // An early reveal violates the policy.
     done(&here, &["channel", "reveal", "channel", "fix.bundle", "--early"]);
     let why = publish(&here, "cora", &[]).unwrap_err();
     assert!(why.contains("embargo-is-encrypted"), "{why}");
 }
 
-/// A case that is not at hand may be under embargo: that nobody knows is no reason to publish.
+/// A missing case may be under embargo, so it blocks publication.
 #[test]
-fn a_case_that_is_not_at_hand_is_asked_for() {
+fn a_missing_case_blocks_publication() {
     let here = prepared("publish-no-case", &["--embargo-until", LATER]);
     sign_all(&here, "fix.bundle");
     add(&here, &[]);
     let why = publish(&here, "cora", &["--cases", "elsewhere"]).unwrap_err();
     assert!(why.contains("`greet-1`") && why.contains("not in `elsewhere`"), "{why}");
     assert!(why.contains("--cases") && why.contains("--without-case"), "{why}");
-    // The case of another bundle is no word about this one.
+    // Waiving another bundle's case does not cover this one.
     publish(&here, "cora", &["--cases", "elsewhere", "--without-case", "greet-2"]).unwrap_err();
-    // A record that is at hand holds, whatever is said.
+    // An available case record overrides `--without-case`.
     let why = publish(&here, "cora", &["--without-case", "greet-1"]).unwrap_err();
     assert!(why.contains("embargo-is-encrypted"), "{why}");
-    // Encrypted it can be published; what would give it away is known from its case alone.
+    // It can be published encrypted. Only its case lists the terms that would leak it.
     take_out(&here);
     add(&here, &["--embargo-until", LATER, "--to-file", "node.pub"]);
     publish(&here, "cora", &["--cases", "elsewhere"]).unwrap_err();
@@ -142,7 +143,7 @@ fn a_case_that_is_not_at_hand_is_asked_for() {
     publish(&here, "cora", &["--cases", "elsewhere", "--without-case", "greet-1"]).unwrap();
 }
 
-/// Without a trust root nobody asks the policy; the embargo of a case and the search for leaks hold.
+/// Without a trust root the policy is skipped, but the embargo and the leak check still apply.
 #[test]
 fn an_embargo_holds_without_a_trust_root() {
     let here = prepared("publish-no-trust", &["--embargo-until", LATER]);
@@ -183,7 +184,7 @@ fn an_embargo_holds_whatever_the_rules_say() {
     assert_eq!(public(&here), Vec::<String>::new());
 }
 
-/// What nobody here can read nobody can agree to.
+/// A bundle that can't be read here can't be approved.
 #[test]
 fn an_encrypted_bundle_that_is_not_known_is_not_published() {
     let here = prepared("publish-unknown", &[]);
@@ -194,9 +195,9 @@ fn an_encrypted_bundle_that_is_not_known_is_not_published() {
     assert_eq!(public(&here), Vec::<String>::new());
 }
 
-/// What somebody has put into the channel's content by hand is named by where it is, and a link is not followed.
+/// Files added to the content by hand are reported by path. Symlinks are not followed.
 #[test]
-fn what_is_in_the_content_by_hand_is_named_by_its_place() {
+fn content_added_by_hand_is_named_by_its_path() {
     let here = prepared("publish-junk", &[]);
     let content = here.join("channel/content");
     let line = ["channel", "publish", "channel", "--key", "cora", "--key", "team", "--trust", "trust"];
@@ -224,9 +225,9 @@ fn what_is_in_the_content_by_hand_is_named_by_its_place() {
     publish(&here, "cora", &[]).unwrap();
 }
 
-/// While something is secret, nothing goes out that nobody can look into: a document that is compressed, for example.
+/// During an embargo, unsearchable files such as compressed documents are not published.
 #[test]
-fn what_can_not_be_looked_into_waits_for_the_end_of_an_embargo() {
+fn unsearchable_files_wait_for_the_end_of_an_embargo() {
     let here = prepared("publish-closed", &[]);
     sign_all(&here, "fix.bundle");
     fs::write(here.join("notes.gz"), b"\x1f\x8b\x08\0").unwrap();
@@ -245,7 +246,8 @@ fn what_can_not_be_looked_into_waits_for_the_end_of_an_embargo() {
     assert!(!public(&here).iter().any(|name| name.contains("more.bundle")));
 }
 
-/// The title of the case, the name of the bundle and the names of what it changes are looked for in everything that is new.
+/// The title of the case, the name of the bundle and the names of what it changes are looked for in
+/// everything that is new.
 #[test]
 fn nothing_gives_away_what_is_under_embargo() {
     let here = prepared("publish-leak", &[]);

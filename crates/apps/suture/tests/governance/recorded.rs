@@ -1,4 +1,4 @@
-//! Every act of the program is an entry of the audit log: which, on what, with whose key, and how it ended.
+//! Every operation is logged with its kind, subject, key and result.
 
 use std::fs;
 
@@ -23,7 +23,7 @@ fn keys_cases_and_advisories() {
     let case = log.digest("cases/one/case.toml");
     assert_eq!(opened["act"], "case.open");
     assert_eq!(subject(&opened, "case"), &json!({"kind": "case", "id": "one", "digest": case}));
-    // Who did it is in the timeline, which others are not shown: the entry is bound to that.
+    // The actor is named in the private timeline, to which the entry is bound.
     let last_act = || {
         let text = fs::read_to_string(log.here.join("cases/one/timeline.jsonl")).unwrap();
         fs::write(log.here.join("act"), text.lines().next_back().unwrap()).unwrap();
@@ -153,7 +153,7 @@ fn dossiers_bundles_statements_and_processes() {
     server.awaits("count");
 }
 
-/// A reproduction is an act of whoever signs it; one that comes out differently is one that was refused.
+/// A reproduction is logged under its signer. A mismatch is logged as refused.
 #[test]
 fn reproductions() {
     let log = Log::begin(&open("govern-acts-reproduce"));
@@ -219,7 +219,7 @@ fn channels() {
     let (_, removed) = does(0, "channel remove channel fix.bundle");
     let gone = json!({"kind": "removed", "id": "bundle.fix.bundle", "digest": bundle});
     assert_eq!((&removed["act"], subject(&removed, "removed")), (&json!("channel.remove"), &gone));
-    // Of what nobody has seen there is no name.
+    // An unpublished bundle is not named.
     does(0, "channel add channel --bundle fix.bundle");
     fs::rename(log.here.join("fix.bundle"), log.here.join("other.bundle")).unwrap();
     does(0, "channel add channel --bundle other.bundle");
@@ -252,10 +252,10 @@ fn channels() {
     assert_eq!(ended(&does(5, &fetch).1), ["channel.fetch", "refused", "threshold"]);
 }
 
-/// Whoever reads the log learns that something was done, and can recognise what they have; names and words come with the end of
-/// the embargo.
+/// Readers of the log see that something was done and can match files that they hold. Names appear
+/// only after the embargo.
 #[test]
-fn what_is_under_embargo_is_told_by_digests_and_opaque_names() {
+fn embargoed_subjects_are_logged_by_digest_and_opaque_name() {
     let log = Log::begin(&open("govern-acts-embargo"));
     let until = ["--embargo-until", "2999-01-01T00:00:00Z"];
     let case = ["case", "new", "kraken-hole", "--title", "Krakens overflow", "--program", "kraken"];
@@ -322,7 +322,7 @@ fn what_is_under_embargo_is_told_by_digests_and_opaque_names() {
     for word in ["kraken", "Kraken", "2026-4711", "dead"] {
         assert!(!told.contains(word), "{word}");
     }
-    // The embargo of the case is ended where it stands: in its record.
+    // The case's embargo is ended in the case record.
     assert_eq!(ended(&log.act(5, &publish).1), ["channel.publish", "refused", "embargo"]);
     log.done(&["case", "classify", "kraken-hole", "--embargo-until", "2020-01-01T00:00:00Z"]);
     let published = log.done(&publish);
@@ -331,7 +331,7 @@ fn what_is_under_embargo_is_told_by_digests_and_opaque_names() {
 }
 
 #[test]
-fn what_only_reads_is_no_act() {
+fn read_only_commands_are_not_logged() {
     let log = Log::begin(&open("govern-acts-reading"));
     log.done(&["case", "new", "one", "--title", "t", "--program", "p"]);
     fs::write(log.here.join("fix.bundle"), "a bundle\n").unwrap();

@@ -1,4 +1,4 @@
-//! Bad input, one test each: what somebody hands over who means harm, or is careless, is refused with exit code 5 and the
+//! Bad input, one test each: malicious or careless input is refused with exit code 5 and the
 //! reason, and nothing is put into the process that waits for the patch.
 //!
 //! | what | test |
@@ -61,7 +61,7 @@ impl Ready {
         });
     }
 
-    /// Takes rob's review out, so that it is missing, and gives its statement.
+    /// Takes rob's review out, so that it is missing, and returns its statement.
     fn take_review(&self) -> Envelope {
         let mut envelopes = envelopes(&self.here);
         let review = envelopes.pop().unwrap();
@@ -81,7 +81,7 @@ impl Ready {
         fs::write(self.here.join(STATEMENTS), lines).unwrap();
     }
 
-    /// The patch is refused for this reason, on this machine whose clock is so far off, and is not in the process.
+    /// Checks that the patch is refused for `reason` and not applied, with the clock `years` off.
     fn refuses_at(&self, years: i64, reason: &str) {
         let pid = self.server.pid();
         let arguments = [&APPLY[..], &["--pid", &pid, "--json"]].concat();
@@ -179,7 +179,8 @@ fn wrong_key_type() {
     );
 }
 
-/// A bundle that is sound, but not the one that was signed; then the statements are made to name it.
+/// A bundle that is sound, but not the one that was signed; then the statements are made to name
+/// it.
 #[test]
 fn right_signature_on_wrong_digest() {
     let ready = Ready::new("refused-digest");
@@ -245,14 +246,15 @@ fn revoked_key() {
 #[test]
 fn clock_five_years_off() {
     let ready = Ready::new("refused-clock");
-    // The machine's: for one that is behind, everything was signed in the future; for one that is ahead, keys have expired.
+    // The machine's clock: if behind, all signatures are in the future. If ahead, keys have
+    // expired.
     ready.refuses_at(-5, "it says that it was signed at");
     let until = (Timestamp::now() + (2 * 8766).hours()).to_string();
     ready.change_text("trust/root.toml", "2099-01-01T00:00:00Z", &until);
     assert_eq!(check(&ready.here, BUNDLE, &[]), (Vec::new(), true), "the right clock has nothing against it");
     ready.refuses_at(5, "its key has expired");
 
-    // The signer's.
+    // The signer's clock.
     ready.take_review();
     let review = ["sign", "--as", "reviewer", "--key", "rob", BUNDLE];
     assert!(clocked(&ready.here, 5, &review).status().unwrap().success());

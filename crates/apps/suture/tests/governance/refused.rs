@@ -1,5 +1,5 @@
-//! A refusal blocks until whoever refused takes it back: it reaches the nodes after the bundle, and nobody gets rid of it by
-//! putting the bundle into the channel without it.
+//! A refusal blocks until its signer withdraws it. It reaches nodes that already have the bundle,
+//! and adding the bundle again does not drop it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ fn refuse(here: &Path) {
     sign(here, "fix.bundle", "ray", "reviewer", &["--refuse", "--reason", REASON]);
 }
 
-/// What a node that fetches has to say about the bundle: what is missing.
+/// Fetches as a node and returns the bundle's unmet rules.
 fn at_the_node(here: &Path, more: &[&str]) -> Vec<String> {
     let url = format!("file://{}/channel/public", here.display());
     let root = "channel/public/metadata/1.root.json";
@@ -48,9 +48,9 @@ fn without_refusal(here: &Path) -> String {
     format!("{rest}\n")
 }
 
-/// An operator's own rules may know nothing of refusals: what is refused does not run, whoever is asked.
+/// A refusal blocks in every command, even if the operator's rules don't mention refusals.
 #[test]
-fn a_pack_that_knows_no_refusals_lets_none_by() {
+fn a_refusal_blocks_under_a_pack_without_refusal_rules() {
     let here = open("refused-own-pack");
     patch::bundle(&here);
     fs::create_dir(here.join("trust/policy")).unwrap();
@@ -87,13 +87,13 @@ fn a_pack_that_knows_no_refusals_lets_none_by() {
     assert_eq!(check(&here, "fix.bundle", &[]), (Vec::new(), true));
 }
 
-/// The machines' keys are enough: nobody who may publish has to agree to a refusal, and no case has to be at hand.
+/// Machine keys suffice to publish a refusal. It needs neither a publisher nor the case.
 #[test]
 fn a_refusal_reaches_the_nodes_that_have_the_bundle() {
     let here = published("refused-later");
     assert!(at_the_node(&here, &[]).is_empty());
     refuse(&here);
-    // Whatever else has been said meanwhile goes out with it.
+    // Other new statements are published with it.
     sign(&here, "fix.bundle", "art", "author", &["--comment", "looks good to me"]);
     add(&here, &[]);
     let line = ["channel", "publish", "channel", "--key", "team", "--trust", "trust", "--cases", "elsewhere"];
@@ -101,7 +101,7 @@ fn a_refusal_reaches_the_nodes_that_have_the_bundle() {
     assert!(told.status.success(), "{}", String::from_utf8_lossy(&told.stderr));
     assert!(String::from_utf8_lossy(&told.stderr).contains("public and refused"));
     assert_eq!(at_the_node(&here, &[]), ["refusal-blocks"]);
-    // Taken back it is asked about like any other.
+    // Once the refusal is withdrawn, the policy is checked as usual.
     sign(&here, "fix.bundle", "ray", "reviewer", &["--withdraw"]);
     add(&here, &[]);
     assert_eq!(run(&here, &line).status.code(), Some(5));
@@ -109,9 +109,10 @@ fn a_refusal_reaches_the_nodes_that_have_the_bundle() {
     assert!(at_the_node(&here, &[]).is_empty());
 }
 
-/// Strangers who fill the statements file do not keep a refusal from the channel, nor from the nodes.
+/// Untrusted signers who fill the statements file do not keep a refusal from the channel, nor from
+/// the nodes.
 #[test]
-fn a_refusal_reaches_the_nodes_through_lines_of_strangers() {
+fn a_refusal_reaches_the_nodes_through_lines_of_untrusted_signers() {
     let here = published("refused-filled");
     done(&here, &["key", "new", "-o", "eve", "--no-passphrase"]);
     let said = fs::read_to_string(here.join(STATEMENTS)).unwrap();
@@ -123,7 +124,7 @@ fn a_refusal_reaches_the_nodes_through_lines_of_strangers() {
     add(&here, &[]);
     done(&here, &["channel", "publish", "channel", "--key", "team", "--trust", "trust"]);
     assert_eq!(at_the_node(&here, &[]), ["refusal-blocks"]);
-    // What is remembered of strangers' refusals can be read the next time.
+    // The stored refusals of untrusted signers are still readable on the next run.
     add(&here, &[]);
     fs::write(here.join("stripped.jsonl"), said).unwrap();
     let stripped = ["channel", "add", "channel", "--bundle", "fix.bundle", "--statements", "stripped.jsonl"];
@@ -155,7 +156,7 @@ fn a_refusal_that_is_known_is_not_dropped() {
     fs::write(here.join("stripped.jsonl"), without_refusal(&here)).unwrap();
     let stripped = ["--statements", "stripped.jsonl"];
     fs::copy(here.join("fix.bundle"), here.join("other.bundle")).unwrap();
-    // A signature that is none is not the refusal either.
+    // A copy with an invalid signature does not replace the refusal.
     let text = fs::read_to_string(here.join(STATEMENTS)).unwrap();
     let (rest, last) = text.trim_end().rsplit_once('\n').unwrap();
     let mut spoilt: serde_json::Value = serde_json::from_str(last).unwrap();
@@ -168,14 +169,15 @@ fn a_refusal_that_is_known_is_not_dropped() {
         &[&["fix.bundle"], &stripped[..], &["--embargo-until", LATER, "--to-file", "node.pub"]].concat(),
     ];
     let all_refused = || rows.iter().for_each(|row| is_refused(&here, &[&add_line[..], row].concat()));
-    // Before it is published, when it is, when somebody has edited the channel by hand, and after all of it has gone.
+    // Before it is published, when it is, when somebody has edited the channel by hand, and after
+    // all of it has gone.
     all_refused();
     publish(&here, "cora", &[]).unwrap();
     all_refused();
     let content = here.join("channel/content/bundle.fix.bundle.intoto.jsonl");
     fs::write(&content, without_refusal(&here)).unwrap();
     is_refused(&here, &publish_line);
-    // What is public is remembered by itself.
+    // Published refusals are remembered without the local record.
     fs::remove_dir_all(here.join("channel/refusals")).unwrap();
     is_refused(&here, &publish_line);
     done(&here, &["channel", "remove", "channel", "fix.bundle"]);
@@ -183,7 +185,7 @@ fn a_refusal_that_is_known_is_not_dropped() {
     done(&here, &["channel", "remove", "channel", "fix.bundle"]);
     publish(&here, "cora", &[]).unwrap();
     all_refused();
-    // With it, it goes in; and out only when it is taken back.
+    // With the refusal the bundle can be added, but it is published only after a withdrawal.
     add(&here, &[]);
     assert!(publish(&here, "cora", &[]).unwrap_err().contains("refusal-blocks"));
     sign(&here, "fix.bundle", "ray", "reviewer", &["--withdraw"]);
@@ -191,9 +193,9 @@ fn a_refusal_that_is_known_is_not_dropped() {
     publish(&here, "cora", &[]).unwrap();
 }
 
-/// What was refused before it was public is not published, and stops nothing else once it is taken out.
+/// A bundle refused before publication is not published. Once removed, it blocks nothing else.
 #[test]
-fn what_was_refused_before_is_taken_out() {
+fn a_bundle_refused_before_publication_is_removed() {
     let here = prepared("refused-before", &[]);
     sign_all(&here, "fix.bundle");
     refuse(&here);
@@ -209,7 +211,7 @@ fn what_was_refused_before_is_taken_out() {
     assert!(public(&here).iter().all(|name| !name.contains(".bundle.")));
 }
 
-/// Under embargo the same holds for those who have it; whoever gets it first is asked about.
+/// Refusals also reach the recipients of an embargoed bundle. A new recipient needs a policy check.
 #[test]
 fn a_refusal_reaches_the_recipients_of_an_embargo() {
     let here = prepared("refused-embargo", &["--embargo-until", LATER]);
@@ -230,7 +232,7 @@ fn a_refusal_reaches_the_recipients_of_an_embargo() {
 }
 
 #[test]
-fn what_is_taken_out_is_public_until_the_next_publication() {
+fn a_removed_bundle_is_public_until_the_next_publication() {
     let here = published("removed");
     let shown = || json(&here, 0, &["channel", "show", "channel"])["targets"].to_string();
     let output = run(&here, &["channel", "remove", "channel", "bundle.fix.bundle"]);
@@ -251,7 +253,7 @@ fn what_is_taken_out_is_public_until_the_next_publication() {
 
 /// A policy that was added by mistake is taken out; the one that nodes have stays.
 #[test]
-fn a_policy_that_waits_is_taken_out() {
+fn a_pending_policy_is_removed() {
     let here = prepared("removed-policy", &[]);
     json(&here, 0, &["channel", "remove", "channel", "--policy"]);
     json(&here, 2, &["channel", "remove", "channel", "--policy"]);
@@ -269,7 +271,7 @@ fn a_policy_that_waits_is_taken_out() {
     let removed = json(&here, 0, &["channel", "remove", "channel", "--policy"]);
     assert_eq!(removed["removed"], serde_json::json!(["policy.1.cedar", "policy.root.toml"]));
     assert_eq!(removed["public_until_published"], serde_json::json!(["policy.root.toml"]));
-    // What nodes have is there again, and nothing else.
+    // Exactly the published policy is restored.
     let waits: serde_json::Value =
         serde_json::from_slice(&fs::read(here.join("channel/policy.json")).unwrap()).unwrap();
     let root = String::from_utf8(root).unwrap();

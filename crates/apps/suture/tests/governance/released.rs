@@ -1,4 +1,4 @@
-//! What the released version 0.1.0 has stored opens whole: `fixtures/released` has one of each format.
+//! Files written by version 0.1.0 can still be read. `fixtures/released` has one of each format.
 
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -1,4 +1,4 @@
-//! `suture reproduce`: a second party builds the delta again, elsewhere, and its word counts.
+//! `suture reproduce`: a second party rebuilds the delta elsewhere and signs a statement.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,7 +11,7 @@ use crate::patch::json;
 use crate::source::{C, RUST, bundle, reproduce, states};
 use crate::transcript::{run, suture, transcript};
 
-/// Rules of an operator who runs what somebody has built again.
+/// An operator's rules that require a reproduction.
 const RULES: &str = "\
 @id(\"everybody-signs\")
 @says(\"Everybody may say everything.\")
@@ -29,7 +29,8 @@ forbid (principal, action in Action::\"use\", resource)
 unless { context.signed.reproduce.count >= 1 };
 ";
 
-/// A directory with people, the rule above, and a bundle of the C project, whose author's tree is gone.
+/// A directory with people, the rule above, and a bundle of the C project, whose author's tree is
+/// gone.
 fn fixture(name: &str) -> std::path::PathBuf {
     let here = open(name);
     operator(&here);
@@ -57,7 +58,8 @@ fn the_manual() {
     insta::assert_snapshot!(transcript(&here, &["reproduce", "--help"]));
 }
 
-/// In another directory, with other times and modes, and with a choice and marks that only the record knows.
+/// In another directory, with other times and modes, and with a choice and marks that only the
+/// record knows.
 #[test]
 fn a_c_project_comes_out_the_same_elsewhere_and_the_statement_counts() {
     let here = fixture("reproduce-c");
@@ -95,12 +97,12 @@ fn a_rust_project_comes_out_the_same_elsewhere() {
 }
 
 #[test]
-fn another_source_is_told_and_nothing_is_signed() {
+fn another_source_is_reported_and_nothing_is_signed() {
     let here = fixture("reproduce-source");
     let file = here.join("mine/deep/tree/server.c");
     let text = fs::read_to_string(&file).unwrap();
     fs::write(&file, text.replace("x * 3", "x * 5").replace("x * 7", "x * 9")).unwrap();
-    // The line that the fix changes is another: it does not apply.
+    // The line that the fix changes differs, so the fix does not apply.
     reproduce(&here, 2, "mine/deep/tree", &["--key", "rob", "--as", "reviewer"]);
     fs::write(&file, text.replace("x * 7", "x * 9")).unwrap();
     let told = reproduce(&here, 5, "mine/deep/tree", &["--key", "rob", "--as", "reviewer"]);
@@ -110,9 +112,9 @@ fn another_source_is_told_and_nothing_is_signed() {
     assert_eq!((&told["signed"], statements(&here)), (&Value::Array(vec![]), None));
 }
 
-/// A compiler that says that it is another, and makes another function.
+/// A compiler that reports another version and generates different code.
 #[test]
-fn other_tools_are_told_with_what_differs() {
+fn other_tools_are_reported_with_what_differs() {
     let here = fixture("reproduce-tools");
     fs::create_dir(here.join("tools")).unwrap();
     let compiler = "#!/bin/sh\n[ \"$1\" != --version ] || { echo another compiler 1.0; exit 0; }\n\
@@ -155,7 +157,7 @@ fn bundle_again_without_fix(here: &Path) {
 }
 
 #[test]
-fn mistakes_are_told_before_anything_is_built() {
+fn mistakes_are_reported_before_anything_is_built() {
     let here = fixture("reproduce-mistakes");
     let base = ["reproduce", "fix.bundle", "--source", "mine/deep/tree"];
     let ends = |exit: i32, more: &[&str], said: &str| {
@@ -174,7 +176,7 @@ fn mistakes_are_told_before_anything_is_built() {
     ends(5, &[], "is refused");
 }
 
-/// A second fix stands on the first, which it finds in the bundle or where the command line says.
+/// The base patch of a second fix is found in the bundle or given on the command line.
 #[test]
 fn patches_on_patches_come_out_the_same() {
     let here = open("reproduce-stack");
@@ -209,7 +211,7 @@ fn critical_marks_from_elsewhere() {
     assert_eq!(states(&reproduce(&here, 0, "author", &["--critical", "marks.toml"])), ["same"]);
 }
 
-/// One bundle for two platforms: who builds on one of them says so of that one.
+/// In a bundle for two platforms, a reproduction covers only the platform that was rebuilt.
 #[test]
 fn a_delta_for_another_platform_is_left_out_unless_it_is_asked_for() {
     let here = open("reproduce-platforms");
@@ -217,7 +219,7 @@ fn a_delta_for_another_platform_is_left_out_unless_it_is_asked_for() {
     C.write(&here, "author");
     C.build(&here, "author", "fix", &[]);
     let record = fs::read_to_string(here.join("fix.delta.json")).unwrap();
-    // What is recorded of the second is not how it was built, as if its compiler were not here.
+    // The second delta's record does not match its build, as if its compiler were missing.
     C.build(&here, "author", "other", &[("CFLAGS", "-O1")]);
     let of_other: Value = serde_json::from_slice(&fs::read(here.join("other.delta.json")).unwrap()).unwrap();
     let mut told: Value = serde_json::from_str(&record).unwrap();
@@ -244,7 +246,7 @@ fn a_delta_for_another_platform_is_left_out_unless_it_is_asked_for() {
         fs::write(here.join("said.json"), said.to_string()).unwrap();
         ["--says", "reproduced", "--predicate", "said.json"]
     };
-    // Somebody else has built the other one alone; then the same who has built the first.
+    // The other delta is reproduced first by a different signer, then by the signer of the first.
     sign(&here, "fix.bundle", "ray", "reviewer", &predicate(other));
     assert_eq!(check(&here, "fix.bundle", &[]), (missing, false));
     sign(&here, "fix.bundle", "rob", "reviewer", &predicate(other));

@@ -1,4 +1,4 @@
-//! A refusal stands until who refused lifts it, whatever becomes of the key that signed it.
+//! A refusal holds until its signer withdraws it, whatever happens to the signing key.
 
 use std::fs;
 use std::path::Path;
@@ -19,7 +19,7 @@ fn revoke_cora(here: &Path) {
     fs::write(here.join("trust/root.toml"), format!("{before}{}{revoked}{after}", public.trim())).unwrap();
 }
 
-/// She gets another.
+/// Gives Cora a new key.
 fn new_key_of_cora(here: &Path) {
     done(here, &["key", "new", "-o", "cora2", "--no-passphrase", "--comment", "cora2"]);
     let root = fs::read_to_string(here.join("trust/root.toml")).unwrap();
@@ -47,7 +47,7 @@ fn a_refusal_outlives_the_key_that_signed_it() {
     assert!(why.contains("no key of cora holds now"), "{why}");
     server.awaits("count");
     assert_eq!(check(&here, "fix.bundle", &[]), (vec!["refusal-blocks".to_owned()], false));
-    // What the key signs now lifts nothing.
+    // The revoked key can't withdraw the refusal.
     let before = fs::read(here.join("fix.bundle.intoto.jsonl")).unwrap();
     sign(&here, "fix.bundle", "cora", "commander", &["--withdraw"]);
     assert_eq!(check(&here, "fix.bundle", &[]), (vec!["refusal-blocks".to_owned()], false));
@@ -66,9 +66,9 @@ fn a_refusal_outlives_the_key_that_signed_it() {
     server.awaits("fixed");
 }
 
-/// The owners of the trust root have the last word: whom they take out has refused nothing.
+/// The owners of the trust root can lift a refusal by removing its signer.
 #[test]
-fn who_is_no_longer_in_the_trust_root_has_refused_nothing() {
+fn removing_a_signer_from_the_trust_root_lifts_their_refusal() {
     let here = open("refused-gone");
     patch::bundle(&here);
     sign_all(&here, "fix.bundle");

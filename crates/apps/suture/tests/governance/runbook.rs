@@ -1,5 +1,4 @@
-//! The runbook is run: every command in it, in its order, on a process that it is for; on a node that asks nobody, and on one with a
-//! trust root.
+//! Runs every command of the runbook in order on a real process, with and without a trust root.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +10,7 @@ use crate::transcript::{directory, suture};
 
 const BUNDLE: &str = "a fix.bundle";
 
-/// The blocks of commands in a Markdown text, and nothing of what leads them in.
+/// Extracts the command blocks of a Markdown text.
 fn blocks(markdown: &str) -> Vec<String> {
     let mut blocks = Vec::new();
     let mut block: Option<Vec<&str>> = None;
@@ -29,8 +28,8 @@ fn blocks(markdown: &str) -> Vec<String> {
     blocks
 }
 
-/// Makes the bundle for `program`, a name that no other process has, as the runbook looks for it; gives the runbook's blocks.
-/// `class` is the consensus class that the author declares.
+/// Makes the bundle for `program`, a name that no other process has, as the runbook looks for it.
+/// Returns the runbook's blocks. `class` is the consensus class that the author declares.
 fn blocks_for(here: &Path, program: &str, class: &str) -> Vec<String> {
     patch::delta(here, program, "fix", "fixed %d");
     patch::dossier(here, &["fix.delta"]);
@@ -42,8 +41,7 @@ fn blocks_for(here: &Path, program: &str, class: &str) -> Vec<String> {
     blocks(&fs::read_to_string(here.join("out/runbook.md")).unwrap())
 }
 
-/// Types the blocks, one behind the other, into one shell. Behind each, the last line of the program's log is awaited to be that
-/// of the code which should run then.
+/// Runs the blocks in one shell. After each, waits until the program's log shows the expected code.
 fn typed(here: &Path, server: &Server, program: &str, blocks: &[String], states: &[&str]) -> Output {
     let awaited = |text: &str| {
         let pid = server.pid();
@@ -93,7 +91,8 @@ fn every_command_of_the_runbook_works_where_there_is_a_trust_root() {
     every_command_works(&here, "suture-runbook-t", || sign_all(&here, BUNDLE));
 }
 
-/// As the runbook says, the default rules let no node alone switch on what is replicated, and rules of the operator may.
+/// As the runbook says, the default rules let no node alone switch on what is replicated, and rules
+/// of the operator may.
 #[test]
 fn what_is_replicated_goes_dark_by_the_runbook_and_on_by_rules_of_its_own() {
     let (here, program) = (open("runbook-dark"), "suture-runbook-d");

@@ -9,7 +9,7 @@ use crate::transcript::{run, transcript};
 const TRUST: [&str; 2] = ["--trust", "trust"];
 
 #[test]
-fn a_bundle_runs_when_everything_that_is_asked_has_been_signed() {
+fn a_bundle_runs_when_all_required_statements_are_signed() {
     let here = open("govern-bundle");
     patch::bundle(&here);
     let server = Server::start(&here, "server");
@@ -28,7 +28,7 @@ fn a_bundle_runs_when_everything_that_is_asked_has_been_signed() {
     assert_eq!(server.operate(&here, 0, &apply)["results"][0]["outcome"], "done");
     server.awaits("fixed");
 
-    // The way back needs nobody's permission; the way forth does.
+    // Switching off needs no authorization, but switching on does.
     server.operate(&here, 0, &["toggle", "fix.bundle", "off"]);
     server.awaits("count");
     let id = json(&here, 0, &["inspect", "fix.delta"])["id"].as_str().unwrap().to_owned();
@@ -54,7 +54,7 @@ fn the_table_shows_what_is_there_what_is_missing_and_who_could_give_it() {
 }
 
 #[test]
-fn a_review_from_the_author_s_team_is_none() {
+fn a_review_from_the_author_s_team_does_not_count() {
     let here = open("govern-team");
     patch::bundle(&here);
     sign(&here, "fix.bundle", "ann", "author", &[]);
@@ -63,7 +63,7 @@ fn a_review_from_the_author_s_team_is_none() {
     assert_eq!(check(&here, "fix.bundle", &[]), (vec!["independent-review".to_owned()], false));
 }
 
-/// Who has forgotten to bring the statements along is told which file is not there.
+/// The message names the missing statements file.
 #[test]
 fn a_file_of_statements_that_is_not_there_is_named() {
     let here = open("govern-absent");
@@ -141,9 +141,9 @@ fn a_signed_bundle_is_not_replaced_by_another() {
     assert!(other["error"]["why"].as_str().unwrap().contains("the command reads it"), "{other}");
 }
 
-/// What counts for nothing is shown with the reason, so that nobody looks for it in vain.
+/// Ignored statements are shown with the reason.
 #[test]
-fn statements_that_are_not_put_to_the_rules_are_shown() {
+fn ignored_statements_are_shown() {
     let here = open("govern-rejected");
     patch::bundle(&here);
     sign_all(&here, "fix.bundle");
@@ -161,13 +161,13 @@ fn statements_that_are_not_put_to_the_rules_are_shown() {
     assert!(text.contains("Statements that do not count") && text.contains("rob reviewed: "), "{text}");
     let answer = json(&here, 5, &["policy", "check", "fix.bundle", "--trust", "trust"]);
     assert_eq!(answer["rejected"].as_array().unwrap().len(), 1, "{answer}");
-    // A role that nobody has is no slip of the pen.
+    // A role that nobody has is not reported as a typo.
     assert!(!text.contains("which the trust root does not have"), "{text}");
 }
 
-/// Whose keys have expired, are revoked, or do not hold yet can't give what is missing, and nobody is sent to them.
+/// People whose keys are expired, revoked or not yet valid are not suggested as signers.
 #[test]
-fn only_who_can_sign_now_could_give_what_is_missing() {
+fn only_people_with_valid_keys_are_suggested() {
     let here = open("govern-could");
     patch::bundle(&here);
     sign(&here, "fix.bundle", "ann", "author", &[]);
@@ -194,7 +194,7 @@ fn only_who_can_sign_now_could_give_what_is_missing() {
 }
 
 #[test]
-fn what_was_said_of_another_bundle_counts_for_nothing() {
+fn statements_about_another_bundle_do_not_count() {
     let here = open("govern-replay");
     patch::bundle(&here);
     sign_all(&here, "fix.bundle");
@@ -237,7 +237,7 @@ fn in_an_emergency_the_review_may_follow_and_is_owed() {
     assert!(said.contains("owed") && said.contains("independent-review"), "{said}");
 }
 
-/// Every time that can be declared is signed; how long it may be is for the rules.
+/// Any duration can be signed. The rules limit it.
 #[test]
 fn an_emergency_lasts_as_long_as_the_policy_allows() {
     let here = open("govern-emergency-lasts");
@@ -267,7 +267,8 @@ fn a_class_that_is_laxer_than_the_call_graph_shows_has_to_be_accepted() {
     for rule in ["laxer-class-is-accepted", "consensus-is-approved", "replicated-goes-dark"] {
         assert!(missing.iter().any(|missing| missing == rule), "{missing:?}");
     }
-    // What is replicated goes dark; accepted as local it may run, with the approvals of two teams.
+    // A replicated patch is applied dark. If accepted as local, it may run with approvals from two
+    // teams.
     assert!(!check(&here, "fix.bundle", &["--dark"]).0.iter().any(|rule| rule == "replicated-goes-dark"));
     sign(&here, "fix.bundle", "rob", "reviewer", &["--says", "laxer", "--reason", "only a text changes"]);
     sign(&here, "fix.bundle", "rob", "reviewer", &["--says", "approved"]);
@@ -276,7 +277,7 @@ fn a_class_that_is_laxer_than_the_call_graph_shows_has_to_be_accepted() {
 }
 
 #[test]
-fn an_altered_bundle_is_refused_before_anybody_is_asked() {
+fn an_altered_bundle_is_refused_before_the_policy_check() {
     let here = open("govern-altered");
     patch::bundle(&here);
     sign_all(&here, "fix.bundle");

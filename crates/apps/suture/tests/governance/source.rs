@@ -10,7 +10,8 @@ use crate::patch::{self, json};
 use crate::transcript::suture;
 use crate::tree::listing;
 
-/// Its fix changes a function and the initial value of a variable; where it was built is in its text.
+/// Its fix changes a function and the initial value of a variable; where it was built is in its
+/// text.
 const SERVER: &str = "\
 #include <stdio.h>
 #include <stdlib.h>
@@ -113,12 +114,13 @@ impl Project {
         fs::remove_dir_all(here.join(fixed)).unwrap();
     }
 
-    /// The author builds `NAME.delta` in `tree`, in an environment with `more`, and keeps the record in `NAME.delta.json`.
+    /// The author builds `NAME.delta` in `tree`, in an environment with `more`, and keeps the
+    /// record in `NAME.delta.json`.
     pub(crate) fn build(&self, here: &Path, tree: &str, name: &str, more: &[(&str, &str)]) {
         self.build_on(here, tree, name, &["--patch", "fix.patch"], more);
     }
 
-    /// The same with another fix, which may stand on other patches.
+    /// Builds with another fix, which may have base patches.
     pub(crate) fn build_on(&self, here: &Path, tree: &str, name: &str, fix: &[&str], more: &[(&str, &str)]) {
         let output = format!("{name}.delta");
         let arguments = ["build", "--source", tree, "--run", self.run];
@@ -145,7 +147,8 @@ pub(crate) fn bundle(here: &Path, names: &[&str], documents: &[&str]) {
     json(here, 0, &create);
 }
 
-/// Runs `suture reproduce fix.bundle --source TREE …`, which must end with `exit` and leave the tree as it was.
+/// Runs `suture reproduce fix.bundle --source TREE …`, which must end with `exit` and leave the
+/// tree as it was.
 pub(crate) fn reproduce(here: &Path, exit: i32, tree: &str, more: &[&str]) -> Value {
     let before = listing(&here.join(tree));
     let told = json(here, exit, &[&["reproduce", "fix.bundle", "--source", tree][..], more].concat());

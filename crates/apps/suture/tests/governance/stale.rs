@@ -1,4 +1,4 @@
-//! What was fetched is good for a time: whoever goes by it afterwards could run what was refused meanwhile.
+//! Fetched files expire, because stale ones could allow a patch that was refused since.
 
 use std::fs;
 use std::path::Path;
@@ -23,14 +23,15 @@ fn fetch(here: &Path, change: &[(&str, &str)]) {
     fs::write(summary, document.to_string()).unwrap();
 }
 
-/// The acts that need a permission, with the bundle in one place and the trust directory in another.
+/// The operations that need a permission, with the bundle in one place and the trust directory in
+/// another.
 fn forward<'a>(bundle: &'a str, trust: &'a str) -> [Vec<&'a str>; 3] {
     [vec!["apply", bundle], vec!["toggle", bundle, "on"], vec!["policy", "check", bundle]]
         .map(|line| [&line[..], &["--trust", trust]].concat())
 }
 
 #[test]
-fn what_was_fetched_is_not_gone_by_for_ever() {
+fn fetched_files_expire() {
     let here = prepared("stale", &[]);
     sign_all(&here, "fix.bundle");
     add(&here, &[]);
@@ -55,7 +56,7 @@ fn what_was_fetched_is_not_gone_by_for_ever() {
         ),
     ] {
         fetch(&here, change);
-        // A trust directory of one's own does not know of refusals that go with the bundle either.
+        // A local trust directory does not know of the bundle's newer refusals either.
         for (bundle, trust) in [(bundle, "got/trust"), ("fix.bundle", "linked"), (bundle, "trust")] {
             for line in forward(bundle, trust) {
                 let refused =
@@ -66,10 +67,10 @@ fn what_was_fetched_is_not_gone_by_for_ever() {
         }
         let verified = json(&here, 5, &["bundle", "verify", bundle, "--trust", "got/trust"]).to_string();
         assert!(verified.contains(words), "{verified}");
-        // What is nobody's but the operator's does not expire.
+        // The operator's own files don't expire.
         json(&here, 0, &["policy", "check", "fix.bundle", "--trust", "trust"]);
     }
-    // The way back is open.
+    // A rollback is still allowed.
     server.operate(&here, 0, &["toggle", bundle, "off"]);
     server.awaits("count");
     server.operate(&here, 0, &["revert", bundle]);

@@ -33,7 +33,7 @@ fn the_manual() {
     insta::assert_snapshot!(transcript(&here, &["policy", "check", "--help"]));
 }
 
-/// It is signed when the policy says yes, others verify it, and whoever has only the digest of the bundle does too.
+/// The summary is signed if the policy passes. The bundle's digest is enough to verify it.
 #[test]
 fn a_summary_is_signed_published_and_verified_without_the_bundle() {
     let here = open("summary-story");
@@ -85,7 +85,8 @@ fn a_summary_is_signed_published_and_verified_without_the_bundle() {
     assert_eq!(known["statements"][0]["code"], "another-subject");
 }
 
-/// The digest of the rules is what `sha256sum` computes, of the default pack as of an operator's own.
+/// The digest of the rules is what `sha256sum` computes, of the default pack as of an operator's
+/// own.
 #[test]
 fn the_policy_is_named_by_its_digest() {
     let here = open("summary-policy");

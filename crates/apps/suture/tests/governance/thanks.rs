@@ -1,4 +1,4 @@
-//! The advisory of a bundle: what the bundle proves is in it, and whoever has signed for it is thanked.
+//! The advisory of a bundle includes the bundle's facts and credits its signers.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -30,7 +30,7 @@ fn advised(name: &str) -> PathBuf {
     here
 }
 
-/// What is printed, and what is said beside it.
+/// Returns stdout and stderr.
 fn rendered(here: &Path, format: &str, more: &[&str]) -> (String, String) {
     let output = run(here, &[&["advisory", "render", "fix.bundle", "--format", format], more].concat());
     let said = String::from_utf8(output.stderr).unwrap();
@@ -99,7 +99,7 @@ fn signers_are_thanked_for_what_they_have_signed() {
 
 /// Every format has what the bundle proves, and is valid for those who read it.
 #[test]
-fn what_a_bundle_proves_is_in_every_format() {
+fn every_format_has_the_facts_of_the_bundle() {
     let here = advised("thanks-proven");
     sign(&here, "fix.bundle", "ann", "author", &[]);
     let delta = patch::json(&here, 0, &["inspect", "fix.delta"])["id"].as_str().unwrap().to_owned();
@@ -138,7 +138,7 @@ fn what_a_bundle_proves_is_in_every_format() {
 }
 
 #[test]
-fn whoever_refuses_or_has_failed_is_not_thanked() {
+fn refusals_and_failures_earn_no_credit() {
     let here = advised("thanks-refused");
     let failed = r#"{ "result": "FAILED", "configuration": [], "failedTests": ["load"] }"#;
     fs::write(here.join("failed.json"), failed).unwrap();
@@ -149,7 +149,7 @@ fn whoever_refuses_or_has_failed_is_not_thanked() {
     sign(&here, "fix.bundle", "ray", "reviewer", &["--withdraw"]);
     assert_eq!(credits(&here, &TRUST), [&BY_HAND[..], &["REMEDIATION_REVIEWER ray"]].concat());
 
-    // What was said of another bundle, or by a key that is revoked, is no reason for thanks.
+    // Statements about another bundle or by a revoked key earn no credit.
     let root = fs::read_to_string(here.join("trust/root.toml")).unwrap();
     let revoked =
         "valid_until = 2099-01-01T00:00:00Z\nrevoked = { at = 2021-01-01T00:00:00Z, reason = \"lost\" }\n";
@@ -168,7 +168,7 @@ fn whoever_refuses_or_has_failed_is_not_thanked() {
 }
 
 #[test]
-fn the_advisory_is_found_or_it_is_said_where_it_was_looked_for() {
+fn a_missing_advisory_is_reported_with_the_searched_path() {
     let here = advised("thanks-found");
     let render = ["advisory", "render", "fix.bundle", "--format", "markdown"];
     let told = |exit: i32, more: &[&str]| {

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::patch;
 use crate::transcript::directory;
 
-/// Says what the library says, for which it may wait inside of it.
+/// Prints the library's answer, and can block inside the library.
 const PROGRAM: &str = r#"
 #include <stdio.h>
 const char *library(int stays);
@@ -37,7 +37,7 @@ const char *library(int stays) {
 }
 "#;
 
-/// What the fix adds to the library, and how the fixed program uses it.
+/// The fix's addition to the library, and its use in the fixed program.
 const ADDED: &str = "static int calls;\nint added(int number) { return number + ++calls; }\n";
 const USE: &str = ", added(1) > 1 ? said : \"nothing\")";
 
@@ -103,7 +103,7 @@ impl Running {
         line.trim_end().to_owned()
     }
 
-    /// The rows of an operation, which must end so.
+    /// The rows of an operation, which must exit with `exit`.
     fn operate(&self, here: &Path, exit: i32, verb: &[&str]) -> Vec<Value> {
         let pid = self.child.id().to_string();
         let document = patch::json(here, exit, &[verb, &["--pid", &pid]].concat());
@@ -137,7 +137,7 @@ fn a_program_and_its_library_change_in_one_stop_or_not_at_all() {
         assert_eq!(running.ask("what"), said, "{verb:?}");
     }
 
-    // The program is free, the library is not: neither changes.
+    // The program is quiescent but the library is busy, so neither changes.
     assert_eq!(running.ask("stay"), "inside");
     for verb in [&["toggle", "fix.bundle", "off"][..], &["revert", "fix.bundle"]] {
         let rows = running.operate(&here, 4, &[verb, &["--deadline", "0"]].concat());
@@ -150,7 +150,7 @@ fn a_program_and_its_library_change_in_one_stop_or_not_at_all() {
     assert_eq!(running.ask("leave"), OLD);
 }
 
-/// The newer patch of the program calls what comes with it, not what is on its way out.
+/// The newer patch calls the functions of its own bundle, not those being replaced.
 #[test]
 fn a_newer_bundle_uses_its_own_functions() {
     let here = directory("newer");

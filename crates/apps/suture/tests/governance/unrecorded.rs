@@ -1,4 +1,4 @@
-//! What is not done, or not to its end: an act that can't be recorded is not begun, and one that is interrupted is told.
+//! An operation that can't be recorded does not start. An interrupted one is logged.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -30,7 +30,7 @@ fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 #[test]
-fn an_act_that_can_not_be_recorded_is_not_begun() {
+fn an_operation_that_can_not_be_recorded_is_not_begun() {
     let log = Log::begin(&open("govern-unrecorded"));
     patch::bundle(&log.here);
     let line = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
@@ -82,7 +82,7 @@ fn an_act_that_can_not_be_recorded_is_not_begun() {
         );
         assert!(files(&log.here) == before, "{act} has changed something");
     }
-    // To look needs no log that can be written.
+    // Reading needs no writable log.
     assert!(run("case show one", "ann").status.success());
     assert!(run("statements fix.bundle", "ann").status.success());
 }
@@ -103,11 +103,11 @@ fn signal(child: &Child, name: &str) {
 }
 
 #[test]
-fn an_interrupted_act_is_told() {
+fn an_interrupted_operation_is_reported() {
     let log = Log::begin(&open("govern-interrupted"));
     fs::write(log.here.join("fix.txt"), "a text\n").unwrap();
     let sign = ["sign", "--as", "author", "--key", "ann", "fix.txt"];
-    // Whoever adds statements locks their directory.
+    // Adding statements locks their directory.
     let lock = File::open(&log.here).unwrap();
     lock.lock().unwrap();
     for (name, number) in [("INT", 2), ("TERM", 15), ("HUP", 1)] {
@@ -123,7 +123,7 @@ fn an_interrupted_act_is_told() {
     }
     assert!(!log.here.join("fix.txt.intoto.jsonl").exists());
 
-    // `nohup` has the program live on.
+    // Under `nohup` the program survives.
     let mut command = Command::new("sh");
     command.args(["-c", "trap '' HUP; exec \"$@\"", "sh", env!("CARGO_BIN_EXE_suture")]).args(sign);
     command.current_dir(&log.here).env("SUTURE_AUDIT_DIR", "log").stdout(Stdio::null());
@@ -135,11 +135,11 @@ fn an_interrupted_act_is_told() {
     assert_eq!(ended(&log.new_entries()[0]), ["sign.authored", "done", ""]);
 }
 
-/// There is one answer, and it is not given before the act is in the log, or with the word that it is not. What was done all the same is told
-/// with the next act.
+/// The single answer comes after the log entry, or says that logging failed. The next operation
+/// logs any work that was done anyway.
 #[test]
-fn an_act_whose_record_fails_has_failed() {
-    /// More than there are on the way.
+fn an_operation_whose_record_fails_has_failed() {
+    /// More than one run performs.
     const OPERATIONS: usize = 60;
     let log = Log::begin(&open("govern-unwritten"));
     let new = ["case", "new", "one", "--title", "t", "--program", "p", "--json"];
@@ -169,9 +169,9 @@ fn an_act_whose_record_fails_has_failed() {
     assert!(told(true) > 10, "only {} were told late", told(true));
 }
 
-/// What builds ends by itself and leaves nothing behind, and that is told too.
+/// An interrupted rebuild stops, cleans up and is logged.
 #[test]
-fn an_interrupted_reproduction_is_told_and_leaves_nothing() {
+fn an_interrupted_reproduction_is_reported_and_leaves_nothing() {
     let log = Log::begin(&open("govern-interrupted-build"));
     C.write(&log.here, "mine");
     C.build(&log.here, "mine", "fix", &[]);

@@ -1,5 +1,4 @@
-//! A log that can't be written: what takes a patch back is done all the same, and what was done is answered, with the word that it is not
-//! in the log.
+//! With an unwritable log, rollbacks still run. Their output says that they were not logged.
 
 use std::fs;
 use std::io::Write as _;
@@ -20,7 +19,8 @@ fn document(output: &Output) -> Value {
     })
 }
 
-/// Switches off while the log can't be written, switches on again when it can, and gives the entry that tells of the first.
+/// Switches off while the log can't be written, switches on again when it can, and returns the
+/// entry that records the first.
 fn is_switched_off(log: &Log, server: &Server, run: impl FnOnce(&[&str]) -> Output) -> (Value, Vec<Value>) {
     let pid = server.pid();
     let output = run(&["toggle", "fix.delta", "off", "--pid", &pid, "--json"]);
@@ -39,7 +39,7 @@ fn is_switched_off(log: &Log, server: &Server, run: impl FnOnce(&[&str]) -> Outp
 }
 
 #[test]
-fn no_log_stands_in_the_way_back() {
+fn a_broken_log_never_blocks_a_rollback() {
     let log = Log::begin(&open("govern-way-back"));
     patch::delta(&log.here, "server", "fix", "fixed %d");
     let server = Server::start(&log.here, "server");
@@ -55,7 +55,7 @@ fn no_log_stands_in_the_way_back() {
         );
     };
 
-    // Another process writes, and does not end.
+    // Another writer holds the log indefinitely.
     let (answer, entries) = is_switched_off(&log, &server, |act| {
         let _writer = writer(&log);
         log.run(act)
@@ -71,7 +71,7 @@ fn no_log_stands_in_the_way_back() {
     assert!(answer["error"]["why"].as_str().unwrap().contains("the key `missing`"), "{answer}");
     is_told_late(&entries);
 
-    // Nothing says which log it is: nobody will tell of this.
+    // The log can't be identified, so this operation is never recorded.
     let settings = log.here.join("log/log.toml");
     let (answer, entries) = is_switched_off(&log, &server, |act| {
         let kept = fs::read(&settings).unwrap();
@@ -83,7 +83,7 @@ fn no_log_stands_in_the_way_back() {
     assert!(answer["error"]["help"].as_str().unwrap().contains("keep this answer"), "{answer}");
     assert_eq!(entries, [] as [Value; 0]);
 
-    // Acts can't be noted.
+    // Pending records can't be written.
     let pending = log.here.join("log/pending");
     fs::remove_dir(&pending).unwrap();
     fs::write(&pending, "").unwrap();
@@ -99,7 +99,7 @@ fn no_log_stands_in_the_way_back() {
     let entries = log.new_entries();
     assert_eq!(entries.iter().map(ended).collect::<Vec<_>>(), [["process.toggle", "done", ""]; 2]);
 
-    // The clock stands before the last entry; and what can't be added to this log any more the one that follows it tells.
+    // The clock is behind the last entry. The successor log records what this one can't take.
     record_ahead(&log, 24 * 3_600_000);
     log.new_entries();
     let reverted = log.run(&["revert", "fix.delta", "--pid", &server.pid(), "--json"]);
@@ -118,7 +118,7 @@ fn no_log_stands_in_the_way_back() {
 
 /// Every operation on the log fails in turn, as on a full disk.
 #[test]
-fn the_way_back_is_open_on_a_full_disk() {
+fn rollback_works_on_a_full_disk() {
     let log = Log::begin(&open("govern-way-back-full"));
     patch::delta(&log.here, "server", "fix", "fixed %d");
     let server = Server::start(&log.here, "server");
@@ -146,14 +146,14 @@ fn the_way_back_is_open_on_a_full_disk() {
     assert!(unrecorded > 10, "only {unrecorded}");
 }
 
-/// What was refused and what was done is told apart, though neither is in the log.
+/// The output distinguishes refused from done, though neither is logged.
 #[test]
-fn an_act_that_can_not_be_recorded_answers_all_the_same() {
+fn an_operation_that_can_not_be_recorded_answers_all_the_same() {
     let log = Log::begin(&open("govern-answers"));
     fs::write(log.here.join("fix.delta"), "no delta\n").unwrap();
     log.done(&["key", "new", "-o", "there", "--no-passphrase"]);
     fs::write(log.here.join("secret.txt"), "a secret\n").unwrap();
-    // The last operation of each is the entry's.
+    // The last I/O operation of each command is for its log entry.
     for (act, exit, is_answered) in [
         (&["leak-check", "ann.pub", "--term", "a secret"][..], 0, "\"findings\":[]"),
         (&["leak-check", "secret.txt", "--term", "a secret"], 5, "\"findings\":[{"),
@@ -163,7 +163,7 @@ fn an_act_that_can_not_be_recorded_answers_all_the_same() {
         for number in (1..60).step_by(3) {
             let fault = format!("fail:{number}");
             let run = |more: &[&str]| {
-                // What the one before has left is not in the way.
+                // Flush what the previous run left pending.
                 log.run(&["leak-check", "ann.pub", "--term", "a secret"]);
                 log.suture(&[act, more].concat()).env("SUTURE_TILES_FAULT", &fault).output().unwrap()
             };
@@ -187,9 +187,9 @@ fn an_act_that_can_not_be_recorded_answers_all_the_same() {
     }
 }
 
-/// Whoever waits for the log longer than a clock may be set back comes after what was written meanwhile.
+/// An entry follows those written while it waited, even if the wait exceeds the allowed clock skew.
 #[test]
-fn whoever_waits_for_the_log_is_not_dated_back() {
+fn waiting_for_the_log_does_not_backdate_an_entry() {
     /// More than a clock may be set back.
     const WAITED: Duration = Duration::from_millis(5_500);
     let log = Log::begin(&open("govern-waits"));
@@ -212,10 +212,10 @@ fn whoever_waits_for_the_log_is_not_dated_back() {
 }
 
 #[test]
-fn many_acts_at_once_are_all_recorded() {
-    const ACTS: usize = 30;
+fn many_operations_at_once_are_all_recorded() {
+    const OPERATIONS: usize = 30;
     let log = Log::begin(&open("govern-many"));
-    let begun: Vec<Child> = (0..ACTS)
+    let begun: Vec<Child> = (0..OPERATIONS)
         .map(|_| {
             log.suture(&["leak-check", "ann.pub", "--term", "a secret"])
                 .stdout(Stdio::null())
@@ -226,7 +226,7 @@ fn many_acts_at_once_are_all_recorded() {
     for mut child in begun {
         assert!(child.wait().unwrap().success());
     }
-    assert_eq!(log.new_entries().len(), ACTS);
+    assert_eq!(log.new_entries().len(), OPERATIONS);
 }
 
 /// Somebody else has locked the directory for good.
@@ -244,9 +244,9 @@ fn statements_are_not_waited_for_for_ever() {
     assert_eq!(ended(&log.new_entries()[0]), ["sign.authored", "failed", "unexpected"]);
 }
 
-/// What is left where acts are noted and is no note stops nothing, and whoever looks or acts is told.
+/// A stray file among the pending records blocks nothing, and is reported to readers and writers.
 #[test]
-fn what_is_no_note_is_told() {
+fn an_invalid_pending_record_is_reported() {
     let log = Log::begin(&open("govern-no-note"));
     log.done(&["leak-check", "ann.pub", "--term", "a secret"]);
     let path = log.here.join("log/pending/1");
@@ -264,9 +264,9 @@ fn what_is_no_note_is_told() {
     assert!(path.exists());
 }
 
-/// A signature of many files is told as a whole, wherever its program is killed.
+/// Signing many files is logged as a whole, wherever the program is killed.
 #[test]
-fn an_act_on_many_things_is_noted_as_a_whole() {
+fn an_operation_on_many_things_is_noted_as_a_whole() {
     const FILES: usize = 300;
     let log = Log::begin(&open("govern-many-things"));
     let names: Vec<String> = (0..FILES).map(|number| format!("file-{number}")).collect();
@@ -275,7 +275,7 @@ fn an_act_on_many_things_is_noted_as_a_whole() {
     }
     let mut sign = vec!["sign", "--as", "author", "--key", "ann"];
     sign.extend(names.iter().map(String::as_str));
-    // Whoever adds statements locks their directory: by then everything is said.
+    // Adding statements locks their directory. By then the pending record is complete.
     let lock = fs::File::open(&log.here).unwrap();
     lock.lock().unwrap();
     let mut child = log.suture(&sign).spawn().unwrap();
@@ -296,7 +296,7 @@ fn an_act_on_many_things_is_noted_as_a_whole() {
     assert!(entries.iter().all(|entry| entry["actor"]["key"] == log.fingerprint("ann")));
 }
 
-/// A log is made as a whole, whenever the one that makes it is ended: its first entry says what it is and what it follows.
+/// Log creation is atomic. The first entry identifies the log and its predecessor.
 #[test]
 fn making_a_log_that_follows_another_can_be_repeated() {
     let log = Log::begin(&open("govern-init"));
@@ -315,10 +315,11 @@ fn making_a_log_that_follows_another_can_be_repeated() {
             let what = format!("{kind}:{number}");
             let _ = (fs::remove_dir_all(log.here.join("log")), fs::remove_dir_all(log.here.join("next")));
             log.run(&init("log", "example.com/acts"));
-            // Behind the file, its line and the syncs.
+            // Kill after the file, its line and the syncs.
             killed(&search, "kill-after:8");
             let first = killed(&after, &what);
-            // Whatever is done in between is in one of the logs, and never before the entry that says what the log is.
+            // An operation in between lands in one of the logs, and never before the identifying
+            // entry.
             let (old, new) = (act("log"), act("next"));
             assert!(!(old && new), "{what}: both go on");
             let again = log.run(&after);
@@ -342,9 +343,9 @@ fn making_a_log_that_follows_another_can_be_repeated() {
     }
 }
 
-/// Of several who open one case at once all but one are told that it is there.
+/// When several commands open one case at once, all but one report that it exists.
 #[test]
-fn of_several_who_open_a_case_one_does() {
+fn only_one_concurrent_creation_of_a_case_succeeds() {
     let here = open("govern-one-case");
     for round in 0..5 {
         let id = format!("case-{round}");

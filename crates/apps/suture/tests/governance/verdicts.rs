@@ -1,4 +1,4 @@
-//! Which refusals stay with a bundle: those that somebody has signed who is believed, in whatever form, and no others.
+//! A channel keeps only the refusals of trusted signers, in whatever format.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ const STATEMENTS: &str = "fix.bundle.intoto.jsonl";
 const ADD: [&str; 5] = ["channel", "add", "channel", "--bundle", "fix.bundle"];
 const MACHINE: [&str; 5] = ["channel", "publish", "channel", "--key", "team"];
 
-/// A channel with a bundle that everything is signed for, which is in it.
+/// A channel that contains a fully signed bundle.
 fn begun(name: &str) -> PathBuf {
     let here = prepared(name, &[]);
     sign_all(&here, "fix.bundle");
@@ -55,7 +55,7 @@ fn refusal_of_another_version(here: &Path, key: &str) -> String {
     Envelope::sign(IN_TOTO, statement.to_string().into_bytes(), &key).unwrap().to_json()
 }
 
-/// Whoever writes a line in somebody's name ends nothing: it is refused before it is remembered.
+/// A forged refusal is rejected before it is stored.
 #[test]
 fn a_refusal_that_nobody_has_signed_is_not_remembered() {
     let here = begun("verdict-forged");
@@ -70,7 +70,8 @@ fn a_refusal_that_nobody_has_signed_is_not_remembered() {
         assert!(why.contains("line 4: ") && why.contains("it names a key of rob"), "{told}");
     }
     assert!(!here.join("channel/refusals").exists());
-    // Nor does it go out when somebody puts it there by hand, and nothing is remembered then either.
+    // Nor does it go out when somebody puts it there by hand, and nothing is remembered then
+    // either.
     let content = here.join("channel/content/bundle.fix.bundle.intoto.jsonl");
     fs::write(&content, text(&here)).unwrap();
     let told = publish(&here, "cora", &[]).unwrap_err();
@@ -81,9 +82,9 @@ fn a_refusal_that_nobody_has_signed_is_not_remembered() {
     assert!(public(&here).iter().any(|name| name.ends_with(".bundle.fix.bundle")));
 }
 
-/// What an earlier version has remembered all the same is forgotten when that is asked for, and what is genuine never.
+/// Forged refusals stored by an earlier version can be dropped on request. Genuine ones can't.
 #[test]
-fn what_nobody_has_signed_is_forgotten_when_asked() {
+fn unsigned_refusals_are_forgotten_on_request() {
     let here = begun("verdict-memory");
     let genuine = text(&here);
     sign(&here, "fix.bundle", "ray", "reviewer", &["--refuse", "--reason", "it drops packets"]);
@@ -108,7 +109,7 @@ fn what_nobody_has_signed_is_forgotten_when_asked() {
     assert!(told["error"]["why"].as_str().unwrap().contains("was refused"), "{told}");
 }
 
-/// Nodes stop at a refusal that they can't read, so they are told of it, and it stays.
+/// An unreadable refusal blocks nodes, so it is published and kept.
 #[test]
 fn a_refusal_in_another_form_reaches_the_nodes_and_stays() {
     let here = begun("verdict-form");
@@ -126,16 +127,16 @@ fn a_refusal_in_another_form_reaches_the_nodes_and_stays() {
     fs::write(here.join("channel/content/bundle.fix.bundle.intoto.jsonl"), text(&here)).unwrap();
     let told = publish(&here, "cora", &[]).unwrap_err();
     assert!(told.contains("in a form that is not known here"), "{told}");
-    // A stranger's is none.
+    // One from an untrusted signer does not count.
     fs::write(here.join(STATEMENTS), content).unwrap();
     done(&here, &["key", "new", "-o", "eve", "--no-passphrase"]);
     append(&here, &refusal_of_another_version(&here, "eve"));
     add(&here, &[]);
 }
 
-/// What strangers say is not asked for again.
+/// Refusals of untrusted signers may be dropped later.
 #[test]
-fn a_refusal_of_a_stranger_does_not_stay() {
+fn a_refusal_of_an_untrusted_signer_does_not_stay() {
     let here = begun("verdict-stranger");
     let genuine = text(&here);
     done(&here, &["key", "new", "-o", "eve", "--no-passphrase"]);
@@ -147,7 +148,7 @@ fn a_refusal_of_a_stranger_does_not_stay() {
     publish(&here, "cora", &[]).unwrap();
 }
 
-/// Whom the nodes believe can stop them, whether the one who publishes has heard of them or not.
+/// A signer whom the nodes trust can block them, even if the publisher does not know that signer.
 #[test]
 fn a_refusal_counts_by_the_policy_that_nodes_have() {
     let here = begun("verdict-older-root");

@@ -24,7 +24,7 @@ fn rows(here: &Path, exit: i32) -> [(String, Vec<String>); 2] {
     })
 }
 
-/// The transcript, with ids and keys called by name.
+/// The transcript, with ids and keys replaced by placeholders.
 fn shown(here: &Path, id: &str) -> String {
     let key = fs::read_to_string(here.join("ann.pub")).unwrap();
     let text = transcript(here, &VERIFY).replace(id, "[id]").replace(key.trim(), "[ann]");
@@ -41,27 +41,28 @@ fn from_nobody_to_a_refusal() {
     let [statements, policy] = rows(&here, 5);
     assert_eq!((statements.0.as_str(), policy.0.as_str()), ("not-checked", "fail"));
     assert!(policy.1.iter().any(|line| line.contains("(patch-has-author)")), "{policy:?}");
-    let mut story = shown(&here, &id);
+    let mut scenario = shown(&here, &id);
 
     sign_all(&here, "fix.bundle");
     let [statements, policy] = rows(&here, 0);
     assert_eq!((statements.0.as_str(), policy.0.as_str()), ("pass", "pass"));
-    story += &shown(&here, &id);
+    scenario += &shown(&here, &id);
 
     sign(&here, "fix.bundle", "cora", "commander", &["--refuse", "--reason", "it breaks the cache"]);
     let [statements, policy] = rows(&here, 5);
     assert_eq!((statements.0.as_str(), policy.0.as_str()), ("fail", "fail"));
-    story += &shown(&here, &id);
-    insta::assert_snapshot!(story);
+    scenario += &shown(&here, &id);
+    insta::assert_snapshot!(scenario);
 }
 
-/// Each statement that does not count is told with its line; what may be a refusal leaves the policy without an answer.
+/// Each rejected statement is reported with its line. A possible refusal prevents a policy
+/// decision.
 #[test]
-fn what_does_not_count_is_told_and_fails() {
+fn rejected_statements_are_reported_and_fail() {
     let here = open("verify-rejected");
     patch::bundle(&here);
     sign_all(&here, "fix.bundle");
-    // Said in a role that its signer does not have, of another bundle, and no statement at all.
+    // A statement in a role that its signer lacks, one about another bundle, and a malformed line.
     sign(&here, "fix.bundle", "bot", "operator", &[]);
     fs::write(here.join("other"), "another file\n").unwrap();
     sign(&here, "other", "rob", "reviewer", &[]);
@@ -77,10 +78,10 @@ fn what_does_not_count_is_told_and_fails() {
     assert_eq!(statements.1.iter().map(not).collect::<Vec<_>>(), [false, false, false, true, true, true]);
 }
 
-/// Anybody can add a line: what no key of the trust root has signed is told, and all commands end as they did without it. So does
-/// what a known person has said in vain, as long as the rest is enough.
+/// Anybody can append a line, so untrusted statements are reported but change no result. The same
+/// holds for rejected statements of trusted signers, if the rest suffices.
 #[test]
-fn what_a_stranger_has_signed_stops_nothing() {
+fn untrusted_statements_block_nothing() {
     let here = open("verify-stranger");
     patch::bundle(&here);
     sign_all(&here, "fix.bundle");
@@ -105,7 +106,7 @@ fn what_a_stranger_has_signed_stops_nothing() {
     assert!(statements.1[4].contains("its signer is no operator"), "{statements:?}");
 }
 
-/// A file that somebody has named must be there, whether there is somebody to believe or not.
+/// An explicitly named file must exist, with or without a trust root.
 #[test]
 fn a_file_of_statements_that_is_named_must_be_there() {
     let here = open("verify-named");
@@ -122,7 +123,8 @@ fn a_file_of_statements_that_is_named_must_be_there() {
     }
 }
 
-/// The trust directory of the environment counts as it does for `apply`; one that can't be used is an error.
+/// The trust directory of the environment counts as it does for `apply`; one that can't be used is
+/// an error.
 #[test]
 fn the_environment_names_a_trust_directory() {
     let here = open("verify-environment");

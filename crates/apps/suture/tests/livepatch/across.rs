@@ -1,19 +1,18 @@
-//! Programs of several files that are compiled when they are linked: a fix in a function of one file is in those of others, into which it was
-//! taken.
+//! Link-time optimization: a fix also changes functions of other files into which it was inlined.
 
 use crate::libraries::go_through;
 use crate::support::{Pair, Target, root};
 
-/// What `across.c` has counted: in its three files, and of what it was told.
+/// Expected counters of the three files of `across.c`, and of its input.
 struct Account {
     seen: [i64; 3],
     total: i64,
-    /// What new code has refused since it is there.
+    /// Inputs that new code has refused since the patch was applied.
     refused: i64,
 }
 
 impl Account {
-    /// What the function that is taken into all others answers.
+    /// Expected result of the function that is inlined everywhere.
     fn check(&mut self, x: i64, is_new: bool) -> i64 {
         self.seen[2] += 10;
         self.seen[1] += 1;
@@ -45,7 +44,7 @@ impl Account {
     }
 }
 
-fn whole_story(compiler: &str) {
+fn whole_scenario(compiler: &str) {
     let part = |name: &str| root().join("fixtures/c").join(name).display().to_string();
     let files = [part("across_count.c"), part("across_check.c")].join(" ");
     let pair = Pair::build("c/across.c", &format!("{compiler} {files}"));
@@ -60,28 +59,28 @@ fn whole_story(compiler: &str) {
     account.ask_all(&mut target, false);
     go_through(&pair, &mut target, |target, verb, is_new| {
         if verb == "apply" {
-            // What a patch brings begins anew.
+            // Variables that the patch adds are reinitialized.
             account.refused = 0;
         }
         account.ask_all(target, is_new);
     });
 }
 
-macro_rules! stories {
+macro_rules! scenarios {
     ($($name:ident: $compiler:literal;)*) => {
-        $(#[test] fn $name() { whole_story($compiler); })*
+        $(#[test] fn $name() { whole_scenario($compiler); })*
     };
 }
 
-stories! {
+scenarios! {
     gcc_lto: "gcc -O2 -flto";
     gcc_lto_in_parts: "gcc -O3 -flto -flto-partition=1to1 -no-pie -fno-pie";
     clang_fat_lto: "clang -O2 -flto -fuse-ld=lld";
     clang_thin_lto: "clang -O2 -flto=thin -fuse-ld=lld";
 }
 
-/// The same of two crates.
-fn story_of_crates(options: &str) {
+/// The same scenario with two Rust crates.
+fn crates_scenario(options: &str) {
     let pair = Pair::build_crates("rust/across.rs", Some("rust/across_check.rs"), options);
     let report = pair.diff();
     let changed: Vec<_> =
@@ -107,10 +106,10 @@ fn story_of_crates(options: &str) {
 
 #[test]
 fn crates_fat_lto() {
-    story_of_crates("-C opt-level=3 -C lto=fat");
+    crates_scenario("-C opt-level=3 -C lto=fat");
 }
 
 #[test]
 fn crates_thin_lto() {
-    story_of_crates("-C opt-level=2 -C lto=thin -C codegen-units=16");
+    crates_scenario("-C opt-level=2 -C lto=thin -C codegen-units=16");
 }

@@ -1,4 +1,5 @@
-//! Builds without function sections, as distributions make them: functions know where their neighbours are.
+//! Builds without function sections, as distributions make them: offsets between functions are
+//! fixed.
 
 use std::process::Command;
 

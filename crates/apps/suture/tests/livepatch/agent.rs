@@ -1,4 +1,5 @@
-//! The agent of a machine on real processes: it patches, patches again, takes back, and loses nothing when it is killed.
+//! The agent of a machine on real processes: it patches, patches again, takes back, and loses
+//! nothing when it is killed.
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
@@ -14,7 +15,7 @@ use crate::asks_three;
 use crate::support::{FLAGS, Pair, Ran, Target, compilation, finish, root, run};
 use crate::surroundings::{Helper, assert_new, assert_old, is_root, own_build, until};
 
-/// Comes within no test.
+/// A probation that outlasts every test.
 const LONG_PROBATION: &str = "probation = \"1h\"\n";
 
 /// An agent with a folder of bundles and a directory of its own.
@@ -24,7 +25,7 @@ struct Agent<'p> {
 }
 
 impl<'p> Agent<'p> {
-    /// Starts one whose settings want the delta of `pair`, and say `more` about it.
+    /// Starts an agent configured for the delta of `pair`, with `more` settings.
     fn start(pair: &'p Pair, more: &str) -> Self {
         let agent = Self::prepare(pair, more);
         agent.restarted()
@@ -49,7 +50,7 @@ impl<'p> Agent<'p> {
 
     fn write_settings(&self, text: &str) {
         let text = format!("version = 1\nfolder = \"{}\"\n{text}", self.folder().display());
-        // As a whole: the agent may be reading it.
+        // Replace the file atomically, since the agent may be reading it.
         let new = self.settings().with_extension("new");
         std::fs::write(&new, text).unwrap();
         std::fs::rename(new, self.settings()).unwrap();
@@ -83,7 +84,7 @@ impl<'p> Agent<'p> {
         until("the agent", || self.ask(&["status"]).exit == Some(0));
     }
 
-    /// What it says of its one bundle.
+    /// Returns the status of the agent's only bundle.
     fn bundle_status(&self) -> Value {
         self.ask(&["status"]).json["bundles"][0].clone()
     }
@@ -107,7 +108,7 @@ fn a_program_is_patched_and_again_when_it_is_started_again() {
         assert_new(&mut next);
     }
     assert_new(&mut first);
-    // Its end changes nothing, and neither does the next one.
+    // Restarting the agent changes nothing.
     let agent = agent.restarted();
     assert_new(&mut first);
     until("its look at the process", || agent.bundle_status()["processes"][0]["state"] == "on");
@@ -137,7 +138,7 @@ fn it_does_what_the_settings_say_and_goes_on_when_they_are_wrong() {
 }
 
 #[test]
-fn a_patch_is_taken_back_when_a_check_fails() {
+fn a_patch_is_rolled_back_when_a_check_fails() {
     let pair = own_build("c/answers.c");
     let ill = pair.directory().join("ill");
     let check = format!(
@@ -155,7 +156,7 @@ fn a_patch_is_taken_back_when_a_check_fails() {
     let status = agent.bundle_status();
     assert_eq!(status["probation"], "failed", "{status}");
     assert!(status["why"].as_str().unwrap().contains("exit status: 1"), "{status}");
-    // Nobody tries it again, until a person does.
+    // The patch is not retried until a person asks for it.
     std::fs::remove_file(&ill).unwrap();
     let agent = agent.restarted();
     let mut second = pair.start();
@@ -170,7 +171,7 @@ fn a_patch_is_taken_back_when_a_check_fails() {
 }
 
 #[test]
-fn what_nobody_has_approved_is_not_applied() {
+fn an_unapproved_patch_is_not_applied() {
     let pair = own_build("c/answers.c");
     let mut target = pair.start();
     let agent = Agent::prepare(&pair, "");
@@ -202,7 +203,8 @@ fn there_is_one_agent_and_its_settings_are_its_owner_s() {
     assert_eq!(start()["code"], "bad-input");
 }
 
-/// Killed again and again, whatever it is doing: each process runs on, and the next agent finishes what was begun.
+/// Killed again and again, whatever it is doing: each process runs on, and the next agent finishes
+/// what was begun.
 #[test]
 fn an_agent_that_is_killed_at_any_moment_loses_nothing() {
     let runs = 200_u64;
@@ -253,7 +255,7 @@ fn a_newer_bundle_takes_the_place_of_the_older() {
     assert_new(&mut target);
 }
 
-/// Runs the agent through another program, which takes rights from it or gives it other surroundings.
+/// Runs the agent under a wrapper that drops privileges or changes its environment.
 fn wrapped(agent: &Agent<'_>, words: &[&str]) -> Helper {
     let mut command = Command::new(words[0]);
     command.args(&words[1..]).arg(env!("CARGO_BIN_EXE_suture")).args(["agent", "--settings"]);
@@ -307,13 +309,13 @@ fn without_its_rights_the_agent_says_whom_it_can_not_patch() {
 }
 
 #[test]
-fn without_word_from_the_kernel_new_programs_are_looked_for() {
+fn without_exec_events_the_agent_polls() {
     if !is_root() {
         return;
     }
     let pair = own_build("c/answers.c");
     let agent = Agent::prepare(&pair, "");
-    // The kernel tells of programs in the first network namespace alone.
+    // The kernel sends exec events only in the initial network namespace.
     let _running = wrapped(&agent, &["unshare", "--net"]);
     until("the problem", || agent.ask(&["status"]).json["told_by_kernel"] == false);
     for _ in 0..2 {
@@ -359,7 +361,7 @@ fn on_a_full_disk_the_agent_goes_on_and_says_so() {
 }
 
 #[test]
-fn the_status_is_told_in_numbers() {
+fn the_status_is_reported_in_numbers() {
     let pair = own_build("c/answers.c");
     let target = pair.start();
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
@@ -383,7 +385,7 @@ fn the_status_is_told_in_numbers() {
 
 #[test]
 fn a_library_is_patched_in_programs_that_load_it_later() {
-    // A build that no other test runs: the agent patches whoever has it.
+    // Use a unique build, because the agent patches every process that has it.
     let unlike = format!("{}=/agent-{}", env!("CARGO_MANIFEST_DIR"), std::process::id());
     let pair = Pair::build("c/library.c", &format!("gcc -O2 -shared -fPIC -fdebug-prefix-map={unlike}"));
     pair.diff();

@@ -1,4 +1,4 @@
-//! All processes of a build at once: each has its own end.
+//! `--all` patches every process of a build, each with its own outcome.
 
 use crate::busy::{INSIDE, OUTSIDE, server};
 use crate::support::{LONG, Pair, Patcher, Ran, Target, finish};
@@ -32,7 +32,7 @@ fn all(pair: &Pair, verb: &str, patch: &str, more: &[&str]) -> Ran {
     finish(pair.suture().args(["--json", verb, patch]).args(more).arg("--all"))
 }
 
-/// What became of each of the targets, and that nothing became of any other.
+/// Returns each target's outcome, and checks that no other process was affected.
 fn ends<const N: usize>(ran: &Ran, targets: [&Target; N]) -> [String; N] {
     let rows = ran.json["results"].as_array().unwrap();
     let of = |target: &Target| rows.iter().find(|row| row["pid"] == target.pid());
@@ -59,7 +59,7 @@ fn some_may_be_refused_while_others_are_done() {
     let ran = all(&pair, "apply", delta, &["--deadline", "0"]);
     assert_eq!(both(&ran, &free, &busy), end("done", "busy", 4), "{ran:?}");
     assert_eq!((free.ask("5"), pair.state(&busy)), ("1006".to_owned(), "none".to_owned()));
-    // By its id a patch is looked for where it is, by its file where it could be.
+    // An id selects processes that have the patch. A file selects those that could have it.
     let ran = all(&pair, "toggle", beginning, &["off"]);
     assert_eq!(both(&ran, &free, &busy), end("done", "none", 0), "{ran:?}");
     assert_eq!(free.ask("5"), "6");
@@ -79,14 +79,15 @@ fn some_may_be_refused_while_others_are_done() {
     assert_eq!(both(&ran, &free, &busy), end("done", "done", 0), "{ran:?}");
     assert_eq!((free.ask("5"), busy.ask("5")), ("6".to_owned(), "6".to_owned()));
     let ran = all(&pair, "revert", beginning, &[]);
-    // Where not even root may look into everybody, as in some containers, it may be with one of those.
+    // In some containers even root can't inspect every process, and one of those may have the
+    // patch.
     let exit = if ran.json["unexamined"] == 0 { 0 } else { 4 };
     assert_eq!(both(&ran, &free, &busy), end("none", "none", exit), "{ran:?}");
 }
 
-/// One that has to be waited for keeps no other waiting, neither one that was started before it nor one after.
+/// A busy process delays no other, whether started before or after it.
 #[test]
-fn who_is_waited_for_keeps_nobody_waiting() {
+fn a_busy_process_delays_no_other() {
     let pair = own_build("c/busy.c");
     let (mut before, mut busy, mut after) = (pair.start(), pair.start(), pair.start());
     for free in [&mut before, &mut after] {
@@ -101,16 +102,16 @@ fn who_is_waited_for_keeps_nobody_waiting() {
         until("the new code", || free.ask("5") == "1006");
         assert_eq!(pair.state(free), "on");
     }
-    // The patcher has not gone by it: it is still there to be let in.
+    // The patcher is still waiting for the busy process.
     assert_ne!(pair.state(&busy), "on");
     assert_eq!(busy.ask("leave"), "left");
     assert_eq!(patcher.outcome(), "done");
     assert_eq!(busy.ask("5"), "1006");
 }
 
-/// Whoever is started while others are operated on is not left behind.
+/// A process that starts during the operation is not missed.
 #[test]
-fn who_is_started_meanwhile_is_patched_too() {
+fn a_process_started_meanwhile_is_patched_too() {
     let pair = own_build("c/busy.c");
     let (mut free, mut busy) = (pair.start(), pair.start());
     assert_eq!(free.ask("leave"), "left");

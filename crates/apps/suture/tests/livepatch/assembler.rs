@@ -1,4 +1,4 @@
-//! Functions of assembler that have neither type nor size are replaced like others, and a counter without a name goes on.
+//! Assembly functions without type or size are replaced, and an unnamed counter keeps its value.
 
 use crate::libraries::go_through;
 use crate::support::{Pair, Target};
@@ -9,7 +9,7 @@ fn ask(target: &mut Target, is_new: bool, count: &mut u32) {
     assert_eq!(target.ask("500"), format!("{answer} {count}"));
 }
 
-fn whole_story(compiler: &str) {
+fn whole_scenario(compiler: &str) {
     let pair = Pair::build("c/assembler.c", compiler);
     let report = pair.diff();
     let names = report["changed"].as_array().unwrap().iter().map(|f| f["name"].as_str().unwrap());
@@ -23,10 +23,10 @@ fn whole_story(compiler: &str) {
 
 #[test]
 fn functions_without_type_or_size() {
-    whole_story("gcc -O2");
+    whole_scenario("gcc -O2");
 }
 
 #[test]
 fn functions_without_type_or_size_at_a_fixed_address() {
-    whole_story("clang -O2 -no-pie -fno-pie -fuse-ld=lld");
+    whole_scenario("clang -O2 -no-pie -fno-pie -fuse-ld=lld");
 }

@@ -1,9 +1,11 @@
-//! A thread that is in a function that is to be replaced is waited for, and named if it does not leave.
+//! A thread that is in a function that is to be replaced is waited for, and named if it does not
+//! leave.
 
 use crate::support::{LONG, Pair, Patcher, Target};
 use crate::surroundings::{refused, until};
 
-/// System calls that `server` of `busy.c` waits in: in the function that the fix changes, and when it has left it.
+/// System calls that `server` of `busy.c` waits in: in the function that the fix changes, and when
+/// it has left it.
 pub(crate) const INSIDE: &str = "0 ";
 pub(crate) const OUTSIDE: &str = "34 ";
 
@@ -65,9 +67,9 @@ fn a_busy_function_is_waited_for() {
     assert_eq!(target.ask("5"), "1006");
 }
 
-/// Whoever interrupts the operation gets the process back as it was, and an answer that says so.
+/// An interrupted operation restores the process and reports that.
 #[test]
-fn an_interrupted_operation_is_taken_back() {
+fn an_interrupted_operation_is_rolled_back() {
     let pair = Pair::build("c/busy.c", "gcc -O2");
     pair.diff();
     let mut target = pair.start();

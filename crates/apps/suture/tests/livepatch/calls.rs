@@ -1,5 +1,5 @@
-//! System calls and signals of the program's threads: whatever is done to a process, or refused, none of its waits ends with an error, no
-//! filter kills it, and no handler is lost.
+//! No operation, done or refused, fails a blocking call, trips a seccomp filter or loses a signal
+//! handler.
 
 use std::process::Command;
 
@@ -7,7 +7,7 @@ use crate::effort::stride;
 use crate::support::{Pair, Target};
 use crate::surroundings::refused;
 
-/// Every stop that there is: of the borrowed thread, and of all.
+/// Exercises both stops: the borrowed thread, and stop the world.
 const STOP_ALL: [&str; 1] = ["--stop-all"];
 
 fn start(pair: &Pair, arguments: &[&str]) -> Target {
@@ -22,7 +22,7 @@ fn back_and_forth(pair: &Pair, target: &mut Target, answer: impl Fn(bool) -> Str
     for (verb, is_new) in verbs {
         let ran = pair.operate(verb, target, &STOP_ALL);
         assert_eq!(ran.outcome(), "done", "{verb:?}: {ran:?}");
-        // The second answer comes behind a wait that began after the operation.
+        // The second answer follows a wait that began after the operation.
         for _ in 0..2 {
             assert_eq!(target.ask("5"), answer(is_new), "{verb:?}");
         }
@@ -33,9 +33,10 @@ fn work(is_new: bool) -> String {
     if is_new { "1005" } else { "5" }.to_owned()
 }
 
-/// The kernel continues an interrupted sleep by a call that the program never makes, so that a filter made from its calls kills it.
+/// The kernel resumes a sleep with `restart_syscall`. The program never calls it, so a filter built
+/// from the program's calls would kill it.
 #[test]
-fn a_filter_that_does_not_know_how_sleeps_are_continued_kills_nobody() {
+fn a_filter_without_restart_syscall_does_not_kill_the_target() {
     let pair = Pair::build("c/waits.c", "gcc -O2");
     pair.diff();
     for kind in ["nanosleep", "clock_nanosleep", "poll", "ppoll", "futex", "epoll_wait", "recvfrom", "int80"]
@@ -59,8 +60,8 @@ fn a_filter_that_does_not_know_how_sleeps_are_continued_kills_nobody() {
     }
 }
 
-/// A function on a borrowed thread may sleep, which makes the kernel forget what the thread itself was waiting for, and start threads,
-/// which begin with the signals blocked that it has blocked.
+/// A remote call may sleep, which overwrites the borrowed thread's restart state. It may also start
+/// threads, which inherit its signal mask.
 #[test]
 fn a_hook_that_sleeps_and_starts_a_thread_is_noticed_by_nobody() {
     let pair = Pair::build("c/waits.c", "gcc -O2 -DHOOKS");
@@ -76,7 +77,7 @@ fn a_hook_that_sleeps_and_starts_a_thread_is_noticed_by_nobody() {
     }
 }
 
-/// What the program answers itself it answers before, during and after.
+/// The program handles its own system calls before, during and after patching.
 #[test]
 fn a_program_that_answers_system_calls_itself_goes_on_doing_so() {
     for hooks in ["", "-DHOOKS"] {
@@ -95,7 +96,7 @@ fn a_program_that_answers_system_calls_itself_goes_on_doing_so() {
     }
 }
 
-/// The thread sets it again on its way back.
+/// The borrowed thread restores the setting as it resumes.
 #[test]
 fn a_program_that_answers_system_calls_itself_survives_a_killed_patcher() {
     let pair = Pair::build("c/dispatched.c", "gcc -O2");

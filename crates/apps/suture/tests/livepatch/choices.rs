@@ -1,9 +1,9 @@
-//! What the author of a patch decides, and what stands in tables alone, in a process.
+//! The author's choices about live data, and changes that affect only tables.
 
 use crate::support::{Pair, Target};
 
-/// Goes through `apply`, `toggle off`, `toggle on`, `revert`; `ask` is told whether new code is on.
-pub(crate) fn story(pair: &Pair, target: &mut Target, mut ask: impl FnMut(&mut Target, bool)) {
+/// Runs `apply`, `toggle off`, `toggle on` and `revert`. `ask` receives whether new code is on.
+pub(crate) fn scenario(pair: &Pair, target: &mut Target, mut ask: impl FnMut(&mut Target, bool)) {
     ask(target, false);
     for (verb, is_new) in
         [(&["apply"][..], true), (&["toggle", "off"], false), (&["toggle", "on"], true), (&["revert"], false)]
@@ -23,7 +23,7 @@ fn choices() -> Pair {
     pair
 }
 
-/// The name says a date of the build, which is not looked at and stays what it is.
+/// The name contains a build date, which is ignored and keeps its value.
 #[test]
 fn a_live_value_is_kept_if_the_author_says_so() {
     let pair = choices();
@@ -32,7 +32,7 @@ fn a_live_value_is_kept_if_the_author_says_so() {
     assert_eq!(ran.json["data"][0]["action"], "keep", "{ran:?}");
     let mut target = pair.start();
     assert_eq!(target.ask("set 11"), "11");
-    story(&pair, &mut target, |target, is_new| {
+    scenario(&pair, &mut target, |target, is_new| {
         assert_eq!(target.ask("1"), if is_new { "1101" } else { "12" });
         assert_eq!(target.ask("when"), "on monday");
     });
@@ -46,7 +46,7 @@ fn a_live_value_is_overwritten_if_the_author_says_so() {
     assert_eq!(ran.exit, Some(0), "{ran:?}");
     let mut target = pair.start();
     assert_eq!(target.ask("set 11"), "11");
-    story(&pair, &mut target, |target, is_new| {
+    scenario(&pair, &mut target, |target, is_new| {
         assert_eq!(target.ask("1"), if is_new { "2001" } else { "12" });
         assert_eq!(target.ask("when"), "on monday");
     });
@@ -54,14 +54,14 @@ fn a_live_value_is_overwritten_if_the_author_says_so() {
 
 /// A function whose code is the same catches something else: its exception table alone says so.
 #[test]
-fn what_a_function_catches_may_change_alone() {
+fn an_exception_table_may_change_alone() {
     for compiler in ["g++ -O2", "g++ -O0 -no-pie -fno-pie", "clang++ -O2", "clang++ -O1 -fuse-ld=lld"] {
         let pair = Pair::build("cpp/catching.cpp", compiler);
         let report = pair.diff();
         let names: Vec<_> = report["changed"].as_array().unwrap().iter().map(|f| f["name"].clone()).collect();
         assert_eq!(names, ["inner(int)"], "{compiler}: {report}");
         let mut target = pair.start();
-        story(&pair, &mut target, |target, is_new| {
+        scenario(&pair, &mut target, |target, is_new| {
             let answers = (target.ask("1"), target.ask("2"));
             let expected = if is_new { ("-1", "102") } else { ("101", "-1") };
             assert_eq!(answers, (expected.0.to_owned(), expected.1.to_owned()), "{compiler}");
@@ -69,9 +69,10 @@ fn what_a_function_catches_may_change_alone() {
     }
 }
 
-/// A larger type is refused, unless the fix has a hook that makes room and its author says that it does.
+/// A larger type is refused, unless the fix has a hook that makes room and its author says that it
+/// does.
 #[test]
-fn what_lives_is_converted_by_a_hook_if_the_author_says_so() {
+fn live_objects_are_converted_by_a_hook_if_the_author_says_so() {
     let pair = Pair::build("c/converted.c", "gcc -O2");
     let unhooked = Pair::build("c/converted.c", "gcc -O2 -DUNHOOKED");
     for (pair, choice) in
@@ -89,12 +90,13 @@ fn what_lives_is_converted_by_a_hook_if_the_author_says_so() {
     assert_eq!(ran.exit, Some(0), "{ran:?}");
     assert!(ran.json["notes"].to_string().contains("type peer"), "{ran:?}");
     let mut target = pair.start();
-    story(&pair, &mut target, |target, is_new| {
+    scenario(&pair, &mut target, |target, is_new| {
         for id in 0..3 {
             let answer = if is_new { 17_000 + id } else { 7000 + id };
             assert_eq!(target.ask(&format!("?{id}")), answer.to_string());
         }
-        // Old code makes a small one while the patch is off; it is converted when that is switched on again.
+        // Old code makes a small one while the patch is off; it is converted when that is switched
+        // on again.
         let answers = if is_new { ["17005", "27005", "17002"] } else { ["7005", "7005", "7002"] };
         assert_eq!([target.ask("+5"), target.ask("?5"), target.ask("+2")], answers);
     });

@@ -1,12 +1,12 @@
-//! Functions that a program chooses when it starts (`STT_GNU_IFUNC`), of its own: by each compiler and linker, in each kind of
-//! build, called and with their addresses taken, by old code and first by the fix.
+//! A program's own IFUNCs (`STT_GNU_IFUNC`), with each compiler, linker and kind of build. They are
+//! called or have their address taken, by old code or first by the fix.
 
 use crate::support::{Pair, Target};
 
-/// What the old code does with it.
+/// Uses of the IFUNC in old code.
 const USES: [&str; 3] =
     ["-DCALLED=compute", "-DTAKEN=compute", "-DCALLED=compute -DTAKEN=compute -DLISTED=compute"];
-/// What the fix does with it, and what the new code adds for 4 to what it is called with.
+/// Uses of the IFUNC in the fix, each with what new code adds to the argument 4.
 const FIXES: [(&str, u32); 4] = [
     ("-DFIX_CALLS", 7 + 1004),
     ("-DFIX_TAKES", 7 + 11_004),
@@ -18,7 +18,7 @@ fn ask(target: &mut Target, work: u32) {
     assert_eq!(target.ask("4"), format!("2008 1004 1004 {work}"));
 }
 
-fn whole_story(compiler: &str, uses: &str, (fix, answer): (&str, u32)) {
+fn whole_scenario(compiler: &str, uses: &str, (fix, answer): (&str, u32)) {
     let pair = Pair::build("c/chosen.c", &format!("{compiler} {uses} {fix}"));
     let report = pair.diff();
     let changed: Vec<_> = report["changed"].as_array().unwrap().iter().map(|f| f["name"].clone()).collect();
@@ -35,21 +35,21 @@ fn whole_story(compiler: &str, uses: &str, (fix, answer): (&str, u32)) {
     }
 }
 
-/// All that the fix may do, where the old code does all.
+/// Tries every fix against old code that has all uses.
 fn each_fix(compiler: &str) {
     for fix in FIXES {
-        whole_story(compiler, USES[2], fix);
+        whole_scenario(compiler, USES[2], fix);
     }
 }
 
 /// The fix is the first to do what the old code does not.
 fn each_use(compiler: &str) {
     for uses in USES {
-        whole_story(compiler, uses, FIXES[3]);
+        whole_scenario(compiler, uses, FIXES[3]);
     }
 }
 
-macro_rules! stories {
+macro_rules! scenarios {
     ($($name:ident: $compiler:literal;)*) => {
         $(#[test] fn $name() {
             each_fix($compiler);
@@ -58,7 +58,7 @@ macro_rules! stories {
     };
 }
 
-stories! {
+scenarios! {
     gcc_o2: "gcc -O2";
     gcc_o0_fixed_address: "gcc -O0 -no-pie -fno-pie";
     gcc_static: "gcc -O1 -static";
@@ -76,7 +76,7 @@ stories! {
     gcc_lto: "gcc -O2 -flto";
 }
 
-/// Others may have another function of its name: the word that the loader fills is asked.
+/// The symbol is interposable, so the slot that the loader fills is used.
 #[test]
 fn in_a_library() {
     for compiler in
@@ -86,20 +86,20 @@ fn in_a_library() {
     }
 }
 
-/// Nobody has asked the resolver before: patching does.
+/// The resolver has never run, so the patcher calls it.
 #[test]
 fn the_fix_is_the_first_to_use_it() {
     for compiler in
         ["gcc -O2", "gcc -O1 -static", "gcc -O2 -static-pie -fPIE", "clang -O2 -static -fuse-ld=lld"]
     {
         for fix in FIXES {
-            whole_story(compiler, "", fix);
+            whole_scenario(compiler, "", fix);
         }
     }
 }
 
 #[test]
-fn the_fix_brings_it() {
+fn the_fix_adds_it() {
     for compiler in [
         "gcc -O2",
         "gcc -O0 -no-pie -fno-pie",
@@ -109,26 +109,26 @@ fn the_fix_brings_it() {
         "gcc -O2 -shared -fPIC",
     ] {
         for fix in FIXES {
-            whole_story(compiler, "-DCOMES", fix);
+            whole_scenario(compiler, "-DCOMES", fix);
         }
     }
 }
 
-/// Of the C library in a static program: the resolver and what it chooses among come with the fix.
+/// For a libc IFUNC in a static program, the delta includes the resolver and its candidates.
 #[test]
 fn the_fix_is_the_first_to_use_one_of_the_c_library() {
     for compiler in
         ["gcc -O2 -static", "gcc -O1 -static-pie -fPIE", "clang -O2 -static -fuse-ld=lld", "gcc -O2"]
     {
-        whole_story(compiler, USES[2], ("-DFIX_SPANS", 7 + 300));
+        whole_scenario(compiler, USES[2], ("-DFIX_SPANS", 7 + 300));
     }
 }
 
-/// Nobody calls it by its name: the word that has it is one that stays as it is.
+/// No code calls it by name. The word that holds its address never changes.
 #[test]
 fn it_is_only_in_a_table_before() {
     for compiler in ["gcc -O2", "gcc -O1 -static-pie -fPIE", "clang -O2 -static -fuse-ld=lld"] {
-        whole_story(compiler, "-DLISTED=compute", FIXES[3]);
+        whole_scenario(compiler, "-DLISTED=compute", FIXES[3]);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Constants that are changed where they stand: only if they are what the build has there.
+//! Constants are overwritten in place only if they still hold the build's value.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -17,7 +17,7 @@ fn ask(target: &mut Target, is_new: bool) {
     }
 }
 
-/// The memory of the target, and where its constants stand that the fix changes.
+/// The target's memory, and the addresses of the constants that the fix changes.
 struct Constants {
     memory: File,
     places: Vec<u64>,
@@ -44,7 +44,7 @@ impl Constants {
     }
 }
 
-fn whole_story(compiler: &str) {
+fn whole_scenario(compiler: &str) {
     let pair = Pair::build("c/constants.c", compiler);
     let report = pair.diff();
     let mut target = pair.start();
@@ -69,13 +69,13 @@ fn whole_story(compiler: &str) {
     ask(&mut target, false);
 }
 
-macro_rules! stories {
+macro_rules! scenarios {
     ($($name:ident: $compiler:literal;)*) => {
-        $(#[test] fn $name() { whole_story($compiler); })*
+        $(#[test] fn $name() { whole_scenario($compiler); })*
     };
 }
 
-stories! {
+scenarios! {
     of_a_position_independent_program: "gcc -O2";
     of_a_program_at_a_fixed_address: "gcc -O2 -no-pie -fno-pie";
     of_a_static_program: "gcc -O2 -static";
@@ -95,11 +95,12 @@ fn which_are_new(target: &mut Target) -> [bool; 3] {
     [words[0] == "41", words[1] == "four", is_new]
 }
 
-/// What is written in the process is not one write. A patcher that is killed in between leaves constants of both sides, and the
-/// process says so until the next has finished or undone it.
+/// Overwriting takes several writes, so a killed patcher can leave old and new constants mixed. The
+/// process shows that until the next patcher finishes or undoes it.
 #[test]
-fn a_patcher_killed_among_constants_is_seen_and_followed() {
-    /// How many of the last calls are tried: all that are made with the process stopped are among them.
+fn a_patcher_killed_among_constants_is_detected_and_recovered_from() {
+    /// How many of the last calls are tried: all that are made with the process stopped are among
+    /// them.
     const LAST: usize = 60;
     let pair = Pair::build("c/constants.c", "gcc -O2");
     pair.diff();

@@ -30,7 +30,7 @@ impl Host {
         file
     }
 
-    /// `open` or `apart`, the latter in a namespace of its own. Gives the number of the copy.
+    /// `open` or `apart`, the latter in a namespace of its own. Returns the number of the copy.
     fn open(&mut self, how: &str, name: &str) -> usize {
         let file = self.file(name);
         let number = self.target.ask(&format!("{how} {}", file.display()));
@@ -85,7 +85,8 @@ fn all_copies_of_a_library_are_patched_together() {
     }
     assert_eq!(host.suture(&["apply"]).outcome(), "already");
 
-    // One more: what is said is true of all, and it can be patched.
+    // After another copy is loaded, the reported state covers all copies, and the new one can be
+    // patched.
     let late = host.open("open", "c.so");
     assert!(!host.is_new(late));
     assert_eq!(host.state(), "partly");
@@ -99,7 +100,7 @@ fn all_copies_of_a_library_are_patched_together() {
     assert!(!host.is_new(late) && !host.is_new(copies[2]));
 }
 
-/// What new code asks a library for that the old never did, it finds in the namespace of its own module.
+/// New imports are resolved in the namespace of the patched module.
 #[test]
 fn a_namespace_has_its_own_libraries() {
     let mut host = Host::start();

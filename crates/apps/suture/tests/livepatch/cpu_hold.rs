@@ -1,4 +1,4 @@
-//! Threads that sleep are left asleep where the processors can be held for the moment of the change.
+//! Blocked threads are not woken if a CPU hold is possible during the switch.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ fn sleepers() -> (Pair, Target) {
     (pair, target)
 }
 
-/// How often each thread has given up its processor.
+/// Returns the number of context switches of each thread.
 fn turns(target: &Target) -> BTreeMap<String, u64> {
     let tasks = std::fs::read_dir(format!("/proc/{}/task", target.pid())).unwrap();
     tasks
@@ -35,7 +35,8 @@ fn slept_through(target: &mut Target, act: impl FnOnce(&mut Target)) -> usize {
     after.iter().filter(|(thread, turns)| before.get(*thread) == Some(*turns)).count()
 }
 
-/// Whether this user may give threads real-time priority and watch context switches, as root may outside of containers.
+/// Whether this user may give threads real-time priority and watch context switches, as root may
+/// outside of containers.
 fn may_hold() -> bool {
     let may_be_urgent = std::process::Command::new("chrt").args(["-f", "1", "true"]).output();
     let is_root =
@@ -44,7 +45,7 @@ fn may_hold() -> bool {
 }
 
 #[test]
-fn who_sleeps_is_not_woken_unless_it_is_wanted() {
+fn blocked_threads_are_woken_only_on_request() {
     const SLEEPERS: usize = 64 - 6;
     const CYCLES: usize = 20;
     let (pair, mut target) = sleepers();
@@ -56,7 +57,7 @@ fn who_sleeps_is_not_woken_unless_it_is_wanted() {
                 assert_eq!(ran.outcome(), "done", "{ran:?}");
                 assert_eq!(target.ask("5"), answer);
             });
-            // One may have lent itself for what is to be mapped.
+            // One thread may have been borrowed to map the patch image.
             slept_on += usize::from(slept >= SLEEPERS - 1);
         }
     }
@@ -74,7 +75,7 @@ fn who_sleeps_is_not_woken_unless_it_is_wanted() {
 }
 
 #[test]
-fn who_sleeps_inside_the_function_is_in_the_way() {
+fn a_thread_blocked_inside_the_function_is_busy() {
     let (pair, mut target) = sleepers();
     for (verb, answer) in [("apply", "1005"), ("revert", "5")] {
         let before = target.ask("5");
@@ -103,10 +104,10 @@ fn waits_at_gate(target: &Target) -> bool {
     })
 }
 
-/// Kills the patcher behind each of its calls, those with all processors held among them: what was begun is as if it had been
-/// finished or not begun, and nobody holds a processor any more.
+/// Kills the patcher after each system call, including those during the CPU hold. The operation
+/// must be all or nothing, and no CPU may stay held.
 #[test]
-fn a_patcher_that_holds_the_processors_may_be_killed() {
+fn a_patcher_that_holds_the_cpus_may_be_killed() {
     let (pair, mut target) = sleepers();
     for (prepare, verb) in [("revert", "apply"), ("apply", "revert")] {
         let mut number = 1;

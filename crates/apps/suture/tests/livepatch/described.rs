@@ -1,6 +1,7 @@
-//! What has a name in common with others, and is told from them by what describes it: variables of one macro, types that are made with functions.
+//! Symbols that share a name are matched by their description: variables of one macro, and types
+//! parameterized by functions.
 
-use crate::choices::story;
+use crate::choices::scenario;
 use crate::statics::codes;
 use crate::support::{Pair, Target};
 
@@ -10,16 +11,16 @@ fn places(more: &str, options: &str) -> Pair {
     Pair::build_rust("rust/places.rs", &format!("--check-cfg cfg(more,level) --cfg {more} {options}"))
 }
 
-/// One more in front of others: each goes on with what it has counted.
+/// After a call site is inserted before others, each keeps its count.
 #[test]
-fn one_more_place_leaves_the_others_what_they_are() {
+fn a_new_call_site_leaves_the_others_intact() {
     for options in RUSTC {
         let pair = places("more", options);
         let report = pair.diff();
         let new = report["data"].as_array().unwrap().iter().filter(|data| data["change"] == "new");
         assert_eq!(new.count(), 2, "{options}: {report}");
         let (mut asked, mut of_new) = (0, 0);
-        story(&pair, &mut pair.start(), |target, is_new| {
+        scenario(&pair, &mut pair.start(), |target, is_new| {
             asked += 1;
             of_new += u64::from(is_new);
             let brought = if of_new > 0 { format!("new/1 {of_new}, ") } else { String::new() };
@@ -28,14 +29,14 @@ fn one_more_place_leaves_the_others_what_they_are() {
     }
 }
 
-/// What is said about it is another thing, so that it has to make itself known.
+/// A call site with different metadata has to register again.
 #[test]
-fn a_place_that_says_something_else_begins_anew() {
+fn a_changed_call_site_is_reinitialized() {
     for options in RUSTC {
         let pair = places("level", options);
         pair.diff();
         let (mut asked, mut counted) = (0, [0, 0]);
-        story(&pair, &mut pair.start(), |target, is_new| {
+        scenario(&pair, &mut pair.start(), |target, is_new| {
             asked += 1;
             counted[usize::from(is_new)] += 1;
             let [old, new] = counted;
@@ -45,9 +46,10 @@ fn a_place_that_says_something_else_begins_anew() {
     }
 }
 
-/// The process knows the variable that the patch has brought. When the patch comes back it begins anew, but not where that one stands.
+/// The process still points to a variable that the patch added. Applying again creates a fresh one
+/// at another address.
 #[test]
-fn what_a_patch_has_made_known_outlives_it() {
+fn a_registered_variable_outlives_its_patch() {
     let pair = places("more", "-C opt-level=2");
     pair.diff();
     let mut target = pair.start();
@@ -74,7 +76,7 @@ fn a_function_is_no_pointer_to_a_function() {
     for more in ["--cfg fewer", "--cfg more"] {
         let pair = build(more);
         pair.diff();
-        story(&pair, &mut pair.start(), |target, is_new| {
+        scenario(&pair, &mut pair.start(), |target, is_new| {
             assert_eq!(target.ask("2"), if is_new { "18" } else { "17" }, "{more}");
         });
         let grown = build(&format!("{more} --cfg grown")).try_diff(&[]);
@@ -88,28 +90,28 @@ fn a_function_is_no_pointer_to_a_function() {
 
 /// Objects that the new code no longer makes go on with the methods that were made for them.
 #[test]
-fn one_instance_is_not_what_another_was() {
+fn one_instance_does_not_replace_another() {
     for options in ["", " -C symbol-mangling-version=v0"] {
         let pair = Pair::build_rust("rust/gone.rs", &format!("-C opt-level=2{options}"));
         pair.diff();
         let mut parts: Vec<String> = Vec::new();
-        story(&pair, &mut pair.start(), |target, is_new| {
+        scenario(&pair, &mut pair.start(), |target, is_new| {
             parts.push(format!("{} {}", if is_new { "Steel" } else { "Brass" }, parts.len()));
             assert_eq!(target.ask(""), parts.join(", "));
         });
     }
 }
 
-/// Compilers fold functions that do the same, and leave any of their names.
+/// Compilers fold identical functions and keep any one of their names.
 #[test]
-fn of_two_that_do_the_same_either_may_be_called() {
+fn either_of_two_folded_functions_may_be_called() {
     let build = |more: &str| {
         Pair::build_rust("rust/folded.rs", &format!("--check-cfg cfg(more) -C opt-level=0 {more}"))
     };
     assert_eq!(codes(&build("").try_diff(&[])), ["no-difference "]);
     let pair = build("--cfg more");
     pair.diff();
-    story(&pair, &mut pair.start(), |target, is_new| {
+    scenario(&pair, &mut pair.start(), |target, is_new| {
         assert_eq!(target.ask("1"), if is_new { "360" } else { "380" });
     });
 }

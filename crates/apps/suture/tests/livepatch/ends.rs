@@ -1,11 +1,11 @@
-//! Tables whose ends are taken, and beside which others have come: what the process does with them.
+//! One-past-the-end addresses of tables that get new neighbours in the fix.
 
 use crate::support::{Pair, Target};
 
 const LAST: [i32; 8] = [100, 200, 300, 400, 500, 600, 700, 800];
 const GROWN: [i32; 16] = [9, 8, 7, 6, 5, 4, 3, 2, 9, 8, 7, 6, 5, 4, 3, 1];
 
-/// What `ends.c` answers to a number.
+/// Expected answer of `ends.c` to `x`.
 fn answer(x: i32, is_new: bool) -> String {
     let index = (x & 7) as usize;
     let up = x + 36 + if is_new { LAST[0] } else { 0 };
@@ -31,7 +31,7 @@ fn ask(target: &mut Target, is_new: bool) {
     }
 }
 
-fn story(compiler: &str) {
+fn scenario(compiler: &str) {
     let pair = Pair::build("c/ends.c", compiler);
     let report = pair.diff();
     let changed: Vec<_> = report["changed"]
@@ -55,13 +55,13 @@ fn story(compiler: &str) {
     }
 }
 
-macro_rules! stories {
+macro_rules! scenarios {
     ($($name:ident: $compiler:literal;)*) => {
-        $(#[test] fn $name() { story($compiler); })*
+        $(#[test] fn $name() { scenario($compiler); })*
     };
 }
 
-stories! {
+scenarios! {
     ends_gcc_o0: "gcc -O0";
     ends_gcc_o1: "gcc -O1";
     ends_gcc_o2: "gcc -O2";
@@ -76,7 +76,7 @@ stories! {
     ends_clang_o2_lld: "clang -O2 -fuse-ld=lld";
 }
 
-/// What `tables.c` answers to a number from 0 to 7.
+/// Expected answer of `tables.c` to `x` from 0 to 7.
 fn read(x: usize, is_new: bool) -> String {
     let (end, index) = (18 - x, x + 21);
     let names = [5, 4, 5, 4][x & 3];
@@ -88,8 +88,8 @@ fn read(x: usize, is_new: bool) -> String {
     }
 }
 
-/// Whoever only reads finds both neighbours, whichever of them was meant.
-fn reading_story(compiler: &str) {
+/// Code that only reads finds both neighbours, whichever was meant.
+fn reading_scenario(compiler: &str) {
     let pair = Pair::build("c/tables.c", compiler);
     let report = pair.diff();
     let is_changed = |name: &str| report["changed"].as_array().unwrap().iter().any(|f| f["name"] == name);
@@ -115,7 +115,7 @@ macro_rules! reading_stories {
     ($($name:ident: $compiler:literal;)*) => {
         $(#[test] fn $name() {
             for entry in ["short", "int", "char", "long"] {
-                reading_story(&format!("{} -DENTRY={entry}", $compiler));
+                reading_scenario(&format!("{} -DENTRY={entry}", $compiler));
             }
         })*
     };

@@ -1,4 +1,4 @@
-//! What a shared library exports and new code is the first to use: the process decides what its names mean.
+//! Interposable symbols that new code is the first to use are resolved in the target process.
 
 use std::process::Command;
 
@@ -7,10 +7,10 @@ use crate::support::{FLAGS, Pair, Target, compilation, root, run};
 
 const HOST: &str = "c/own_names_host.c";
 
-/// What `own_names.c` counts, and what the process has for its functions.
+/// Expected counter of `own_names.c`, and how the process resolves its functions.
 struct Names {
     count: i32,
-    /// What `library_weight` adds.
+    /// The value that `library_weight` adds.
     weight: i32,
 }
 
@@ -85,7 +85,7 @@ copies! {
     what_a_position_independent_program_has_not_copied: "gcc -O2", "gcc -O2 -fPIC -pie";
 }
 
-/// The fix makes a constant shorter, of which no types tell: else it would be refused.
+/// The fix shortens a constant without type information. With types it would be refused.
 fn shorter() -> Pair {
     let pair = library("gcc -O2 -DSHORTER");
     let report = pair.diff();
@@ -104,7 +104,7 @@ fn a_copy_of_a_constant_that_becomes_shorter_is_changed_too() {
     });
 }
 
-/// A program that was linked when the library had less has no room in its copy for more.
+/// A program linked against a smaller constant has no room for more in its copy relocation.
 #[test]
 fn a_copy_that_is_too_short_is_not_written_over() {
     let pair = shorter();
@@ -148,7 +148,7 @@ fn a_function_that_is_loaded_before_comes_before_the_library_s() {
 }
 
 #[test]
-fn the_library_s_own_names_are_its_own_where_it_is_bound_to_them() {
+fn a_symbolically_bound_library_uses_its_own_symbols() {
     let pair = library("gcc -O2 -Wl,-Bsymbolic-functions");
     let decoy = decoy(&pair);
     let file = pair.old.to_string_lossy().into_owned();
@@ -157,7 +157,7 @@ fn the_library_s_own_names_are_its_own_where_it_is_bound_to_them() {
 }
 
 #[test]
-fn who_is_opened_alone_does_not_see_others_that_are() {
+fn locally_opened_libraries_do_not_see_each_other() {
     let pair = library("gcc -O2");
     let decoy = decoy(&pair);
     let file = pair.old.to_string_lossy().into_owned();
@@ -165,9 +165,9 @@ fn who_is_opened_alone_does_not_see_others_that_are() {
     Names { count: 100, weight: 1 }.go_through(&pair, &mut target);
 }
 
-/// Everybody sees what is opened for everybody; who looks at himself first does not.
+/// `RTLD_GLOBAL` symbols win, except in a library that searches itself first.
 #[test]
-fn what_is_opened_for_all_comes_first_unless_the_library_looks_at_itself_first() {
+fn global_symbols_win_unless_the_library_searches_itself_first() {
     let pair = library("clang -O2");
     let decoy = decoy(&pair);
     let file = pair.old.to_string_lossy().into_owned();
@@ -177,7 +177,7 @@ fn what_is_opened_for_all_comes_first_unless_the_library_looks_at_itself_first()
     }
 }
 
-/// What the loader would lead to is in a block of which the old build knows nothing.
+/// The loader would resolve it to a TLS block that the old build does not know.
 #[test]
 fn a_thread_local_variable_of_the_same_name_is_not_passed_over() {
     let pair = library("gcc -O2 -DTLS");
@@ -199,7 +199,7 @@ fn a_thread_local_variable_of_the_same_name_is_not_passed_over() {
 
 const CLASSES: &str = "cpp/own_names.cpp";
 
-/// A program at fixed addresses has a copy of the class's table, and whose objects have it.
+/// A non-PIE program has a copy of the vtable, and objects point to that copy.
 #[test]
 fn objects_of_a_class_have_the_table_that_the_process_uses() {
     for (compiler, host) in
@@ -215,9 +215,9 @@ fn objects_of_a_class_have_the_table_that_the_process_uses() {
     }
 }
 
-/// There is one for all that have it; a second would not be noticed.
+/// All modules share one instance, and a duplicate would go unnoticed.
 #[test]
-fn a_variable_that_another_module_would_share_is_not_brought_again() {
+fn a_variable_shared_with_another_module_is_not_duplicated() {
     let pair = Pair::build(CLASSES, "g++ -O2 -shared -fPIC -DSETTINGS");
     pair.diff();
     let mut target = pair.start_host(CLASSES, "g++ -O2 -DHOST -rdynamic");
@@ -226,7 +226,7 @@ fn a_variable_that_another_module_would_share_is_not_brought_again() {
     let why = ran.json["results"][0]["reason"].as_str().unwrap_or_default();
     assert!(why.contains("_ZZ8settingsvE5value"), "{why}");
     assert_eq!(target.ask("4"), "7 old 4 1");
-    // A program that keeps its own to itself would not share it.
+    // A program that does not export its instance would not share it.
     let mut target = pair.start_host(CLASSES, "g++ -O2 -DHOST");
     let mut value = 5;
     go_through(&pair, &mut target, |target, verb, is_new| {

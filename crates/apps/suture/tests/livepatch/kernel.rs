@@ -1,5 +1,4 @@
-//! What the kernel may be doing with a process at the same time: it is stopped or frozen, has workers of the kernel, shares
-//! its memory, is probed.
+//! Targets that are stopped, frozen or probed, have kernel workers, or share their memory.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,8 +8,8 @@ use crate::probes::{At, Probes};
 use crate::support::{Pair, Target};
 use crate::surroundings::{answers, assert_new, assert_old, back_and_forth, is_root, refused, until};
 
-/// A process that a person has stopped is patched, and stays stopped. It stands in a wait or, as the stop comes
-/// right after an answer, at the end of the call that has given it.
+/// A stopped process is patched and stays stopped. It is either in a wait or at the end of the call
+/// that wrote its last answer.
 #[test]
 fn a_stopped_process_stays_stopped() {
     let pair = answers();
@@ -45,7 +44,7 @@ fn a_stopped_process_stays_stopped() {
 struct Group(std::path::PathBuf);
 
 impl Group {
-    /// One of the unified hierarchy.
+    /// Creates a cgroup v2 group.
     fn make() -> Option<Self> {
         Self::make_in(|mount| mount.contains(" - cgroup2 "))
     }
@@ -79,7 +78,7 @@ impl Group {
 
 impl Drop for Group {
     fn drop(&mut self) {
-        // What was in it has just been killed.
+        // Its processes have only just been killed.
         let begun = Instant::now();
         while std::fs::remove_dir(&self.0).is_err() && begun.elapsed() < Duration::from_secs(5) {
             std::thread::sleep(Duration::from_millis(5));
@@ -111,7 +110,7 @@ fn a_frozen_process_is_refused_until_it_is_thawed() {
     drop(target);
 }
 
-/// The kernel would end the process for the first page that it has not: it is not asked for any.
+/// One more page would trigger the OOM killer, so the patcher allocates none.
 #[test]
 fn a_process_whose_group_has_no_memory_left_is_refused_and_lives() {
     if !is_root() {
@@ -133,7 +132,7 @@ fn a_process_whose_group_has_no_memory_left_is_refused_and_lives() {
     let maps = || std::fs::read_to_string(format!("/proc/{}/maps", target.pid())).unwrap();
     let before = maps();
     if limit == "memory.limit_in_bytes" {
-        // It can't become so small; but what processors keep for the next page is counted no more.
+        // The limit can't get this low, but trying drains the per-CPU charge caches.
         let _ = std::fs::write(group.0.join(limit), "4096");
     }
     group.set(limit, &group.get(usage));
@@ -148,7 +147,7 @@ fn a_process_whose_group_has_no_memory_left_is_refused_and_lives() {
     group.set(limit, &(more + (4 << 20)).to_string());
     assert_eq!(pair.operate(&["apply"], &target, &[]).outcome(), "done");
     assert_eq!(target.ask("6"), "1006");
-    // Less than may be needed: the way back is open.
+    // A rollback works even with less headroom than applying may need.
     let more: u64 = group.get(usage).parse().unwrap();
     group.set(limit, &(more + (512 << 10)).to_string());
     for (verb, answer) in [(&["toggle", "off"][..], "6"), (&["revert"], "6")] {
@@ -158,8 +157,8 @@ fn a_process_whose_group_has_no_memory_left_is_refused_and_lives() {
     drop(target);
 }
 
-/// A worker that the kernel has made for an `io_uring` runs no code of the program, and what it waits for is not
-/// disturbed.
+/// A worker that the kernel has made for an `io_uring` runs no code of the program, and what it
+/// waits for is not disturbed.
 #[test]
 fn workers_of_the_kernel_are_left_alone() {
     let pair = Pair::build("c/ring.c", "gcc -O2");
@@ -187,7 +186,7 @@ fn workers_of_the_kernel_are_left_alone() {
     assert_eq!(target.ask("finish"), "1", "the read has read its byte");
 }
 
-/// What runs in the same memory and is no thread would not be stopped.
+/// Another process in the same address space would not be stopped.
 #[test]
 fn a_process_that_shares_the_memory_is_named() {
     let pair = Pair::build("c/sharing.c", "gcc -O2");
@@ -205,11 +204,11 @@ fn a_process_that_shares_the_memory_is_named() {
 
 /// A probe on the return of `read` hides that `read` returns into the function that is replaced.
 #[test]
-fn a_return_that_a_probe_hides_is_not_taken_for_none() {
+fn a_return_address_hidden_by_a_probe_is_not_ignored() {
     if !is_root() {
         return;
     }
-    // Without unwind rules nothing has to be called in the program, for which no thread could be found.
+    // Without unwind tables no remote call is needed. No thread could be borrowed for one.
     let pair = Pair::build("c/busy.c", "gcc -O2 -static -fno-asynchronous-unwind-tables");
     pair.diff();
     let Some(probe) = Probes::set(&pair.old, &["__libc_read"], At::Return) else { return };

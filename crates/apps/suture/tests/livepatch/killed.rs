@@ -1,12 +1,13 @@
-//! Whoever is killed, the patcher or its target, at whatever point: the target goes on, on old or on new code, and what is said of it is true.
+//! Kills the patcher or the target at every point. A surviving target runs old or new code, and the
+//! reported state is true.
 
 use crate::asks_three;
 use crate::effort::stride;
 use crate::support::{Pair, Target, finish};
 use crate::surroundings::answers;
 
-/// Kills the patcher behind each of its system calls in turn while it does `verb`, each time after `prepare` in a process without the
-/// patch. Whatever is wanted next must succeed.
+/// Kills the patcher after each system call of `verb` in turn. Each round runs `prepare` on an
+/// unpatched process. The next operation must succeed.
 fn kill_behind_each_call(prepare: &[&[&str]], verb: &[&str]) {
     let pair = Pair::build("c/answers.c", "gcc -O2");
     pair.diff();
@@ -41,27 +42,27 @@ fn kill_behind_each_call(prepare: &[&[&str]], verb: &[&str]) {
 }
 
 #[test]
-fn a_patcher_killed_while_it_applies_leaves_a_working_process_and_the_truth() {
+fn a_patcher_killed_while_it_applies_leaves_a_working_process_and_an_accurate_state() {
     kill_behind_each_call(&[], &["apply"]);
 }
 
 #[test]
-fn a_patcher_killed_while_it_applies_dark_leaves_a_working_process_and_the_truth() {
+fn a_patcher_killed_while_it_applies_dark_leaves_a_working_process_and_an_accurate_state() {
     kill_behind_each_call(&[], &["apply", "--dark"]);
 }
 
 #[test]
-fn a_patcher_killed_while_it_switches_off_leaves_a_working_process_and_the_truth() {
+fn a_patcher_killed_while_it_switches_off_leaves_a_working_process_and_an_accurate_state() {
     kill_behind_each_call(&[&["apply"]], &["toggle", "off"]);
 }
 
 #[test]
-fn a_patcher_killed_while_it_switches_on_leaves_a_working_process_and_the_truth() {
+fn a_patcher_killed_while_it_switches_on_leaves_a_working_process_and_an_accurate_state() {
     kill_behind_each_call(&[&["apply", "--dark"]], &["toggle", "on"]);
 }
 
 #[test]
-fn a_patcher_killed_while_it_reverts_leaves_a_working_process_and_the_truth() {
+fn a_patcher_killed_while_it_reverts_leaves_a_working_process_and_an_accurate_state() {
     kill_behind_each_call(&[&["apply"]], &["revert"]);
 }
 
@@ -73,7 +74,7 @@ struct Program {
 
 /// Threads that start and end all the time.
 const CHURN: Program = Program { source: "c/churn.c", answers: ["51", "52"] };
-/// Threads most of which sleep: where that may be, the processors are held.
+/// Mostly blocked threads, so a CPU hold is used where permitted.
 const SLEEPERS: Program = Program { source: "c/sleepers.c", answers: ["5", "1005"] };
 
 impl Program {
@@ -90,7 +91,8 @@ impl Program {
     }
 }
 
-/// Kills patchers who switch a program of several threads off and on, at places that lie apart by a `sparse`th of what is before them.
+/// Kills patchers that toggle a multi-threaded program. The step between kill points is 1/`sparse`
+/// of the calls so far.
 fn kill_while_it_toggles(program: &Program, sparse: usize) {
     let pair = program.build();
     let mut target = pair.start();
@@ -125,8 +127,8 @@ fn a_patcher_killed_while_it_switches_threads_that_sleep_leaves_a_working_proces
     kill_while_it_toggles(&SLEEPERS, 3);
 }
 
-/// Kills targets behind calls of patching that lie apart by a `sparse`th of what is before them: the patcher ends, and says what became
-/// of it.
+/// Kills the target after system calls of the patcher, which must exit and report it. The step
+/// between kill points is 1/`sparse` of the calls so far.
 fn kill_the_target(pair: &Pair, prepare: &[&str], verb: &[&str], sparse: usize) {
     let (mut number, mut gone) = (1, 0);
     loop {
@@ -140,7 +142,7 @@ fn kill_the_target(pair: &Pair, prepare: &[&str], verb: &[&str], sparse: usize) 
         let was_killed = ran.stderr.contains("SUTURE_FAULT has killed the process");
         match (ran.outcome(), ran.code(), ran.exit) {
             ("refused", "gone", Some(4)) if was_killed => gone += 1,
-            // Killed behind the last calls, when it had been switched.
+            // Killed after the switch, during the last calls.
             ("done", _, Some(0)) if was_killed => {
                 assert_ne!(ran.json["results"][0]["attempts"], 0, "{ran:?}");
             }

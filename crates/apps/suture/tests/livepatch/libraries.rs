@@ -4,8 +4,8 @@ use std::process::Command;
 
 use crate::support::{Pair, Target};
 
-/// What is done in turn, and whether new code runs then.
-const ACTS: [(&[&str], bool); 6] = [
+/// The operations in order, and whether new code runs after each.
+const OPERATIONS: [(&[&str], bool); 6] = [
     (&["apply"], true),
     (&["toggle", "off"], false),
     (&["toggle", "on"], true),
@@ -14,21 +14,21 @@ const ACTS: [(&[&str], bool); 6] = [
     (&["revert"], false),
 ];
 
-/// Does all of it, and asks the target after each act.
+/// Does all of it, and asks the target after each operation.
 pub(crate) fn go_through(pair: &Pair, target: &mut Target, mut ask: impl FnMut(&mut Target, &str, bool)) {
-    for (verb, is_new) in ACTS {
+    for (verb, is_new) in OPERATIONS {
         let ran = pair.operate(verb, target, &[]);
         assert_eq!((ran.outcome(), ran.exit), ("done", Some(0)), "{verb:?}: {ran:?}");
         ask(target, verb[0], is_new);
     }
 }
 
-/// What `library.c` has counted.
+/// Expected counters of `library.c`.
 struct Account {
     calls: u32,
-    /// What the program may have a copy of, and counts as well.
+    /// A counter that the program also increments, possibly through a copy relocation.
     total: u32,
-    /// Calls of what the fix has brought.
+    /// Calls of the code that the fix adds.
     new_calls: u32,
 }
 
@@ -68,7 +68,7 @@ impl Account {
     }
 }
 
-fn whole_story(pair: &Pair, mut target: Target) {
+fn whole_scenario(pair: &Pair, mut target: Target) {
     let report = pair.diff();
     let changed: Vec<_> = report["changed"].as_array().unwrap().iter().map(|f| f["name"].clone()).collect();
     assert_eq!(changed, ["library_work"], "{report}");
@@ -79,17 +79,17 @@ fn whole_story(pair: &Pair, mut target: Target) {
 
 const C_HOST: &str = "c/library_host.c";
 
-macro_rules! stories {
+macro_rules! scenarios {
     ($($name:ident: $start:ident, $compiler:literal;)*) => {
         $(#[test] fn $name() {
             let pair = Pair::build("c/library.c", concat!($compiler, " -shared -fPIC"));
             let target = pair.$start(C_HOST, "gcc -O2");
-            whole_story(&pair, target);
+            whole_scenario(&pair, target);
         })*
     };
 }
 
-stories! {
+scenarios! {
     gcc_o2: start_host, "gcc -O2";
     gcc_o0: start_host, "gcc -O0";
     gcc_without_plt_marked_for_cet_opened: start_opener, "gcc -O2 -fno-plt -fcf-protection=full";

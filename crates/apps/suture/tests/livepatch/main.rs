@@ -1,5 +1,5 @@
-//! The patching on real processes, through the command line: behaviour before, after apply, after toggle, after
-//! revert; what is refused; and what a killed patcher leaves behind.
+//! Patches real processes through the command line: apply, toggle, revert, refusals and killed
+//! patchers.
 
 mod across;
 mod adjoining;
@@ -47,7 +47,7 @@ mod weak;
 
 use support::{Pair, Target};
 
-/// What `answers.c` says to 3: the new code prints a line before it.
+/// Sends 3 to `answers.c` and returns whether new code answered, which prints an extra line first.
 fn asks_three(target: &mut Target) -> bool {
     match target.ask("3").as_str() {
         "44" => false,
@@ -59,7 +59,7 @@ fn asks_three(target: &mut Target) -> bool {
     }
 }
 
-/// What `answers.c` has counted.
+/// Expected counters of `answers.c`.
 struct Account {
     /// How often it was asked, which old and new code count in one variable.
     calls: u32,
@@ -99,7 +99,7 @@ impl Account {
     }
 }
 
-fn whole_story(pair: &Pair) {
+fn whole_scenario(pair: &Pair) {
     let report = pair.diff();
     let changed: Vec<_> = report["changed"].as_array().unwrap().iter().map(|f| f["name"].clone()).collect();
     assert_eq!(changed, ["answer"], "{report}");
@@ -121,7 +121,7 @@ fn whole_story(pair: &Pair) {
         let ran = pair.operate(verb, &target, &[]);
         assert_eq!((ran.outcome(), ran.exit), (outcome, Some(0)), "{verb:?}: {ran:?}");
         if verb[0] == "apply" && outcome == "done" {
-            // What a patch brings begins anew.
+            // Variables that the patch adds are reinitialized.
             account.new_calls = 0;
         }
         account.ask_all(&mut target, new_code);
@@ -129,13 +129,13 @@ fn whole_story(pair: &Pair) {
     }
 }
 
-macro_rules! stories {
+macro_rules! scenarios {
     ($($name:ident: $compiler:literal;)*) => {
-        $(#[test] fn $name() { whole_story(&Pair::build("c/answers.c", $compiler)); })*
+        $(#[test] fn $name() { whole_scenario(&Pair::build("c/answers.c", $compiler)); })*
     };
 }
 
-stories! {
+scenarios! {
     gcc_o0_pie: "gcc -O0";
     gcc_o1_pie: "gcc -O1 -fPIE -pie";
     gcc_o2_pie: "gcc -O2";
@@ -177,7 +177,7 @@ const WAITS: [(&str, &str, usize); 12] = [
     ("read", "0", 2),
 ];
 
-/// Waits until every call that is meant to be interrupted is waited in.
+/// Waits until threads are blocked in all the calls to be interrupted.
 fn wait_for_waits(target: &Target) {
     let tasks = format!("/proc/{}/task", target.pid());
     for (name, number, count) in WAITS {
@@ -210,7 +210,7 @@ fn no_interruption_reaches_the_program() {
 }
 
 #[test]
-fn no_interruption_reaches_a_program_that_is_left_asleep() {
+fn no_interruption_reaches_a_program_that_is_left_blocked() {
     let verbs: [(&[&str], &str); 4] =
         [(&["apply"], "52"), (&["toggle", "off"], "51"), (&["toggle", "on"], "52"), (&["revert"], "51")];
     interrupt(100, &verbs, &["--deadline", "30s"]);
@@ -279,7 +279,7 @@ fn the_file_on_disk_is_never_written() {
     assert!(before == state());
 }
 
-/// What counts is the build in memory, under the name that another has now.
+/// The build in memory counts, even if another now has its path.
 #[test]
 fn the_file_on_disk_may_be_another_build() {
     let pair = Pair::build("c/answers.c", "gcc -O2");

@@ -1,15 +1,16 @@
-//! Code models other than the small one: data that is found by 64 bits, or by its distance from the global offset table.
+//! Code models other than the small one: data that is found by 64 bits, or by its distance from the
+//! global offset table.
 
 use crate::libraries::go_through;
 use crate::support::Pair;
 
-/// What `models.c` has counted.
+/// Expected counters of `models.c`.
 #[derive(Default)]
 struct Counted {
     calls: i32,
     sum: i32,
     small: i32,
-    /// How often the function that the fix brings was called.
+    /// How often the function that the fix adds was called.
     begun: i32,
 }
 

@@ -1,6 +1,6 @@
-//! Variables that are gone, and new ones that may be what they were: what has been counted is not left behind unasked.
+//! A removed variable and a new one may be the same. A live value is never dropped silently.
 
-use crate::choices::story;
+use crate::choices::scenario;
 use crate::statics::codes;
 use crate::support::{Pair, Ran, root};
 
@@ -21,15 +21,16 @@ fn is_in_doubt(ran: &Ran, name: &str) {
     assert_eq!(codes(ran), [format!("unresolved-reference {name}")], "{ran:?}");
 }
 
-/// A function used it, and uses the only one of its name and type: it is the same.
+/// The variables match if a function used the old one and now uses the only one of that name and
+/// type.
 #[test]
-fn what_has_moved_out_of_its_function_goes_on() {
+fn a_variable_moved_out_of_its_function_keeps_its_value() {
     for compiler in ["gcc -O2", "gcc -O0", "clang -O2", "g++ -x c++ -O2"] {
         let pair = build(compiler, "-DMOVED");
         let report = pair.diff();
         assert_eq!(report["data"].as_array().unwrap().len(), 0, "{compiler}: {report}");
         let mut total = 0;
-        story(&pair, &mut pair.start(), |target, _| {
+        scenario(&pair, &mut pair.start(), |target, _| {
             total += 5;
             assert_eq!(target.ask("5"), format!("{total} {total} 10"), "{compiler}");
         });
@@ -38,13 +39,13 @@ fn what_has_moved_out_of_its_function_goes_on() {
 }
 
 #[test]
-fn what_has_moved_to_another_module_goes_on() {
+fn a_variable_moved_to_another_module_keeps_its_value() {
     for options in RUSTC {
         let pair = build_rust("moved", options);
         let report = pair.diff();
         assert_eq!(report["data"].as_array().unwrap().len(), 0, "{options}: {report}");
         let mut booked = 0;
-        story(&pair, &mut pair.start(), |target, is_new| {
+        scenario(&pair, &mut pair.start(), |target, is_new| {
             booked += if is_new { 1000 } else { 2001 };
             let answer = target.ask("2001");
             assert_eq!(answer.split(' ').next(), Some(booked.to_string().as_str()), "{options}");
@@ -54,7 +55,7 @@ fn what_has_moved_to_another_module_goes_on() {
 
 /// Another name, or another file whose functions had nothing to do with it.
 #[test]
-fn what_may_be_another_is_not_guessed() {
+fn an_ambiguous_move_is_not_guessed() {
     for compiler in ["gcc -O2", "clang -O2", "gcc -O2 -flto", "g++ -x c++ -O0"] {
         is_in_doubt(&build(compiler, "-DRENAMED").try_diff(&[]), "sum");
         is_in_doubt(&build(compiler, "-DELSEWHERE").try_diff(&[]), "count");
@@ -78,7 +79,7 @@ fn the_author_says_whether_a_variable_is_another() {
         let ran = pair.try_diff(&["--data", choice]);
         assert_eq!(ran.exit, Some(0), "{choice}: {ran:?}");
         let (mut all, mut brought) = (0, 0);
-        story(&pair, &mut pair.start(), |target, is_new| {
+        scenario(&pair, &mut pair.start(), |target, is_new| {
             all += 5;
             let is_own = is_new && !is_kept;
             brought += if is_own { 5 } else { 0 };
@@ -93,7 +94,7 @@ fn the_author_says_whether_a_variable_is_another() {
     }
 }
 
-/// Of several of one name that all begin anew none has to be told from the others.
+/// Variables of one name need no matching if all are reinitialized.
 #[test]
 fn the_author_says_that_all_begin_anew() {
     for options in RUSTC {
@@ -101,7 +102,7 @@ fn the_author_says_that_all_begin_anew() {
         let ran = pair.try_diff(&["--data", "fixture::work::COUNT=overwrite"]);
         assert_eq!(ran.exit, Some(0), "{options}: {ran:?}");
         let mut counted = [0, 0];
-        story(&pair, &mut pair.start(), |target, is_new| {
+        scenario(&pair, &mut pair.start(), |target, is_new| {
             counted[usize::from(is_new)] += 2;
             let answer = target.ask("2");
             let expected = counted[usize::from(is_new)].to_string();
@@ -110,13 +111,13 @@ fn the_author_says_that_all_begin_anew() {
     }
 }
 
-/// One more, or one less, alone is in no doubt.
+/// Only adding or only removing a variable is unambiguous.
 #[test]
-fn a_variable_that_is_only_new_or_only_gone_is_no_doubt() {
+fn an_added_or_removed_variable_is_unambiguous() {
     for compiler in ["gcc -O2", "clang -O0"] {
         let pair = build(compiler, "-DADDED");
         pair.diff();
-        story(&pair, &mut pair.start(), |target, is_new| {
+        scenario(&pair, &mut pair.start(), |target, is_new| {
             assert_eq!(target.ask("2000").split(' ').nth(1) == Some("-1"), is_new, "{compiler}");
         });
         build(compiler, "-DDROPPED").diff();

@@ -1,5 +1,5 @@
-//! New code gets into processes that may not make memory executable or that are at a limit, or the true cause is named; and `ps` says
-//! what `apply` will meet.
+//! Targets that may not make memory executable, or are at a limit, are patched or refused with the
+//! real cause. `ps` predicts the result.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -15,7 +15,7 @@ fn is_patchable(pair: &Pair, target: &Target) {
 }
 
 /// `ps` of a process that can't be patched says why.
-fn is_foretold(pair: &Pair, target: &Target, word: &str) {
+fn is_predicted(pair: &Pair, target: &Target, word: &str) {
     let process = pair.ps(target);
     assert_eq!(process["patchable"], false, "{process}");
     assert!(process["why"].as_str().unwrap().contains(word), "{process}");
@@ -27,9 +27,10 @@ fn sealing(pair: &Pair) -> PathBuf {
     sealed
 }
 
-/// `MemoryDenyWriteExecute=yes` of services, by the kernel and by the filter of older service managers.
+/// `MemoryDenyWriteExecute=yes` of services, by the kernel and by the filter of older service
+/// managers.
 #[test]
-fn who_may_not_make_memory_executable_is_patched() {
+fn a_process_that_may_not_make_memory_executable_is_patched() {
     let pair = answers();
     let sealed = sealing(&pair);
     for kind in ["mdwe", "filter"] {
@@ -52,7 +53,7 @@ fn who_may_not_make_memory_executable_is_patched() {
         }
         assert_eq!(pair.operate(&["apply"], &target, &[]).outcome(), "done");
         assert_new(&mut target);
-        // What can be executed can't be written.
+        // No executable mapping is writable.
         let maps = std::fs::read_to_string(format!("/proc/{}/maps", target.pid())).unwrap();
         assert!(
             !maps.lines().any(|line| line.split(' ').nth(1).is_some_and(|bits| bits.contains("wx"))),
@@ -61,9 +62,9 @@ fn who_may_not_make_memory_executable_is_patched() {
     }
 }
 
-/// `vm.memfd_noexec=2`: memory files that are programs are forbidden.
+/// `vm.memfd_noexec=2` forbids executable memfds.
 #[test]
-fn memory_files_need_not_be_programs() {
+fn memfds_need_not_be_executable() {
     const SETTING: &str = "/proc/sys/vm/memfd_noexec";
     if !is_root() || !Path::new(SETTING).exists() {
         return;
@@ -78,7 +79,7 @@ fn memory_files_need_not_be_programs() {
 }
 
 #[test]
-fn each_limit_is_named_and_foretold() {
+fn each_limit_is_named_and_predicted() {
     let pair = answers();
     let mut target = pair.start();
     assert_old(&mut target);
@@ -94,12 +95,12 @@ fn each_limit_is_named_and_foretold() {
     for (low, high, name) in limits {
         limit(low);
         refused(&pair.operate(&["apply"], &target, &["--deadline", "0"]), "no-resources", &[name]);
-        is_foretold(&pair, &target, name);
+        is_predicted(&pair, &target, name);
         limit(high);
     }
     is_patchable(&pair, &target);
 
-    // The limit of the tool itself is its own affair.
+    // A limit on the patcher is not a limit on the target.
     let mut command = Command::new("sh");
     let limited = command.args(["-c", "ulimit -f 64; exec \"$@\"", "sh"]).arg(env!("CARGO_BIN_EXE_suture"));
     limited.args(["--json", "apply"]).arg(&pair.delta).args(["--pid", &target.pid().to_string()]);
@@ -108,7 +109,8 @@ fn each_limit_is_named_and_foretold() {
     back_and_forth(&pair, &mut target);
 }
 
-/// Code that the program has moved to large pages is patched; where the kernel lets nobody write it, the cause is named.
+/// Code that the program has moved to large pages is patched; where the kernel lets nobody write
+/// it, the cause is named.
 #[test]
 fn code_that_moves_is_patched_where_it_can_be_written() {
     const LARGE: &str = "gcc -O2 -static -Wl,-z,max-page-size=0x200000,-z,separate-code";
@@ -156,7 +158,7 @@ fn a_thread_is_no_process() {
     refused(&finish(&mut apply), "thread", &[&words[0]]);
 }
 
-/// What is not in the file of a program is in the way of a new delta, not of one that there is.
+/// Stripping prevents making a new delta, but not applying an existing one.
 #[test]
 fn a_stripped_program_says_what_it_lacks_and_is_patched() {
     let pair = answers();

@@ -1,7 +1,7 @@
-//! Closures have numbers in place of names. One more in front of them, and each has that of its neighbour: what live pointers call must
-//! stay what it was, and keep its own variables.
+//! Closures are numbered, so inserting one renumbers the rest. Live pointers must still call the
+//! same closure, with its own variables.
 
-use crate::choices::story;
+use crate::choices::scenario;
 use crate::statics::codes;
 use crate::support::Pair;
 
@@ -18,8 +18,8 @@ fn lambdas_stay_what_they_are(compiler: &str) {
     assert_eq!((all, changed(&report, "setup(int)").len()), (1, 1), "{compiler}: {report}");
     let mut total = 0;
     let mut made_by_new = false;
-    story(&pair, &mut pair.start(), |target, is_new| {
-        // What lives goes on as it was made; then the code that runs makes others.
+    scenario(&pair, &mut pair.start(), |target, is_new| {
+        // Live closures keep their behaviour. Then the active code creates new ones.
         for line in [" 3", "n4"] {
             made_by_new = if line == "n4" { is_new } else { made_by_new };
             let n: i32 = line[1..].parse().unwrap();
@@ -40,7 +40,7 @@ fn closures_stay_what_they_are(options: &str) {
     assert_eq!(changed(&report, "fixture::"), ["fixture::setup"], "{options}: {report}");
     let mut total = 0;
     let mut made_by_new = false;
-    story(&pair, &mut pair.start(), |target, is_new| {
+    scenario(&pair, &mut pair.start(), |target, is_new| {
         for line in ["3", "n4"] {
             made_by_new = if line == "n4" { is_new } else { made_by_new };
             let n: u64 = line.trim_start_matches('n').parse().unwrap();
@@ -52,13 +52,13 @@ fn closures_stay_what_they_are(options: &str) {
     });
 }
 
-macro_rules! stories {
+macro_rules! scenarios {
     ($what:ident; $($name:ident: $options:literal;)*) => {
         $(#[test] fn $name() { $what($options); })*
     };
 }
 
-stories! { lambdas_stay_what_they_are;
+scenarios! { lambdas_stay_what_they_are;
     lambdas_of_gcc: "g++ -O2";
     lambdas_of_gcc_unoptimised: "g++ -O0";
     lambdas_of_gcc_at_a_fixed_address: "g++ -O1 -no-pie -fno-pie";
@@ -66,7 +66,7 @@ stories! { lambdas_stay_what_they_are;
     lambdas_of_clang_unoptimised: "clang++ -O0 -fuse-ld=lld";
 }
 
-stories! { closures_stay_what_they_are;
+scenarios! { closures_stay_what_they_are;
     closures: "-C opt-level=2";
     closures_unoptimised: "-C opt-level=0";
     closures_in_many_units: "-C opt-level=1 -C codegen-units=16";
@@ -74,7 +74,7 @@ stories! { closures_stay_what_they_are;
     closures_unoptimised_with_v0_names: "-C opt-level=0 -C symbol-mangling-version=v0";
 }
 
-/// One that changed beside one that is new: which is which can't be told.
+/// A changed closure beside a new one is ambiguous.
 #[test]
 fn which_closure_a_live_pointer_means_is_not_guessed() {
     for compiler in ["g++ -O2", "g++ -O0", "clang++ -O2"] {
@@ -96,7 +96,7 @@ fn which_closure_a_live_pointer_means_is_not_guessed() {
     }
 }
 
-/// Nothing but the numbers is left of these lambdas, and they are others now.
+/// Only the numbers of these lambdas remain, and those have changed.
 #[test]
 fn variables_of_lambdas_without_code_are_not_guessed() {
     for compiler in ["g++ -O2 -DINLINED", "clang++ -O2 -DINLINED"] {

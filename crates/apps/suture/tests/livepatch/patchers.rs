@@ -36,9 +36,9 @@ fn many_patchers_at_once_take_turns() {
     }
 }
 
-/// Who may not wait is told who is there, whichever lock it is.
+/// A patcher that can't wait reports the holder of whichever lock blocks it.
 #[test]
-fn who_has_a_lock_is_named() {
+fn the_lock_holder_is_named() {
     let pair = answers();
     let mut target = pair.start();
     assert_old(&mut target);
@@ -145,7 +145,7 @@ fn patchers_who_look_through_different_mounts_of_proc_take_turns() {
 }
 
 #[test]
-fn who_waits_takes_over_from_a_patcher_that_is_killed() {
+fn a_waiting_patcher_takes_over_from_a_killed_one() {
     let pair = Pair::build("c/busy.c", "gcc -O2");
     pair.diff();
     let mut target = pair.start();
@@ -161,7 +161,7 @@ fn who_waits_takes_over_from_a_patcher_that_is_killed() {
 }
 
 /// Whether the entry point of a process is borrowed, by the journal of its patcher.
-fn is_lent(state: &Path, target: &Target) -> bool {
+fn is_borrowed(state: &Path, target: &Target) -> bool {
     let of_target = format!("{}-", target.pid());
     let is_its = |path: &PathBuf| {
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
@@ -174,9 +174,14 @@ fn is_lent(state: &Path, target: &Target) -> bool {
         .is_some_and(|lent| text.rfind("\"returned\"").is_none_or(|returned| returned < lent))
 }
 
-/// Kills patchers who apply to processes that have never seen one, behind calls that lie close where the entry point is borrowed, and
-/// gives each process in which it is borrowed, with the number of the call, to `then`; each is `prepare`d before.
-fn killed_with_a_loan(pair: &Pair, prepare: impl Fn(&mut Target), mut then: impl FnMut(&mut Target, usize)) {
+/// Kills patchers on fresh processes, at closely spaced calls while the entry point is borrowed.
+/// Runs `prepare` on each process first. Passes those left with a borrowed entry point to `then`,
+/// with the call number.
+fn killed_while_borrowed(
+    pair: &Pair,
+    prepare: impl Fn(&mut Target),
+    mut then: impl FnMut(&mut Target, usize),
+) {
     const FAR: usize = 12;
     const NEAR: usize = 3;
     let state = pair.directory().join("state");
@@ -186,25 +191,25 @@ fn killed_with_a_loan(pair: &Pair, prepare: impl Fn(&mut Target), mut then: impl
         assert_old(&mut target);
         prepare(&mut target);
         let finished = pair.operate_killed(&["apply"], &target, number);
-        let is_lent = is_lent(&state, &target);
-        if is_lent {
+        let is_borrowed = is_borrowed(&state, &target);
+        if is_borrowed {
             then(&mut target, number);
             lent += 1;
         }
-        if finished || lent > 0 && !is_lent {
+        if finished || lent > 0 && !is_borrowed {
             break;
         }
-        number += if is_lent { NEAR } else { FAR };
+        number += if is_borrowed { NEAR } else { FAR };
     }
     assert!(lent > 10, "the entry point was lent behind {lent} calls, up to the {number}th");
 }
 
-/// Without the journal nobody knows what stood at the entry point. It runs no more, so that the stub may stay; who comes next
-/// has to know it.
+/// Without the journal the entry point's original bytes are lost. It never runs again, so the stub
+/// may stay, but the next patcher must recognize it.
 #[test]
 fn a_journal_that_is_lost_with_its_patcher_is_not_missed() {
     let pair = answers();
-    killed_with_a_loan(
+    killed_while_borrowed(
         &pair,
         |_| {},
         |target, number| {
@@ -230,15 +235,16 @@ fn until_it_stands(target: &Target) {
     until("the stop", || std::fs::read_to_string(&stat).unwrap().contains(") T "));
 }
 
-/// A thread that a killed patcher has borrowed is still on its way back when the next one comes: it is stopped.
+/// A thread borrowed by a killed patcher is stopped, so it has not resumed when the next patcher
+/// arrives.
 #[test]
-fn a_thread_that_is_on_its_way_home_finds_the_way() {
+fn a_borrowed_thread_resumes_despite_the_next_patcher() {
     let pair = answers();
     let stop = |target: &mut Target| {
         send(target, "STOP");
         until_it_stands(target);
     };
-    killed_with_a_loan(&pair, stop, |target, _| {
+    killed_while_borrowed(&pair, stop, |target, _| {
         until_it_stands(target);
         let ran = pair.operate(&["apply"], target, &["--deadline", "0"]);
         send(target, "CONT");

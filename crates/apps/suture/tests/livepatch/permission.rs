@@ -1,5 +1,5 @@
-//! What the kernel and the process let a patcher do: users, setuid programs, seccomp filters. What `ps` says of it before
-//! is what `apply` says.
+//! Permission to patch: users, setuid programs and seccomp filters. `ps` predicts the result of
+//! `apply`.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -40,7 +40,7 @@ impl Nobody {
         command
     }
 
-    /// What it is called here.
+    /// The user's name on this machine.
     fn name() -> Value {
         let user = nix::unistd::User::from_uid(nix::unistd::Uid::from_raw(ID)).unwrap();
         user.map_or_else(|| ID.to_string(), |user| user.name).into()
@@ -64,15 +64,15 @@ impl Nobody {
     }
 }
 
-/// What `ps` says of the one process that it was asked for.
+/// Returns whether `ps` reports its one process as patchable, and why not.
 fn claim(ran: &Ran) -> (Option<bool>, Option<&str>) {
     let process = &ran.json["processes"][0];
     assert!(process["patchable"].is_boolean() || process["patchable"].is_null(), "{ran:?}");
     (process["patchable"].as_bool(), process["why"].as_str())
 }
 
-/// That `ps` knows the reason of a refusal.
-fn is_foretold(refusal: &Ran, ps: &Ran, exit: i32) {
+/// Checks that `ps` predicts the reason of a refusal.
+fn is_predicted(refusal: &Ran, ps: &Ran, exit: i32) {
     let reason = refusal.json["results"][0]["reason"].as_str().unwrap();
     assert_eq!((claim(ps), ps.exit), ((Some(false), Some(reason)), Some(exit)), "{ps:?}");
 }
@@ -98,7 +98,7 @@ fn users_patch_their_own_processes_and_no_others() {
             let ran = nobody.operate(verb, &pair, &own);
             assert_eq!(ran.outcome(), "done", "{ran:?}");
             check(&mut own);
-            // Who applied it is told to everybody else.
+            // Other users see who applied it.
             let patches = pair.ps(&own)["patches"].clone();
             let by = patches.as_array().unwrap().iter().map(|patch| patch["by"].clone());
             assert!(by.eq((verb == "apply").then(Nobody::name)), "{patches}");
@@ -106,13 +106,13 @@ fn users_patch_their_own_processes_and_no_others() {
     } else {
         let refusal = nobody.operate("apply", &pair, &own);
         refused(&refusal, "no-permission", &["ptrace_scope"]);
-        is_foretold(&refusal, &nobody.ps(&own), 4);
+        is_predicted(&refusal, &nobody.ps(&own), 4);
     }
     back_and_forth(&pair, &mut own);
     let mut other = pair.start();
     let refusal = nobody.operate("apply", &pair, &other);
     refused(&refusal, "no-permission", &["CAP_SYS_PTRACE"]);
-    is_foretold(&refusal, &nobody.ps(&other), 4);
+    is_predicted(&refusal, &nobody.ps(&other), 4);
     assert!(!nobody.sees(&other));
     let told =
         nobody.command(&nobody.suture).args(["ps", "--pid", &other.pid().to_string()]).output().unwrap();
@@ -122,7 +122,7 @@ fn users_patch_their_own_processes_and_no_others() {
 }
 
 #[test]
-fn what_a_user_may_not_look_into_is_counted() {
+fn processes_that_a_user_cannot_inspect_are_counted() {
     if !is_root() || !users_may_trace() {
         return;
     }
@@ -144,8 +144,7 @@ fn what_a_user_may_not_look_into_is_counted() {
     }
 }
 
-/// Runs `suture` as process 1 among others: one of root, and one that has ended and that nobody has waited for. There is none that has
-/// the build.
+/// Runs `suture` as PID 1 beside a root process and a zombie. None of them has the build.
 fn among_others(pair: &Pair, user: &[&str], suture: &Path) -> Command {
     const SCRIPT: &str = "sh -c 'true & exec sleep 600' &
         until grep -qs '^State:.Z' /proc/[0-9]*/status && grep -qsx sleep /proc/[0-9]*/comm; do :; done
@@ -156,9 +155,9 @@ fn among_others(pair: &Pair, user: &[&str], suture: &Path) -> Command {
     command
 }
 
-/// That nobody is concerned is success if everybody could be asked; those count who could be.
+/// Finding no match is a success only if every candidate process could be inspected.
 #[test]
-fn nobody_is_concerned_only_if_all_could_be_looked_into() {
+fn no_match_succeeds_only_if_all_processes_were_inspected() {
     if !is_root() {
         return;
     }
@@ -198,7 +197,7 @@ fn a_setuid_program_is_patched_by_root_alone() {
     assert!(status.contains("Uid:\t65534\t0\t0\t0"), "{status}");
     let refusal = nobody.operate("apply", &pair, &target);
     refused(&refusal, "no-permission", &["CAP_SYS_PTRACE"]);
-    is_foretold(&refusal, &nobody.ps(&target), 4);
+    is_predicted(&refusal, &nobody.ps(&target), 4);
     back_and_forth(&pair, &mut target);
 }
 
@@ -236,9 +235,9 @@ fn a_filter_that_forbids_patching_is_respected() {
     assert_eq!(target.ask("5"), "1005");
 }
 
-/// Whatever a filter would answer, the question is not put: no error, no signal, nobody else who is asked.
+/// A filtered call is never attempted, so it causes no error, signal or notification.
 #[test]
-fn a_filter_that_answers_is_not_asked() {
+fn a_filtered_call_is_never_attempted() {
     let pair = Pair::build("c/filtered.c", "gcc -O2");
     pair.diff();
     for (kind, answer) in [
@@ -256,9 +255,9 @@ fn a_filter_that_answers_is_not_asked() {
     }
 }
 
-/// What is asked about is all that is done: whatever else patching did would be the end of this process.
+/// The patcher makes only the calls that it checks. Any other would kill this process.
 #[test]
-fn a_filter_that_allows_what_patching_asks_about_is_enough() {
+fn a_filter_that_allows_the_checked_calls_is_enough() {
     let pair = Pair::build("c/filtered.c", "gcc -O2");
     pair.diff();
     let mut target = filtered(&pair, "enough");
@@ -277,9 +276,9 @@ fn is_open(process: &Value) {
     assert!(process["why"].as_str().unwrap().contains("seccomp filter"), "{process}");
 }
 
-/// Filters are read by who has the capability for it, and no filter.
+/// Reading a filter needs the capability, and the reader must not be filtered itself.
 #[test]
-fn who_can_not_read_a_filter_is_told_before() {
+fn an_unreadable_filter_is_reported_in_advance() {
     if !is_root() {
         return;
     }
@@ -293,7 +292,7 @@ fn who_can_not_read_a_filter_is_told_before() {
     if users_may_trace() {
         let refusal = nobody.operate("apply", &pair, &own);
         refused(&refusal, "no-permission", &["read the seccomp filter", "CAP_SYS_ADMIN"]);
-        is_foretold(&refusal, &nobody.ps(&own), 0);
+        is_predicted(&refusal, &nobody.ps(&own), 0);
     }
 
     let under_a_filter = |words: &[&str], delta: Option<&Path>| {
@@ -304,7 +303,7 @@ fn who_can_not_read_a_filter_is_told_before() {
     };
     let refusal = under_a_filter(&["apply"], Some(&pair.delta));
     refused(&refusal, "no-permission", &["read the seccomp filter", "no seccomp filter itself"]);
-    is_foretold(&refusal, &under_a_filter(&["ps"], None), 0);
+    is_predicted(&refusal, &under_a_filter(&["ps"], None), 0);
     assert_eq!(own.ask("5"), "5");
     assert_eq!(pair.operate(&["apply"], &own, &[]).outcome(), "done");
     assert_eq!(own.ask("5"), "1005");

@@ -1,4 +1,5 @@
-//! Somebody sets probes on the functions that a patch replaces: the program goes on, the new code runs, and the probes count.
+//! Somebody sets probes on the functions that a patch replaces: the program goes on, the new code
+//! runs, and the probes count.
 
 use crate::probes::{At, Probes};
 use crate::support::{Pair, Target};

@@ -51,7 +51,7 @@ fn exceptions_pass_through_patched_frames_gcc_o0() {
     exceptions("g++ -O0");
 }
 
-/// It leaves branches to behind its functions.
+/// This build has branches to just past the end of a function.
 #[test]
 fn exceptions_pass_through_patched_frames_clang_o0() {
     exceptions("clang++ -O0");
@@ -62,7 +62,7 @@ fn exceptions_pass_through_patched_frames_clang_o2_lld() {
     exceptions("clang++ -O2 -fuse-ld=lld");
 }
 
-/// The linker tells the names of constructors and destructors in the order in which they are used.
+/// The linker lists constructor and destructor names in order of use.
 #[test]
 fn exceptions_pass_through_patched_frames_clang_o3_static_pie_lld() {
     exceptions("clang++ -O3 -static-pie -fPIE -fuse-ld=lld");
@@ -112,7 +112,8 @@ fn thrown(target: &mut Target) -> [u64; 3] {
     numbers.try_into().unwrap()
 }
 
-/// Threads that throw again and again meet the patcher in the unwinder, above a patched frame and between the two.
+/// Threads that throw again and again meet the patcher in the unwinder, above a patched frame and
+/// between the two.
 fn exceptions_meanwhile(compiler: &str) {
     let pair = Pair::build("cpp/throwing.cpp", compiler);
     pair.diff();
@@ -122,7 +123,7 @@ fn exceptions_meanwhile(compiler: &str) {
             let ran = pair.operate(&[verb], &target, &["--deadline", "60s"]);
             assert_eq!(ran.outcome(), "done", "{ran:?}");
             let before = thrown(&mut target);
-            // Whoever had thrown before has caught by now, and throws again.
+            // Earlier exceptions have been caught by now, and each thread throws again.
             let mut now = before;
             while now[which] < before[which] + 100 {
                 now = thrown(&mut target);
@@ -164,22 +165,22 @@ fn indirect(compiler: &str) {
 }
 
 #[test]
-fn functions_that_are_chosen_at_the_start_are_called_gcc_o2() {
+fn ifuncs_are_called_gcc_o2() {
     indirect("gcc -O2");
 }
 
 #[test]
-fn functions_that_are_chosen_at_the_start_are_called_gcc_static() {
+fn ifuncs_are_called_gcc_static() {
     indirect("gcc -O2 -static");
 }
 
 #[test]
-fn functions_that_are_chosen_at_the_start_are_called_gcc_static_pie() {
+fn ifuncs_are_called_gcc_static_pie() {
     indirect("gcc -O1 -static-pie -fPIE");
 }
 
 #[test]
-fn functions_that_are_chosen_at_the_start_are_called_clang_no_pie() {
+fn ifuncs_are_called_clang_no_pie() {
     indirect("clang -O2 -no-pie -fuse-ld=lld");
 }
 
@@ -190,14 +191,15 @@ fn another_choice_is_refused() {
     assert_eq!(refused.json["refusals"][0]["code"], "init-changed", "{}", refused.json);
 }
 
-/// The rare part of a function, a helper that is inlined in its callers, a function shorter than a jump with room behind it.
+/// Covers a cold part, an inlined helper, and a function shorter than a jump but followed by
+/// padding.
 fn split(compiler: &str) {
     let pair = Pair::build("c/split.c", compiler);
     let report = pair.diff();
     let mut changed: Vec<_> =
         report["changed"].as_array().unwrap().iter().map(|f| f["name"].as_str().unwrap()).collect();
     changed.sort_unstable();
-    // With one caller and one text clang takes the text into it.
+    // With one caller and one string, clang propagates the string into the function.
     changed.retain(|name| *name != "complain");
     assert_eq!(changed, ["identity", "left", "right", "split"], "{report}");
     let has_part = pair.inspect().to_string().contains("split.cold");
@@ -222,22 +224,21 @@ fn split(compiler: &str) {
 }
 
 #[test]
-fn rare_parts_inlined_helpers_and_short_functions_gcc_o2() {
+fn cold_parts_inlined_helpers_and_short_functions_gcc_o2() {
     split("gcc -O2");
 }
 
 #[test]
-fn rare_parts_inlined_helpers_and_short_functions_gcc_o3() {
+fn cold_parts_inlined_helpers_and_short_functions_gcc_o3() {
     split("gcc -O3 -fcf-protection=none -no-pie -fno-pie");
 }
 
 #[test]
-fn rare_parts_inlined_helpers_and_short_functions_clang_o2() {
+fn cold_parts_inlined_helpers_and_short_functions_clang_o2() {
     split("clang -O2");
 }
 
-/// Functions that the compiler has made of others: the rest of one that is inlined in part, one whose parameters were taken apart, one for
-/// a constant.
+/// Covers compiler clones: partial inlining, split parameters and constant propagation.
 fn made_of_others(compiler: &str) {
     let pair = Pair::build("c/made.c", compiler);
     let made = |build: &Path| {
@@ -270,12 +271,12 @@ fn made_of_others(compiler: &str) {
 }
 
 #[test]
-fn functions_that_the_compiler_has_made_of_others_gcc_o2() {
+fn compiler_clones_gcc_o2() {
     made_of_others("gcc -O2");
 }
 
 #[test]
-fn functions_that_the_compiler_has_made_of_others_gcc_o2_fixed_address() {
+fn compiler_clones_gcc_o2_fixed_address() {
     made_of_others("gcc -O2 -no-pie -fno-pie -fcf-protection=none");
 }
 
@@ -350,7 +351,7 @@ fn panics_pass_through_patched_frames_lld() {
     panics_go_through(&pair);
 }
 
-/// The compiler asks for another linker by itself.
+/// The compiler's default is another linker.
 #[test]
 fn panics_pass_through_patched_frames_gnu_ld() {
     for options in ["-C opt-level=2 -C codegen-units=16", "-C opt-level=3 -C relocation-model=static"] {
@@ -412,7 +413,7 @@ fn threads_that_come_and_go_and_signals_are_no_hindrance() {
     assert!(target.ask("rounds").parse::<i64>().unwrap() > before, "the program has stopped working");
 }
 
-/// Looked for by a weak declaration or from a file of position-independent code; `far.rs` has more of those that are named directly.
+/// Referenced weakly or from position-independent code. `range_thunk.rs` covers direct references.
 #[test]
 fn objects_of_the_library_can_be_new() {
     let directory = tempfile::tempdir().unwrap();
@@ -420,7 +421,7 @@ fn objects_of_the_library_can_be_new() {
         let own = directory.path().join("own.o");
         let source = root().join("fixtures/c/objects.c");
         run(compilation(compiler, &own, &source).args(["-c", "-g", "-DOWN", "-fPIC", "-ffunction-sections"]));
-        // What nobody calls in the old build is not in it.
+        // Unused functions are dropped from the old build.
         format!("{compiler} -no-pie -fno-pie -DELSEWHERE -Wl,--gc-sections {}", own.display())
     };
     for compiler in [

@@ -1,13 +1,13 @@
-//! Objects of libraries that a program is the first to use with its fix: the old build has no copies of them, so new code finds them
-//! where the libraries have them.
+//! Library objects that the fix is the first to use. The old build has no copy relocations for
+//! them, so new code reaches them in the library.
 
 use std::process::Command;
 
 use crate::libraries::go_through;
 use crate::support::{Pair, Target};
 
-/// What `far.c` says: the old code leaves `optind` alone, of which it tells, and the new code counts its calls. It tells, too, whether
-/// the way back to `main` was found from each instruction.
+/// Expected output of `far.c`. Old code only prints `optind`, and new code counts its calls. The
+/// output also says whether unwinding reached `main` from each instruction.
 struct Variables {
     calls: i32,
     optind: i32,
@@ -50,9 +50,9 @@ fn variables(compiler: &str) {
     });
 }
 
-/// Who is in a detour is in its function.
+/// A thread in a range-extension thunk counts as inside its function.
 #[test]
-fn nobody_is_left_in_a_detour() {
+fn no_thread_is_left_in_a_range_thunk() {
     let pair = Pair::build("c/far.c", "gcc -O2");
     pair.diff();
     let mut target = start(&pair);
@@ -77,13 +77,13 @@ fn classes(compiler: &str) {
     });
 }
 
-macro_rules! stories {
-    ($($name:ident: $story:ident($compiler:literal);)*) => {
-        $(#[test] fn $name() { $story($compiler); })*
+macro_rules! scenarios {
+    ($($name:ident: $scenario:ident($compiler:literal);)*) => {
+        $(#[test] fn $name() { $scenario($compiler); })*
     };
 }
 
-stories! {
+scenarios! {
     variables_gcc_o0: variables("gcc -O0");
     variables_gcc_o2: variables("gcc -O2");
     variables_gcc_os_fixed_address: variables("gcc -Os -no-pie -fno-pie");

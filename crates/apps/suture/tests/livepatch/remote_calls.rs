@@ -1,5 +1,4 @@
-//! Functions of a patch that run on a thread of the process: the thread notices nothing, whatever they do and whatever becomes of
-//! the patcher that has called them.
+//! Remote calls leave the borrowed thread intact, whatever they do and even if the patcher dies.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -64,7 +63,7 @@ fn a_thread_keeps_its_registers_and_errno_static_pie() {
     nothing_changes("gcc -O2 -static-pie");
 }
 
-/// Its loader is its C library too, and all of its threads wait in it.
+/// musl's loader is also its libc, so all threads block inside the loader.
 #[test]
 fn a_thread_keeps_its_registers_and_errno_musl() {
     nothing_changes("musl-gcc -O2 -Wl,--build-id");
@@ -77,7 +76,7 @@ fn a_thread_keeps_its_registers_and_errno_musl_static() {
 
 /// Nothing is changed then, and the handler that the program has for the signal is still there.
 #[test]
-fn a_hook_that_crashes_has_not_agreed() {
+fn a_crashing_hook_counts_as_a_veto() {
     let pair = Pair::build("c/lent.c", "gcc -O2");
     pair.diff();
     let mut target = start(&pair);
@@ -102,7 +101,8 @@ fn a_hook_that_crashes_has_not_agreed() {
     assert_eq!(target.ask("5"), "5");
 }
 
-/// The next patcher neither calls anything there nor fills the patch image again before the hook has come back.
+/// The next patcher neither calls anything there nor fills the patch image again before the hook
+/// has come back.
 #[test]
 fn a_patcher_killed_while_a_hook_runs_is_followed_by_one_that_waits() {
     let pair = Pair::build("c/lent.c", "gcc -O2");
@@ -144,8 +144,11 @@ fn wait_for(file: &Path) {
     }
 }
 
-/// Kills the patcher behind every third of its calls (those that it makes without functions too are tried one by one elsewhere) while
-/// it does `verb`. Then `next` must go well, the last of which brings the process to where it was. `runs_new` asks the program.
+/// Kills the patcher after every third system call of `verb`. Other tests cover every call that
+/// does not involve a remote function.
+///
+/// Then the operations in `next` must succeed, and the last restores the initial state. `runs_new`
+/// queries the program.
 fn kill_among_functions(
     pair: &Pair,
     verb: &str,
@@ -199,14 +202,14 @@ fn throws(target: &mut Target) -> bool {
 }
 
 #[test]
-fn a_patcher_killed_while_it_tells_an_unwinder_leaves_one_that_knows() {
+fn frames_are_registered_though_the_patcher_is_killed_while_registering() {
     for compiler in ["g++ -O2", "g++ -O2 -static"] {
         kill_among_functions(&Pair::build("cpp/exceptions.cpp", compiler), "apply", AFTER_APPLY, throws);
     }
 }
 
-/// Nothing is called on a thread that may hold the allocator's lock, whether the function is exported or known by the
-/// program's file alone.
+/// Nothing is called on a thread that may hold the allocator's lock, whether the function is
+/// exported or known by the program's file alone.
 #[test]
 fn no_hook_runs_inside_an_allocator() {
     for (name, more) in [("je_extent", ""), ("mallinfo2", "-rdynamic")] {

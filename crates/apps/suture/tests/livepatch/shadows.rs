@@ -1,8 +1,8 @@
-//! What the source of a fix gets from `hooks/`: fields that a structure lacks, for many threads at once, and in Rust the hooks.
+//! The library in `hooks/`: shadow variables under concurrency, and Rust hooks.
 
 use crate::support::{Pair, Target, compilation, root, run};
 
-/// How often the peer that all threads of a storm ask for was asked for in it.
+/// Requests during one storm for the peer that all threads share.
 const STORM: u32 = 8 * 2000;
 
 #[test]
@@ -64,7 +64,7 @@ fn hooked() -> (Pair, Target) {
     (pair, target)
 }
 
-/// That the hook of this number stops an operation with this result, when these have run; and that all is as it was.
+/// Checks that the given hook vetoes an operation, which hooks ran, and that nothing changed.
 fn says_no(pair: &Pair, target: &mut Target, (hook, verb): (&str, &str), result: &str, steps: &str) {
     let state = pair.state(target);
     assert_eq!(target.ask(&format!("refuse {hook}")), hook);

@@ -1,9 +1,9 @@
-//! What `suture ps` shows people and scripts of a process and of the patches in it.
+//! Text and JSON output of `suture ps` for a process and its patches.
 
 use crate::support::{Pair, Target};
 use crate::surroundings::answers;
 
-/// What people see of a process; what differs from run to run is a word in the place of what it stands for.
+/// Returns the text output, with placeholders for values that vary between runs.
 fn page(pair: &Pair, target: &Target) -> String {
     let process = pair.ps(target);
     let pid = target.pid().to_string();

@@ -1,4 +1,4 @@
-//! Patches on patches: the second uses what the first has brought, and nobody takes the first away under it.
+//! Stacked patches: a patch uses what its base patch added, and the base can't be reverted first.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,7 +9,8 @@ use tempfile::TempDir;
 use crate::effort::stride;
 use crate::support::{FLAGS, Ran, Target, finish, root, run};
 
-/// The builds of a program with 0, 1, … fixes, and the deltas between them, each on top of those before.
+/// The builds of a program with 0, 1, … fixes, and the deltas between them, each on top of those
+/// before.
 struct Stack {
     directory: TempDir,
     builds: Vec<PathBuf>,
@@ -88,8 +89,7 @@ fn compile(directory: &Path, source: &str, compiler: &str, step: usize) -> PathB
     output
 }
 
-/// What the program is asked, and how it answers with `steps` fixes when it has been asked `seen` times since
-/// the first one.
+/// Checks the answers with `steps` fixes applied. `seen` counts requests since the first fix.
 fn check(target: &mut Target, steps: i32, seen: &mut i32) {
     *seen += i32::from(steps > 0);
     let expected = if steps == 0 { 500 } else { 1000 * steps + *seen };
@@ -99,7 +99,7 @@ fn check(target: &mut Target, steps: i32, seen: &mut i32) {
     assert_eq!(target.ask("factor"), factors, "with {steps} fixes");
 }
 
-fn story(compiler: &str) {
+fn scenario(compiler: &str) {
     let stack = Stack::build(compiler, 3);
     assert_eq!(stack.names(1, "changed"), ["answer", "limit", "top"]);
     assert_eq!(stack.names(1, "new"), ["largest_seen", "remember"]);
@@ -140,21 +140,21 @@ fn story(compiler: &str) {
 }
 
 #[test]
-fn patches_stand_on_patches_gcc_o2() {
-    story("gcc -O2");
+fn patches_stack_gcc_o2() {
+    scenario("gcc -O2");
 }
 
 #[test]
-fn patches_stand_on_patches_gcc_o0_fixed_address() {
-    story("gcc -O0 -no-pie -fno-pie");
+fn patches_stack_gcc_o0_fixed_address() {
+    scenario("gcc -O0 -no-pie -fno-pie");
 }
 
 #[test]
-fn patches_stand_on_patches_clang_lld() {
-    story("clang -O2 -fuse-ld=lld");
+fn patches_stack_clang_lld() {
+    scenario("clang -O2 -fuse-ld=lld");
 }
 
-/// What `neighbours.c` answers when it has been asked so many times before with the first fix.
+/// Expected answer of `neighbours.c` after `asked` requests since the first fix.
 fn neighbours(x: i32, steps: usize, asked: i32) -> String {
     if steps == 0 {
         return format!("{} {}", x + 1, x + 2);
@@ -168,7 +168,7 @@ fn neighbours(x: i32, steps: usize, asked: i32) -> String {
 }
 
 #[test]
-fn neighbours_that_a_patch_has_brought_are_used_by_the_next() {
+fn neighbours_that_a_patch_has_added_are_used_by_the_next() {
     for compiler in ["gcc -O0", "gcc -O2", "clang -O0", "clang -O2", "gcc -O1 -no-pie -fno-pie"] {
         let stack = Stack::build_of("fixtures/c/neighbours.c", compiler, 2);
         let mut target = Target::start(Command::new(&stack.builds[0]));
@@ -193,9 +193,9 @@ fn neighbours_that_a_patch_has_brought_are_used_by_the_next() {
     }
 }
 
-/// Detours are part of a function: what has not changed is not brought again.
+/// Range-extension thunks belong to their function. An unchanged one is not included again.
 #[test]
-fn what_a_patch_finds_in_a_library_the_next_one_finds() {
+fn the_next_patch_finds_the_same_library_objects() {
     for compiler in ["gcc -O2", "gcc -O0 -no-pie -fno-pie"] {
         let stack = Stack::build_of("fixtures/c/far.c", compiler, 2);
         assert_eq!((stack.names(2, "changed"), stack.names(2, "new")), (vec!["work"], vec![]), "{compiler}");
@@ -218,7 +218,7 @@ fn what_a_patch_finds_in_a_library_the_next_one_finds() {
 }
 
 #[test]
-fn a_patch_is_not_applied_without_the_ones_below_it() {
+fn a_patch_is_not_applied_without_its_base_patches() {
     let stack = Stack::build("gcc -O2", 2);
     let mut target = Target::start(Command::new(&stack.builds[0]));
     let refused = |ran: &Ran, why: &str| {
@@ -242,7 +242,7 @@ fn a_patch_is_not_applied_without_the_ones_below_it() {
 }
 
 #[test]
-fn what_can_not_stand_on_a_patch_is_refused() {
+fn a_change_that_cannot_be_stacked_is_refused() {
     let stack = Stack::build("gcc -O2", 2);
     let output = stack.directory.path().join("refused.delta");
     let codes = |ran: &Ran| -> Vec<String> {
@@ -272,7 +272,8 @@ fn what_can_not_stand_on_a_patch_is_refused() {
     assert_eq!((codes(&ran), ran.exit), (vec!["stack-mismatch seen".to_owned()], Some(3)));
 }
 
-/// Kills the patcher behind each of its system calls in turn while it puts a patch on a patch or takes it off.
+/// Kills the patcher after each of its system calls in turn while it puts a patch on a patch or
+/// takes it off.
 #[test]
 fn a_patcher_killed_on_a_stack_leaves_the_patch_below() {
     let stack = Stack::build("gcc -O2", 2);
@@ -301,7 +302,8 @@ fn a_patcher_killed_on_a_stack_leaves_the_patch_below() {
     }
 }
 
-/// Jumps that stand behind the first instruction of a function: the second patch jumps from there too, whatever its code begins with.
+/// If the patch site follows the first instruction, the second patch uses it too, whatever its code
+/// starts with.
 #[test]
 fn patches_on_each_other_leave_the_first_instruction_alone() {
     let stack = Stack::build_of("fixtures/c/probed.c", "gcc -O2 -fcf-protection=none", 2);

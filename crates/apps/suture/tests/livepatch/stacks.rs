@@ -1,12 +1,12 @@
-//! Threads that wait on stacks, or below frames, that are not ordinary ones: a coroutine's, a signal handler's, those of generated code. Whoever is
-//! clear is patched, whoever is not is named, and what can't be known is said.
+//! Threads blocked in coroutines, signal handlers or generated code. Quiescent processes are
+//! patched, busy threads are named, and unverifiable stacks are reported.
 
 use std::process::Command;
 
 use crate::support::{Pair, Ran, Target};
 use crate::surroundings::{refused, until};
 
-/// What `elsewhere.c` says to 5.
+/// The answer of `elsewhere.c` to 5.
 const OLD: &str = "6";
 const NEW: &str = "1006";
 
@@ -27,7 +27,7 @@ fn back_and_forth(pair: &Pair, target: &mut Target, way: &str) {
 
 fn tried_once(pair: &Pair, way: &str) -> Ran {
     let mut target = waiting(pair, way);
-    // It has come to where it waits.
+    // The thread has reached its wait.
     assert_eq!(target.ask("5"), OLD, "{way}");
     let ran = pair.operate(&["apply"], &target, &["--deadline", "0"]);
     assert_eq!(target.ask("5"), OLD, "{way}");
@@ -35,7 +35,7 @@ fn tried_once(pair: &Pair, way: &str) -> Ran {
 }
 
 #[test]
-fn who_waits_on_another_stack_is_judged_by_all_its_stacks() {
+fn all_stacks_of_a_thread_are_checked() {
     let pair = Pair::build("c/elsewhere.c", "gcc -O2");
     pair.diff();
     for way in [
@@ -58,7 +58,8 @@ fn who_waits_on_another_stack_is_judged_by_all_its_stacks() {
     for way in ["inside generated", "inside linked"] {
         refused(&tried_once(&pair, way), "busy", &["is in answer"]);
     }
-    // Nobody can tell where the generated code will jump, nor where the thread has left its own stack.
+    // Nobody can tell where the generated code will jump, nor where the thread has left its own
+    // stack.
     let ran = tried_once(&pair, "inside generated, jump");
     refused(&ran, "unknown-stack", &["no unwind table covers", "generated code", "answer"]);
     refused(
@@ -79,7 +80,7 @@ fn static_programs_have_such_stacks_too() {
 }
 
 #[test]
-fn a_program_that_its_loader_was_told_to_start_is_the_program() {
+fn a_program_started_through_its_loader_is_recognised() {
     let pair = Pair::build("c/elsewhere.c", "gcc -O2");
     pair.diff();
     let mut command = Command::new("/lib64/ld-linux-x86-64.so.2");

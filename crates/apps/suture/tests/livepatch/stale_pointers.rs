@@ -1,11 +1,11 @@
-//! What the old code has left in the process and the new would take for something else: pointers into constants and functions, values
-//! under another form. Each is refused; what nobody has kept a pointer to is not.
+//! A change is refused if new code would misread live pointers to constants or functions, or values
+//! in an old representation. It is allowed if no pointer was kept.
 
 use crate::statics::codes;
 use crate::support::{Pair, Target};
 
 #[test]
-fn what_is_kept_and_would_be_another_thing_is_refused() {
+fn a_change_that_leaves_stale_pointers_is_refused() {
     for (options, told) in [
         ("gcc -O2 -DGROWN", "constant-grown prices"),
         ("clang -O1 -DGROWN", "constant-grown prices"),
@@ -27,7 +27,7 @@ fn what_is_kept_and_would_be_another_thing_is_refused() {
 }
 
 #[test]
-fn a_variable_that_would_have_to_stand_elsewhere_is_refused() {
+fn a_variable_that_would_have_to_move_is_refused() {
     let ran = Pair::build("c/kept.c", "clang -O1 -DALIGNED").try_diff(&[]);
     let told = codes(&ran);
     assert_eq!(ran.exit, Some(3), "{ran:?}");
@@ -37,8 +37,9 @@ fn a_variable_that_would_have_to_stand_elsewhere_is_refused() {
     );
 }
 
-/// A table that code only reads grows, a limit is raised, and a function with a table of its own labels changes.
-fn what_nobody_keeps_changes(compiler: &str) {
+/// A table that code only reads grows, a limit is raised, and a function with a table of its own
+/// labels changes.
+fn unreferenced_objects_change(compiler: &str) {
     let pair = Pair::build("c/kept.c", &format!("{compiler} -DREAD -DRAISED -DJUMPS"));
     pair.diff();
     let mut target = pair.start();
@@ -64,11 +65,11 @@ fn what_nobody_keeps_changes(compiler: &str) {
 }
 
 #[test]
-fn what_nobody_keeps_a_pointer_to_changes() {
-    what_nobody_keeps_changes("gcc -O2");
+fn objects_without_live_pointers_change() {
+    unreferenced_objects_change("gcc -O2");
 }
 
 #[test]
-fn what_nobody_keeps_a_pointer_to_changes_not_optimised() {
-    what_nobody_keeps_changes("clang -O0");
+fn objects_without_live_pointers_change_not_optimised() {
+    unreferenced_objects_change("clang -O0");
 }

@@ -1,11 +1,11 @@
-//! What is easily taken for something else, or for the same as before: static variables that compilers number, tables of methods and
-//! variants of Rust, instances of one generic, a bound beside the numbers of lines, what code initialises.
+//! Cases that are easy to mismatch: numbered statics, Rust vtables and variants, generic instances,
+//! bounds that resemble line numbers, and run-time initialization.
 
 use std::process::Command;
 
 use crate::support::{Pair, Ran, Target, compilation, root, run};
 
-/// What each variable holds.
+/// Expected value of each variable.
 #[derive(Default)]
 struct Account([u64; 5]);
 
@@ -53,13 +53,13 @@ fn each_keeps_its_own(compiler: &str) {
     }
 }
 
-macro_rules! stories {
+macro_rules! scenarios {
     ($($name:ident: $compiler:literal;)*) => {
         $(#[test] fn $name() { each_keeps_its_own($compiler); })*
     };
 }
 
-stories! {
+scenarios! {
     numbered_by_gcc: "gcc -O2";
     numbered_by_gcc_unoptimised: "gcc -O0";
     numbered_by_gcc_at_a_fixed_address: "gcc -O1 -no-pie -fno-pie";
@@ -78,7 +78,7 @@ pub(crate) fn codes(ran: &Ran) -> Vec<String> {
 }
 
 #[test]
-fn which_of_three_was_one_of_two_is_not_guessed() {
+fn ambiguous_statics_are_not_guessed() {
     for compiler in ["gcc -O2 -DMORE", "clang -O2 -DMORE"] {
         let directory = tempfile::tempdir().unwrap();
         let pair = Pair::build("c/statics.c", &format!("gcc -O2 {}", unit(directory.path(), "gcc -O2")));
@@ -107,9 +107,9 @@ fn methods(more: &str) -> Pair {
     )
 }
 
-/// Live objects have the old table: what a changed caller finds there is another method.
+/// Live objects keep the old vtable, where a changed caller would find the wrong method.
 #[test]
-fn another_table_of_methods_is_refused() {
+fn another_vtable_is_refused() {
     for more in ["order", "own"] {
         for optimised in ["-C opt-level=0", "-C opt-level=3"] {
             let ran = methods(&format!("{more} {optimised}")).try_diff(&[]);
@@ -142,7 +142,7 @@ fn another_order_of_variants_is_refused() {
     assert!(codes(&ran).contains(&"type-layout-changed fixture::Mood".to_owned()), "{ran:?}");
 }
 
-/// Live pointers to an instance call its new code, and not that of one that is as long as it was.
+/// Live pointers to an instance call its new code, not another instance that has its old size.
 #[test]
 fn instances_stay_what_they_are() {
     for options in ["-C opt-level=0", "-C opt-level=2", "-C opt-level=2 -C symbol-mangling-version=v0"] {
@@ -163,7 +163,8 @@ fn instances_stay_what_they_are() {
     }
 }
 
-/// A bound is not taken for the number of a line that has moved as far, and what was a constant can be written to.
+/// A bound is not mistaken for a line number that shifted equally. A former constant becomes
+/// writable.
 #[test]
 fn a_bound_is_no_line_and_a_constant_becomes_a_variable() {
     for compiler in ["gcc -O2", "clang -O2", "gcc -O0"] {
@@ -179,9 +180,9 @@ fn a_bound_is_no_line_and_a_constant_becomes_a_variable() {
     }
 }
 
-/// What is initialised by code, at start or when it is first used.
+/// Variables that code initialises, at startup or on first use.
 #[test]
-fn what_code_initialises_is_not_initialised_again() {
+fn initialisers_do_not_run_again() {
     for compiler in ["g++ -O0", "g++ -O2", "clang++ -O0", "clang++ -O2"] {
         for (more, code) in [("", "init-changed"), ("-DGUARD", "initialiser-changed")] {
             let ran = Pair::build("cpp/first_use.cpp", &format!("{compiler} {more}")).try_diff(&[]);
@@ -192,7 +193,7 @@ fn what_code_initialises_is_not_initialised_again() {
     }
 }
 
-/// Behind the first text of a list, and between numbers, all counts.
+/// Bytes after the first string of a list, and between numbers, are compared too.
 #[test]
 fn lists_of_texts_and_tables_of_numbers_are_whole() {
     for compiler in ["gcc -O2", "clang -O2", "gcc -O0", "clang -O1 -fuse-ld=lld"] {
@@ -214,7 +215,7 @@ fn lists_of_texts_and_tables_of_numbers_are_whole() {
 }
 
 #[test]
-fn what_lives_and_would_be_another_thing_is_refused() {
+fn live_data_that_would_change_its_meaning_is_refused() {
     for (more, told) in [
         ("-DSET", "unresolved-reference c_drop"),
         ("-DTYPE", "type-layout-changed float"),

@@ -4,7 +4,7 @@ use nix::sys::signal::Signal;
 
 use crate::support::{Pair, Target};
 
-/// What `inside.c` says to 5.
+/// The answer of `inside.c` to 5.
 const OLD: &str = "6";
 const NEW: &str = "1006";
 
@@ -29,10 +29,10 @@ fn handle(target: &mut Target, signal: Signal) {
     assert_eq!(target.ask(&format!("handle {number}")), format!("handles {number}"));
 }
 
-/// Such a thread is outside for one part in ten thousand of its time: to stop it again and again would find all three
-/// outside within a minute about never.
+/// Each thread is outside the function 0.01% of the time. A minute of retries would almost never
+/// find all three outside.
 #[test]
-fn threads_that_are_always_inside_are_led_out() {
+fn threads_that_are_always_inside_step_out() {
     let pair = inside();
     let mut target = pair.start();
     for _ in 0..5 {
@@ -40,7 +40,7 @@ fn threads_that_are_always_inside_are_led_out() {
     }
 }
 
-/// What stops a thread at its breakpoint is a signal, and never one that the program would see.
+/// Breakpoints stop a thread with a signal that the program would not see.
 #[test]
 fn no_signal_reaches_the_program() {
     let pair = inside();
@@ -50,14 +50,14 @@ fn no_signal_reaches_the_program() {
         back_and_forth(&pair, &mut target);
         assert_eq!(target.ask("handled"), "0");
     }
-    // Now there is none left that would be harmless: it is followed without, and may be busy for ever.
+    // No harmless signal is left, so stepping out uses no breakpoint and the thread may stay busy.
     handle(&mut target, Signal::SIGCHLD);
     let ran = pair.operate(&["apply"], &target, &["--deadline", "0"]);
     assert!(ran.outcome() == "done" || ran.code() == "busy", "{ran:?}");
     assert_eq!(target.ask("handled"), "0");
 }
 
-/// Breakpoints end with the patcher, at whatever call it is killed: at one in twelve of those here.
+/// Breakpoints vanish with the patcher, wherever it is killed. One call in twelve is tried.
 #[test]
 fn a_killed_patcher_leaves_no_breakpoint() {
     let pair = inside();

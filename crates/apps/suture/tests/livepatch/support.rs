@@ -1,4 +1,5 @@
-//! Builds a fixture twice, starts it, talks to it line by line, and runs `suture` on it as a user would.
+//! Builds a fixture twice, starts it, talks to it line by line, and runs `suture` on it as a user
+//! would.
 
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -9,7 +10,8 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// Longer than any answer takes on the slowest machine: a target that is silent for so long has stopped working.
+/// Longer than any answer takes on the slowest machine: a target that is silent for so long has
+/// stopped working.
 const ANSWER_MAX: Duration = Duration::from_mins(5);
 
 /// A deadline that no test reaches.
@@ -29,22 +31,22 @@ pub(crate) struct Target {
     /// The process to operate on: the child, or a child of it.
     pid: i32,
     stdin: ChildStdin,
-    voice: Arc<Voice>,
-    /// How many bytes of what it has said were heard.
+    voice: Arc<SharedOutput>,
+    /// Bytes of output consumed so far.
     heard: usize,
 }
 
-/// What a program says.
+/// The output of a program.
 #[derive(Default)]
-struct Voice {
-    said: Mutex<Said>,
+struct SharedOutput {
+    said: Mutex<OutputBuffer>,
     more: Condvar,
 }
 
 #[derive(Default)]
-struct Said {
+struct OutputBuffer {
     bytes: Vec<u8>,
-    /// Whether nothing can follow.
+    /// Whether the output has ended.
     is_all: bool,
 }
 
@@ -56,7 +58,7 @@ pub(crate) struct Ran {
     pub(crate) stderr: String,
 }
 
-/// What the comparison needs of a C or C++ build.
+/// Flags that `suture diff` needs in a C or C++ build.
 pub(crate) const FLAGS: [&str; 4] = ["-g", "-ffunction-sections", "-fdata-sections", "-Wl,--emit-relocs"];
 
 /// The root of the repository.
@@ -65,7 +67,8 @@ pub(crate) fn root() -> &'static Path {
 }
 
 impl Pair {
-    /// Compiles `fixtures/SOURCE` with `compiler` (a command with its options) twice: as it is, and with `-DFIX`.
+    /// Compiles `fixtures/SOURCE` with `compiler` (a command with its options) twice: as it is, and
+    /// with `-DFIX`.
     pub(crate) fn build(source: &str, compiler: &str) -> Self {
         let directory = TempDir::new().expect("a directory");
         let source = root().join("fixtures").join(source);
@@ -145,7 +148,8 @@ impl Pair {
         Target::start(Command::new(&self.old))
     }
 
-    /// Starts a program of `fixtures/SOURCE` that `compiler` has linked with the old build, a library.
+    /// Starts a program of `fixtures/SOURCE` that `compiler` has linked with the old build, a
+    /// library.
     pub(crate) fn start_host(&self, source: &str, compiler: &str) -> Target {
         let (library, host) = self.library_and_host();
         run(compilation(compiler, &host, &root().join("fixtures").join(source)).arg(&library));
@@ -172,7 +176,7 @@ impl Pair {
         finish(&mut self.operation(verb, target, more))
     }
 
-    /// The same, killed behind the `number`th system call of patching. Whether it lived to its end.
+    /// Kills the operation after its `number`th system call. Returns whether it finished first.
     pub(crate) fn operate_killed(&self, verb: &[&str], target: &Target, number: usize) -> bool {
         let mut command = self.operation(verb, target, &[]);
         command.env("SUTURE_FAULT", format!("kill-after:{number}"));
@@ -183,7 +187,7 @@ impl Pair {
         output.status.code().is_some()
     }
 
-    /// The same, to be run.
+    /// Builds the command of an operation without running it.
     pub(crate) fn operation(&self, verb: &[&str], target: &Target, more: &[&str]) -> Command {
         let mut command = self.suture();
         command.arg("--json").arg(verb[0]).arg(&self.delta).args(&verb[1..]);
@@ -191,14 +195,14 @@ impl Pair {
         command
     }
 
-    /// What `suture ps` says of the target.
+    /// Returns the target's entry in `suture ps`.
     pub(crate) fn ps(&self, target: &Target) -> Value {
         let ran = finish(self.suture().args(["ps", "--json", "--pid", &target.pid().to_string()]));
         assert_eq!(ran.exit, Some(0), "{ran:?}");
         ran.json["processes"][0].clone()
     }
 
-    /// What the delta says.
+    /// Returns `suture inspect` of the delta.
     pub(crate) fn inspect(&self) -> Value {
         let ran = finish(self.suture().args(["inspect", "--json"]).arg(&self.delta));
         assert_eq!(ran.exit, Some(0), "{ran:?}");
@@ -220,15 +224,15 @@ impl Pair {
 }
 
 impl Target {
-    /// Starts a command that talks.
+    /// Starts a command that answers line by line.
     pub(crate) fn start(mut command: Command) -> Self {
         Self::spawn(&mut command)
     }
 
-    /// Starts a command whose only child talks.
+    /// Starts a command whose only child is the target.
     pub(crate) fn start_as_child(command: &mut Command) -> Self {
         let mut target = Self::spawn(command);
-        // When it answers it is what it is to be.
+        // An answer shows that the target has started.
         target.ask("pointer");
         let children = format!("/proc/{0}/task/{0}/children", target.pid);
         let children = std::fs::read_to_string(children).expect("its children");
@@ -256,7 +260,7 @@ impl Target {
         }
     }
 
-    /// Sends a line and gives the line that comes back.
+    /// Sends a line and returns the line that comes back.
     pub(crate) fn ask(&mut self, line: &str) -> String {
         self.send(line);
         self.hear()
@@ -265,7 +269,7 @@ impl Target {
     /// Sends a line.
     pub(crate) fn send(&mut self, line: &str) {
         if let Err(error) = writeln!(self.stdin, "{line}") {
-            // Says how it has ended, and with which words.
+            // Report how the target exited, with its last output.
             let said = self.hear();
             panic!("the target listens no more ({error}); it has said {said}");
         }
@@ -277,7 +281,7 @@ impl Target {
     }
 
     fn hear_within(&mut self, time: Duration) -> String {
-        let is_mute = |said: &mut Said| !said.is_all && !said.bytes[self.heard..].contains(&b'\n');
+        let is_mute = |said: &mut OutputBuffer| !said.is_all && !said.bytes[self.heard..].contains(&b'\n');
         let said = self.voice.said.lock().unwrap();
         let (said, _) = self.voice.more.wait_timeout_while(said, time, is_mute).unwrap();
         let rest = &said.bytes[self.heard..];
@@ -299,7 +303,7 @@ impl Target {
 
 impl Drop for Target {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -317,7 +321,7 @@ impl Ran {
     }
 }
 
-/// A patcher at work, that tells what it does.
+/// A running patcher whose log can be read.
 pub(crate) struct Patcher(Target);
 
 impl Patcher {
@@ -332,7 +336,7 @@ impl Patcher {
         self.0.pid().to_string()
     }
 
-    /// Waits until it says something with these words in it.
+    /// Waits for a line that contains `words`.
     pub(crate) fn until(&mut self, words: &str) {
         while !self.0.hear().contains(words) {}
     }
@@ -343,7 +347,7 @@ impl Patcher {
         self.until("stop all threads");
     }
 
-    /// The last line that it says: how it ended with the process.
+    /// Returns the patcher's result for the process, from its last line.
     pub(crate) fn end(mut self) -> Value {
         loop {
             let told = serde_json::from_str::<Value>(&self.0.hear()).unwrap_or_default();
@@ -353,16 +357,16 @@ impl Patcher {
         }
     }
 
-    /// The same in a word.
+    /// Returns only the outcome.
     pub(crate) fn outcome(self) -> String {
         self.end()["outcome"].as_str().expect("an outcome").to_owned()
     }
 }
 
-/// Reads all that comes, in a thread of its own: who waits for it can stop waiting.
-fn listen(mut stdout: ChildStdout) -> Arc<Voice> {
+/// Reads the output in a separate thread, so that waits can time out.
+fn listen(mut stdout: ChildStdout) -> Arc<SharedOutput> {
     const PIECE: usize = 4096;
-    let voice = Arc::new(Voice::default());
+    let voice = Arc::new(SharedOutput::default());
     let heard = Arc::clone(&voice);
     std::thread::spawn(move || {
         let mut piece = [0; PIECE];

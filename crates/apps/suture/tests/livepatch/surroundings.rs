@@ -1,4 +1,5 @@
-//! What surrounds a process must not matter, or is named: namespaces, limits, full disks, debuggers, other patchers.
+//! Namespaces, limits, full disks, debuggers and other patchers either don't matter or are
+//! reported.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -153,7 +154,7 @@ pub(crate) struct Helper(pub(crate) Child);
 
 impl Drop for Helper {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -182,7 +183,7 @@ fn a_debugger_is_named_and_respected() {
     back_and_forth(&pair, &mut target);
 }
 
-/// It has one thread, and not the first: nothing is begun, and `ps` knows it.
+/// The debugger traces one thread, not the main one. No operation starts, and `ps` reports it.
 #[test]
 fn a_debugger_of_one_thread_is_named_before_anything_is_done() {
     let pair = Pair::build("c/sleepers.c", "gcc -O2");
@@ -235,9 +236,9 @@ fn five_hundred_and_twelve_threads_are_no_hindrance() {
     }
 }
 
-/// A patcher with several hands, killed at many places, in the middle of all that they do.
+/// Kills a patcher with several tracer threads at many points of their work.
 #[test]
-fn a_patcher_with_many_hands_may_be_killed() {
+fn a_patcher_with_many_tracer_threads_may_be_killed() {
     let pair = Pair::build("c/crowd.c", "gcc -O2");
     pair.diff();
     let mut target = pair.start();
@@ -259,7 +260,8 @@ fn a_patcher_with_many_hands_may_be_killed() {
     }
 }
 
-/// While the loader has a process, its libraries come and go and its entry code has yet to run: it is waited for.
+/// The patcher waits for the loader: libraries are still changing, and the entry code has yet to
+/// run.
 #[test]
 fn a_process_that_is_being_started_is_waited_for() {
     let pair = answers();
@@ -281,7 +283,8 @@ fn a_process_that_is_being_started_is_waited_for() {
     assert_new(&mut target);
 }
 
-/// While a busy thread is waited for, another may go into a library that was not there at the first look.
+/// While a busy thread is waited for, another may go into a library that was not there at the first
+/// look.
 #[test]
 fn a_library_that_is_loaded_meanwhile_is_known() {
     let pair = Pair::build("c/later.c", "gcc -O2");

@@ -1,11 +1,11 @@
-//! Changed texts of Rust: the functions that use them are replaced, and no others.
+//! Changed Rust strings replace exactly the functions that use them.
 
 use crate::support::{Pair, Target};
 
 const CHANGED: [&str; 4] =
     ["<fixture::Error as core::fmt::Display>::fmt", "fixture::greet", "fixture::kind", "fixture::name"];
 
-/// What the program has counted.
+/// Expected counter of the program.
 struct Account(u32);
 
 impl Account {
@@ -22,7 +22,7 @@ impl Account {
     }
 }
 
-fn whole_story(options: &str) {
+fn whole_scenario(options: &str) {
     let pair = Pair::build_rust("rust/texts.rs", options);
     let report = pair.diff();
     let names = report["changed"].as_array().unwrap().iter().map(|f| f["name"].as_str().unwrap());
@@ -40,13 +40,13 @@ fn whole_story(options: &str) {
     }
 }
 
-macro_rules! stories {
+macro_rules! scenarios {
     ($($name:ident: $options:literal;)*) => {
-        $(#[test] fn $name() { whole_story($options); })*
+        $(#[test] fn $name() { whole_scenario($options); })*
     };
 }
 
-stories! {
+scenarios! {
     not_optimised: "-C opt-level=0";
     one_unit: "-C opt-level=1 -C codegen-units=1";
     many_units: "-C opt-level=2 -C codegen-units=16";

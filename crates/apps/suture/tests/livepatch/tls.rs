@@ -1,9 +1,9 @@
-//! Thread-local variables in all four models, and with descriptors: the new code counts on where the old one was, in
-//! each thread.
+//! Thread-local variables in all four models, and with descriptors: the new code counts on where
+//! the old one was, in each thread.
 
 use crate::support::{Pair, Target, finish, root};
 
-/// What one thread has counted, as `tls.c` does.
+/// Expected counters of one thread of `tls.c`.
 struct Thread {
     letter: char,
     counted: i64,

@@ -1,4 +1,4 @@
-//! Patch frames in other people's tools: gdb, perf, and the program's own backtrace.
+//! Patch frames in third-party tools: gdb, perf, and the program's own backtrace.
 
 use std::process::Command;
 

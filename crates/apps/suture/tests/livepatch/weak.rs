@@ -1,10 +1,10 @@
-//! Weak symbols that the fix is the first to ask for: what the process has, or address 0.
+//! Weak symbols that the fix is the first to use resolve to the process's definition, or to 0.
 
 use std::process::Command;
 
 use crate::support::{Pair, Target, compilation, root, run};
 
-fn story(pair: &Pair, mut target: Target, found: &str) {
+fn scenario(pair: &Pair, mut target: Target, found: &str) {
     assert_eq!(target.ask("1"), "old 1");
     for (verb, total) in [("apply", 3), ("revert", 5), ("apply", 7)] {
         let ran = pair.operate(&[verb], &target, &[]);
@@ -28,7 +28,7 @@ fn a_weak_symbol_that_nobody_defines_is_at_0() {
     ] {
         let pair = Pair::build("c/weak.c", compiler);
         pair.diff();
-        story(&pair, pair.start(), NOBODY);
+        scenario(&pair, pair.start(), NOBODY);
     }
 }
 
@@ -41,5 +41,5 @@ fn a_weak_symbol_that_the_process_has_is_found() {
     run(&mut compilation("gcc -O2 -shared -fPIC -DHOOKS", &hooks, &source));
     let mut command = Command::new(&pair.old);
     command.env("LD_PRELOAD", &hooks);
-    story(&pair, Target::start(command), "1002 7 111");
+    scenario(&pair, Target::start(command), "1002 7 111");
 }

@@ -1,4 +1,4 @@
-//! Ten gigabytes, said the log: what it claims costs no memory, though its own key has signed it.
+//! Sizes claimed by a log cause no large allocations, even if validly signed.
 
 use std::fs;
 
@@ -7,9 +7,9 @@ use suture_keys::FileKey;
 use suture_trust::Signer as _;
 
 use crate::little_memory::{TEN_GIGABYTES, in_little_memory, refused_in_little_memory, sparse};
-use crate::support::{ORIGIN, Place};
+use crate::support::{LogFixture, ORIGIN};
 
-/// The key of the log, in other hands.
+/// The log's key, used by a forger.
 struct Stolen(FileKey);
 
 impl Signer for Stolen {
@@ -26,13 +26,13 @@ impl Signer for Stolen {
     }
 }
 
-fn verify(place: &Place, what: &str, exit: i32) -> String {
+fn verify(place: &LogFixture, what: &str, exit: i32) -> String {
     let arguments = ["audit", "verify", what, "--key", &place.vkey];
     refused_in_little_memory(&place.directory, exit, &arguments)
 }
 
-fn log(name: &str) -> Place {
-    let place = Place::with_log(name);
+fn log(name: &str) -> LogFixture {
+    let place = LogFixture::with_log(name);
     place.acts(3);
     let arguments = ["audit", "verify", "log", "--key", &place.vkey];
     assert!(in_little_memory(&place.directory, &arguments).status.success());
@@ -56,7 +56,7 @@ fn the_size_in_a_checkpoint() {
 
 /// Files that have ten gigabytes of zeros.
 #[test]
-fn files_without_end() {
+fn oversized_files() {
     let place = log("claims-files");
     for file in ["checkpoint", "checkpoints", "tile/0/000.p/4", "tile/entries/000.p/4"] {
         let path = place.path("log/public").join(file);

@@ -1,10 +1,10 @@
-//! Other people's programs check what ours writes. The verifier in `auditor.py` was written from the specifications, in
-//! Python, with nothing of ours in it; `cryptography` knows Ed25519, `rfc8785` canonical JSON.
+//! Independent verification of the log. `auditor.py` follows the specifications and shares no code
+//! with Suture. It uses `cryptography` for Ed25519 and `rfc8785` for canonical JSON.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use crate::support::Place;
+use crate::support::LogFixture;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
@@ -19,12 +19,12 @@ fn python() -> PathBuf {
     PathBuf::from(String::from_utf8(output.stdout).unwrap().trim()).join("bin/python")
 }
 
-fn auditor(place: &Place, arguments: &[&str]) -> Output {
+fn auditor(place: &LogFixture, arguments: &[&str]) -> Output {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/log/auditor.py");
     Command::new(python()).arg(script).args(arguments).current_dir(&place.directory).output().unwrap()
 }
 
-fn agrees(place: &Place, arguments: &[&str]) -> String {
+fn agrees(place: &LogFixture, arguments: &[&str]) -> String {
     let output = auditor(place, arguments);
     assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
@@ -32,7 +32,7 @@ fn agrees(place: &Place, arguments: &[&str]) -> String {
 
 #[test]
 fn an_auditor_who_knows_only_the_specifications_agrees() {
-    let place = Place::with_log("foreign");
+    let place = LogFixture::with_log("foreign");
     place.acts(3);
     std::fs::copy(place.path("log/public/checkpoint"), place.path("kept")).unwrap();
     place.acts(6);
@@ -62,7 +62,7 @@ fn an_auditor_who_knows_only_the_specifications_agrees() {
     place.done(&["audit", "consistency", "kept", "-o", "on.proof"]);
     assert_eq!(agrees(&place, &["consistency", "on.proof", "kept", key]), "4 to 10\n");
 
-    // It does look: what we refuse it refuses too.
+    // Control: the auditor rejects a forged export too.
     place.write("forged.export", &place.read("log.export").replacen("\"refused\"", "\"done\"", 1));
     assert!(!auditor(&place, &["export", "forged.export", key]).status.success());
     place.write("forged.proof", &place.read("entry.tlog-proof").replace("index 9", "index 8"));

@@ -1,19 +1,19 @@
-//! Where the keys of a log and of its witnesses are: in encrypted files and with an agent.
+//! Log and witness keys in encrypted files and in an ssh-agent.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Output};
 
 use crate::agent::Agent;
-use crate::support::{ORIGIN, Place};
+use crate::support::{LogFixture, ORIGIN};
 
 const ACT: [&str; 4] = ["leak-check", "log.key.pub", "--term", "a secret"];
 
 /// The program with a variable set.
-fn with(place: &Place, (name, value): (&str, &str), arguments: &[&str]) -> Output {
+fn with(place: &LogFixture, (name, value): (&str, &str), arguments: &[&str]) -> Output {
     place.suture(arguments).env(name, value).output().unwrap()
 }
 
-/// Ends with this code, and says so.
+/// Checks the exit code and the message.
 fn ends(output: &Output, code: i32, words: &str) {
     let told = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(code), "{told}");
@@ -21,8 +21,8 @@ fn ends(output: &Output, code: i32, words: &str) {
 }
 
 /// A log with an encrypted key, and a file with its passphrase.
-fn encrypted(name: &str) -> Place {
-    let place = Place::empty(name);
+fn encrypted(name: &str) -> LogFixture {
+    let place = LogFixture::empty(name);
     let mut keygen = Command::new("ssh-keygen");
     keygen.args(["-q", "-t", "ed25519", "-N", "correct horse", "-C", "log", "-f", "log.key"]);
     assert!(keygen.current_dir(&place.directory).status().unwrap().success());
@@ -40,7 +40,7 @@ fn an_encrypted_key_signs_with_the_passphrase_of_a_file() {
     let document: serde_json::Value = serde_json::from_slice(&made.stdout).unwrap();
     ends(&with(&place, words, &ACT), 0, "");
     place.done(&["audit", "verify", "--key", document["vkey"].as_str().unwrap()]);
-    // Nobody is asked: without the passphrase the act is not begun.
+    // There is no prompt: without the passphrase the operation does not start.
     ends(&place.run(&ACT), 2, "nobody is there to be asked for its passphrase");
     assert_eq!(place.json(&["audit", "show", "--json"])["size"], 2);
 }

@@ -1,4 +1,4 @@
-//! The audit log from the command line: transcripts, tampering, crashes, and other people's programs.
+//! The audit log from the command line: transcripts, tampering, crashes, and third-party programs.
 
 #[path = "../trust/agent.rs"]
 mod agent;
@@ -7,7 +7,7 @@ mod foreign;
 mod keys;
 #[path = "../cli/little_memory.rs"]
 mod little_memory;
-mod story;
+mod scenario;
 mod support;
 mod tampering;
 mod usage;

@@ -7,14 +7,14 @@ use serde_json::Value;
 
 pub(crate) const ORIGIN: &str = "example.com/audit";
 
-/// A place for one test.
-pub(crate) struct Place {
+/// The directory of one test.
+pub(crate) struct LogFixture {
     pub(crate) directory: PathBuf,
     /// Public key of the log.
     pub(crate) vkey: String,
 }
 
-impl Place {
+impl LogFixture {
     /// An empty directory.
     pub(crate) fn empty(name: &str) -> Self {
         let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("log-{name}"));
@@ -52,7 +52,7 @@ impl Place {
         std::fs::write(self.path(name), content).unwrap();
     }
 
-    /// The program, with acts recorded in the log.
+    /// The program, with operations recorded in the log.
     pub(crate) fn suture(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_suture"));
         command.args(arguments).current_dir(&self.directory).env("SUTURE_AUDIT_DIR", "log");
@@ -78,7 +78,7 @@ impl Place {
         serde_json::from_str(&self.done(arguments)).unwrap()
     }
 
-    /// The command line and its answer as one text, with what differs from run to run made equal.
+    /// The command line and its output as one text, with what differs from run to run made equal.
     pub(crate) fn transcript(&self, arguments: &[&str]) -> String {
         let output = self.run(arguments);
         let part = |name: &str, bytes: &[u8]| match String::from_utf8_lossy(bytes) {
@@ -111,7 +111,7 @@ impl Place {
         equalised
     }
 
-    /// Records acts: each is a refusal of a process that is not there.
+    /// Records operations: each is a refusal of a process that is not there.
     pub(crate) fn acts(&self, count: usize) {
         for _ in 0..count {
             let output = self.run(&["revert", "abcdef", "--pid", "2147483647", "--deadline", "0"]);

@@ -1,10 +1,10 @@
-//! An export in which somebody has edited, as `suture audit verify` tells it.
+//! `suture audit verify` on tampered exports.
 
-use crate::support::Place;
+use crate::support::LogFixture;
 
-/// An export of a log whose entries 1 to 8 are acts; 9 entries in all.
-fn exported(name: &str) -> (Place, Vec<String>) {
-    let place = Place::with_log(name);
+/// An export of a log whose entries 1 to 8 are operations; 9 entries in all.
+fn exported(name: &str) -> (LogFixture, Vec<String>) {
+    let place = LogFixture::with_log(name);
     place.acts(8);
     place.done(&["audit", "export", "-o", "log.export"]);
     let lines = place.read("log.export").split_inclusive('\n').map(str::to_owned).collect();
@@ -15,7 +15,7 @@ fn line_of(lines: &[String], entry: usize) -> usize {
     lines.iter().position(|line| line.starts_with(&format!("entry {entry} "))).unwrap()
 }
 
-fn verdict(place: &Place, lines: &[String]) -> String {
+fn verdict(place: &LogFixture, lines: &[String]) -> String {
     place.write("log.export", &lines.concat());
     let document = place.run(&["audit", "verify", "log.export", "--key", &place.vkey, "--json"]);
     let document: serde_json::Value = serde_json::from_slice(&document.stdout).unwrap();
@@ -65,7 +65,8 @@ fn an_entry_was_dated_back_with_its_hash() {
     assert!(said.contains("entry 5 is dated back: it says [time], but entry 4 is of"), "{said}");
 }
 
-/// With everything recomputed it is the signature that tells, to the entry, because every act is signed for.
+/// With all hashes recomputed, signatures still locate the entry, because every operation is
+/// signed.
 #[test]
 fn an_entry_was_changed_with_its_hash() {
     let (place, mut lines) = exported("forged");
@@ -96,7 +97,7 @@ fn a_file_that_is_no_export() {
     insta::assert_snapshot!(place.transcript(&["audit", "verify", "log.export", "--key", &place.vkey]));
 }
 
-/// What is wrong with a directory is told like what is wrong with an export.
+/// Damage in a directory is reported like damage in an export.
 #[test]
 fn a_tile_was_removed() {
     let (place, _) = exported("no-tile");

@@ -3,11 +3,11 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-use crate::support::{ORIGIN, Place};
+use crate::support::{LogFixture, ORIGIN};
 
 #[test]
 fn the_manual() {
-    let place = Place::empty("manual");
+    let place = LogFixture::empty("manual");
     insta::assert_snapshot!(place.transcript(&["audit", "--help"]));
     for command in ["init", "show", "verify", "export", "prove", "consistency", "witness", "receive"] {
         insta::assert_snapshot!(format!("manual_{command}"), place.transcript(&["audit", command, "--help"]));
@@ -16,7 +16,7 @@ fn the_manual() {
 
 #[test]
 fn keys_that_can_not_be_used() {
-    let place = Place::empty("keys");
+    let place = LogFixture::empty("keys");
     let init = |key: &str| place.transcript(&["audit", "init", "log", "--origin", ORIGIN, "--key", key]);
     insta::assert_snapshot!(init("missing"));
     place.write("text", "no key\n");
@@ -45,7 +45,7 @@ fn keys_that_can_not_be_used() {
 
 #[test]
 fn logs_that_can_not_be_used() {
-    let place = Place::with_log("mistakes");
+    let place = LogFixture::with_log("mistakes");
     insta::assert_snapshot!(
         place.transcript(&["audit", "init", "log", "--origin", ORIGIN, "--key", "log.key"])
     );
@@ -58,10 +58,11 @@ fn logs_that_can_not_be_used() {
     insta::assert_snapshot!(place.transcript(&["audit", "verify", "--policy", "policy"]));
 }
 
-/// An act that could not be recorded is not begun, but for the way back, which says that nothing tells of it.
+/// An operation that can't be recorded does not start. A rollback does, and warns that it is not
+/// logged.
 #[test]
 fn without_its_log_nothing_is_done_but_the_way_back() {
-    let place = Place::with_log("no-log");
+    let place = LogFixture::with_log("no-log");
     std::fs::rename(place.path("log.key"), place.path("other.key")).unwrap();
     insta::assert_snapshot!(place.transcript(&["leak-check", "other.key.pub", "--term", "secret"]));
     let revert = ["revert", "abcdef", "--pid", "2147483647", "--deadline", "0"];

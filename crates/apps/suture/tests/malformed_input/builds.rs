@@ -7,16 +7,17 @@ use crate::elf_file;
 use crate::ending;
 use crate::target_process::pair;
 
-/// Bits that are turned over in each section.
+/// Bits that are flipped in each section.
 const EACH: usize = 6;
-/// One of so many mutants is compared: of each kind there are some left.
+/// One mutant in this many is compared, which leaves some of each kind.
 const SHARE: usize = 5;
-/// How many comparisons run side by side.
-const HANDS: usize = 3;
+/// How many comparisons run in parallel.
+const WORKERS: usize = 3;
 
-/// Compares a mutant with the build that is whole, as the old or as the new one. Gives the exit code.
-fn compare(here: &Path, hand: usize, (what, bytes): &(String, Vec<u8>), is_old: bool) -> i32 {
-    let (file, delta) = (format!("mutant-{hand}"), format!("mutant-{hand}.delta"));
+/// Compares a mutant with the build that is whole, as the old or as the new one. Returns the exit
+/// code.
+fn compare(here: &Path, worker: usize, (what, bytes): &(String, Vec<u8>), is_old: bool) -> i32 {
+    let (file, delta) = (format!("mutant-{worker}"), format!("mutant-{worker}.delta"));
     std::fs::write(here.join(&file), bytes).unwrap();
     let _ = std::fs::remove_file(here.join(&delta));
     let (old, new) = if is_old { (file.as_str(), "answers.new") } else { ("answers.old", file.as_str()) };
@@ -26,7 +27,7 @@ fn compare(here: &Path, hand: usize, (what, bytes): &(String, Vec<u8>), is_old: 
         let said = String::from_utf8_lossy(&output.stdout);
         assert!(said.starts_with("FULL UPDATE") && said.contains("help"), "{what}: {said}");
     }
-    // There is a delta where it says so, and it is one.
+    // A valid delta exists exactly if the command succeeded.
     assert_eq!(here.join(&delta).exists(), code == 0, "{what}");
     if code == 0 {
         ending::code(what, &ending::run(here, &["inspect", &delta]), &[0]);
@@ -45,22 +46,23 @@ fn damaged_builds() {
             .extend(all.into_iter().map(|mutant| (is_old, mutant)).skip(usize::from(is_old)).step_by(SHARE));
     }
     assert!(mutants.len() > 200, "{}", mutants.len());
-    let share = mutants.len().div_ceil(HANDS);
+    let share = mutants.len().div_ceil(WORKERS);
     let seen: Vec<i32> = std::thread::scope(|scope| {
-        let one = |(hand, mutants)| {
+        let one = |(worker, mutants)| {
             let here = pair.directory();
             let mutants: &[(bool, (String, Vec<u8>))] = mutants;
             scope.spawn(move || {
-                let each = mutants.iter().map(|(is_old, mutant)| compare(here, hand, mutant, *is_old));
+                let each = mutants.iter().map(|(is_old, mutant)| compare(here, worker, mutant, *is_old));
                 each.collect::<Vec<_>>()
             })
         };
         let hands: Vec<_> = mutants.chunks(share).enumerate().map(one).collect();
-        let all =
-            hands.into_iter().map(|hand| hand.join().unwrap_or_else(|why| std::panic::resume_unwind(why)));
+        let all = hands
+            .into_iter()
+            .map(|worker| worker.join().unwrap_or_else(|why| std::panic::resume_unwind(why)));
         all.flatten().collect()
     });
     let count = |code| seen.iter().filter(|seen| **seen == code).count();
-    // Much of a build is nothing that a comparison looks at.
+    // The comparison ignores much of a build.
     assert!(count(0) > 50 && count(2) > 20 && count(3) > 5, "{} {} {}", count(0), count(2), count(3));
 }

@@ -1,4 +1,4 @@
-//! The same choices in every run.
+//! Deterministic pseudo-random numbers.
 
 /// A generator of numbers (xorshift64) from a seed that is not 0.
 pub(crate) struct Chance(pub(crate) u64);
@@ -11,7 +11,7 @@ impl Chance {
         (self.0 % limit as u64) as usize
     }
 
-    /// Some bit of `bytes` in this range is turned over.
+    /// Flips a random bit of `bytes` in `range`.
     pub(crate) fn flip(&mut self, bytes: &mut [u8], range: std::ops::Range<usize>) {
         let at = range.start + self.below(range.len());
         bytes[at] ^= 1 << self.below(8);

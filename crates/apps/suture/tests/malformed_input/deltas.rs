@@ -1,4 +1,5 @@
-//! Damaged deltas: a few hundred mutants of a real one, each looked at and applied to a running process.
+//! Damaged deltas: a few hundred mutants of a real one, each looked at and applied to a running
+//! process.
 
 use suture_delta::format;
 
@@ -7,11 +8,11 @@ use crate::elf_file;
 use crate::support::Pair;
 use crate::target_process::{TargetProcess, pair};
 
-/// How many processes are operated on side by side.
-const HANDS: usize = 4;
-/// Bits that are turned over in each section that describes, and in each that is code or data.
+/// How many processes are operated on in parallel.
+const WORKERS: usize = 4;
+/// Bit flips per metadata section, and per code or data section.
 const EACH: usize = 20;
-/// Digits of numbers in its texts that become others.
+/// Number of digits that are changed in the delta's text.
 const DIGITS: usize = 50;
 
 fn mutants(bytes: &[u8]) -> Vec<(String, Vec<u8>)> {
@@ -33,9 +34,9 @@ fn mutants(bytes: &[u8]) -> Vec<(String, Vec<u8>)> {
     all
 }
 
-/// What is said of each mutant, and how often each exit code of `apply` was seen.
-fn apply_each(pair: &Pair, original: &[u8], mutants: &[(String, Vec<u8>)], hand: usize) -> [usize; 5] {
-    let mut target = TargetProcess::new(pair, hand);
+/// Checks the response to each mutant, and counts the exit codes of `apply`.
+fn apply_each(pair: &Pair, original: &[u8], mutants: &[(String, Vec<u8>)], worker: usize) -> [usize; 5] {
+    let mut target = TargetProcess::new(pair, worker);
     let original = format::read(original).unwrap();
     let mut seen = [0; 5];
     for (what, bytes) in mutants {
@@ -43,7 +44,7 @@ fn apply_each(pair: &Pair, original: &[u8], mutants: &[(String, Vec<u8>)], hand:
         let looked = target.inspect(what, &delta);
         let is_delta = format::read(bytes);
         assert_eq!(looked == 0, is_delta.is_ok(), "{what}");
-        // What can be read means something else: no bit of a delta means nothing.
+        // Every bit of a delta matters, so a readable mutant differs from the original.
         assert!(is_delta.map_or(true, |mutant| mutant != original), "{what} is the same delta");
         let (code, _) = target.apply(what, bytes, &delta);
         assert!(looked == 0 || code == looked, "{what}: inspect says {looked}, apply {code}");
@@ -58,23 +59,23 @@ fn damaged_deltas() {
     let original = std::fs::read(&pair.delta).unwrap();
     let mutants = mutants(&original);
     assert!(mutants.len() > 300, "{}", mutants.len());
-    let share = mutants.len().div_ceil(HANDS);
+    let share = mutants.len().div_ceil(WORKERS);
     let seen = std::thread::scope(|scope| {
         let hands = mutants.chunks(share).enumerate();
         let hands: Vec<_> = hands
-            .map(|(hand, mutants)| {
+            .map(|(worker, mutants)| {
                 scope.spawn({
                     let (pair, original) = (&pair, &original);
-                    move || apply_each(pair, original, mutants, hand)
+                    move || apply_each(pair, original, mutants, worker)
                 })
             })
             .collect();
         let all = hands
             .into_iter()
-            .map(|hand| hand.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+            .map(|worker| worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
         all.fold([0; 5], |sum, seen| std::array::from_fn(|code| sum[code] + seen[code]))
     });
-    // Most is seen at once; some is another delta, for this build or for another.
+    // Most mutants are unreadable. Some are valid deltas for this build or another.
     let [accepted, _, unreadable, _, refused] = seen;
     assert!(unreadable > 250 && accepted > 5 && refused > 0, "{seen:?}");
 }

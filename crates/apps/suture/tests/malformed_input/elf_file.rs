@@ -1,5 +1,4 @@
-//! An ELF file as its bytes and where they mean something: to be damaged at chosen places, and to be put together anew around
-//! a part that says something else.
+//! Byte-level ELF editing: damages chosen fields, or replaces the content of a section.
 
 use std::ops::Range;
 
@@ -7,8 +6,8 @@ use crate::chance::Chance;
 
 pub(crate) const HEADER_LEN: usize = 0x40;
 pub(crate) const ENTRY_LEN: usize = 0x40;
-/// Where an entry of the section table has each field that names a number: name, type, flags, address, place, length, link, info,
-/// alignment, entry length.
+/// Byte ranges of section header fields: name, type, flags, address, offset, size, link, info,
+/// alignment, entry size.
 pub(crate) const FIELDS: [Range<usize>; 10] =
     [0..4, 4..8, 8..16, 16..24, 24..32, 32..40, 40..44, 44..48, 48..56, 56..64];
 const NOBITS: u32 = 8;
@@ -34,13 +33,13 @@ pub(crate) fn set(bytes: &mut [u8], entry: usize, field: &Range<usize>, value: u
     bytes[field].copy_from_slice(&value.to_le_bytes()[..len]);
 }
 
-/// Where the section table stands.
+/// The byte range of the section table.
 pub(crate) fn table(bytes: &[u8]) -> Range<usize> {
     let (at, count) = (number(bytes, 0x28..0x30), number(bytes, 0x3c..0x3e));
     at..at + count * ENTRY_LEN
 }
 
-/// All sections but the one that is none.
+/// All sections except the null section.
 pub(crate) fn parts(bytes: &[u8]) -> Vec<Part> {
     let field = |entry: usize, index: usize| {
         let Range { start, end } = FIELDS[index].clone();
@@ -62,7 +61,7 @@ pub(crate) fn part(bytes: &[u8], name: &str) -> Part {
     parts(bytes).into_iter().find(|part| part.name == name).unwrap_or_else(|| panic!("no {name}"))
 }
 
-/// The file with other content in the section `name`; what stands behind it moves.
+/// Replaces the content of section `name`, shifting what follows.
 pub(crate) fn with_content(bytes: &[u8], name: &str, content: &[u8]) -> Vec<u8> {
     let mut table = bytes[table(bytes)].to_vec();
     let mut file = bytes[..HEADER_LEN].to_vec();
@@ -87,8 +86,8 @@ pub(crate) fn with_content(bytes: &[u8], name: &str, content: &[u8]) -> Vec<u8> 
     file
 }
 
-/// Damaged files, each with what was done to it: cut off at the edges of its parts, and with a bit turned over in the header, in
-/// each entry of the section table, and `each` times in each of the sections that `is_deep` picks.
+/// Returns damaged files with descriptions. They are truncated at section boundaries, or have a bit
+/// flipped in the file header or a section header. Sections that `is_deep` picks get `each` flips.
 pub(crate) fn mutants(
     bytes: &[u8],
     each: usize,

@@ -5,8 +5,8 @@ use std::process::{Command, Output};
 
 use crate::little_memory;
 
-/// Longest thing that may be said about a bad file, in bytes: it is read by people.
-const SAID_MAX: usize = 2000;
+/// Maximum length of an error message in bytes, so that people can read it.
+const MESSAGE_MAX: usize = 2000;
 
 /// Runs `suture` in little memory.
 pub(crate) fn run(here: &Path, arguments: &[&str]) -> Output {
@@ -19,8 +19,7 @@ fn without_trust(command: &mut Command) -> &mut Command {
     command.env_remove("SUTURE_TRUST_DIR")
 }
 
-/// The exit code, if the program has ended as it may: by itself, with one of these codes, and with one sentence for each that is
-/// not 0.
+/// Returns the exit code. Checks that it is in `may_be`, and that a failure prints one sentence.
 pub(crate) fn code(what: &str, output: &Output, may_be: &[i32]) -> i32 {
     let [out, err] =
         [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes).into_owned());
@@ -32,7 +31,10 @@ pub(crate) fn code(what: &str, output: &Output, may_be: &[i32]) -> i32 {
     if code == 2 {
         let begins = |word: &str| err.lines().filter(|line| line.trim_start().starts_with(word)).count();
         assert_eq!(["error:", "why:", "help:"].map(begins), [1; 3], "{what}: {err}");
-        assert!(err.len() < SAID_MAX && !err.replace('\n', "").contains(char::is_control), "{what}: {err}");
+        assert!(
+            err.len() < MESSAGE_MAX && !err.replace('\n', "").contains(char::is_control),
+            "{what}: {err}"
+        );
     }
     code
 }

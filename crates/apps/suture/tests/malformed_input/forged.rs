@@ -1,5 +1,4 @@
-//! Deltas that are well formed, sealed with every length and every place right, and say what no delta may say, or claim as much as
-//! one can.
+//! Structurally valid deltas with invalid content or extreme sizes.
 
 use std::fmt::Write as _;
 
@@ -34,7 +33,7 @@ fn with_text(original: &[u8], section: &str, from: &str, to: &str) -> Vec<u8> {
     with_content(original, section, text.replacen(from, to, 1).as_bytes())
 }
 
-/// One more reference, in all three places where it stands.
+/// Adds a reference in all three places that list it.
 fn with_reference(original: &[u8], name: &str, resolution: &str) -> Vec<u8> {
     const TABLE: [&str; 2] = [".symtab", ".strtab"];
     let content = |name: &str| original[part(original, name).content].to_vec();
@@ -64,10 +63,10 @@ fn with_zeros(original: &[u8], len: u64) -> Vec<u8> {
 
 const BEHIND: u64 = 0x7fff_ffff_f000;
 
-/// What it says, the delta, the exit code, and a word of the reason.
+/// Description, delta, exit code and a word of the expected reason.
 type Lie = (&'static str, Vec<u8>, i32, &'static str);
 
-/// What it says of the functions that it replaces.
+/// Forgeries of patch sites.
 fn of_sites(good: &[u8]) -> Vec<Lie> {
     let id = "5".repeat(64);
     let below = |id: &str, size| vec![PatchCode { id: id.to_owned(), symbol: 0, size }];
@@ -135,7 +134,7 @@ fn of_sites(good: &[u8]) -> Vec<Lie> {
     ]
 }
 
-/// What it says of the build and of other patches.
+/// Forgeries about the build and other patches.
 fn of_others(good: &[u8]) -> Vec<Lie> {
     let id = "5".repeat(64);
     vec![
@@ -212,7 +211,7 @@ fn of_others(good: &[u8]) -> Vec<Lie> {
     ]
 }
 
-/// What it says of places outside it.
+/// Forgeries of external references.
 fn of_references(good: &[u8]) -> Vec<Lie> {
     let id = "5".repeat(64);
     vec![
@@ -263,7 +262,7 @@ fn of_references(good: &[u8]) -> Vec<Lie> {
 }
 
 #[test]
-fn what_no_delta_may_say() {
+fn invalid_deltas_are_refused() {
     let pair = pair();
     let good = std::fs::read(&pair.delta).unwrap();
     assert_eq!(with_meta(&good, |_| ()), good, "putting it together anew changes nothing");
@@ -276,12 +275,13 @@ fn what_no_delta_may_say() {
     }
 }
 
-/// A list in the metadata of so many.
+/// A metadata list of `count` items.
 fn many(count: usize, one: &str) -> String {
     format!("[{}{one}]", format!("{one},").repeat(count - 1))
 }
 
-/// A delta of many functions with long names, each of which has its place in the record that stays in the process.
+/// A delta of many functions with long names, each of which has its place in the record that stays
+/// in the process.
 fn with_names(good: &[u8]) -> Vec<u8> {
     let mut delta = format::read(good).unwrap();
     let function = Symbol { name: "f".repeat(200), ..delta.symbols[0].clone() };
@@ -289,7 +289,7 @@ fn with_names(good: &[u8]) -> Vec<u8> {
     format::write(&delta).unwrap()
 }
 
-/// As much as a file may claim, and more.
+/// Deltas at and beyond the size limits.
 fn claims(good: &[u8]) -> Vec<(&'static str, Vec<u8>, &'static [i32])> {
     const META: usize = 15 << 20;
     let empty_strings = many(META / 3, "\"\"");
@@ -326,7 +326,7 @@ fn claims(good: &[u8]) -> Vec<(&'static str, Vec<u8>, &'static [i32])> {
 }
 
 #[test]
-fn what_a_delta_claims_costs_no_memory() {
+fn sizes_claimed_by_a_delta_cost_no_memory() {
     let pair = pair();
     let good = std::fs::read(&pair.delta).unwrap();
     let mut target = TargetProcess::new(&pair, 0);

@@ -1,5 +1,5 @@
-//! Deltas, builds and processes by someone who means harm, or out of a broken disk: the program ends with one sentence and its
-//! code, in little memory, and the process that it was to operate on goes on as before.
+//! Malicious or corrupt deltas, builds and processes. `suture` must exit with one sentence and its
+//! code, within a memory limit, and leave the target unharmed.
 
 mod builds;
 mod chance;

@@ -1,4 +1,4 @@
-//! Processes whose own memory tells lies about the patches in them: damaged by accident, or written by the program itself.
+//! Patch records that were damaged by accident or forged by the target process.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -15,7 +15,7 @@ use crate::ending;
 use crate::support::{Pair, Target};
 use crate::target_process::pair;
 
-/// Bits that are turned over in a record.
+/// Bits that are flipped in a record.
 const BITS: usize = 20;
 
 /// Memory of a process, as it could write it itself.
@@ -25,7 +25,8 @@ struct Memory {
 }
 
 impl Memory {
-    /// The first page of each patch image that is in a process, which has the record of a small patch.
+    /// The first page of each patch image that is in a process, which has the record of a small
+    /// patch.
     fn images(pid: i32) -> Vec<Self> {
         let maps = std::fs::read_to_string(format!("/proc/{pid}/maps")).unwrap();
         let images = maps.lines().filter(|line| line.contains("/memfd:suture:"));
@@ -58,8 +59,8 @@ fn json(pair: &Pair, what: &str, arguments: &[&str], may_be: &[i32]) -> Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// `ps` says what is wrong; what it says.
-fn is_told(pair: &Pair, pid: &str, what: &str, why: &str) -> String {
+/// Checks that `ps` reports the damage, and returns its report.
+fn is_reported(pair: &Pair, pid: &str, what: &str, why: &str) -> String {
     let told = json(pair, what, &["ps", "--pid", pid], &[0]);
     let process = &told["processes"][0];
     let said = process["why"].as_str().unwrap_or_default();
@@ -70,7 +71,7 @@ fn is_told(pair: &Pair, pid: &str, what: &str, why: &str) -> String {
 /// `ps` says what is wrong, for people and for scripts, and each operation is refused for it.
 fn is_refused(pair: &Pair, pid: i32, what: &str, why: &str) {
     let pid = pid.to_string();
-    let said = is_told(pair, &pid, what, why);
+    let said = is_reported(pair, &pid, what, why);
     let page = ending::run(pair.directory(), &["ps", "--pid", &pid]);
     let page = String::from_utf8(page.stdout).unwrap();
     assert!(!page.replace('\n', "").contains(char::is_control), "{what}: {page}");
@@ -88,7 +89,7 @@ fn is_on(target: &mut Target) {
     assert_eq!(target.hear(), "1013");
 }
 
-/// What the program may write over the beginning of the record, each with a word of the reason.
+/// Damaged record headers, each with a word of the expected reason.
 fn damages(whole: &[u8], body_end: usize) -> Vec<(&'static str, Vec<u8>, &'static str)> {
     let with = |at: usize, bytes: &[u8]| {
         let mut damaged = whole.to_vec();
@@ -109,10 +110,10 @@ fn damages(whole: &[u8], body_end: usize) -> Vec<(&'static str, Vec<u8>, &'stati
     ]
 }
 
-/// One thing that a record says.
+/// An edit of a patch record.
 type Change = fn(&mut Record);
 
-/// What no record says, each with a word of the reason.
+/// Invalid record contents, each with a word of the expected reason.
 const LIES: [(&str, Change, &str); 16] = [
     ("another version", |record| record.schema = 9, "another version of suture"),
     ("an end before its beginning", |record| record.image.end = record.image.start, "elsewhere"),
@@ -148,7 +149,7 @@ const LIES: [(&str, Change, &str); 16] = [
 ];
 
 #[test]
-fn a_damaged_record_is_told_and_nothing_is_done_by_it() {
+fn a_damaged_record_is_reported_and_not_acted_on() {
     let pair = pair();
     let mut target = pair.start();
     assert_eq!(pair.operate(&["apply"], &target, &[]).outcome(), "done");
@@ -168,7 +169,7 @@ fn a_damaged_record_is_told_and_nothing_is_done_by_it() {
         let mut image = image.clone();
         change(&mut image.record);
         let mut forged = image::encode(&image);
-        // Where it says that it is stays true.
+        // Keep the recorded base address correct.
         forged[16..24].copy_from_slice(&memory.base.to_le_bytes());
         all.push((what, forged, why));
     }
@@ -183,7 +184,7 @@ fn a_damaged_record_is_told_and_nothing_is_done_by_it() {
     assert_eq!(target.ask("3"), "44");
 }
 
-/// What changes in a patch image may be anything: it is shown, whatever it is.
+/// The mutable fields of a patch image are shown whatever they hold.
 #[test]
 fn the_changing_part_of_a_record_is_shown_whatever_it_holds() {
     let pair = pair();
@@ -201,7 +202,7 @@ fn the_changing_part_of_a_record_is_shown_whatever_it_holds() {
         let page = String::from_utf8(page.stdout).unwrap();
         assert!(page.contains("answer") && !page.replace('\n', "").contains(char::is_control), "{page}");
     }
-    // A switch that says what the jumps do not: the next operation makes it true.
+    // The switch contradicts the jumps. The next operation reconciles them.
     memory.write(&whole);
     memory.file.write_all_at(&[0], memory.base + SWITCH_OFFSET).unwrap();
     assert_eq!(pair.state(&target), "off");
@@ -244,9 +245,9 @@ impl Drop for Impostor {
     }
 }
 
-/// Records that are as long as they may be, of lists that take most memory for their length, in as many patch images as there is room for.
+/// Worst case: the most patch images, with records of maximum length made of the costliest lists.
 #[test]
-fn what_records_claim_costs_no_memory() {
+fn sizes_claimed_by_records_cost_no_memory() {
     const NAMES: [&str; 5] = ["1", "2", "3", "4", "5"];
     let pair = pair();
     let mut target = pair.start();
@@ -265,14 +266,15 @@ fn what_records_claim_costs_no_memory() {
         memory.write(&bytes);
         memory.file.write_all_at(&memory.base.to_le_bytes(), memory.base + 16).unwrap();
     }
-    is_told(&pair, &pid.to_string(), "long records", "elsewhere");
+    is_reported(&pair, &pid.to_string(), "long records", "elsewhere");
     drop(impostor);
     assert_eq!(target.ask("0"), "5");
 }
 
-/// Memory whose name is a command to gdb, with a record in it that is as it must be: `ps --symbols` writes a script for gdb.
+/// `ps --symbols` writes a gdb script. This mapping has a valid record, but a gdb command as its
+/// name.
 #[test]
-fn a_name_that_is_a_command_is_no_home() {
+fn a_mapping_named_like_a_command_is_no_patch_image() {
     const LEN: u64 = 0x3000;
     let pair = pair();
     let mut target = pair.start();

@@ -22,16 +22,16 @@ pub(crate) struct TargetProcess<'p> {
 }
 
 impl<'p> TargetProcess<'p> {
-    /// A process of its own for each hand that works.
-    pub(crate) fn new(pair: &'p Pair, hand: usize) -> Self {
+    /// Starts a separate process for each worker.
+    pub(crate) fn new(pair: &'p Pair, worker: usize) -> Self {
         let mut target = pair.start();
-        // Whoever answers has been started.
+        // An answer shows that the target has started.
         target.ask("3");
-        let file = pair.directory().join(format!("mutant-{hand}"));
+        let file = pair.directory().join(format!("mutant-{worker}"));
         Self { here: pair.directory(), pid: target.pid().to_string(), target, file }
     }
 
-    /// Writes a delta; gives its name.
+    /// Writes a delta. Returns its name.
     pub(crate) fn file(&self, bytes: &[u8]) -> String {
         std::fs::write(&self.file, bytes).unwrap();
         self.file.to_str().unwrap().to_owned()
@@ -41,14 +41,14 @@ impl<'p> TargetProcess<'p> {
         ending::code(what, &ending::run(self.here, &["inspect", delta]), &[0, 2])
     }
 
-    /// Applies a delta without switching it on, and takes it back: who can't read new code in a file can't read it in a process
-    /// either. Whatever comes of it, the process answers as before, and has the patch only if the program says so. Gives the exit
-    /// code, and what was said.
+    /// Applies a delta dark, since damaged code can't be detected, and reverts it. The process must
+    /// answer as before, and have the patch only if `suture` says so. Returns the exit code and the
+    /// message.
     pub(crate) fn apply(&mut self, what: &str, bytes: &[u8], delta: &str) -> (i32, String) {
         let arguments = ["--json", "apply", delta, "--dark", "--deadline", "0", "--pid", &self.pid];
         let before = self.maps();
         let output = ending::run(self.here, &arguments);
-        // Not to be hot is nothing that a delta can be.
+        // A delta never causes the exit code for "not hot".
         let code = ending::code(what, &output, &[0, 2, 4]);
         let said = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         let said = said.concat();

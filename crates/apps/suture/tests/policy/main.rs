@@ -6,7 +6,8 @@ use std::path::Path;
 
 use transcript::{directory, run, transcript};
 
-/// A question about a patch that touches consensus in an emergency: something is there, missing, owed and set aside.
+/// An emergency request for a consensus patch, with statements present, missing, owed and set
+/// aside.
 const QUESTION: &str = r#"
 ask = "run"
 now = 2026-03-01T12:00:00Z

@@ -1,9 +1,9 @@
-//! Runs the binary and writes down what a person at a terminal would see.
+//! Runs the binary and records what a person at a terminal would see.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// A directory of its own for one test.
+/// A fresh directory for one test.
 pub(crate) fn directory(name: &str) -> PathBuf {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = std::fs::remove_dir_all(&directory);
@@ -11,7 +11,7 @@ pub(crate) fn directory(name: &str) -> PathBuf {
     directory
 }
 
-/// The binary, to be run in `directory`, with nothing of the environment that changes what it says.
+/// The binary, to be run in `directory`, without environment variables that affect its output.
 fn suture(directory: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_suture"));
     command.args(arguments).current_dir(directory);
@@ -26,7 +26,7 @@ pub(crate) fn run(directory: &Path, arguments: &[&str]) -> Output {
     suture(directory, arguments).output().unwrap()
 }
 
-/// The command line and its answer as one text.
+/// The command line and its output as one text.
 pub(crate) fn transcript(directory: &Path, arguments: &[&str]) -> String {
     let output = run(directory, arguments);
     let part = |name: &str, bytes: &[u8]| match String::from_utf8_lossy(bytes) {

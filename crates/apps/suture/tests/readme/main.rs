@@ -1,12 +1,12 @@
-//! What the README and the guides tell their readers to type is typed.
+//! Runs the commands in the README and the guides.
 //!
-//! Blocks marked `sh run` are run by one shell for each row of pages, in their order, in the root of the project.
+//! One shell per sequence of pages runs their `sh run` blocks in order, in the project root.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The shell, with a `sleep` that ends when what a reader waits for has come, however slow the machine is: the program in the
-/// background has written a line, and two more, so that one of them was begun and ended by now.
+/// Redefines `sleep` to work on slow machines. It waits until the background program has written a
+/// line and two more, so that one is entirely new.
 const PRELUDE: &str = r#"
 trap 'kill $(jobs -p) 2>/dev/null || true' EXIT
 sleep() {
@@ -21,7 +21,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
 }
 
-/// Runs the blocks of these pages in one shell, and gives back what it has printed.
+/// Runs the blocks of these pages in one shell, and returns what it has printed.
 fn run(pages: &[&str]) -> String {
     let mut script = PRELUDE.to_owned();
     for page in pages {

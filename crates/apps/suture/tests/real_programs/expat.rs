@@ -1,4 +1,4 @@
-//! libexpat in a host process, CVE-2024-45490: a negative length is taken for a length.
+//! libexpat in a host process, CVE-2024-45490: a negative length is accepted.
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
@@ -17,8 +17,9 @@ const RECIPE: Recipe = Recipe {
     artifact: "expat/lib/.libs/libexpat.so.1.8.10",
 };
 
-/// Parses lines that come on a connection, each in pieces through the function that the fix changes; each connection has a
-/// thread. `probe` gives a negative length to a parser that is thrown away.
+/// Parses lines that come on a connection, each in pieces through the function that the fix
+/// changes; each connection has a thread. `probe` gives a negative length to a parser that is
+/// thrown away.
 const HOST: &str = r#"
 #include <expat.h>
 #include <netinet/in.h>
@@ -126,7 +127,7 @@ fn libexpat_is_patched_in_a_host_that_parses_on_many_threads() {
     command.env("LD_LIBRARY_PATH", program.scratch()).arg(port.to_string());
     let host = Running::server(&mut command, port);
     let load = Load::begin((0..PARSERS).map(|_| parser(port)).collect());
-    // Not before each has got answers has each a thread.
+    // Each connection has its thread only once it has been answered.
     load.goes_on();
     let mut is_fixed = || {
         let threads = std::fs::read_dir(format!("/proc/{}/task", host.pid())).unwrap().count();
@@ -137,6 +138,6 @@ fn libexpat_is_patched_in_a_host_that_parses_on_many_threads() {
             other => panic!("{other:?}"),
         }
     };
-    program.whole_story(&[host.pid()], &load, &mut is_fixed);
+    program.whole_scenario(&[host.pid()], &load, &mut is_fixed);
     load.end();
 }

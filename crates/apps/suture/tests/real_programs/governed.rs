@@ -1,5 +1,6 @@
-//! redis, CVE-2024-51741, from the report to a process of somebody else: an ACL rule with a key pattern that lacks its `~` is
-//! accepted, and the server fails an assertion as soon as the rule is used. Probe: whether the rule is accepted.
+//! redis, CVE-2024-51741, from the report to a process of somebody else: an ACL rule with a key
+//! pattern that lacks its `~` is accepted, and the server fails an assertion as soon as the rule is
+//! used. Probe: whether the rule is accepted.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -35,7 +36,7 @@ fn is_fixed(port: u16) -> bool {
     answer.starts_with("-ERR")
 }
 
-/// `fix.delta`, and what is known of where it comes from.
+/// Writes `fix.delta` and its provenance.
 fn delta(here: &Path, program: &Program) {
     fs::copy(program.delta(), here.join("fix.delta")).unwrap();
     let id = patch::json(here, 0, &["inspect", "fix.delta"])["id"].as_str().unwrap().to_owned();
@@ -43,7 +44,7 @@ fn delta(here: &Path, program: &Program) {
     fs::write(here.join("fix.delta.json"), record.to_string()).unwrap();
 }
 
-/// The case, classified with the delta; gives its document.
+/// The case, classified with the delta. Returns its document.
 fn case(here: &Path) -> Value {
     let new = ["case", "new", "redis-51741", "--title", "A key pattern without its prefix is accepted"];
     let what = ["--program", "redis-server", "--id", "CVE-2024-51741"];
@@ -72,7 +73,7 @@ fn published_and_fetched(here: &Path) {
 }
 
 #[test]
-fn a_fix_of_redis_goes_from_the_report_to_a_process_that_believes_its_signers() {
+fn a_fix_of_redis_goes_from_the_report_to_a_process_that_trusts_its_signers() {
     let program = RECIPE.build();
     let here = open("governed-redis");
     delta(&here, &program);

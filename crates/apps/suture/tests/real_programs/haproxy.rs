@@ -1,4 +1,5 @@
-//! haproxy, CVE-2023-45539: a `#` in the request's URI is passed on to servers that see another path in it.
+//! haproxy, CVE-2023-45539: a `#` in the request's URI is passed on to servers that see another
+//! path in it.
 
 use std::process::Command;
 
@@ -35,6 +36,6 @@ fn haproxy_is_patched_under_load() {
         400 => true,
         other => panic!("status {other}"),
     };
-    program.whole_story(&[server.pid()], &load, &mut is_fixed);
+    program.whole_scenario(&[server.pid()], &load, &mut is_fixed);
     load.end();
 }

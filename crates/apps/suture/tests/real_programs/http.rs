@@ -9,7 +9,7 @@ use crate::program::connect;
 /// An open connection to a server.
 pub(crate) struct Connection(BufReader<TcpStream>);
 
-/// What has come.
+/// An HTTP response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -24,7 +24,7 @@ impl Connection {
     }
 
     pub(crate) fn get(&mut self, path: &str) -> io::Result<Answer> {
-        // In one piece: the rest of a request in several would wait for an acknowledgement.
+        // Use one write: a second would wait for an acknowledgement.
         self.0.get_mut().write_all(format!("GET {path} HTTP/1.1\r\nHost: test\r\n\r\n").as_bytes())?;
         let mut line = String::new();
         self.0.read_line(&mut line)?;

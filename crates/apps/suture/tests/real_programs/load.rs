@@ -17,7 +17,7 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// One thread for each that asks.
+    /// Starts one thread per client.
     pub(crate) fn begin(askers: Vec<Ask>) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let answered: Vec<_> = askers.iter().map(|_| Arc::new(AtomicU64::new(0))).collect();
@@ -35,7 +35,8 @@ impl Load {
         Self { stop, answered, threads }
     }
 
-    /// Waits until each has got some more answers: the whole program works, whatever is done to it.
+    /// Waits until every client has received more answers, which shows that the whole program
+    /// works.
     pub(crate) fn goes_on(&self) {
         const MORE: u64 = 25;
         let count = || self.answered.iter().map(|answered| answered.load(Ordering::Relaxed));
@@ -47,7 +48,7 @@ impl Load {
         }
     }
 
-    /// Ends it: no answer was wrong.
+    /// Stops the load and checks that no answer was wrong.
     pub(crate) fn end(self) {
         self.stop.store(true, Ordering::Relaxed);
         for thread in self.threads {

@@ -1,5 +1,6 @@
-//! memcached, CVE-2026-47783: the search for a user in the password file ends at the first with that name, which
-//! tells by time whether there is one. Probe: with two lines for a user the fixed code takes either password.
+//! memcached, CVE-2026-47783: the search for a user in the password file ends at the first with
+//! that name, which tells by time whether there is one. Probe: with two lines for a user the fixed
+//! code takes either password.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -19,7 +20,7 @@ const GET: u8 = 0x00;
 const SET: u8 = 0x01;
 const AUTHENTICATE: u8 = 0x21;
 
-/// One request of the binary protocol; gives status and value.
+/// One request of the binary protocol. Returns status and value.
 fn ask(
     connection: &mut TcpStream,
     code: u8,
@@ -78,6 +79,6 @@ fn memcached_is_patched_under_load() {
     let server = Running::server(&mut command, port);
     let load = Load::begin((0..4).map(|number| asker(port, number)).collect());
     let mut is_fixed = || authenticated(port, "two").is_some();
-    program.whole_story(&[server.pid()], &load, &mut is_fixed);
+    program.whole_scenario(&[server.pid()], &load, &mut is_fixed);
     load.end();
 }

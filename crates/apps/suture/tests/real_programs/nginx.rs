@@ -1,5 +1,6 @@
-//! nginx, CVE-2024-7347: the number of samples in some chunks of a video overflows while it is cropped. Probe: a video whose
-//! first chunks have 2^32 samples; without the fix these count as none, and the start is looked for behind the last chunk.
+//! nginx, CVE-2024-7347: the number of samples in some chunks of a video overflows while it is
+//! cropped. Probe: a video whose first chunks have 2^32 samples; without the fix these count as
+//! none, and the start is looked for after the last chunk.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -18,7 +19,7 @@ const RECIPE: Recipe = Recipe {
     artifact: "objs/nginx",
 };
 
-/// Whether the beginning of the changed function in a process is another than in the file.
+/// Whether the changed function's entry differs between the process and the file.
 fn is_redirected(program: &Program, pid: u32) -> bool {
     const LEN: usize = 32;
     let file = std::fs::read(program.old()).unwrap();
@@ -39,13 +40,14 @@ fn atom(name: &str, content: &[u8]) -> Vec<u8> {
     [&(8 + content.len() as u32).to_be_bytes(), name.as_bytes(), content].concat()
 }
 
-/// An atom that is a table: version and flags, numbers before the table, how many rows it has, the rows.
+/// An atom that is a table: version and flags, numbers before the table, how many rows it has, the
+/// rows.
 fn table(name: &str, before: &[u32], rows: &[&[u32]]) -> Vec<u8> {
     let numbers = [&[0], before, &[rows.len() as u32], &rows.concat()].concat();
     atom(name, &numbers.into_iter().flat_map(u32::to_be_bytes).collect::<Vec<_>>())
 }
 
-/// A header of 4 seconds, in milliseconds; the duration stands `before` numbers behind the time scale.
+/// A header for a duration of 4 seconds, in milliseconds.
 fn header(name: &str, len: usize, scale_at: usize, duration_at: usize) -> Vec<u8> {
     let mut content = vec![0; len];
     content[scale_at..scale_at + 4].copy_from_slice(&1000_u32.to_be_bytes());
@@ -53,11 +55,11 @@ fn header(name: &str, len: usize, scale_at: usize, duration_at: usize) -> Vec<u8
     atom(name, &content)
 }
 
-/// A video of four samples of one second and four bytes; `chunks` are the rows of `stsc`: from this chunk on so many
-/// samples are in each, described by 1.
+/// A video of four samples of one second and four bytes; `chunks` are the rows of `stsc`: from this
+/// chunk on so many samples are in each, described by 1.
 fn video(chunks: &[&[u32]]) -> Vec<u8> {
     const SAMPLES: &[u8; 16] = b"aaaabbbbccccdddd";
-    // The data stands before all that describes it, behind the eight bytes of its own header.
+    // The data precedes all metadata, after its own eight-byte header.
     let data = atom("mdat", SAMPLES);
     let samples = [
         table("stts", &[], &[&[4, 1000]]),
@@ -124,7 +126,7 @@ fn nginx_master_and_workers_are_patched_under_load() {
         }
         is_fixed
     };
-    program.whole_story(&pids, &load, &mut is_fixed);
+    program.whole_scenario(&pids, &load, &mut is_fixed);
     load.end();
     assert_eq!(server.children(), workers, "the workers are the same");
 }

@@ -1,4 +1,5 @@
-//! A server as the distribution ships it: nothing was prepared, and its package says how it is built.
+//! A server as the distribution ships it: nothing was prepared, and its package says how it is
+//! built.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -33,7 +34,7 @@ fn fix(cache: &Path, scratch: &Path) -> PathBuf {
     patch
 }
 
-/// What the server says to a request that it can't serve.
+/// Returns the server's response to a request that it can't serve.
 fn answer(port: u16) -> String {
     let mut connection = connect(port);
     connection.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
@@ -84,7 +85,8 @@ fn a_stock_server_is_patched_as_it_runs() {
         assert_eq!(proven.status.code(), Some(0), "{}", String::from_utf8_lossy(&proven.stdout));
     }
 
-    // What does not apply is told before anything is built, and the name of the package does as well.
+    // A patch that does not apply is reported before building. The package can be given by name
+    // too.
     let wrong = here.join("wrong.patch");
     fs::write(&wrong, "--- a/src/none.c\n+++ b/src/none.c\n@@ -1 +1 @@\n-nothing\n+something\n").unwrap();
     let of_package = ["build", "--cache", cache, "--package", "tinyproxy-bin", "--patch"];
@@ -111,7 +113,7 @@ fn a_stock_server_is_patched_as_it_runs() {
 }
 
 #[test]
-fn what_no_package_has_installed() {
+fn a_file_of_no_package() {
     let refused = |arguments: &[&str], why: &str| {
         let output = suture(Path::new("/tmp"), &[&["build", "--patch", "/dev/null"], arguments].concat());
         let said = String::from_utf8_lossy(&output.stdout);
@@ -125,7 +127,7 @@ fn what_no_package_has_installed() {
 /// A file is replaced under a process as an upgrade does it, in a mount namespace of its own.
 /// The process has changed its root directory, as many daemons do.
 #[test]
-fn what_was_replaced_on_disk_is_outdated() {
+fn a_file_replaced_on_disk_is_outdated() {
     const SCRIPT: &str = r#"
 cp -r /usr/lib/openssh "$1"
 cp /usr/bin/perl "$1/openssh/ssh-pkcs11-helper"

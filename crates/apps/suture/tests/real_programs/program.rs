@@ -22,7 +22,7 @@ pub(crate) struct Recipe {
     pub(crate) fix: &'static str,
     /// Configures if that has not been done, and builds.
     pub(crate) run: &'static str,
-    /// What the delta is for.
+    /// The artifact to patch.
     pub(crate) artifact: &'static str,
 }
 
@@ -111,7 +111,7 @@ impl Program {
         self.report["changed"].as_array().unwrap().iter().map(|f| f["name"].as_str().unwrap()).collect()
     }
 
-    /// Operates on processes; each must be done.
+    /// Operates on processes; each must succeed.
     pub(crate) fn operate(&self, verb: &[&str], pids: &[u32]) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_suture"));
         command.arg("--json").arg(verb[0]).arg(self.directory.join("delta")).args(&verb[1..]);
@@ -127,7 +127,7 @@ impl Program {
     }
 
     /// Applies, switches and reverts under `load`; `is_fixed` probes the program.
-    pub(crate) fn whole_story(&self, pids: &[u32], load: &Load, is_fixed: &mut dyn FnMut() -> bool) {
+    pub(crate) fn whole_scenario(&self, pids: &[u32], load: &Load, is_fixed: &mut dyn FnMut() -> bool) {
         assert!(!is_fixed(), "the hole is open at first");
         for (verb, fixed) in [
             (&["apply"][..], true),
@@ -198,7 +198,7 @@ impl Drop for Running {
     }
 }
 
-/// A connection to a server here. Who does not answer for a minute has stopped working.
+/// Connects to a local server, with a timeout of one minute.
 pub(crate) fn connect(port: u16) -> TcpStream {
     let connection = TcpStream::connect(("127.0.0.1", port)).unwrap();
     connection.set_read_timeout(Some(Duration::from_mins(1))).unwrap();

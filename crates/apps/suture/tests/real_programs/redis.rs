@@ -1,5 +1,5 @@
-//! redis, CVE-2025-46818: the fix adds a field to a structure that lives in the process. No symbol changes its size;
-//! only the layouts in the debug information show it.
+//! redis, CVE-2025-46818: the fix adds a field to a structure that lives in the process. No symbol
+//! changes its size; only the layouts in the debug information show it.
 
 use crate::program::Recipe;
 

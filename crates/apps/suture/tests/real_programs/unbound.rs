@@ -1,5 +1,5 @@
-//! unbound, CVE-2024-8508: names in an answer are compressed without end. Probe: a large answer is longer with the
-//! fix, because only the first 120 names are compressed.
+//! unbound, CVE-2024-8508: names in an answer are compressed without end. Probe: a large answer is
+//! longer with the fix, because only the first 120 names are compressed.
 
 use std::fmt::Write as _;
 use std::io::{Read as _, Write as _};
@@ -85,6 +85,6 @@ fn unbound_is_patched_under_load() {
         assert!(now >= before, "{now} and {before}");
         now > before
     };
-    program.whole_story(&[server.pid()], &load, &mut is_fixed);
+    program.whole_scenario(&[server.pid()], &load, &mut is_fixed);
     load.end();
 }

@@ -14,7 +14,7 @@ pub(crate) struct Agent {
 impl Agent {
     /// Starts one that has no keys yet.
     pub(crate) fn start() -> Self {
-        // Names of sockets are short.
+        // Socket paths must be short.
         let room = tempfile::tempdir().unwrap();
         let mut command = Command::new("ssh-agent");
         command.arg("-D").arg("-a").arg(room.path().join("agent")).stdout(Stdio::piped());
@@ -25,7 +25,7 @@ impl Agent {
         agent
     }
 
-    /// What `SSH_AUTH_SOCK` is set to.
+    /// The value for `SSH_AUTH_SOCK`.
     pub(crate) fn socket(&self) -> PathBuf {
         self.room.path().join("agent")
     }
@@ -40,7 +40,7 @@ impl Agent {
 
 impl Drop for Agent {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

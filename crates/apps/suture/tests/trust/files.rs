@@ -1,4 +1,4 @@
-//! Files of statements and trust roots on disk: what does not count, nothing lost, nothing half there.
+//! Statements files and trust roots on disk: rejected statements, and atomic, lossless updates.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -15,7 +15,7 @@ fn refused(fixture: &Fixture, file: &str, code: &str) {
 }
 
 #[test]
-fn each_reason_ends_with_five() {
+fn each_rejection_exits_with_five() {
     let fixture = Fixture::open();
     sign(&fixture, "operator", "dave");
     assert_eq!(fixture.rejected(BUNDLE), (vec![], 0));
@@ -36,7 +36,7 @@ fn each_reason_ends_with_five() {
     fixture.trust("2098-01-01T00:00:00Z", until, "");
     refused(&fixture, BUNDLE, "key-not-yet-valid");
     std::fs::write(fixture.path("trust/root.toml"), "schema = 1\n").unwrap();
-    // A stranger's proves nothing and stops nothing.
+    // An untrusted signer's statement proves nothing and blocks nothing.
     assert_eq!(fixture.rejected(BUNDLE), (vec!["unknown-key".to_owned()], 0));
     fixture.trust(from, until, "");
 
@@ -49,7 +49,7 @@ fn each_reason_ends_with_five() {
     refused(&fixture, BUNDLE, "bad-signature");
 }
 
-/// What others have written stays as it is, whatever it is, and what is no statement is told.
+/// Existing lines are preserved, and malformed ones are reported.
 #[test]
 fn nothing_of_a_file_is_lost() {
     let fixture = Fixture::open();
@@ -81,7 +81,7 @@ fn statements_go_where_a_link_leads() {
 
 /// Many people sign at once, each with a program of its own.
 #[test]
-fn nobody_overwrites_another() {
+fn concurrent_signers_lose_no_statement() {
     const EACH: usize = 8;
     let fixture = Fixture::open();
     let people = [("author", "alice"), ("reviewer", "bob"), ("commander", "carol")];
@@ -106,7 +106,8 @@ fn a_file_that_can_not_be_written() {
     let before = std::fs::read(fixture.path(STATEMENTS)).unwrap();
     let entries = |fixture: &Fixture| std::fs::read_dir(fixture.here()).unwrap().count();
     let count = entries(&fixture);
-    // No file may grow beyond one block: the new one is cut off, and so never takes the old one's place.
+    // No file may grow beyond one block: the new one is cut off, and so never takes the old one's
+    // place.
     let mut command = std::process::Command::new("sh");
     command.args(["-c", "trap '' XFSZ; ulimit -f 1; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_suture")]);
     command.args(["sign", "--as", "author", "--key", "alice", "--comment", &"x".repeat(2000), BUNDLE]);
@@ -153,14 +154,15 @@ fn a_file_that_is_named_and_is_not_there() {
         assert!(told.contains("there is no statements file `nope.jsonl`"), "{told}");
     }
     assert!(!fixture.path("nope.jsonl").exists());
-    // One that nobody has named is not there because nobody has said anything, and that is told.
+    // A missing default file means that nobody has signed yet, which is reported.
     let (told, exit) = fixture.json(&["statements", BUNDLE, "--trust", "trust"]);
     assert_eq!((exit, &told["absent"]), (0, &format!("there is no statements file `{STATEMENTS}`").into()));
 }
 
-/// However many lines strangers write: people of the trust root sign, what they have said counts, and the lines can be taken out.
+/// Any number of untrusted lines leaves trusted signers able to sign and be counted. The lines can
+/// be removed.
 #[test]
-fn strangers_use_up_nobody_s_room() {
+fn untrusted_lines_do_not_crowd_out_trusted_ones() {
     let fixture = Fixture::open();
     fixture.done(&["key", "new", "-o", "eve", "--no-passphrase"]);
     sign(&fixture, "operator", "eve");
@@ -177,7 +179,7 @@ fn strangers_use_up_nobody_s_room() {
         told["statements"].as_array().unwrap().iter().map(|row| row["line"].as_u64()).collect();
     assert_eq!(lines, [Some(3001), Some(3002)]);
 
-    // Lines that name no key may be of somebody in the root, until they are tried.
+    // Lines without a key id may be from a trusted signer until they are checked.
     let own: Vec<String> = std::fs::read_to_string(fixture.path(STATEMENTS))
         .unwrap()
         .lines()
@@ -197,7 +199,8 @@ fn strangers_use_up_nobody_s_room() {
     assert_eq!(left, format!("{}\n{damaged}\n{}\n", own[0], own[1]), "what may have counted stays");
 }
 
-/// Strangers fill the file to the last byte that is decided on: who refuses still can, and where they can't, nothing is decided.
+/// Untrusted signers fill the file to its size limit. Either a refusal still fits, or no decision
+/// is made.
 #[test]
 fn a_full_file_keeps_no_refusal_out() {
     let fixture = Fixture::open();
@@ -237,7 +240,7 @@ fn an_advisory_is_committed_to() {
     let ask = ["statements", BUNDLE, "--trust", "trust", "--advisory", "advisory.json"];
     let (document, exit) = fixture.json(&ask);
     assert_eq!((exit, &document["advisory"]["committed_by"]), (0, &"carol".into()));
-    // Who reads the advisory when it is out has it, the salt and the statement, and no bundle.
+    // A reader of the published advisory has the salt and the statement, but no bundle.
     let digest = document["digest"].as_str().unwrap();
     let reader = ["statements", "--digest", digest, "--statements", STATEMENTS];
     let told = fixture.json(&[&reader[..], &ask[2..]].concat());
@@ -291,9 +294,9 @@ fn somebody_else_s_refusal_is_not_withdrawn() {
     assert_eq!(fixture.rejected(BUNDLE), (vec![], 0));
 }
 
-/// What is called a bundle, or was signed as one, and is none was damaged.
+/// An invalid file that is named or was signed as a bundle counts as damaged.
 #[test]
-fn what_is_no_bundle_is_not_signed_as_one() {
+fn an_invalid_bundle_is_not_signed() {
     let fixture = Fixture::open();
     std::fs::write(fixture.path("fix.bundle"), "nothing of a bundle is left\n").unwrap();
     let sign = |file: &str, more: &[&str]| {

@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-/// The public keys are those of these people; their roles stand in the trust root.
+/// The people who have keys, with their roles in the trust root.
 const PEOPLE: [(&str, &str, &str); 4] = [
     ("alice", "core", r#"["author", "builder", "rehearser"]"#),
     ("bob", "security", r#"["reviewer"]"#),
@@ -13,7 +13,7 @@ const PEOPLE: [(&str, &str, &str); 4] = [
     ("dave", "ops", r#"["operator"]"#),
 ];
 
-/// What is signed.
+/// The file to sign.
 pub(crate) const BUNDLE: &str = "fix.delta";
 
 /// The place where a test works.
@@ -42,7 +42,8 @@ impl Fixture {
         fixture
     }
 
-    /// Writes a trust root in which keys hold for that time, with `more` in the last table, that of dave's key.
+    /// Writes a trust root in which keys hold for that time, with `more` in the last table, that of
+    /// dave's key.
     pub(crate) fn trust(&self, from: &str, until: &str, more: &str) {
         let principal = |(name, team, roles): &(&str, &str, &str)| {
             let public = self.public(name);
@@ -68,7 +69,7 @@ impl Fixture {
         std::fs::read_to_string(self.path(&format!("{name}.pub"))).unwrap().trim().to_owned()
     }
 
-    /// The binary, with nothing of the environment that changes what it says.
+    /// The binary, without environment variables that affect its output.
     pub(crate) fn suture(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_suture"));
         command.args(arguments).current_dir(self.here());
@@ -95,7 +96,8 @@ impl Fixture {
         (document, output.status.code().unwrap())
     }
 
-    /// What `suture statements --trust` says: code and reason of each line that does not count, and the exit code.
+    /// Runs `suture statements --trust`. Returns code and reason of each rejected line, and the
+    /// exit code.
     pub(crate) fn rejected(&self, file: &str) -> (Vec<String>, i32) {
         let (document, exit) = self.json(&["statements", file, "--trust", "trust"]);
         let rows = document["statements"].as_array().unwrap();
@@ -103,7 +105,8 @@ impl Fixture {
         (rejected.map(|row| row["code"].as_str().unwrap().to_owned()).collect(), exit)
     }
 
-    /// The command line and its answer as one text, with keys, times and ids of statements called by name.
+    /// The command line and its output as one text, with keys, times and ids of statements replaced
+    /// by placeholders.
     pub(crate) fn transcript(&self, arguments: &[&str]) -> String {
         let output = self.run(arguments);
         let part = |name: &str, bytes: &[u8]| match String::from_utf8_lossy(bytes) {
@@ -143,7 +146,7 @@ impl Fixture {
     }
 }
 
-/// A word of an answer, or what stands for it if it is another each time.
+/// Replaces a word that varies between runs with a placeholder.
 fn word(word: &str) -> String {
     // The digest of the bundle is always the same.
     const BUNDLE_DIGEST: &str = "64e3d3b47c";

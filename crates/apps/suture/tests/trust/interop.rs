@@ -1,5 +1,5 @@
-//! Other people's tools: `securesystemslib` verifies what we sign and signs what we verify, `in-toto-attestation` reads
-//! our statements and writes what we read.
+//! Third-party tools: `securesystemslib` verifies what we sign and signs what we verify,
+//! `in-toto-attestation` reads our statements and writes what we read.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -88,7 +88,7 @@ fn ours_are_verified_and_read_by_others() {
     assert_eq!(typed, 3, "provenance, test result and summary are read as theirs");
 }
 
-/// Their names of keys are others, and their JSON is spelled in another way.
+/// They use different key ids and another JSON encoding.
 #[test]
 fn theirs_are_verified_and_read_by_us() {
     let fixture = Fixture::open();

@@ -1,4 +1,5 @@
-//! Keys, signing and statements: transcripts of the command line, and other people's tools on the same files.
+//! Keys, signing and statements: transcripts of the command line, and third-party tools on the same
+//! files.
 
 mod agent;
 mod files;

@@ -19,7 +19,7 @@ fn files_are_the_same_however_they_are_saved() {
         fixture.done(&["sign", "--as", "rehearser", "--key", "alice", "--predicate", "test.json", BUNDLE]);
         let line = fs::read_to_string(fixture.path(STATEMENTS)).unwrap();
         assert_eq!(fixture.rejected(BUNDLE), (vec![], 0), "{way}");
-        // One file with all of it, saved in the same way; who adds to it goes on in UTF-8.
+        // All statements in one file with the same encoding. Adding to it continues in UTF-8.
         let saved_so = |text: &str| saved(text).into_iter().find(|(other, _)| *other == way).unwrap().1;
         fs::write(fixture.path(STATEMENTS), saved_so(&line)).unwrap();
         fs::write(fixture.path("trust/root.toml"), saved_so(&root)).unwrap();
@@ -33,9 +33,10 @@ fn files_are_the_same_however_they_are_saved() {
     assert_eq!(fixture.rejected(BUNDLE), (vec![], 0), "times in quotes");
 }
 
-/// SLSA, parsing rules: unset, null and empty mean the same. In-toto says the same of its predicates.
+/// SLSA, parsing rules: unset, null and empty mean the same. In-toto says the same of its
+/// predicates.
 #[test]
-fn what_is_null_is_not_set() {
+fn null_means_unset() {
     let fixture = Fixture::open();
     let provenance = |more: &str, details: &str| {
         format!(

@@ -1,4 +1,5 @@
-//! No passphrase and no key material in anything that is printed, logged or written, at a terminal or not.
+//! No passphrase and no key material in anything that is printed, logged or written, at a terminal
+//! or not.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,7 +8,8 @@ use crate::fixture::{BUNDLE, Fixture};
 
 const SECRET: &str = "xyzzy-plugh-4711";
 
-/// Acts at a terminal of its own: waits for each prompt, types the answer, and prints all that the terminal showed.
+/// Acts at a terminal of its own: waits for each prompt, types the answer, and prints all that the
+/// terminal showed.
 const TERMINAL: &str = r#"
 import os, pty, sys
 answers = [part.split("=", 1) for part in sys.argv[1].split("|")]
@@ -29,7 +31,7 @@ sys.stdout.buffer.write(shown)
 sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
 "#;
 
-/// What the terminal shows when `answers` (`prompt=answer|…`) are typed, and the exit code.
+/// Types `answers` (`prompt=answer|…`). Returns the terminal output and the exit code.
 fn at_a_terminal(fixture: &Fixture, answers: &str, arguments: &[&str]) -> (String, i32) {
     let mut command = Command::new("python3");
     command.args(["-c", TERMINAL, answers, env!("CARGO_BIN_EXE_suture")]).args(arguments);
@@ -65,7 +67,7 @@ fn a_passphrase_is_typed_and_not_shown() {
     assert!(shown.contains("differ") && !fixture.path("mallory").exists(), "{shown}");
 }
 
-/// The secret half of a plain key in the spellings in which it could leak: hex, and base64 at each of its three offsets.
+/// The encodings in which a private key could leak: hex, and base64 at each of its three offsets.
 fn spellings(fixture: &Fixture, key: &str) -> Vec<String> {
     const SEED: &str = r#"
 import base64, re, sys

@@ -1,4 +1,4 @@
-//! What a person sees.
+//! Transcripts of the key and signing commands.
 
 use crate::fixture::{BUNDLE, Fixture};
 
@@ -11,11 +11,11 @@ fn the_manual() {
     }
 }
 
-/// From nobody to a refusal that is withdrawn.
+/// From no statements to a withdrawn refusal.
 #[test]
 fn a_story() {
     let fixture = Fixture::open();
-    let mut story = String::new();
+    let mut scenario = String::new();
     for line in [
         "key show bob --trust trust",
         "statements fix.delta --trust trust",
@@ -30,10 +30,10 @@ fn a_story() {
         "sign --as operator --key alice fix.delta",
         "statements fix.delta --trust trust",
     ] {
-        story += &fixture.transcript(&line.split(' ').collect::<Vec<_>>());
-        story.push('\n');
+        scenario += &fixture.transcript(&line.split(' ').collect::<Vec<_>>());
+        scenario.push('\n');
     }
-    insta::assert_snapshot!(story);
+    insta::assert_snapshot!(scenario);
 }
 
 #[test]
