@@ -1,26 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 OR MIT
  *
- * For the source of a fix that is applied with Suture: hooks that run inside the process around an operation,
- * and shadow variables, fields that an existing structure lacks. Nothing has to be linked; include this file
- * in the fix.
+ * Hooks and shadow variables for the source of a fix that Suture applies. Hooks run in the target
+ * process around an operation. Shadow variables add fields to an existing structure. Include this
+ * file in the fix. Nothing has to be linked.
  *
- * HOOKS are functions of the fix with the names below, found by their names. They run on a thread of the process
- * that waits in the kernel, while the other threads go on. A result other than zero stops the operation, and
- * the process stays as it was.
+ * HOOKS are functions of the fix, found by the names below. They run on a thread that was blocked
+ * in the kernel, while the other threads keep running. A nonzero result aborts the operation and
+ * leaves the process unchanged.
  *
  *     int suture_pre_apply(void)    before the new code is switched on; other threads run old code
  *     int suture_post_apply(void)   when it is on
  *     int suture_pre_revert(void)   before the old code is switched on again
  *     int suture_post_revert(void)  when it is on again
  *
- * They run around each change from one code to the other, by `suture apply`, `revert` and `toggle` alike. An operation that stops
- * between two of them goes back by the other way: what suture_pre_apply has made ready for code that can't be switched on,
- * suture_post_revert clears away. If suture itself is killed around a hook, the next operation may run that hook again,
- * or the one that undoes it.
+ * Hooks run around every switch by `suture apply`, `revert` or `toggle`. An operation that fails
+ * between two hooks rolls back with the opposite hook: `suture_post_revert` cleans up after
+ * `suture_pre_apply`. If suture is killed around a hook, the next operation may run that hook
+ * again, or its opposite.
  *
- * A hook must not wait for a lock that another thread may hold for long, must not throw, and must not call
- * pthread_exit. A linker that drops what nothing refers to (-Wl,--gc-sections) has to be told to keep the hooks:
- * -Wl,-u,suture_pre_apply; `suture build` does that by itself.
+ * A hook must not throw, call `pthread_exit`, or wait for a lock that another thread may hold for
+ * long. With -Wl,--gc-sections, keep each hook with an option such as -Wl,-u,suture_pre_apply.
+ * `suture build` does that automatically.
  *
  * SHADOW VARIABLES belong to an object and a number that the author chooses:
  *
@@ -28,7 +28,7 @@
  *     ...
  *     suture_shadow_free(peer, 1);      where the peer is freed
  *
- * They live in memory of the patch: a patch that is reverted and applied again begins without them.
+ * They belong to the patch: a patch that is reverted and applied again starts without them.
  */
 #ifndef SUTURE_H
 #define SUTURE_H
@@ -83,9 +83,9 @@ static inline struct suture_shadow *suture_shadow_find(const void *object, unsig
 	return shadow;
 }
 
-/* The shadow variable `id` of `object`. If it has none yet, one of `size` bytes is made: zeros, which
- * `constructor`, if it is given, fills; it runs before anybody else sees the variable, and its failure (a result
- * other than zero) is the failure of this call. NULL if there is none and none can be made. */
+/* Returns the shadow variable `id` of `object`, creating it with `size` zeroed bytes if needed. The
+ * optional `constructor` initializes it before other threads can see it. Returns NULL if allocation
+ * fails or `constructor` returns nonzero. */
 SUTURE_ONCE void *suture_shadow_get(const void *object, unsigned long id, size_t size,
 				    int (*constructor)(void *shadow, const void *object))
 {

@@ -1,5 +1,5 @@
-//! For the source of a fix that is applied with Suture: hooks that run inside the process around an operation,
-//! and shadow variables, fields that an existing structure lacks.
+//! Hooks and shadow variables for the source of a fix that Suture applies. Hooks run in the target
+//! process around an operation. Shadow variables add fields to an existing structure.
 //!
 //! ```
 //! fn check() -> Result<(), i32> {
@@ -8,12 +8,14 @@
 //! suture_hooks::pre_apply!(check);
 //! ```
 //!
-//! Hooks run around each change from one code to the other, by `suture apply`, `revert` and `toggle` alike. An operation that stops between
-//! two of them goes back by the other way: what `pre_apply` has made ready is cleared away by `post_revert`.
+//! Hooks run around every switch by `suture apply`, `revert` or `toggle`. An operation that fails
+//! between two hooks rolls back with the opposite hook: `post_revert` cleans up after `pre_apply`.
 //!
-//! A hook runs on a thread of the process that waits in the kernel, while the other threads go on. It must not
-//! wait for a lock that another thread may hold for long, and must not panic: a panic ends the process.
-//! Linkers drop what nothing refers to; `suture build` tells them to keep the hooks, other builds need
+//! A hook runs on a thread that was blocked in the kernel, while the other threads keep running. It
+//! must not wait for a lock that another thread may hold for long. It must not panic, because that
+//! ends the process.
+//!
+//! Linkers drop unreferenced functions. `suture build` keeps the hooks, but other builds need
 //! `-C link-arg=-Wl,-u,suture_pre_apply`.
 #![no_std]
 
@@ -66,7 +68,7 @@ macro_rules! hook {
             let run: fn() -> ::core::result::Result<(), i32> = $hook;
             match run() {
                 Ok(()) => 0,
-                // Zero would say that all is well.
+                // Zero would mean success.
                 Err(0) => -1,
                 Err(code) => code,
             }
@@ -74,41 +76,43 @@ macro_rules! hook {
     };
 }
 
-/// Shadow variables of one type. Make it a `static` of the fix; each static is a family of its own.
+/// Shadow variables of one type. Declare it as a `static` in the fix. Each static is an independent
+/// set.
 ///
-/// They live in memory of the patch: a patch that is reverted and applied again begins without them.
+/// The variables belong to the patch: a patch that is reverted and applied again starts without
+/// them.
 #[derive(Debug)]
 pub struct Shadows<T> {
     locked: AtomicBool,
     variables: core::cell::UnsafeCell<BTreeMap<usize, Box<T>>>,
 }
 
-// SAFETY: the variables are touched only between `enter` and `leave`, which let one thread in at a time; they
-// move between threads, hence `T: Send`.
+// SAFETY: the variables are touched only between `enter` and `leave`, which let one thread in at a
+// time; they move between threads, hence `T: Send`.
 unsafe impl<T: Send> Sync for Shadows<T> {}
 
 impl<T> Shadows<T> {
-    /// No object has one.
+    /// Creates an empty set.
     pub const fn new() -> Self {
         Self { locked: AtomicBool::new(false), variables: core::cell::UnsafeCell::new(BTreeMap::new()) }
     }
 
-    /// Works on the shadow variable of `object`, which `make` makes if there is none yet.
+    /// Calls `work` on the shadow variable of `object`, creating it with `make` if needed.
     ///
-    /// `object` is a number: the address of what the variable belongs to. One thread works at a time; `make`
-    /// and `work` must not come back here.
+    /// `object` is the address of the variable's owner. Both closures run under a lock and must not
+    /// use this set again.
     pub fn with<R>(&self, object: usize, make: impl FnOnce() -> T, work: impl FnOnce(&mut T) -> R) -> R {
         let _inside = self.enter();
-        // SAFETY: this thread alone is inside.
+        // SAFETY: this thread holds the lock.
         let variables = unsafe { &mut *self.variables.get() };
         work(variables.entry(object).or_insert_with(|| Box::new(make())))
     }
 
-    /// Drops the shadow variable of `object`, if there is one: to be called where the object ends.
+    /// Drops the shadow variable of `object`, if any. Call this where the object is destroyed.
     pub fn free(&self, object: usize) {
         let gone = {
             let _inside = self.enter();
-            // SAFETY: this thread alone is inside.
+            // SAFETY: this thread holds the lock.
             unsafe { &mut *self.variables.get() }.remove(&object)
         };
         drop(gone);
@@ -128,12 +132,12 @@ impl<T> Default for Shadows<T> {
     }
 }
 
-/// The number by which [`Shadows`] know an object that is borrowed.
+/// The key that identifies `object` in [`Shadows`].
 pub fn object_of<T: ?Sized>(object: &T) -> usize {
     NonNull::from(object).addr().get()
 }
 
-/// Lets the next one in when dropped, also by a panic.
+/// Releases the lock when dropped, also on a panic.
 struct Inside<'a>(&'a AtomicBool);
 
 impl Drop for Inside<'_> {

@@ -4,13 +4,14 @@
 //!  suture -h ─► commands, each with -h ─► usage, arguments, options ─► docs/reference/commands.md
 //! ```
 //!
-//! `cargo xtask commands` writes the page. A test of the command line includes this file and checks that the page is fresh.
+//! `cargo xtask commands` writes the page. A test of the command line includes this file and checks
+//! that the page is fresh.
 
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
 
-/// The page, from the root of the repository.
+/// Path of the page, relative to the repository root.
 pub(crate) const PAGE: &str = "docs/reference/commands.md";
 
 const INTRODUCTION: &str = "\
@@ -33,14 +34,14 @@ struct Help {
     environment: Vec<Entry>,
 }
 
-/// A name with what it does.
+/// A name and its description.
 #[derive(Debug, Clone, PartialEq)]
 struct Entry {
     name: String,
     text: String,
 }
 
-/// The whole page, as this program describes itself.
+/// Generates the page from the help output of `program`.
 pub(crate) fn page(program: &Path) -> Result<String, String> {
     let root = parse(&help(program, &[], "--help")?);
     let common = parse(&help(program, &[], "-h")?).options;
@@ -107,12 +108,12 @@ fn parse(text: &str) -> Help {
     help
 }
 
-/// A line of a table: the beginning of an entry, or more of the one before.
+/// Parses a table line, which starts an entry or continues the previous one.
 fn entry(entries: &mut Vec<Entry>, line: &str) {
     let text = line.trim_start();
     let indent = line.len() - text.len();
-    // Names are indented by two columns, long options without a short one by six. A text that is wrapped too far to the left has no
-    // gap behind its first words.
+    // Names are indented by two columns, long options without a short one by six. A text that is
+    // wrapped too far to the left has no gap behind its first words.
     let (name, rest) = text.split_once("  ").unwrap_or((text, ""));
     let begins = matches!(indent, 2 | 6) && (!rest.is_empty() || text.starts_with(['-', '<', '[']));
     match entries.last_mut() {

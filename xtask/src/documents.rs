@@ -1,11 +1,11 @@
-//! The rules of the text: links lead somewhere, and words are those of the field.
+//! Checks documents and comments for dead links and project jargon.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
 use crate::source::Source;
 
-/// Words that only insiders understand, each with the one of the field.
+/// Project jargon, each word with its standard replacement.
 const PRIVATE_WORDS: [(&str, &str); 27] = [
     ("surgeon", "patcher"),
     ("surgeons", "patchers"),
@@ -36,7 +36,7 @@ const PRIVATE_WORDS: [(&str, &str); 27] = [
     ("glimpse", "refusal probe"),
 ];
 
-/// Links in a page that lead to no file or to no heading, and paths of code that are not there.
+/// Finds links to missing files or headings, and source paths that do not exist.
 pub(crate) fn links(page: &Source, root: &Path) -> Vec<String> {
     let mut findings = Vec::new();
     for (number, line) in plain_lines(&page.text) {
@@ -133,7 +133,8 @@ fn dead(target: &str, page: &Source, root: &Path) -> Option<&'static str> {
     (!headings(&text).contains(heading)).then_some("no such heading")
 }
 
-/// Without `..`, as the root itself may have such parts. `None` if it leaves the root: then it is no file of the project.
+/// Resolves `..` components, which the root itself may have. `None` if the path leaves the project
+/// root.
 fn normal(path: &Path) -> Option<PathBuf> {
     let mut found = PathBuf::new();
     for part in path.components() {
@@ -146,7 +147,7 @@ fn normal(path: &Path) -> Option<PathBuf> {
     Some(found)
 }
 
-/// The names by which headings are linked, as GitHub makes them: the second of one name ends in `-1`.
+/// The heading anchors as GitHub generates them. The first duplicate ends in `-1`.
 fn headings(text: &str) -> BTreeSet<String> {
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     let mut found = BTreeSet::new();

@@ -1,7 +1,7 @@
 //! Tasks that CI and developers run on the tree.
 //!
-//! - `cargo xtask tidy` checks the rules that a compiler can't: layers, module cycles, the pure core,
-//!   the place of `unsafe`, file lengths, links and wording.
+//! - `cargo xtask tidy` checks the rules that a compiler can't: layers, module cycles, the pure
+//!   core, the place of `unsafe`, file lengths, links and wording.
 //! - `cargo xtask withdrawn` finds dependencies whose version was yanked.
 //! - `cargo xtask commands` generates the reference page of all commands.
 
@@ -28,7 +28,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Writes the page of all commands, as this program has them or else the one that is built now.
+/// Writes the command reference from `program`, or from a fresh build.
 fn write_commands(root: &Path, program: Option<String>) -> Result<(), String> {
     let program = program.map_or_else(|| built(root), |program| Ok(PathBuf::from(program)))?;
     let page = root.join(commands::PAGE);

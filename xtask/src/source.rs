@@ -16,7 +16,8 @@ impl Source {
         (1..).zip(self.text.lines()).take_while(|(_, line)| *line != "#[cfg(test)]")
     }
 
-    /// Whether the file is a test, an example or a benchmark of a crate. The folder of the figures is a crate itself.
+    /// Whether the file is a crate's test, example or benchmark. The top-level `benches` is a crate
+    /// itself.
     pub(crate) fn is_test(&self) -> bool {
         self.path.split('/').skip(1).any(|part| matches!(part, "tests" | "benches" | "examples" | "tests.rs"))
     }

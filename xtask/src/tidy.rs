@@ -1,4 +1,4 @@
-//! The rules of the tree.
+//! Checks the structural rules of the source tree.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -28,7 +28,7 @@ const OUTSIDE: [&str; 12] = [
 /// Names that explain nothing.
 const EMPTY_NAMES: [&str; 4] = ["manager", "common", "util", "helper"];
 
-/// Everything that is against the rules, one line each.
+/// Returns all violations, one line each.
 pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
     let mut findings = Vec::new();
     let manifests = source::files(root, "Cargo.toml")?;
@@ -51,8 +51,9 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
     Ok(findings)
 }
 
-/// Arrows point down: core knows core, system knows core, apps know all. The folder of a crate is its layer. `suture-host` is a layer
-/// above the other system crates, and `suture-fs` one below them.
+/// Checks dependency directions: core and system crates may use core, and apps may use all. A
+/// crate's folder is its layer. `suture-host` is above the other system crates, and `suture-fs`
+/// below them.
 fn directions(manifests: &[Source]) -> Vec<String> {
     let layers: BTreeMap<&str, Layer> =
         manifests.iter().filter_map(|manifest| Some((name(manifest)?, Layer::of(&manifest.path)?))).collect();

@@ -1,7 +1,8 @@
-//! Versions that their authors have withdrawn from the registry ("yanked"), as they do with those that have a known hole.
+//! Finds dependency versions that were yanked from the registry, as vulnerable ones often are.
 //!
-//! Cargo keeps to a lock file whatever is withdrawn, but never chooses such a version anew: so it is asked to choose, for a package that
-//! depends on exactly what our lock file has. That takes the registry's index alone, where cargo-deny needs a database of advisories too.
+//! Cargo keeps a yanked version in a lock file but never newly selects one. This check therefore
+//! resolves a package that depends on exactly the locked versions. It needs only the registry
+//! index, whereas cargo-deny also needs an advisory database.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -9,7 +10,7 @@ use std::process::Command;
 
 use toml::Table;
 
-/// What of the lock file of `root` was withdrawn.
+/// Finds yanked versions in the lock file of `root`.
 pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
     let path = root.join("Cargo.lock");
     let text = std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
@@ -24,7 +25,7 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
     }
 }
 
-/// Names and versions of what does not come from this workspace.
+/// Names and versions of the packages from outside this workspace.
 fn fetched(lock: &Table) -> Option<Vec<(&str, &str)>> {
     let packages = lock.get("package")?.as_array()?.iter().filter(|package| package.get("source").is_some());
     packages
@@ -32,10 +33,10 @@ fn fetched(lock: &Table) -> Option<Vec<(&str, &str)>> {
         .collect()
 }
 
-/// What the registry has withdrawn of these packages, as cargo says it; cargo names one at a time.
+/// Cargo's message about a yanked package, if any. Cargo names one at a time.
 ///
 /// # Errors
-/// Cargo can't choose for another reason: mostly that the registry is not reached.
+/// Resolution failed for another reason, usually an unreachable registry.
 fn find(packages: &[(&str, &str)]) -> Result<Option<String>, String> {
     let failed = |error: std::io::Error| error.to_string();
     let directory = tempfile::tempdir().map_err(failed)?;
@@ -49,15 +50,15 @@ fn find(packages: &[(&str, &str)]) -> Result<Option<String>, String> {
     }
 }
 
-/// What cargo says if it can't choose.
+/// Resolves the dependencies and returns Cargo's message on failure.
 fn choose(directory: &Path) -> std::io::Result<Option<String>> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let output = Command::new(cargo).arg("generate-lockfile").current_dir(directory).output()?;
     Ok((!output.status.success()).then(|| String::from_utf8_lossy(&output.stderr).into_owned()))
 }
 
-/// A package that depends on all of them, and on nothing that their default features would add. Each has a name of its own, for some are there
-/// in two versions.
+/// A manifest that depends on all `packages` without default features. Each gets an alias, because
+/// some occur in two versions.
 fn manifest(packages: &[(&str, &str)]) -> String {
     let mut text = String::from(
         "[package]\nname = \"chosen\"\nversion = \"0.0.0\"\nedition = \"2024\"\n[lib]\npath = \"lib.rs\"\n[workspace]\n[dependencies]\n",

@@ -6,7 +6,8 @@ use suture_livepatch::outcome::Refusal;
 
 use crate::{proc, sys};
 
-/// The refusal of a process of which somebody else traces a thread, whichever that is: it could not be stopped.
+/// Refuses a process if another tracer is attached to any of its threads, because it could not be
+/// stopped.
 pub(crate) fn traced(pid: i32) -> Option<Refusal> {
     match proc::debugger(pid) {
         Ok(tracer) => tracer.map(|tracer| Refusal::Traced { tracer, tracer_name: proc::name(tracer) }),
@@ -14,7 +15,7 @@ pub(crate) fn traced(pid: i32) -> Option<Refusal> {
     }
 }
 
-/// Why a process can't be reached, as a refusal that names who or what is in the way.
+/// Converts an access error into a refusal that names the cause.
 pub(crate) fn refused(pid: i32, error: &io::Error) -> Refusal {
     match error.raw_os_error() {
         Some(libc::ESRCH) => Refusal::Gone,
@@ -24,7 +25,7 @@ pub(crate) fn refused(pid: i32, error: &io::Error) -> Refusal {
             }
             Err(_) => Refusal::Gone,
         }),
-        // Behind the end of a memory that was another program's there is nothing to read.
+        // After an `exec`, reads of the old address space return end of file.
         None if error.kind() == io::ErrorKind::UnexpectedEof => Refusal::System {
             what: format!("read the memory of process {pid}"),
             error: "it has ended, or runs another program now".to_owned(),

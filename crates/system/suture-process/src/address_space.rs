@@ -1,8 +1,8 @@
-//! What lies where in a process, for those who judge its stacks.
+//! The memory layout of the target process, for stack checks.
 //!
-//! An operation may wait many seconds for its moment, and the process goes on meanwhile: libraries are loaded,
-//! threads get stacks. Looked at only once, a thread that waits in a library loaded since would count as busy for
-//! ever. So this is renewed before each stop; code that moved is indexed anew, which most times is none.
+//! An operation may wait many seconds while the process loads libraries and creates stacks. With a
+//! stale layout, a thread blocked in a new library would count as busy forever. The layout is
+//! therefore refreshed before each stop. Code is indexed again only if it has moved, which is rare.
 
 use std::sync::{Mutex, OnceLock, PoisonError};
 
@@ -24,14 +24,14 @@ use crate::{access, proc, static_symbols};
 pub(crate) struct AddressSpace {
     maps: Vec<Mapping>,
     modules: Vec<Module>,
-    /// To be cloned by each thread of the patcher; it is none of those that can be shared.
+    /// Each patcher thread clones this, because an unwinder cannot be shared.
     unwinder: Mutex<Unwinder>,
-    /// Functions that hold locks, once somebody has asked.
+    /// Functions that hold locks, resolved on first use.
     guarded: OnceLock<Result<Forbidden, ResolveError>>,
 }
 
 impl AddressSpace {
-    /// As the process was when it was examined.
+    /// The layout at the time the process was examined.
     pub(crate) fn examined(target: &TargetProcess) -> Self {
         let unwinder = unwinder(target, &target.maps, &target.modules);
         Self {
@@ -42,7 +42,7 @@ impl AddressSpace {
         }
     }
 
-    /// Looks again.
+    /// Reads the layout again.
     pub(crate) fn renew(&mut self, target: &TargetProcess) -> Result<(), Refusal> {
         let text = proc::read_text(proc::living_thread(target.pid), "maps")
             .map_err(|error| access::refused(target.pid, &error))?;
@@ -56,7 +56,7 @@ impl AddressSpace {
         Ok(())
     }
 
-    /// What follows stacks here, for one thread of the patcher.
+    /// An unwinder for one patcher thread.
     pub(crate) fn unwinder(&self) -> Unwinder {
         self.unwinder.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -70,7 +70,7 @@ impl AddressSpace {
         (mapping.path.as_deref() == Some(STACK)).then_some(mapping.range.end)
     }
 
-    /// The stack of a thread with these registers, read and with what is known of where it ends.
+    /// Reads the stack of a thread with these registers, along with its known bounds.
     pub(crate) fn live_stack<'p>(
         &self,
         target: &'p TargetProcess,
@@ -114,20 +114,20 @@ impl AddressSpace {
         self.maps.get(at).filter(|mapping| mapping.range.contains(address))
     }
 
-    /// Where the kernel lets functions return to that a probe waits for: their own return addresses are on no
-    /// stack then.
+    /// The kernel's uretprobe trampolines. They replace the return addresses of probed functions on
+    /// the stack.
     pub(crate) fn probed(&self) -> Vec<Range> {
         let is_it = |mapping: &&Mapping| mapping.path.as_deref() == Some("[uprobes]");
         self.maps.iter().filter(is_it).map(|mapping| mapping.range).collect()
     }
 
-    /// Functions in which a thread may hold a lock that code called on it would wait for. An error if the process does not tell which it
-    /// has.
+    /// Functions that may hold a lock on which a remote call would deadlock. Fails if they cannot
+    /// be resolved.
     pub(crate) fn guarded(&self, target: &TargetProcess) -> Result<&Forbidden, ResolveError> {
         self.guarded.get_or_init(|| guarded(target, &self.modules)).as_ref().map_err(Clone::clone)
     }
 
-    /// A stack for people.
+    /// Formats a stack for display.
     pub(crate) fn stack_text(&self, target: &TargetProcess, stack: &Stack) -> Vec<FrameText> {
         let text = |pc| FrameText { pc, place: self.place(target, pc) };
         stack.frames.iter().map(|frame| text(frame.pc)).collect()
@@ -145,7 +145,7 @@ impl AddressSpace {
     }
 }
 
-/// Whether a stack has room for so many bytes more. That of the first thread grows.
+/// Whether a stack has room for `len` more bytes. The main thread's stack can grow.
 pub(crate) fn has_room(maps: &[Mapping], stack_pointer: u64, len: u64) -> bool {
     let is_writable = |address: u64| {
         let at = maps.partition_point(|mapping| mapping.range.end <= address);
@@ -156,17 +156,17 @@ pub(crate) fn has_room(maps: &[Mapping], stack_pointer: u64, len: u64) -> bool {
     is_first || (is_writable(stack_pointer.wrapping_sub(1)) && is_writable(stack_pointer.wrapping_sub(len)))
 }
 
-/// What the kernel calls the stack of the first thread.
+/// The kernel's name for the main thread's stack.
 const STACK: &str = "[stack]";
 
-/// Code that belongs to no module, for people.
+/// Describes code that belongs to no module.
 fn outside_modules(mapping: &Mapping) -> String {
     let what = if mapping.executable { "generated code" } else { "no code" };
     let of = mapping.path.as_deref().unwrap_or("anonymous memory");
     format!("{what}, {of} at {:#x}", mapping.range.start)
 }
 
-/// What modules export, and what of the program itself only its file knows.
+/// Finds the lock-holding functions in the modules' exports and the executable's symbol table.
 fn guarded(target: &TargetProcess, modules: &[Module]) -> Result<Forbidden, ResolveError> {
     let exported = reentrancy::guarded(modules, &Paged::new(&target.memory));
     let mut ranges = exported?;
@@ -179,7 +179,7 @@ fn code(maps: &[Mapping]) -> impl Iterator<Item = &Mapping> {
     maps.iter().filter(|mapping| mapping.executable)
 }
 
-/// Unwind tables of all modules and patches. Code without any is followed no further.
+/// Unwind tables of all modules and patches. Unwinding ends at code that has none.
 fn unwinder(target: &TargetProcess, maps: &[Mapping], modules: &[Module]) -> Unwinder {
     let modules = modules.iter().filter_map(|module| {
         let frames = ModuleFrames::of_module(module, &target.memory);

@@ -1,7 +1,7 @@
-//! The control groups of a process, as directories.
+//! Finds the cgroup directories of a process.
 //!
-//! There are two generations: one hierarchy for everything, and one for each controller. Both may be mounted, and a
-//! hierarchy that is not mounted here tells nothing.
+//! Cgroup v2 has one unified hierarchy, and v1 has one per controller. Both may be mounted. A
+//! hierarchy that is not mounted here is ignored.
 
 use std::path::{Path, PathBuf};
 
@@ -14,7 +14,7 @@ pub(crate) struct Group {
     mount: PathBuf,
     /// Its path from there.
     path: String,
-    /// Whether its hierarchy is the one for everything.
+    /// Whether this is cgroup v2.
     pub(crate) is_unified: bool,
 }
 
@@ -42,24 +42,24 @@ fn find(groups: &str, mounts: &str, controller: &str) -> Vec<Group> {
 }
 
 impl Group {
-    /// What a file of the group says; empty if there is none.
+    /// Reads a file of the cgroup. Empty if the file is missing.
     pub(crate) fn read(&self, file: &str) -> String {
         let path = self.mount.join(self.path.trim_start_matches('/')).join(file);
         std::fs::read_to_string(path).unwrap_or_default()
     }
 
-    /// The group that it is in.
+    /// The parent cgroup.
     fn parent(&self) -> Option<Self> {
         let (parent, name) = self.path.rsplit_once('/')?;
         (!name.is_empty()).then(|| Self { path: parent.to_owned(), ..self.clone() })
     }
 
-    /// It, and all groups that it is in.
+    /// This cgroup and all its ancestors.
     pub(crate) fn upwards(&self) -> impl Iterator<Item = Self> {
         std::iter::successors(Some(self.clone()), Self::parent)
     }
 
-    /// Its name for people.
+    /// Its display name.
     pub(crate) fn name(&self) -> &str {
         if self.path.is_empty() { "/" } else { &self.path }
     }

@@ -1,7 +1,7 @@
-//! Whether the control groups of a process have memory left for what is done to it.
+//! Checks that the cgroups of a process have enough memory for an operation.
 //!
-//! Where a group is full the kernel ends a process of it rather than tell it so, even if a patcher writes the page that is one too
-//! many. What is only kept from files can be given up for others and counts as free; that something could be swapped out does not.
+//! A full cgroup triggers the OOM killer instead of an error, even if the patcher's write exceeds
+//! the limit. Page cache is reclaimable and counts as free. Swappable memory does not.
 
 use suture_delta::model::Range;
 use suture_livepatch::image::{ImageState, PatchImage};
@@ -12,18 +12,18 @@ use suture_livepatch::switch::Direction;
 use crate::cgroup::{self, Group};
 
 const PAGE: u64 = 4096;
-/// What an operation may take besides the patch image and the pages of code: tables of pages, what the kernel notes of mappings, what it
-/// takes in advance for each processor.
+/// Overhead beyond the patch image and code pages: page tables, VMAs and per-CPU precharges.
 const BESIDES: u64 = 1 << 20;
-/// Pages that a jump may stand on.
+/// Pages that a jump can span.
 const PAGES_OF_JUMP: u64 = 2;
 
-/// Names of the files and lines of one generation: limit, use, and what is kept from files.
+/// File and field names of one cgroup version: limit, usage and page cache.
 const UNIFIED: (&str, &str, [&str; 2]) = ("memory.max", "memory.current", ["inactive_file", "active_file"]);
 const FIRST: (&str, &str, [&str; 2]) =
     ("memory.limit_in_bytes", "memory.usage_in_bytes", ["total_inactive_file", "total_active_file"]);
 
-/// Whether an operation takes memory: one that makes new code run does. The way back is open always.
+/// Whether an operation needs memory, which it does if it enables new code. Rollback is always
+/// allowed.
 pub(crate) fn is_needed(goal: Goal, image: &PatchImage, is_settled: bool) -> bool {
     let is_there = image.head.state == ImageState::Applied && image.head.switch && is_settled;
     !is_there && !matches!(goal, Goal::Revert | Goal::Toggle(Direction::Off))
@@ -35,7 +35,7 @@ pub(crate) fn check(pid: i32, image: &PatchImage) -> Result<(), Refusal> {
     any(pid, end.saturating_sub(start) + image.record.sites.len() as u64 * PAGES_OF_JUMP * PAGE)
 }
 
-/// Refuses if there may be no memory for so many bytes and what goes with them.
+/// Refuses if there may be no memory for `len` bytes plus overhead.
 pub(crate) fn any(pid: i32, len: u64) -> Result<(), Refusal> {
     let needed = len.saturating_add(BESIDES);
     let groups = cgroup::of(pid, "memory");
@@ -54,7 +54,7 @@ pub(crate) fn any(pid: i32, len: u64) -> Result<(), Refusal> {
 /// How many bytes a group can still get, if that is less than what is needed.
 fn less_than(needed: u64, group: &Group) -> Option<u64> {
     let (limit, usage, kept) = if group.is_unified { UNIFIED } else { FIRST };
-    // No number stands for no limit.
+    // A non-numeric value means no limit.
     let number = |file: &str| group.read(file).trim().parse::<u64>().ok();
     let free = number(limit)?.saturating_sub(number(usage)?);
     if free >= needed {

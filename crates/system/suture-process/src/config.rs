@@ -1,4 +1,4 @@
-//! The settings that a caller gives to each operation.
+//! The settings that a caller returns to each operation.
 
 use std::path::PathBuf;
 

@@ -1,7 +1,8 @@
 //! Which loaded copies of a module a patch is in, and which patches have lost their module.
 //!
-//! A library can be loaded more than once: under other names, or in other namespaces of the dynamic linker. It can also be closed and
-//! opened again, at the same address or elsewhere. A patch belongs to one loaded copy, which has a mark in its ELF header
+//! A library can be loaded more than once: under other names, or in other namespaces of the dynamic
+//! linker. It can also be closed and opened again, at the same address or elsewhere. A patch
+//! belongs to one loaded copy, which has a mark in its ELF header
 //! ([`MARK_OFFSET`](suture_livepatch::modules::MARK_OFFSET)) from its first patch on.
 
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -19,7 +20,7 @@ use crate::target::TargetProcess;
 use crate::{access, writer};
 
 impl TargetProcess {
-    /// Marks patches as taken back whose module is gone. Only their own records are written to.
+    /// Marks patches as reverted if their module was unloaded. Writes only their patch records.
     pub(crate) fn forget_lost(&mut self, unix_s: u64) -> Result<(), Refusal> {
         for mut image in std::mem::take(&mut self.lost) {
             let base = image.record.image.start;
@@ -41,7 +42,8 @@ impl TargetProcess {
         Ok(())
     }
 
-    /// How a patch of `module` will know it again. The program itself is never loaded anew.
+    /// Identifies this loaded copy of `module` for a patch record. The executable is never
+    /// reloaded.
     pub(crate) fn copy(&self, module: &Module) -> Option<RecordedCopy> {
         if module.is_executable {
             return None;
@@ -65,7 +67,7 @@ impl TargetProcess {
         free.next().unwrap_or_default()
     }
 
-    /// Gives the copy its mark, before anything in the process speaks of it.
+    /// Writes the mark of the copy, before any patch record refers to it.
     pub(crate) fn mark(&self, copy: RecordedCopy) -> Result<(), Refusal> {
         let is_marked = self.modules.iter().any(|module| RecordedCopy::of(module, module.mark) == copy);
         if is_marked {
@@ -75,7 +77,8 @@ impl TargetProcess {
             .map_err(|error| access::refused(self.pid, &error))
     }
 
-    /// The load biases of the copies that a request is about: to apply, all that are loaded; otherwise those with the patch.
+    /// The load biases of the copies that a request is about: to apply, all that are loaded;
+    /// otherwise those with the patch.
     pub(crate) fn concerned(&self, request: &Request<'_>) -> Result<Vec<u64>, Refusal> {
         let id = request.patch.id();
         let images = || self.applied().filter(|image| image.record.id.starts_with(id));
@@ -96,7 +99,7 @@ impl TargetProcess {
         Ok(biases)
     }
 
-    /// Refuses if a copy of the module that `patch image` patches does not have that patch.
+    /// Refuses if a copy of the module that `image` patches does not have that patch.
     fn in_all_copies(&self, image: &PatchImage) -> Result<(), Refusal> {
         let without = self.without(image);
         if without.is_empty() {
@@ -106,7 +109,7 @@ impl TargetProcess {
         Err(Refusal::SomeCopies { module: image.record.name.clone(), without: without.collect() })
     }
 
-    /// The copies of the module that `patch image` patches which do not have that patch.
+    /// The copies of the module that `image` patches which do not have that patch.
     pub fn without(&self, image: &PatchImage) -> Vec<&Module> {
         let has_it = |module: &&Module| {
             let mut same = self.applied().filter(|other| other.record.id == image.record.id);

@@ -1,11 +1,11 @@
-//! The processors of the machine.
+//! The CPUs of the machine.
 
 use std::fs::{File, TryLockError};
 use std::time::{Duration, Instant};
 
 use crate::sys;
 
-/// Those that threads can run on now.
+/// The online CPUs.
 #[derive(Debug)]
 pub(crate) struct Cpus {
     list: File,
@@ -19,7 +19,8 @@ const LIST: &str = "/sys/devices/system/cpu/online";
 const LOCK_RETRY: Duration = Duration::from_millis(1);
 
 impl Cpus {
-    /// Reads which are there (`Documentation/admin-guide/cputopology.rst`); `None` if the kernel does not tell.
+    /// Reads the online CPUs (`Documentation/admin-guide/cputopology.rst`). `None` if the kernel
+    /// does not list them.
     pub(crate) fn online() -> Option<Self> {
         let list = File::open(LIST).ok()?;
         let text = sys::peek_at(&list, &mut [0; 256]).ok()?.to_owned();
@@ -32,7 +33,8 @@ impl Cpus {
         sys::peek_at(&self.list, &mut [0; 256]).is_ok_and(|text| text == self.text)
     }
 
-    /// Keeps other patchers from taking them all until this value is dropped. Waits for those that do up to `time`; whether that was enough.
+    /// Excludes CPU holds by other patchers until this value is dropped. Returns whether the lock
+    /// was acquired within `time`.
     pub(crate) fn lock(&self, time: Duration) -> bool {
         let begun = Instant::now();
         loop {
@@ -45,7 +47,7 @@ impl Cpus {
     }
 }
 
-/// `0-3,5`.
+/// Parses a CPU list such as `0-3,5`.
 fn parse(text: &str) -> Option<Vec<usize>> {
     let mut numbers = Vec::new();
     for piece in text.trim().split(',') {
@@ -56,7 +58,7 @@ fn parse(text: &str) -> Option<Vec<usize>> {
     Some(numbers)
 }
 
-/// Lets only the first of the processors run the calling thread, and what it starts.
+/// Pins the calling thread and its new threads to the first CPU.
 #[cfg(test)]
 pub(crate) fn pin_to_one_cpu() {
     let first = nix::sched::sched_getaffinity(nix::unistd::Pid::from_raw(0)).unwrap();

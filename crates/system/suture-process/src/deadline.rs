@@ -1,13 +1,13 @@
-//! How long an operation waits for the process: until its deadline, or until whoever has started it wants it to end.
+//! Ends the waiting of an operation at its deadline or when the caller interrupts it.
 //!
-//! An interrupted operation does what it does at its deadline: it takes back what it has begun, and says what was in the way.
+//! In both cases the operation rolls back and reports what blocked it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
-/// Lets all operations of this program end as if their deadline had come. They take back what they have begun.
+/// Ends all operations of this process as if their deadline had passed. They roll back.
 pub fn interrupt() {
     IS_INTERRUPTED.store(true, Ordering::SeqCst);
 }
@@ -17,7 +17,7 @@ pub fn is_interrupted() -> bool {
     IS_INTERRUPTED.load(Ordering::SeqCst)
 }
 
-/// Whether there is nothing left to wait for.
+/// Whether the deadline has passed or [`interrupt`] was called.
 pub(crate) fn is_over(deadline: Instant) -> bool {
     is_interrupted() || Instant::now() >= deadline
 }

@@ -1,47 +1,49 @@
-//! Programs that start and end, as the kernel tells of them: the process connector (`linux/cn_proc.h`, `linux/connector.h`).
+//! Receives exec and exit events from the process connector (`linux/cn_proc.h`,
+//! `linux/connector.h`).
 //!
-//! It speaks to the network namespace of the host alone, and to whoever has `CAP_NET_ADMIN` there.
+//! The connector works only in the host's network namespace and requires `CAP_NET_ADMIN` there.
 
 use std::io;
 
 use netlink_sys::protocols::NETLINK_CONNECTOR;
 use netlink_sys::{Socket, SocketAddr};
 
-/// Index and value of the process connector (`CN_IDX_PROC`, `CN_VAL_PROC`), and its multicast group.
+/// Index and value of the process connector (`CN_IDX_PROC`, `CN_VAL_PROC`), and its multicast
+/// group.
 const CONNECTOR: u32 = 1;
 /// `PROC_CN_MCAST_LISTEN`.
 const LISTEN: u32 = 1;
 /// `PROC_EVENT_EXEC` and `PROC_EVENT_EXIT`.
 const EXEC: u32 = 0x2;
 const EXIT: u32 = 0x8000_0000;
-/// `struct nlmsghdr`, `struct cn_msg`, and of `struct proc_event` what stands before the data.
+/// Lengths of `struct nlmsghdr`, `struct cn_msg` and the header of `struct proc_event`.
 const NETLINK_HEADER_LEN: usize = 16;
 const CONNECTOR_HEADER_LEN: usize = 20;
 const EVENT_HEADER_LEN: usize = 16;
 /// `NLMSG_DONE`.
 const DONE: u16 = 3;
-/// Room for what a burst of short programs leaves, in bytes.
+/// Size of the receive buffer in bytes, for bursts of short-lived processes.
 const BUFFER_LEN: usize = 4 << 20;
 /// Longest message, with room to spare.
 const MESSAGE_LEN: usize = 512;
 
-/// What has happened.
+/// An event from the process connector.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProcessEvent {
     /// A process runs another program now.
     Exec(i32),
-    /// A process has ended.
+    /// A process has exited.
     Exit {
         /// Its id.
         pid: i32,
-        /// How, as `wait` tells it.
+        /// Its `wait` status.
         status: i32,
     },
     /// There were more events than could be read: anything may have happened.
     Lost,
 }
 
-/// Listens to the kernel.
+/// A subscription to process events.
 #[derive(Debug)]
 pub struct ProcessEvents {
     socket: Socket,
@@ -49,18 +51,19 @@ pub struct ProcessEvents {
 }
 
 impl ProcessEvents {
-    /// Begins to listen.
+    /// Subscribes to the events.
     ///
     /// # Errors
-    /// The kernel does not speak to this process: it lacks `CAP_NET_ADMIN`, or is in a network namespace of its own.
+    /// This process lacks `CAP_NET_ADMIN` or is outside the host's network namespace.
     pub fn listen() -> io::Result<Self> {
         let mut socket = Socket::new(NETLINK_CONNECTOR)?;
-        // Without it more is lost in a burst, and that is said.
+        // If this fails, a burst loses more events, and the loss is reported.
         let _ = socket.set_rx_buf_sz(BUFFER_LEN as i32);
         socket.bind(&SocketAddr::new(0, CONNECTOR))?;
         socket.connect(&SocketAddr::new(0, CONNECTOR))?;
         socket.send(&subscription(&LISTEN.to_ne_bytes()), 0)?;
-        // Since Linux 6.6 events can be chosen (`struct proc_input`). Older kernels take no notice of a message of this length.
+        // Since Linux 6.6 events can be chosen (`struct proc_input`). Older kernels take no notice
+        // of a message of this length.
         let chosen = [LISTEN.to_ne_bytes(), (EXEC | EXIT).to_ne_bytes()].concat();
         socket.send(&subscription(&chosen), 0)?;
         Ok(Self { socket, message: Vec::with_capacity(MESSAGE_LEN) })
@@ -102,7 +105,8 @@ fn subscription(data: &[u8]) -> Vec<u8> {
     message
 }
 
-/// The event in a message. Threads are not told apart from processes by the kernel; here only processes count.
+/// The event in a message. Threads are not told apart from processes by the kernel; here only
+/// processes count.
 fn event(message: &[u8]) -> Option<ProcessEvent> {
     let event = message.get(NETLINK_HEADER_LEN + CONNECTOR_HEADER_LEN..)?;
     let data = event.get(EVENT_HEADER_LEN..)?;

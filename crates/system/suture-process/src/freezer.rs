@@ -1,11 +1,12 @@
-//! Whether a process is frozen with its control group, as a paused container is.
+//! Detects a process in a frozen cgroup, such as a paused container.
 //!
-//! A frozen thread can be stopped and looked at, but runs nothing for us, and nothing of it shows in its state.
+//! A frozen thread can be stopped and inspected, but cannot run a remote call. Its state does not
+//! show that it is frozen.
 
 use crate::cgroup;
 
-/// Whether the control group of a process is frozen: by the unified hierarchy (`cgroup.events`), or by the freezer of
-/// the first version (`freezer.state`).
+/// Whether the control group of a process is frozen: by the unified hierarchy (`cgroup.events`), or
+/// by the freezer of the first version (`freezer.state`).
 pub(crate) fn is_frozen(pid: i32) -> bool {
     cgroup::of(pid, "freezer").iter().any(|group| {
         let (file, wanted) =

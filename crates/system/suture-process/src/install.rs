@@ -1,11 +1,11 @@
-//! Putting a patch image into the target: a memory file is made and mapped by the target itself, and filled by us.
+//! Installs a patch image: the target process creates and maps a memfd, and the patcher fills it.
 //!
-//! The memory file gives the mapping its name in `/proc/PID/maps`, and lets its content be complete before
-//! the first page of it is part of the process. Its descriptor lives for these few calls only.
+//! The memfd names the mapping in `/proc/PID/maps` and can be filled before any page is mapped. Its
+//! descriptor is open only during these calls.
 //!
-//! Each part is mapped with the protection that it keeps. Code that becomes executable only later, or that could ever be written, is
-//! forbidden by `PR_SET_MDWE`, by the filters of systemd's `MemoryDenyWriteExecute` and by `SELinux`. The part with the record comes
-//! last, so that there is a patch image only when all of it stands.
+//! Each part is mapped with its final protection. `PR_SET_MDWE`, systemd's `MemoryDenyWriteExecute`
+//! filters and `SELinux` forbid code that was ever writable or becomes executable later. The patch
+//! record is mapped last, so that only a complete image is recognized.
 
 use std::fs::File;
 use std::io;
@@ -30,15 +30,16 @@ use crate::{proc, seccomp_check, sys};
 const ID_DIGITS: usize = 12;
 
 const MFD_CLOEXEC: u64 = 1;
-/// The file can't be run as a program, which `vm.memfd_noexec` may ask for. Its pages can be mapped as code all the same.
+/// The file can't be run as a program, which `vm.memfd_noexec` may ask for. Its pages can be mapped
+/// as code all the same.
 const MFD_NOEXEC_SEAL: u64 = 8;
 const MAP_PRIVATE: u64 = 0x02;
 const MAP_FIXED: u64 = 0x10;
 const MAP_FIXED_NOREPLACE: u64 = 0x10_0000;
-/// Where in its file the memory begins that keeps the place of a patch image until the patch image stands there: behind all content.
+/// File offset, past all content, of the placeholder mapping that reserves the image's addresses.
 const RESERVED_OFFSET: u64 = 1 << 40;
 
-/// A loan and the stub through which it makes system calls.
+/// A borrowed thread and its system call stub.
 pub(crate) struct Caller<'a, 'm> {
     pub(crate) memory: &'m RemoteMemory,
     pub(crate) thread: &'a mut BorrowedThread<'m>,
@@ -62,7 +63,7 @@ impl From<Refusal> for InstallError {
 
 /// Why a system call in the target gave no result.
 enum CallError {
-    /// The kernel refused it with this number.
+    /// The call failed with this errno.
     Refused(&'static str, i32),
     /// It could not be made.
     Unmade(Refusal),
@@ -95,7 +96,7 @@ impl Caller<'_, '_> {
 
     fn create_memory_file(&mut self, name: &str) -> Result<u64, CallError> {
         let text = self.leave(name, SYS_MEMFD_CREATE.1)?;
-        // Kernels before 6.3 do not know the flag and refuse it; all others want to be told.
+        // Kernels before 6.3 reject the flag. Later ones expect it.
         match self.call(SYS_MEMFD_CREATE, [text, MFD_CLOEXEC | MFD_NOEXEC_SEAL, 0, 0, 0, 0]) {
             Err(CallError::Refused(_, libc::EINVAL)) => {
                 self.call(SYS_MEMFD_CREATE, [text, MFD_CLOEXEC, 0, 0, 0, 0])
@@ -136,13 +137,13 @@ impl Caller<'_, '_> {
             result => result.map_err(|error| error.refusal(pid, needs))?,
         };
         if mapped != image.start {
-            // Kernels before 4.17 do not know MAP_FIXED_NOREPLACE and map somewhere else.
+            // Kernels before 4.17 do not know `MAP_FIXED_NOREPLACE` and map somewhere else.
             self.unmap(Range { start: mapped, end: mapped.saturating_add(image.len()) })?;
             return Err(InstallError::PlaceTaken);
         }
         for part in installation.parts.iter().rev() {
             if let Err(error) = self.map_part(descriptor, part, part.range.start - image.start) {
-                // Before the memory is gone that may be what is too much.
+                // Diagnose before unmapping, because this mapping may be what exceeds the limit.
                 let refusal = error.refusal(pid, needs);
                 self.unmap(image)?;
                 return Err(refusal.into());
@@ -159,7 +160,7 @@ impl Caller<'_, '_> {
             Err(CallError::Refused(call, errno @ (libc::EACCES | libc::EPERM)))
                 if part.protection == Protection::ReadExecute =>
             {
-                // Not the cause that counts, if this does not work either.
+                // If the fallback is refused too, the original cause is the one to report.
                 self.map_over_program(part).map_err(|error| match error {
                     CallError::Refused(..) => CallError::Refused(call, errno),
                     unmade @ CallError::Unmade(_) => unmade,
@@ -169,8 +170,8 @@ impl Caller<'_, '_> {
         }
     }
 
-    /// Maps code where the process may not execute memory files: as pages of its own program, which it may execute. They get their
-    /// content from outside, and are then nobody's but the process's.
+    /// Maps code as private pages of the executable, for a process that may not execute memfds. The
+    /// patcher then overwrites them, which affects only this process.
     fn map_over_program(&mut self, part: &Part) -> Result<(), CallError> {
         const PROGRAM: &str = "/proc/self/exe";
         let Range { start, end } = part.range;
@@ -203,7 +204,7 @@ impl Caller<'_, '_> {
         written.map_err(|error| CallError::Unmade(unexpected("get its new code", &error)))
     }
 
-    /// Closes descriptors and unmaps memory that a killed patcher left before its patch image was one.
+    /// Closes the descriptors and unmaps the incomplete images left by a killed patcher.
     pub(crate) fn clean_up(&mut self, leftovers: &Leftovers) -> Result<(), Refusal> {
         for descriptor in &leftovers.descriptors {
             self.close(*descriptor)?;
@@ -221,7 +222,7 @@ impl Caller<'_, '_> {
         unmapped.map(drop).map_err(|error| error.refusal(self.memory.pid(), Needs::LEAST))
     }
 
-    /// Leaves a text where a system call can read it.
+    /// Writes a string into the target process as a system call argument.
     fn leave(&self, text: &str, call: &'static str) -> Result<u64, CallError> {
         let bytes = [text.as_bytes(), &[0]].concat();
         self.thread.leave(&bytes).map_err(|error| CallError::Unmade(unexpected(call, &error)))
@@ -245,17 +246,17 @@ fn bits(protection: Protection) -> u64 {
     bits as u64
 }
 
-/// What a killed patcher has left in a process, none of which has ever been part of the program.
+/// Resources that a killed patcher left in a process. The target's code has never used them.
 #[derive(Debug, Default)]
 pub(crate) struct Leftovers {
-    /// Memory files that are still open.
+    /// Memfds that are still open.
     descriptors: Vec<u64>,
     /// Memory that was to become a patch image.
     memory: Vec<Range>,
 }
 
 impl Leftovers {
-    /// Looks for it.
+    /// Finds the leftovers in `target`.
     pub(crate) fn find(target: &TargetProcess) -> Self {
         let images = target.images.iter().filter(|image| !is_whole(&target.maps, image));
         let reserved = (0..target.maps.len()).filter_map(|index| reserved(&target.maps[index..]));
@@ -266,14 +267,15 @@ impl Leftovers {
     }
 }
 
-/// Whether all of a patch image has its protection. Released versions gave it that part by part, the stack last.
+/// Whether all of a patch image has its protection. Released versions gave it that part by part,
+/// the stack last.
 pub(crate) fn is_whole(maps: &[Mapping], image: &PatchImage) -> bool {
     let stack = image.record.call_stack.start;
     let mapping = maps.iter().find(|mapping| mapping.range.contains(stack));
     image.head.state != ImageState::Installed || mapping.is_some_and(|mapping| mapping.writable)
 }
 
-/// The place of a patch image that never came to stand there, if the first of these mappings is its beginning.
+/// The range reserved for an unfinished patch image, if it starts with the first of `maps`.
 fn reserved(maps: &[Mapping]) -> Option<Range> {
     let first = maps.first().filter(|first| {
         first.offset == RESERVED_OFFSET && first.path.as_deref().is_some_and(target::is_image_name)
@@ -285,7 +287,7 @@ fn reserved(maps: &[Mapping]) -> Option<Range> {
             break;
         }
         end = mapping.range.end;
-        // Code may stand between its parts that belongs to another file.
+        // Code mapped from another file may lie between its parts.
         if (mapping.device, mapping.inode) == (first.device, first.inode) {
             range.end = end;
         }
@@ -293,7 +295,7 @@ fn reserved(maps: &[Mapping]) -> Option<Range> {
     Some(range)
 }
 
-/// Descriptors of memory files of ours that a process still has.
+/// Descriptors of memfds of ours that a process still has.
 fn left_descriptors(pid: i32) -> Vec<u64> {
     let wanted = format!("/memfd:{IMAGE_NAME_PREFIX}");
     let Ok(entries) = sys::call(|| std::fs::read_dir(proc::path(proc::living_thread(pid), "fd"))) else {
@@ -308,7 +310,7 @@ fn left_descriptors(pid: i32) -> Vec<u64> {
         .collect()
 }
 
-/// Fills a mapped patch image again. What belongs to the unwinders in its head stays as it is.
+/// Refills a mapped patch image, preserving the unwinders' data in its header.
 pub(crate) fn refill(writer: &Writer<'_>, installation: &Installation) -> io::Result<()> {
     use suture_livepatch::image::{ImageState, STATE_OFFSET, UNWINDER_OBJECT_LEN, UNWINDER_OBJECT_OFFSETS};
     let base = installation.image.record.image.start;
@@ -328,7 +330,7 @@ pub(crate) fn refill(writer: &Writer<'_>, installation: &Installation) -> io::Re
     Ok(())
 }
 
-/// Writes so many zeros.
+/// Writes `len` zeros.
 fn clear(writer: &Writer<'_>, from: u64, len: u64) -> io::Result<()> {
     const CHUNK: u64 = 1 << 20;
     let zeros = vec![0; len.min(CHUNK) as usize];
@@ -341,7 +343,7 @@ fn clear(writer: &Writer<'_>, from: u64, len: u64) -> io::Result<()> {
     Ok(())
 }
 
-/// What it means that the process could not be made to do something.
+/// Converts a failed remote call into a refusal.
 pub(crate) fn unexpected(call: &'static str, error: &io::Error) -> Refusal {
     if error.raw_os_error() == Some(libc::ESRCH) {
         return Refusal::Gone;

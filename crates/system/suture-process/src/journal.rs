@@ -1,14 +1,17 @@
-//! Files that outlive a patcher: the journal of each process.
+//! The per-process journal, which outlives a patcher.
 //!
-//! Beside it lies a lock. On older kernels it keeps those apart who share a directory but no mount of `/proc`; all others have met
-//! at the locks of the process.
+//! The target process itself holds the authoritative patch state. The journal adds:
 //!
-//! The truth about a patch is in the process itself. The journal adds what can't be there: that an
-//! operation was begun, so that a patcher that was killed before the patch image was mapped is noticed, and the
-//! bytes of the program's entry point while the stub of injected calls stands there. If it is lost with a patcher, the stub stays
-//! where nothing runs any more, and the next patcher uses it.
+//! - the start of an operation, to detect a patcher killed before it mapped the patch image
+//! - the original bytes of the entry point while the system call stub replaces them
 //!
-//! Journals of processes that have ended are removed by later operations ([`ended`]).
+//! If a killed patcher's journal is lost, the stub stays in dead code and the next patcher reuses
+//! it.
+//!
+//! A lock file lies next to the journal. On older kernels it serializes patchers that share the
+//! directory but no `/proc` mount. The process locks serialize all others.
+//!
+//! Later operations remove the journals of exited processes ([`ended`]).
 
 mod ended;
 
@@ -30,9 +33,9 @@ const JOURNAL_LEN_MAX: u64 = 16 << 20;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub(crate) enum JournalEntry {
-    /// The first line: where the number of the process means it.
+    /// The first line: the scope in which the PID is valid.
     Process {
-        /// The PID namespace, by the number of its file.
+        /// The inode number of the PID namespace.
         namespace: u64,
         /// The kernel's id of this boot.
         boot: String,
@@ -41,27 +44,27 @@ pub(crate) enum JournalEntry {
     Begin {
         /// Seconds since 1970.
         at: u64,
-        /// What is to be done.
+        /// The goal of the operation.
         goal: String,
         /// Id of the delta.
         patch: String,
     },
-    /// The code at the entry point is about to be lent to the stub of injected calls.
+    /// The system call stub is about to overwrite the entry point.
     #[serde(rename = "lent")]
     EntryPointSaved {
-        /// Where.
+        /// The address of the entry point.
         address: u64,
-        /// What stands there.
+        /// The original bytes.
         bytes: Vec<u8>,
     },
-    /// The code at the entry point is its own again.
+    /// The entry point has been restored.
     #[serde(rename = "returned")]
     EntryPointRestored,
     /// The operation has ended.
     End {
         /// Seconds since 1970.
         at: u64,
-        /// How.
+        /// Its outcome.
         outcome: String,
     },
 }
@@ -74,8 +77,8 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// Opens the journal of process `pid`, started at `start` (ticks since boot), waiting until then for
-    /// another patcher to finish with it.
+    /// Opens the journal of process `pid`, started at `start` (ticks since boot). Waits up to
+    /// `until` for another patcher to release it.
     pub(crate) fn open(directory: &Path, pid: i32, start: u64, until: Instant) -> Result<Self, Refusal> {
         let path = directory.join(format!("{pid}-{start}.journal"));
         let failed = |error: &io::Error| Refusal::Journal {
@@ -95,7 +98,7 @@ impl Journal {
         Ok(journal)
     }
 
-    /// Removes journals of processes that have ended beside this one.
+    /// Removes journals of processes that have exited beside this one.
     pub(crate) fn tidy(&self) {
         if let Some(directory) = self.path.parent() {
             ended::remove(directory);
@@ -115,7 +118,7 @@ impl Journal {
         })
     }
 
-    /// Bytes of the entry point that a killed patcher has not returned.
+    /// The entry point bytes that a killed patcher has not restored.
     pub(crate) fn saved_entry_point(&mut self) -> Option<(u64, Vec<u8>)> {
         let mut text = String::new();
         File::open(&self.path).ok()?.take(JOURNAL_LEN_MAX).read_to_string(&mut text).ok()?;

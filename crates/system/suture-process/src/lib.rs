@@ -1,4 +1,4 @@
-//! Carries out the steps of an operation on a live process.
+//! Executes the steps of an operation on a live process.
 //!
 //! ```text
 //!  target          what the process is: maps, modules, patch images   (reads only)
@@ -10,8 +10,45 @@
 //!  sys, memory, proc               the kernel
 //! ```
 //!
-//! All `unsafe` of the project stands in [`sys`](crate) with its reasons, behind one funnel for system
-//! calls, so that a test can kill the patcher behind each of them.
+//! All `unsafe` code of this crate is in the `sys` module, with its justification. System calls
+//! pass through one wrapper, so that a test can kill the patcher after each.
+//!
+//! # Process-wide effects
+//!
+//! This crate changes the calling process and does not undo every change. A server should therefore
+//! call [`operate`] in a short-lived helper process.
+//!
+//! - **Signals.** [`operate`] ignores `SIGXFSZ` and installs an empty handler for `SIGRTMIN + 7`,
+//!   without `SA_RESTART`. Neither is restored. Timers send that signal to threads that wait for a
+//!   tracee, so it must not be blocked. A thread briefly blocks all signals to start a CPU stopper.
+//! - **Priorities.** Where permitted, [`operate`] runs the calling thread as `SCHED_IDLE`, and as
+//!   `SCHED_FIFO` during a stop, then restores it. [`use_idle_priority`], [`use_realtime_priority`]
+//!   and [`use_normal_priority`] make lasting changes, which new threads inherit.
+//! - **Threads.** Each stop starts tracer threads. The first use of idle priority starts a watchdog
+//!   thread that never exits. If any `SCHED_IDLE` thread starves, the watchdog raises all of them,
+//!   including the caller's own. Idle priority then stays disabled, as after
+//!   [`use_realtime_priority`].
+//! - **Children and `waitpid`.** Tracees raise `SIGCHLD` and are waited for by id. A concurrent
+//!   `waitpid(-1)` would steal their stops. A CPU hold starts one `CLONE_VM` child per CPU and
+//!   reaps it with `__WALL`. [`user_name`] may run `getent`.
+//! - **ptrace.** After an error, a borrowed thread may stay attached until the calling thread
+//!   exits.
+//! - **Globals.** [`interrupt`] affects all current and future operations and cannot be reset.
+//!   [`calls_made`] counts for the whole process. [`leave_out_name_services`] permanently overrides
+//!   the NSS configuration for users and hosts.
+//! - **Memory.** A one-time probe rewrites a read-only byte with its own value through
+//!   `/proc/self/mem`.
+//! - **Environment.** The test hook `SUTURE_FAULT` is read once. It sends `SIGKILL` to the calling
+//!   process or to the PID that it names.
+//!
+//! The caller's resource limits and CPU affinity do not change: only the CPU stoppers pin
+//! themselves.
+//!
+//! Three effects reach the whole machine:
+//!
+//! - A CPU hold briefly keeps all normal-priority threads from running.
+//! - Parts of an operation keep CPUs out of deep idle states (`/dev/cpu_dma_latency`).
+//! - [`Readiness`] adds a few nanoseconds to each context switch.
 
 mod access;
 mod address_space;
@@ -70,7 +107,7 @@ pub fn processes() -> std::io::Result<Vec<i32>> {
     proc::processes()
 }
 
-/// Whether a process runs a program: it is neither gone, nor ended, nor a thread of the kernel. One that hides is taken for such.
+/// Whether a process is alive and not a kernel thread. One that cannot be inspected counts as such.
 pub fn runs_a_program(pid: i32) -> bool {
     proc::runs_a_program(pid)
 }
@@ -80,17 +117,17 @@ pub fn program(pid: i32) -> std::io::Result<std::path::PathBuf> {
     std::fs::read_link(proc::path(pid, "exe"))
 }
 
-/// How long ago a process was started; nothing if it is gone.
+/// How long ago a process was started; `None` if it is gone.
 pub fn age(pid: i32) -> Option<std::time::Duration> {
     proc::age(pid).ok()
 }
 
-/// Processor time that a process has used; nothing if it is gone.
+/// CPU time that a process has used; `None` if it is gone.
 pub fn cpu_time(pid: i32) -> Option<std::time::Duration> {
     proc::cpu_time(pid).ok()
 }
 
-/// Memory of a process that is not swapped out, in bytes; nothing if it is gone.
+/// Memory of a process that is not swapped out, in bytes; `None` if it is gone.
 pub fn memory_in_use(pid: i32) -> Option<u64> {
     proc::resident_bytes(pid).ok()
 }

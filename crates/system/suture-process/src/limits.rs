@@ -1,7 +1,7 @@
-//! The limits that a process reaches when it gets memory for a patch, and the rules that forbid it to execute new memory.
+//! Diagnoses the resource limits and security policies that keep a process from mapping a patch.
 //!
-//! The kernel tells a process no more than a number (`ENOMEM`, `EACCES`). Which limit or rule that means is found out here, from
-//! outside: after a refused call, and by `ps` before anybody tries.
+//! The kernel returns only an errno (`ENOMEM`, `EACCES`). This module finds the cause from outside,
+//! after a failed call or in advance for `ps`.
 
 use std::io;
 use std::path::Path;
@@ -12,23 +12,23 @@ use suture_livepatch::outcome::Refusal;
 
 use crate::proc;
 
-/// What a process needs for a patch.
+/// The resources that a patch needs.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Needs {
     /// Address space in bytes.
     len: u64,
-    /// As much of it as can be written.
+    /// The writable part, in bytes.
     writable: u64,
     /// Mappings.
     mappings: u64,
 }
 
 impl Needs {
-    /// What the smallest patch needs: its record, code, constants, a page that nobody may touch, and a stack.
+    /// The needs of the smallest patch: record, code, constants, guard page and stack.
     pub(crate) const LEAST: Self =
         Self { len: CALL_STACK_LEN + 4 * PAGE, writable: CALL_STACK_LEN + PAGE, mappings: 5 };
 
-    /// What this one needs.
+    /// The needs of this installation.
     pub(crate) fn of(installation: &Installation) -> Self {
         let writable = installation.parts.iter().filter(|part| part.protection == Protection::ReadWrite);
         Self {
@@ -39,7 +39,7 @@ impl Needs {
     }
 }
 
-/// The limit that a process reaches with so much more memory, if there is one.
+/// The limit, if any, that `needs` would exceed.
 pub(crate) fn of_memory(pid: i32, needs: Needs) -> Option<String> {
     let limits = proc::read_text(pid, "limits").ok()?;
     let status = proc::read_text(pid, "status").ok()?;
@@ -65,7 +65,7 @@ pub(crate) fn of_files(pid: i32) -> Option<String> {
     is_full.then(|| format!("RLIMIT_NOFILE allows {limit} open files, and all are in use"))
 }
 
-/// Why a system call of the process has failed with this number.
+/// Explains why a remote system call failed with `errno`.
 pub(crate) fn refusal(pid: i32, call: &'static str, errno: i32, needs: Needs) -> Refusal {
     let limit = match errno {
         libc::ENOMEM => of_memory(pid, needs),
@@ -83,7 +83,7 @@ pub(crate) fn refusal(pid: i32, call: &'static str, errno: i32, needs: Needs) ->
     }
 }
 
-/// Which security module decides about a process, and what it calls it.
+/// The security module that confines a process, and the label of the process.
 fn rule(pid: i32) -> String {
     let label = |file: &str| {
         let text = proc::read_text(pid, file).ok()?;
@@ -109,7 +109,7 @@ fn mappings(pid: i32, more: u64) -> Option<String> {
     })
 }
 
-/// The memory that the machine promises to all processes together, where it keeps an account.
+/// Checks the system's commit limit, if strict overcommit accounting is on.
 fn commitment(more: u64) -> Option<String> {
     const NEVER_TOO_MUCH: u64 = 2;
     if number("/proc/sys/vm/overcommit_memory")? != NEVER_TOO_MUCH {
@@ -131,7 +131,7 @@ fn soft(limits: &str, name: &str) -> Option<u64> {
     limits.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?.parse().ok()
 }
 
-/// The number behind a name in the text of `/proc/PID/status` or `/proc/meminfo`.
+/// The number after a name in the text of `/proc/PID/status` or `/proc/meminfo`.
 fn kilobytes(text: &str, name: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
     line.split_whitespace().next()?.parse().ok()

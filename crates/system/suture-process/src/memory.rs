@@ -17,13 +17,14 @@ const PAGE: u64 = 4096;
 #[derive(Debug)]
 pub(crate) struct RemoteMemory {
     pid: i32,
-    /// The thread through which it is read without a file: the first one may have ended before the others.
+    /// The thread id for `process_vm_readv`. The main thread may exit before the others.
     thread: AtomicI32,
     file: File,
 }
 
 impl RemoteMemory {
-    /// Opens the memory of `pid`. Fails as `open` on `/proc/PID/mem` does: without the right to trace it.
+    /// Opens the memory of `pid`. Fails as `open` on `/proc/PID/mem` does: without the right to
+    /// trace it.
     pub(crate) fn open(pid: i32) -> io::Result<Self> {
         let thread = proc::living_thread(pid);
         let path = proc::path(thread, "mem");
@@ -39,12 +40,12 @@ impl RemoteMemory {
         self.pid
     }
 
-    /// The file behind it.
+    /// The open `/proc/PID/mem`.
     pub(crate) fn file(&self) -> &File {
         &self.file
     }
 
-    /// Reads in a way that needs a living thread of the process.
+    /// Reads in a way that needs a live thread of the process.
     pub(crate) fn through<T>(&self, mut read: impl FnMut(i32) -> io::Result<T>) -> io::Result<T> {
         let thread = self.thread.load(Ordering::Relaxed);
         let result = read(thread);
@@ -60,12 +61,13 @@ impl RemoteMemory {
         read(living)
     }
 
-    /// The first page of anonymous memory that has ever been used: what is before it is zero. Stacks are mapped whole and used from their end.
+    /// The first page of anonymous memory that was ever touched. Earlier pages are zero, since
+    /// stacks are mapped whole and grow down.
     pub(crate) fn used_from(&self, range: Range) -> u64 {
         /// A page is in memory, or swapped out (Documentation/admin-guide/mm/pagemap.rst).
         const IS_USED: u64 = 1 << 63 | 1 << 62;
         const ENTRY_LEN: u64 = 8;
-        /// Nobody has a longer stack.
+        /// Upper bound on the size of a stack.
         const LEN_MAX: u64 = 1 << 30;
         if range.end.saturating_sub(range.start) > LEN_MAX {
             return range.start;
@@ -92,8 +94,8 @@ impl RemoteMemory {
         }
     }
 
-    /// Writes all of `bytes` where the process itself may write; for other pages there is
-    /// [`Writer`](crate::writer::Writer). Within one page a kill can't divide it.
+    /// Writes all of `bytes` to writable pages. Use [`Writer`](crate::writer::Writer) for other
+    /// pages. A kill cannot tear a write within one page.
     pub(crate) fn write(&self, address: u64, bytes: &[u8]) -> io::Result<()> {
         sys::call(|| self.file.write_all_at(bytes, address))
     }

@@ -1,7 +1,8 @@
-//! Whether the kernel lets the pages be written that an operation changes.
+//! Checks that the pages an operation changes can be written.
 //!
-//! It does for code that a process has mapped from files for itself alone, and not for every other kind of memory. That is tried before
-//! anything is put into the process, by writing what stands there; the pages are then the process's own when the threads stand.
+//! The kernel allows this for private file mappings of code, but not for every kind of memory. The
+//! check rewrites the current bytes before anything is installed. This also completes copy-on-write
+//! before the stop.
 
 use std::io;
 
@@ -15,7 +16,7 @@ use crate::target::TargetProcess;
 use crate::writer::Writer;
 use crate::{access, proc, sys, writer};
 
-/// What can't be written, where, and the answer of the kernel.
+/// The unwritable object, its address and the kernel's error.
 type Unwritten = (String, u64, io::Error);
 
 /// Refuses if a patch changes memory that can't be written.
@@ -39,7 +40,7 @@ pub(crate) fn refusal(pid: i32, object: String, address: u64, error: &io::Error)
 fn try_all(target: &TargetProcess, image: &PatchImage, writer: &Writer<'_>) -> Result<(), Unwritten> {
     let sites = &image.record.sites;
     let addresses: Vec<u64> = sites.iter().map(|site| site.jump_address).collect();
-    // What can't be read is told by those who compare it.
+    // The code that compares the sites reports read errors.
     let found = sys::read_pieces::<JUMP_LEN>(target.pid, &addresses).unwrap_or_default();
     for (site, found) in sites.iter().zip(found) {
         if !matches!(site_state(site, found), SiteState::Foreign(_)) {
@@ -54,7 +55,7 @@ fn try_all(target: &TargetProcess, image: &PatchImage, writer: &Writer<'_>) -> R
             written.map_err(|error| (object.name.clone(), object.address, error))?;
         }
     }
-    // System calls are made from there.
+    // Remote system calls run from the entry point.
     let mut byte = [0];
     if let Some(entry) = modules::entry_point(&target.auxv)
         && target.memory.read_exact(entry, &mut byte).is_ok()
@@ -67,7 +68,8 @@ fn try_all(target: &TargetProcess, image: &PatchImage, writer: &Writer<'_>) -> R
 
 const HUGE: &str = "it is in huge pages of hugetlbfs, in which the kernel changes no code";
 
-/// What kind of memory a page is in that can't be written (`VmFlags`, `Documentation/filesystems/proc.rst`).
+/// The kind of memory that an unwritable page is in (`VmFlags`,
+/// `Documentation/filesystems/proc.rst`).
 fn kind(pid: i32, address: u64) -> Option<&'static str> {
     let text = proc::read_text(pid, "smaps").ok()?;
     let mut is_here = false;
@@ -97,9 +99,10 @@ fn range(line: &str) -> Option<Range> {
     Some(Range { start: hex(start)?, end: hex(end)? })
 }
 
-/// Whether the code of a module is in huge pages of hugetlbfs, as far as the list of mappings shows it.
+/// Whether the code of a module is in huge pages of hugetlbfs, as far as the list of mappings shows
+/// it.
 pub(crate) fn is_in_huge_pages(target: &TargetProcess, module: &Module) -> bool {
-    /// What the kernel calls huge pages of no file.
+    /// The kernel's name for anonymous huge pages.
     const ANONYMOUS: &str = "/anon_hugepage";
     let code = |range: &Range| target.maps.iter().find(|mapping| mapping.range.contains(range.start));
     let mut code = module.text.iter().filter_map(code);
@@ -119,7 +122,7 @@ fn is_hugetlbfs(pid: i32, path: &str) -> bool {
     })
 }
 
-/// What `ps` says of a program whose code is there.
+/// The refusal that `ps` shows for code in huge pages.
 pub(crate) fn in_huge_pages(module: &Module) -> Refusal {
     Refusal::Unwritable {
         object: format!("the code of {}", module.name),

@@ -10,11 +10,11 @@ use crate::{access, cgroup_memory, freezer, pages, proc, static_symbols};
 /// Whether a patch could be put into a process, as far as that can be seen from outside.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Patchability {
-    /// Nothing is in the way.
+    /// No obstacle was found.
     Clear,
-    /// It can't be seen from outside, and this is why.
+    /// Patchability cannot be determined from outside, for this reason.
     Open(String),
-    /// Nothing could be put into it.
+    /// No patch can be applied.
     Blocked(Refusal),
 }
 
@@ -27,8 +27,8 @@ impl TargetProcess {
         by_seccomp_mode(self.pid).unwrap_or_else(Patchability::Blocked)
     }
 
-    /// What the file of the program lacks that a delta is made from. A delta that was made from a complete copy of the same build
-    /// can be applied all the same.
+    /// The inputs for building a delta that the executable lacks. A delta made from a complete copy
+    /// of the same build still applies.
     pub fn lacks(&self) -> Vec<&'static str> {
         static_symbols::lacks(self.pid).unwrap_or_default()
     }
@@ -63,11 +63,11 @@ impl TargetProcess {
     }
 }
 
-/// What the modes of its threads tell of a process without a look into the filters, for which a thread would have to
-/// be stopped.
+/// Estimates patchability from the threads' seccomp modes. Reading the filters would require a
+/// stop.
 fn by_seccomp_mode(pid: i32) -> Result<Patchability, Refusal> {
     let threads = proc::threads(pid).map_err(|_| Refusal::Gone)?;
-    // A thread that has ended meanwhile is none of those that could be borrowed.
+    // A thread that has exited meanwhile is none of those that could be borrowed.
     let modes: Vec<u32> =
         threads.into_iter().filter_map(|tid| proc::status(tid).ok()).map(|status| status.seccomp).collect();
     if modes.iter().all(|mode| *mode == 0) {

@@ -1,8 +1,8 @@
-//! Calls that a patcher has begun in the process and did not live to see the end of.
+//! Remote calls that are still running after their patcher has gone.
 //!
-//! A patcher that is killed, or that has waited long enough, leaves a thread behind in a function of the patch, a hook; the thread
-//! comes patch image by itself, but not before the function has returned. Until then the call stack of that patch image is taken, and
-//! the code and data of the patch are in use: nothing may be called there, and the patch image may not be filled again.
+//! A patcher that is killed or times out can leave a borrowed thread in a hook. The thread restores
+//! itself once the hook returns. Until then the image's call stack, code and data are in use. No
+//! other call may run there, and the image may not be refilled.
 
 use std::time::{Duration, Instant};
 
@@ -18,10 +18,10 @@ use crate::{access, deadline, proc};
 
 const RETRY: Duration = Duration::from_millis(2);
 
-/// Waits until no thread is in a function of this patch image that a patcher has called.
+/// Waits until no remote call into this patch image is pending.
 ///
 /// # Errors
-/// [`Refusal::Busy`] if one is at the deadline.
+/// [`Refusal::Busy`] if one is still pending at the deadline.
 pub(crate) fn wait_for_return(
     target: &TargetProcess,
     image: &Record,
@@ -36,7 +36,7 @@ pub(crate) fn wait_for_return(
             return Ok(());
         }
         let Some(thread) = thread_on_call_stack(target, image)? else {
-            // The patcher was killed behind the call, when the thread was patch image already.
+            // The patcher was killed after the call, when the thread was already restored.
             return target.memory.write(word, &[0; 4]).map_err(failed);
         };
         if deadline::is_over(deadline) {
@@ -46,7 +46,8 @@ pub(crate) fn wait_for_return(
     }
 }
 
-/// The thread that runs on the call stack of a patch image, stopped and let go to find out if it does not sleep.
+/// Finds the thread on the call stack of a patch image. Running threads are stopped briefly for the
+/// check.
 fn thread_on_call_stack(target: &TargetProcess, image: &Record) -> Result<Option<Tracee>, Refusal> {
     for tid in proc::threads(target.pid).map_err(|_| Refusal::Gone)? {
         let sleeps_elsewhere = proc::ThreadPosition::of(target.pid, tid)

@@ -1,4 +1,4 @@
-//! Patches that give their place to a newer one, in the stop in which that is switched on.
+//! Finds the patches that a newer one replaces in the stop that enables it.
 
 use suture_delta::model::JUMP_LEN;
 use suture_livepatch::image::PatchImage;
@@ -9,10 +9,10 @@ use suture_livepatch::switch;
 use crate::request::{Patch, Request};
 use crate::target::TargetProcess;
 
-/// The ids of the patches that leave when these come, newest first.
+/// The ids of the patches that these requests replace, newest first.
 ///
 /// # Errors
-/// Which request can't take their place, and why.
+/// The request that cannot replace them, and the reason.
 pub(crate) fn find(pid: i32, requests: &[Request<'_>]) -> Result<Vec<String>, (usize, Refusal)> {
     let target = TargetProcess::examine(pid).map_err(|why| (0, why))?;
     let mut leaving: Vec<&PatchImage> = Vec::new();
@@ -54,7 +54,7 @@ pub(crate) fn find(pid: i32, requests: &[Request<'_>]) -> Result<Vec<String>, (u
     Ok(ids)
 }
 
-/// What stands at `address` once the patches that leave are gone, where `found` stands now.
+/// The bytes at `address` after the replaced patches are removed. `found` holds the current bytes.
 pub(crate) fn beneath(
     target: &TargetProcess,
     leaving: &[String],
@@ -62,7 +62,7 @@ pub(crate) fn beneath(
     found: [u8; JUMP_LEN],
 ) -> [u8; JUMP_LEN] {
     let mut bytes = found;
-    // They are in the order in which they leave.
+    // They are listed in the order of removal.
     for id in leaving {
         let images = target.applied().filter(|image| image.record.id == *id);
         let mut sites = images.flat_map(|image| &image.record.sites);

@@ -11,41 +11,42 @@ pub(crate) struct Task<'a> {
     pub(crate) request: Request<'a>,
     /// Load bias of the copy, if there are several.
     pub(crate) copy: Option<u64>,
-    /// The ids of patches that are taken out in the same stop.
+    /// The ids of patches that are removed in the same stop.
     pub(crate) leaving: &'a [String],
 }
 
-/// What is asked for.
+/// A request for one operation.
 #[derive(Debug, Clone, Copy)]
 pub struct Request<'a> {
-    /// What the process shall be like.
+    /// The desired state of the patch.
     pub goal: Goal,
     /// Which patch.
     pub patch: Patch<'a>,
     /// How long to try again while the process is busy; zero for a single try.
     pub deadline: Duration,
-    /// Whether every thread is to be stopped, also where those that sleep could be left asleep.
+    /// Whether to stop every thread, even if blocked threads could be left undisturbed.
     pub stop_all: bool,
-    /// Whether patches of the same build that this one was not made on top of are taken out in the stop in which it is switched on.
+    /// Whether to remove the build's other patches, except this one's base patches, in the stop
+    /// that enables it.
     pub replace: bool,
 }
 
 /// Which patch.
 #[derive(Debug, Clone, Copy)]
 pub enum Patch<'a> {
-    /// A delta at hand.
+    /// A loaded delta.
     Delta {
         /// SHA-256 of its file, hex.
         id: &'a str,
         /// Its content.
         delta: &'a Delta,
     },
-    /// One that is in the process: its id or a unique beginning of it.
+    /// A patch in the process, by its id or a unique prefix.
     Id(&'a str),
 }
 
 impl Patch<'_> {
-    /// The id or the beginning of it.
+    /// The id or its prefix.
     pub fn id(&self) -> &str {
         match self {
             Self::Delta { id, .. } | Self::Id(id) => id,

@@ -1,7 +1,7 @@
-//! Whether the seccomp filters of a thread allow what is about to be done on it.
+//! Checks that a thread's seccomp filters allow the remote calls.
 //!
-//! A filter may kill the process for a call that it does not expect, so the question is answered before the
-//! first one is made, by running the filters here.
+//! A filter may kill the process for an unexpected call. The patcher therefore evaluates the
+//! filters itself before the first call.
 
 use std::io;
 
@@ -14,7 +14,7 @@ use crate::{proc, sys};
 
 /// More filters than any thread has.
 const FILTERS_MAX: usize = 1024;
-/// Stands for an address, a length and a descriptor, on which no sensible filter decides.
+/// Placeholder for an address, length or descriptor, which no sensible filter tests.
 const SOME: u64 = 0x1000;
 
 /// Mode of a thread that may only read, write and exit; any other that is not 0 means filters.
@@ -23,8 +23,8 @@ pub(crate) const STRICT: u32 = 1;
 const SYS_PRCTL: (u64, &str) = (157, "prctl");
 const PR_SET_SYSCALL_USER_DISPATCH: u64 = 59;
 
-/// Refuses if a stopped thread's filters do not allow the calls of patching, made from `stub`. One that is dispatched needs one more
-/// to go back to that by itself.
+/// Refuses if a stopped thread's filters forbid the remote calls made from `stub`. With syscall
+/// user dispatch, the thread needs one more call to restore that setting itself.
 pub(crate) fn check(tid: i32, stub: u64, is_dispatched: bool) -> Result<(), Refusal> {
     let dispatch = (SYS_PRCTL, [PR_SET_SYSCALL_USER_DISPATCH, 1, SOME, SOME, SOME, 0]);
     let calls: Vec<_> = calls().into_iter().chain(is_dispatched.then_some(dispatch)).collect();
@@ -68,9 +68,10 @@ fn check_calls(tid: i32, stub: u64, calls: &[((u64, &'static str), [u64; 6])]) -
     Ok(())
 }
 
-/// Whether the kernel may continue the interrupted call of a stopped thread that has filters, see [`Registers::is_to_be_continued`].
+/// Whether a stopped thread's filters allow `restart_syscall`. See
+/// [`Registers::uses_restart_syscall`].
 ///
-/// It does so by a call that the program never makes. A filter that was made from the calls of the program kills it for that.
+/// A program never makes that call itself, so a filter derived from its calls would kill it.
 pub(crate) fn allow_continuing(tid: i32, registers: &Registers) -> bool {
     let Ok(programs) = programs(tid) else { return false };
     let data = SeccompData::continuing(registers, sys::is_32_bit_call(tid, registers));
@@ -89,8 +90,8 @@ pub(crate) fn unreadable_filter(tid: i32, missing: &str) -> Refusal {
 
 const ADMIN: &str = "CAP_SYS_ADMIN";
 
-/// What the kernel asks of one who reads filters, and this process does not have, as far as that is known: in a
-/// namespace of users a capability may not be the one that is meant.
+/// The permission for reading filters that this process is known to lack. A capability in a user
+/// namespace may not be sufficient.
 pub(crate) fn missing_permission() -> Option<&'static str> {
     const CAP_SYS_ADMIN: u64 = 1 << 21;
     let own = proc::status(std::process::id() as i32).ok()?;

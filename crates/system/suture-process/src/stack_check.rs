@@ -1,7 +1,7 @@
-//! Whether stopped threads are clear of the code that is about to change.
+//! Checks that stopped threads are outside the code that is about to change.
 //!
-//! All of this is pause, so that the stacks of all threads are read with one system call: asking for each alone costs three
-//! times as much, most of it for finding out again that this process may.
+//! This runs during the pause, so one system call reads all stacks. Separate reads cost three times
+//! as much, mostly for repeated permission checks.
 
 use suture_delta::model::Range;
 use suture_livepatch::outcome::Refusal;
@@ -16,34 +16,36 @@ use crate::tracee::Tracee;
 
 /// Longest stack that is read together with the others, in bytes; a longer one is read alone.
 const TOGETHER_LEN_MAX: u64 = 64 << 10;
-/// Room for stacks that is there from the beginning, in bytes: pages that are met first in the stop cost pause.
+/// Size of the preallocated stack buffer in bytes. Page faults during the stop would lengthen the
+/// pause.
 const ROOM_LEN: usize = 512 << 10;
 
-/// What a thread is in that hinders a switch.
+/// The reason why a thread prevents a switch.
 #[derive(Debug)]
 pub(crate) struct Obstacle {
     /// The function that it is in, or may return into.
     function: Option<String>,
-    /// What is unknown of its stack, if that is in the way.
+    /// The reason why its stack is unverifiable, if that is the obstacle.
     doubt: Option<Uncertainty>,
     stack: Stack,
-    /// Where the thread will be clear, if that is known.
+    /// The address at which the thread becomes quiescent, if known.
     pub(crate) way_out: Option<u64>,
 }
 
-/// Looks at threads that stand.
+/// Checks the stacks of threads that are not running.
 pub(crate) trait StackCheck: Send {
-    /// For each of the threads what is in the way, if anything, of writing while it stands where it does.
+    /// Returns the obstacle, if any, of each thread at its current position.
     fn check(&mut self, tracees: &[&Tracee]) -> Vec<Option<Obstacle>>;
 
-    /// For each of some threads that have no processor whether it is beyond doubt that nothing is in the way.
+    /// Returns for each off-CPU thread whether it is certainly quiescent.
     fn are_clear(&mut self, off_cpu: &[OffCpu]) -> Vec<bool>;
 
-    /// What is in the way, for people. It costs reading and naming, and is no part of a stop that goes well.
+    /// Describes an obstacle for the user. This reads memory and resolves names, which a successful
+    /// stop never needs.
     fn refusal(&self, tracee: &Tracee, obstacle: Obstacle) -> Refusal;
 }
 
-/// A thread that has no processor, as far as its stack has to be judged.
+/// The data needed to check the stack of an off-CPU thread.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct OffCpu {
     pub(crate) place: ThreadPosition,
@@ -51,30 +53,31 @@ pub(crate) struct OffCpu {
     pub(crate) descriptor: u64,
 }
 
-/// Looks at stopped threads, for one hand.
+/// The stack checker of one tracer thread.
 pub(crate) struct StackChecker<'l> {
     target: &'l TargetProcess,
     address_space: &'l AddressSpace,
     forbidden: &'l Forbidden,
     unwinder: Unwinder,
-    /// Where stacks are read to.
+    /// The buffer for stack contents.
     room: Vec<u8>,
 }
 
 impl<'l> StackChecker<'l> {
-    /// To be made before the stop.
+    /// Call this before the stop.
     pub(crate) fn new(
         target: &'l TargetProcess,
         address_space: &'l AddressSpace,
         forbidden: &'l Forbidden,
     ) -> Self {
-        // Not zero, so that the pages are there.
+        // Nonzero, to fault the pages in.
         let room = vec![1; ROOM_LEN];
         Self { target, address_space, forbidden, unwinder: address_space.unwinder(), room }
     }
 
-    /// Reads the stacks that begin at `starts`, (stack pointer, address of the thread's own descriptor), and gives for each what
-    /// `judge` says of it: of its place in the list, where it lies, and its bytes if they could be read with the others by `read`.
+    /// Reads the stacks at `starts` (stack pointer, thread descriptor address) and maps them
+    /// through `judge`. It receives each stack's index and location, and its bytes if the batched
+    /// `read` got them.
     fn each<T>(
         &mut self,
         starts: &[(u64, u64)],
@@ -99,7 +102,7 @@ impl<'l> StackChecker<'l> {
         for (index, (range, (_, len))) in ranges.into_iter().zip(together).enumerate() {
             let start = end;
             end += len;
-            // Where a stack could not be read, that one and all behind it are read alone.
+            // Where a stack could not be read, that one and all after it are read alone.
             let known = room.get(start..end).filter(|bytes| !bytes.is_empty() && end <= read);
             results.push(judge(self, index, range, known));
         }

@@ -1,16 +1,16 @@
-//! Whether a process has begun to run its program.
+//! Waits until a process has passed its entry point.
 //!
-//! Until then it is the loader's: its modules come and go, and the code at the program's entry point, which the
-//! patcher borrows, has yet to run. A process that is met so early is waited for; that takes a moment.
+//! Before that, the loader is still changing modules, and the entry code that the patcher
+//! overwrites has yet to run. The wait is short.
 //!
-//! The sign is the first thing that a program leaves on its stack. The kernel starts it with the stack pointer at
-//! `start_stack`; the entry code of every C library aligns it and calls, so that one of the words just below is a
-//! return address into the entry code (glibc's `sysdeps/x86_64/start.S` pushes two words before it, musl's
-//! `crt_arch.h` none). The loader leaves an address of its own there.
+//! The evidence is on the stack, which begins at `start_stack`. The entry code of every C library
+//! aligns it and makes a call, leaving a return address just below. glibc's
+//! `sysdeps/x86_64/start.S` pushes two words first, musl's `crt_arch.h` none. Until then that place
+//! holds an address in the loader.
 //!
-//! A program that was started through its loader (`ld-linux-x86-64.so.2 ./program`) begins a few words higher, since the arguments of the
-//! loader are gone. `exec` makes an old process young again without a word about it, so that its age counts only where the loader has
-//! not been seen.
+//! A program started as `ld-linux-x86-64.so.2 ./program` begins a few words higher, because the
+//! loader removes its own arguments. `exec` does not reset the age of a process, so age counts only
+//! if the loader has not been seen.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -22,22 +22,24 @@ use suture_livepatch::{maps, modules};
 use crate::memory::RemoteMemory;
 use crate::{access, deadline, proc};
 
-/// How far below the initial stack pointer the return address may stand, in bytes.
+/// Maximum distance of the return address below the initial stack pointer, in bytes.
 const WORDS_LEN: usize = 64;
-/// How far behind the entry point the first call may be, in bytes.
+/// How far after the entry point the first call may be, in bytes.
 const ENTRY_CODE_LEN: u64 = 256;
-/// A process that is older than this has been started, sign or not: its entry code calls nothing.
+/// An older process counts as started even without the return address: its entry code makes no
+/// call.
 const LOADING_MAX: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_millis(1);
 
-/// How far above the initial stack pointer a program may begin whose loader has taken arguments of its own from the stack, in bytes.
+/// How far above the initial stack pointer a program may begin whose loader has taken arguments of
+/// its own from the stack, in bytes.
 const ARGUMENTS_LEN: usize = 1024;
 /// Offset of the entry point in an ELF header (`e_entry`).
 const ENTRY_OFFSET: u64 = 24;
 
 /// Waits until a process runs its program. Refused when it does not by `deadline`.
 pub(crate) fn wait(pid: i32, deadline: Instant) -> Result<(), Refusal> {
-    // Whoever may not read it is told by the examination.
+    // `TargetProcess::examine` reports a missing permission.
     let Ok(memory) = RemoteMemory::open(pid) else { return Ok(()) };
     let begun = Instant::now();
     loop {
@@ -51,7 +53,8 @@ pub(crate) fn wait(pid: i32, deadline: Instant) -> Result<(), Refusal> {
     }
 }
 
-/// What can't be known counts as yes: the examination says what is wrong with such a process. It has been looked at for so long.
+/// An unknown state counts as started, and `TargetProcess::examine` reports the problem. `looked`
+/// is the time spent waiting so far.
 fn has_started(pid: i32, memory: &RemoteMemory, looked: Duration) -> io::Result<bool> {
     let auxv = proc::read(proc::living_thread(pid), "auxv")?;
     let below = proc::start_stack(pid)?.checked_sub(WORDS_LEN as u64);
@@ -80,13 +83,13 @@ fn has_started(pid: i32, memory: &RemoteMemory, looked: Duration) -> io::Result<
     Ok(proc::age(pid)? >= LOADING_MAX && (!is_loading || looked >= LOADING_MAX))
 }
 
-/// The loader as the program that the kernel was told to start.
+/// The state of a dynamic loader that was executed directly.
 enum Loader {
-    /// It was another program, a static one.
+    /// The executable is a static program, not a loader.
     None,
     /// It has not mapped its program yet.
     Alone,
-    /// It has, and the program begins there.
+    /// It has mapped its program, which has this entry point.
     With { entry: u64 },
 }
 
@@ -121,7 +124,8 @@ mod tests {
     #[test]
     fn the_first_call_of_the_entry_code_is_the_sign() {
         let (entry, loader, stack) = (0x5555_0000_1060, 0x7fff_f7fe_5058, 0x7fff_ffff_e3f0);
-        // glibc: the return address below what `_start` pushes, which was the loader's place before.
+        // glibc: the return address below what `_start` pushes, which was the loader's place
+        // before.
         assert!(calls_from(entry, &words([0, 1, 2, 3, 4, entry + 0x21, stack, 0])));
         // musl: right below the arguments.
         assert!(calls_from(entry, &words([0, 1, 2, 3, 4, 5, 6, entry + 0x16])));

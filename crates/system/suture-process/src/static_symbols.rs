@@ -1,7 +1,7 @@
-//! Functions of the main program that it does not export, by the symbol table of its file.
+//! Finds unexported functions of the executable in its symbol table.
 //!
-//! Memory has no such table. `/proc/PID/exe` is the very file that runs, whatever became of its name, and nobody can write into it while
-//! it does (`ETXTBSY`); a program that was stripped has none, and then nothing is found.
+//! That table is not loaded into memory. `/proc/PID/exe` is the running file even after a rename,
+//! and cannot be written (`ETXTBSY`). Nothing is found in a stripped executable.
 
 use std::fs::File;
 use std::io;
@@ -21,7 +21,8 @@ use crate::{proc, sys};
 /// Longest table that is read, in bytes: ten million symbols.
 const TABLE_LEN_MAX: u64 = 256 << 20;
 
-/// The functions of the main program whose names are `wanted`, at addresses of the process; none if the file can't be read.
+/// The functions of the main program whose names are `wanted`, at addresses of the process; none if
+/// the file can't be read.
 pub(crate) fn functions(target: &TargetProcess, wanted: &dyn Fn(&str) -> bool) -> Vec<(Range, String)> {
     let Some(program) = target.modules.iter().find(|module| module.is_executable) else { return Vec::new() };
     read(target, program, wanted)
@@ -55,14 +56,16 @@ fn read(
     Ok(found.collect())
 }
 
-/// What the file of a process's program lacks that a delta is made from: `relocations`, `symbols`, `debug-information`.
+/// The inputs for building a delta that the executable lacks: `relocations`, `symbols`,
+/// `debug-information`.
 pub(crate) fn lacks(pid: i32) -> io::Result<Vec<&'static str>> {
     let file = sys::call(|| File::open(proc::path(proc::living_thread(pid), "exe")))?;
     let cache = ReadCache::new(&file);
     let malformed = |error: object::Error| io::Error::other(error.to_string());
     let header = FileHeader64::<LittleEndian>::parse(&cache).map_err(malformed)?;
     let sections = header.sections(LittleEndian, &cache).map_err(malformed)?;
-    // Those that the loader needs are part of the memory; the others are the linker's own, kept by `--emit-relocs`.
+    // Dynamic relocations are allocated sections. The others are link-time relocations, kept by
+    // `--emit-relocs`.
     let is_kept = |section: &SectionHeader64<LittleEndian>| {
         section.sh_type(LittleEndian) == SHT_RELA && (section.sh_flags(LittleEndian) & SHF_ALLOC).0 == 0
     };
@@ -79,8 +82,8 @@ pub(crate) fn lacks(pid: i32) -> io::Result<Vec<&'static str>> {
     Ok(found.into_iter().filter(|(_, is_there)| !is_there).map(|(what, _)| what).collect())
 }
 
-/// The file of the program. One that was started through its loader is not what the kernel has as `exe`: the file that has its name now is
-/// taken, if it is the mapped one.
+/// Opens the executable. If it was started through its loader, `exe` is the loader. Its path is
+/// then used, provided that it still names the mapped file.
 fn open(target: &TargetProcess, program: &Module) -> io::Result<File> {
     let thread = proc::living_thread(target.pid);
     if program.contains_headers(&target.auxv) {

@@ -1,7 +1,7 @@
-//! Names of functions in the stacks that a refusal shows.
+//! Adds function names to the stacks in a refusal.
 //!
-//! They stand in files, which patching itself never asks. So this happens when everything is over, and
-//! only a file that has the build-id of what is in memory is believed.
+//! The names come from files, which patching itself does not consult. This therefore runs after the
+//! operation and trusts only files whose build-id matches the loaded module.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -18,7 +18,8 @@ use crate::target::TargetProcess;
 /// Longest file that is read for the sake of names, in bytes.
 const FILE_BYTES_MAX: u64 = 4 << 30;
 
-/// Gives frames in modules whose files can be read the names of their functions; the others stay as they are.
+/// Gives frames in modules whose files can be read the names of their functions; the others stay as
+/// they are.
 pub(crate) fn name(target: &TargetProcess, stack: &mut [FrameText]) {
     for module in &target.modules {
         let mut own =
@@ -32,7 +33,7 @@ pub(crate) fn name(target: &TargetProcess, stack: &mut [FrameText]) {
             continue;
         }
         for (depth, frame) in own {
-            // A return address may be the first of the next function.
+            // A return address may be the first byte of the next function.
             let executing = frame.pc.wrapping_sub(module.bias).wrapping_sub(u64::from(depth > 0));
             if let Some((name, distance)) = names.at(executing) {
                 let name = suture_elf::demangle(name);
@@ -43,7 +44,7 @@ pub(crate) fn name(target: &TargetProcess, stack: &mut [FrameText]) {
     }
 }
 
-/// Functions that call the first one of a program or a thread, by how their names begin: those of C libraries, of libstdc++ and of Rust's
+/// Name prefixes of process and thread startup functions in C libraries, libstdc++ and Rust's
 /// standard library.
 const STARTERS: [&str; 18] = [
     "_start",
@@ -66,11 +67,11 @@ const STARTERS: [&str; 18] = [
     "__rust_try",
 ];
 const RUNTIME: &str = "std::rt::";
-/// Modules whose functions have no names in them, and of which nothing but their start calls a program.
+/// Modules without function names, which call into a program only from startup code.
 const STARTING_MODULES: [&str; 4] = ["libc.so", "libc-", "libpthread", "ld-"];
 
-/// Whether a function on a stack is the one that the program or the thread began with, such as `main`: all that it could return to is what has
-/// started it.
+/// Whether a function is the start function of a process or thread, such as `main`: all its callers
+/// are startup code.
 pub(crate) fn is_first(function: &str, stack: &[FrameText]) -> bool {
     let is_it = |frame: &FrameText| {
         frame
@@ -92,8 +93,8 @@ pub(crate) fn is_first(function: &str, stack: &[FrameText]) -> bool {
     !callers.is_empty() && callers.iter().all(starts)
 }
 
-/// The file that is mapped, even if it has been deleted; else, for those who may not ask for that, the file that
-/// has its path now.
+/// Reads the mapped file, even if deleted. Without permission for that, reads the file now at its
+/// path.
 fn read(target: &TargetProcess, module: &Module) -> Option<Vec<u8>> {
     let mapping = target.maps.iter().find(|mapping| mapping.range.start == module.base)?;
     let thread = proc::living_thread(target.pid);
@@ -102,7 +103,8 @@ fn read(target: &TargetProcess, module: &Module) -> Option<Vec<u8>> {
     read_regular(&proc::path(thread, &mapped)).or_else(|_| read_regular(&named)).ok()
 }
 
-/// A regular file. The path is what the process says, and may lead to a pipe that nobody ever fills.
+/// Reads only regular files. The target controls the path, which could name a FIFO that blocks
+/// forever.
 fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
     let mut file = File::options().read(true).custom_flags(libc::O_NONBLOCK | libc::O_NOCTTY).open(path)?;
     let metadata = file.metadata()?;

@@ -16,7 +16,8 @@ use suture_livepatch::symbol_file::{Content, symbol_file};
 use crate::memory::RemoteMemory;
 use crate::{access, proc, sys};
 
-/// How the memory files of patch images are named; `/proc/PID/maps` shows `/memfd:` before and ` (deleted)` behind it.
+/// How the memfds of patch images are named; `/proc/PID/maps` shows `/memfd:` before and
+/// ` (deleted)` after it.
 pub(crate) const IMAGE_NAME_PREFIX: &str = "suture:";
 
 /// A process, looked at without being stopped.
@@ -30,9 +31,9 @@ pub struct TargetProcess {
     pub(crate) status: proc::Status,
     pub(crate) maps: Vec<Mapping>,
     pub(crate) auxv: Vec<u8>,
-    /// What it has loaded.
+    /// Its loaded modules.
     pub modules: Vec<Module>,
-    /// The patches in it, parked ones included, in the order in which they were applied.
+    /// The patches in it, retained ones included, in the order in which they were applied.
     pub images: Vec<PatchImage>,
     /// Patches whose module is no longer loaded: nothing of them is part of the program.
     pub(crate) lost: Vec<PatchImage>,
@@ -41,7 +42,7 @@ pub struct TargetProcess {
 }
 
 impl TargetProcess {
-    /// Looks at a process. Refused without the right to read its memory, and for what is no program.
+    /// Inspects a process. Refuses if its memory may not be read or it runs no user program.
     pub fn examine(pid: i32) -> Result<Self, Refusal> {
         let refused = |error: io::Error| access::refused(pid, &error);
         let (status, memory) = open(pid)?;
@@ -83,8 +84,8 @@ impl TargetProcess {
         self.images.iter().filter(|image| image.head.state == ImageState::Applied)
     }
 
-    /// Whether jumps and changed objects are as the switch of a patch says. They are not while an operation is under way, nor after one that
-    /// was cut short, until the next has finished or undone it.
+    /// Whether the jumps and overwritten objects match the patch's switch state. They differ during
+    /// an operation, and after an aborted one until the next completes or undoes it.
     pub fn is_settled(&self, image: &PatchImage) -> bool {
         let sites = &image.record.sites;
         let addresses: Vec<u64> = sites.iter().map(|site| site.jump_address).collect();
@@ -92,7 +93,8 @@ impl TargetProcess {
             return false;
         };
         let want = if image.head.switch { SiteState::Code } else { SiteState::Before };
-        // Where a patch is off may be what another has put there: one that it stood on, is about to replace, or was replaced by.
+        // The site of a disabled patch may hold another patch's jump: its base, its predecessor or
+        // its replacement.
         let is_taken = |site: &RecordedSite, bytes| {
             let mut others = self.applied().filter(|other| other.record.id != image.record.id);
             let is_here = |other: &RecordedSite| other.jump_address == site.jump_address;
@@ -114,11 +116,11 @@ impl TargetProcess {
         drift::find(&self.memory, module, build, self.applied())
     }
 
-    /// What `/proc/PID/maps` calls the memory of a patch, and a file with its symbols for debuggers and
+    /// The name of a patch image in `/proc/PID/maps`, and a symbol file for debuggers and
     /// profilers.
     ///
     /// # Errors
-    /// The process has gone.
+    /// The process has exited.
     pub fn symbols(&self, image: &PatchImage) -> Result<(String, Vec<u8>), Refusal> {
         let record = &image.record;
         let read = |range: Range| self.memory.read_vec(range.start, range.len()).map_err(|_| Refusal::Gone);
@@ -128,7 +130,7 @@ impl TargetProcess {
         let frames = frames.map(read).transpose()?.unwrap_or_default();
         let frames = frames.get(..table_len(&frames)).unwrap_or_default();
         let name = mapping(record.image.start).and_then(|mapping| mapping.path.clone()).unwrap_or_default();
-        // No memory file has a name in any directory.
+        // A memfd always shows as deleted.
         Ok((format!("{name} (deleted)"), symbol_file(image, Content { text: &text, frames })))
     }
 
@@ -137,7 +139,8 @@ impl TargetProcess {
         self.modules.iter().find(|module| image.record.is_for(module))
     }
 
-    /// Whether the module of a patch is gone, or was loaded anew. Never of a patch that any function of the process still leads to.
+    /// Whether the patch's module was unloaded or reloaded. False while any function still jumps to
+    /// the patch.
     fn is_lost(&self, image: &PatchImage) -> bool {
         let record = &image.record;
         let is_empty = record.sites.is_empty() && record.overwrites.is_empty();
@@ -154,7 +157,7 @@ impl TargetProcess {
         }
     }
 
-    /// Whether any function that the patch replaces leads to a patch.
+    /// Whether any function that the patch replaces jumps to a patch.
     fn is_entered(&self, image: &PatchImage) -> bool {
         let all = || self.images.iter().chain([image]).flat_map(|image| &image.record.sites);
         image.record.sites.iter().any(|site| {
@@ -177,7 +180,7 @@ impl TargetProcess {
         }
         (self.lost, self.images) =
             std::mem::take(&mut self.images).into_iter().partition(|image| self.is_lost(image));
-        // A patch stands behind all those that it stands on.
+        // Sort each patch after its base patches.
         self.images
             .sort_by_key(|image| (image.record.on.len(), image.head.changed_at, image.record.image.start));
     }
@@ -200,15 +203,15 @@ pub(crate) fn open(pid: i32) -> Result<(proc::Status, RemoteMemory), Refusal> {
     Ok((status, memory))
 }
 
-/// Whether memory of this name is that of a patch. A process may give memory any name, and names of patches become part of what
-/// other programs read.
+/// Whether this is a valid patch image name. A process can name memory freely, and these names
+/// reach output that other programs read.
 pub(crate) fn is_image_name(path: &str) -> bool {
     let id = path.strip_prefix("/memfd:").and_then(|name| name.strip_prefix(IMAGE_NAME_PREFIX));
     id.is_some_and(|id| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-/// Length of the unwind table that `bytes` begin with: entries, each with its length before it, up to one of
-/// length 0.
+/// Length of the unwind table that `bytes` begin with: entries, each with its length before it, up
+/// to one of length 0.
 fn table_len(bytes: &[u8]) -> usize {
     let mut at = 0;
     while let Some(len) = bytes.get(at..at + 4).and_then(|len| len.try_into().ok()).map(u32::from_le_bytes) {

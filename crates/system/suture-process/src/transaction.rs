@@ -1,8 +1,7 @@
-//! One request for several places at once: the patches of a bundle, and the copies of a module that is loaded more than once. All of
-//! them change, or none.
+//! Changes the patches of a bundle, in all loaded copies of their modules, all or nothing.
 //!
-//! What can fail without a switch comes first, at every place: to apply, each patch is put in before any is switched on. Then all switches
-//! are thrown in one stop of the process. If a place refuses, those that have changed are changed back.
+//! Steps that can fail without a switch come first: every patch is installed before any is enabled.
+//! All are then switched in one stop. If one is refused, the others are rolled back.
 
 use suture_livepatch::operation::Goal;
 use suture_livepatch::outcome::{End, Fault, Outcome};
@@ -11,7 +10,7 @@ use suture_livepatch::switch::Direction;
 /// A patch in one loaded copy of its module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Subject {
-    /// Which of the patches that are asked for.
+    /// Index of the requested patch.
     pub(crate) patch: usize,
     /// The load bias of the copy, if there are several.
     pub(crate) copy: Option<u64>,
@@ -19,15 +18,16 @@ pub(crate) struct Subject {
 
 /// Carries out the operations that a request consists of.
 pub(crate) trait Operator {
-    /// Operations that belong together: their switches are thrown in one stop. An outcome for each. `is_rollback` says that they undo others.
+    /// Runs operations that commit in one stop and returns an outcome for each. `is_rollback` means
+    /// that they undo earlier ones.
     fn operate(&mut self, goals: &[(Goal, Subject)], is_rollback: bool) -> Vec<Outcome>;
 }
 
-/// Brings all `levels` to `goal`, one after the other; what is in one level stands on nothing of the same. In the stop in which the first is
-/// switched, the patches `out` are taken out.
+/// Brings `levels` to `goal` in order. Patches within a level are independent. The stop that
+/// switches the first level also removes the patches `out`.
 ///
 /// # Errors
-/// The first patch that refused; all is as it was before, or the outcome says what is not.
+/// The first refused patch. The process is unchanged unless the outcome reports otherwise.
 pub(crate) fn operate(
     goal: Goal,
     out: &[Subject],
@@ -74,11 +74,11 @@ pub(crate) fn operate(
     Ok(outcomes)
 }
 
-/// A part of the way to a goal.
+/// One step toward a goal.
 struct Step {
     goal: Goal,
     how: How,
-    /// What undoes it.
+    /// The goal that undoes this step.
     rollback_goal: Option<Goal>,
 }
 
@@ -99,7 +99,7 @@ fn steps(goal: Goal) -> Vec<Step> {
         Goal::Apply { dark: false } => vec![put_in, together(goal, off)],
         Goal::Toggle(Direction::On) => vec![together(on, off)],
         Goal::Toggle(Direction::Off) => vec![together(off, on)],
-        // A patch that is off can always be taken out.
+        // A patch that is off can always be removed.
         Goal::Revert => vec![together(off, on), alone(Goal::Revert, None)],
     }
 }
@@ -117,7 +117,7 @@ fn roll_back(changed: &[(Subject, Option<Goal>)], refused: &mut Outcome, operato
     }
 }
 
-/// Adds what another operation has cost and done. What was done in one stop counts as one.
+/// Adds another operation's cost and results. A shared stop counts once.
 pub(crate) fn add(total: &mut Outcome, one: Outcome) {
     total.pause_us = total.pause_us.max(one.pause_us);
     total.attempts = total.attempts.max(one.attempts);
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
     use suture_livepatch::outcome::Refusal;
 
-    /// What each place is like: without the patch, with it, or with it switched on.
+    /// The state of each subject: absent, installed or enabled.
     struct FakeProcess<'s> {
         states: &'s mut [&'static str],
         refuses: Option<(usize, &'static str)>,

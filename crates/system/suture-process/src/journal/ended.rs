@@ -1,7 +1,8 @@
-//! Journals of processes that have ended, which every operation removes.
+//! Removes the journals of exited processes, as part of every operation.
 //!
-//! A directory may be shared by PID namespaces, as by a container and its host, in which one number means two processes. So a journal says
-//! in which namespace it was begun, and since which boot; one that says neither, or another, is left alone.
+//! A container and its host may share the directory, so one PID can mean two processes. Each
+//! journal therefore records its PID namespace and boot id. It is kept if these are missing or
+//! differ from ours.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
@@ -16,14 +17,14 @@ const LOOKED_AT_MAX: usize = 256;
 const JOURNAL: &str = "journal";
 const LOCK: &str = "lock";
 
-/// Where a number of a process means what it means here: the PID namespace and the boot. `None` if the kernel does not say it.
+/// The current PID namespace and boot id, or `None` if the kernel does not report them.
 pub(super) fn here() -> Option<JournalEntry> {
     let namespace = std::fs::metadata("/proc/self/ns/pid").ok()?.ino();
     let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?.trim().to_owned();
     Some(JournalEntry::Process { namespace, boot })
 }
 
-/// Removes journals of processes that have ended. What can't be removed stays for the next time.
+/// Removes journals of exited processes. Failures are left for the next operation.
 pub(super) fn remove(directory: &Path) {
     let Some(here) = here() else { return };
     let mut journals: Vec<(i32, u64)> = std::fs::read_dir(directory)
@@ -33,7 +34,7 @@ pub(super) fn remove(directory: &Path) {
         .filter_map(|file| process(&file.path()))
         .collect();
     journals.sort_unstable();
-    // Where there are more than are looked at each time, each time begins elsewhere.
+    // Vary the starting point, in case there are more journals than one operation checks.
     let begin = (std::process::id() as usize).wrapping_mul(LOOKED_AT_MAX) % journals.len().max(1);
     journals.rotate_left(begin);
     for (pid, start) in journals.into_iter().take(LOOKED_AT_MAX) {
@@ -57,13 +58,13 @@ fn remove_unlocked(lock: &Path, journal: &Path) {
     }
 }
 
-/// The process that a journal is of, by its name.
+/// Parses the PID and start time from a journal's file name.
 fn process(path: &Path) -> Option<(i32, u64)> {
     let (pid, start) = path.file_name()?.to_str()?.strip_suffix(".journal")?.split_once('-')?;
     Some((pid.parse().ok()?, start.parse().ok()?))
 }
 
-/// Whether no process has this number that was started then. One that `/proc` hides is there.
+/// Whether no process has this PID and start time. A process that `/proc` hides counts as alive.
 fn has_ended(pid: i32, start: u64) -> bool {
     match proc::state_and_start(pid) {
         Ok((_, other)) => other != start,

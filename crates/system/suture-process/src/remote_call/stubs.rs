@@ -1,30 +1,32 @@
-//! The code that injected calls run in the target, and the block of words that the code for a function goes by.
+//! The machine code of remote calls, and the parameter block of function calls.
 //!
 //! ```text
-//!  stub:       syscall                      one injected system call
-//!              the resume frame                 never reached while the patcher lives
+//!  stub:       syscall                      one remote system call
+//!              RESUME_CODE                  never reached while the patcher lives
 //!
 //!  call stub:  errno's address, if known ─► ERRNO_AT, its value ─► ERRNO_WAS
-//!              the function                 one injected function
+//!              the function                 one remote function
 //!              ERRNO_WAS ─► errno
 //!              getpid                       where the patcher waits
 //!              extended state, all components
-//!              0 ─► UNDERWAY                from here on the call stack is free again
-//!              the resume frame
+//!              0 ─► PENDING_FLAG            from here on the call stack is free again
+//!              RESUME_CODE
 //! ```
 //!
-//! Everything that belongs to one call lies on the stack on which it runs, so that nothing which is done to the patch image meanwhile
-//! can lead it astray. The register that holds the address of the block is one that functions preserve (psABI §3.2.1).
+//! All state of a call is on its stack, so concurrent changes to the patch image cannot misdirect
+//! it. A callee-saved register holds the block's address (psABI §3.2.1).
 //!
-//! No breakpoint is used: a trap kills a program whose tracer is gone, and resets its `SIGTRAP` handler.
+//! No breakpoint is used: a trap kills a process whose tracer is gone, and resets its `SIGTRAP`
+//! handler.
 
 use suture_livepatch::resume_frame::RESUME_CODE;
 
 /// Offset of the call stub in [`prelude`].
 pub(super) const CALL_STUB_OFFSET: u64 = 32;
-/// Offset in the call stub behind its `getpid`, where the patcher waits.
+/// Offset in the call stub after its `getpid`, where the patcher waits.
 pub(super) const CALL_RETURNED_OFFSET: u64 = CALL.len() as u64;
-/// Length of the block in bytes; the extended state lies right behind it, so that this is its alignment too.
+/// Length of the block in bytes; the extended state lies right after it, so that this is its
+/// alignment too.
 pub(super) const BLOCK_LEN: u64 = 128;
 
 const FUNCTION: u8 = 0;
@@ -113,11 +115,11 @@ const RETURN: [u8; 29] = [
     0x48,
     0x8b,
     0x63,
-    RESUME_FRAME, // mov WAY_HOME(%rbx), %rsp
+    RESUME_FRAME, // mov RESUME_FRAME(%rbx), %rsp
     0x48,
     0x8b,
     0x5b,
-    PENDING_FLAG, // mov UNDERWAY(%rbx), %rbx
+    PENDING_FLAG, // mov PENDING_FLAG(%rbx), %rbx
     0xc7,
     0x03,
     0,
@@ -126,12 +128,12 @@ const RETURN: [u8; 29] = [
     0, // movl $0, (%rbx)
 ];
 
-/// `syscall`, and the resume frame. The code at a program's entry point is longer.
+/// `syscall` followed by the resume code. It is shorter than an executable's entry code.
 pub(crate) fn system_call_stub() -> Vec<u8> {
     [&[0x0f, 0x05], &RESUME_CODE[..]].concat()
 }
 
-/// What every patch image's code begins with: the two stubs.
+/// The two stubs at the start of every patch image's code.
 pub(crate) fn prelude() -> Vec<u8> {
     let mut code = system_call_stub();
     code.resize(CALL_STUB_OFFSET as usize, 0xcc);
@@ -141,17 +143,17 @@ pub(crate) fn prelude() -> Vec<u8> {
     code
 }
 
-/// What one call of a function is told, and what it leaves: the block.
+/// The parameters and results of one function call.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Block {
     /// The function to call, and its arguments.
     pub(super) function: u64,
     pub(super) arguments: [u64; 2],
-    /// A function that gives the address of the thread's `errno`, if one is known.
+    /// A function that returns the address of the thread's `errno`, if one is known.
     pub(super) errno: Option<u64>,
-    /// The stack pointer with which the resume frame is begun.
+    /// The stack pointer at which the resume code starts.
     pub(super) resume_frame: u64,
-    /// Address of the word that says that a call is under way.
+    /// Address of the flag that marks a pending call.
     pub(super) pending_flag: u64,
 }
 
@@ -169,7 +171,7 @@ impl Block {
     }
 }
 
-/// What the function returned, from its block.
+/// Reads the function's return value from its block.
 pub(super) fn result(block: &[u8; BLOCK_LEN as usize]) -> i64 {
     word(block, RESULT) as i64
 }

@@ -1,4 +1,4 @@
-//! Seizing all threads of a process, by one hand or by several, before the stop.
+//! Seizing all threads of a process, by one tracer thread or by several, before the stop.
 
 use std::io;
 use std::sync::atomic::Ordering;
@@ -11,25 +11,25 @@ use crate::access::refused;
 use crate::tracee::Tracee;
 use crate::{proc, sys};
 
-/// How often the list of threads is read again before a process that starts threads faster than they can
-/// be seized is given up for this attempt.
+/// How often the list of threads is read again before a process that starts threads faster than
+/// they can be seized is given up for this attempt.
 const LISTINGS_MAX: usize = 1000;
-/// How long the kernel may take to let go what a thread of ours had seized that has ended.
+/// Time allowed for the kernel to detach the tracees of an exited tracer thread.
 const FORMER_TRACER_MAX: Duration = Duration::from_millis(50);
 
-/// What came of trying to seize a thread.
+/// The result of seizing a thread.
 enum Seized {
-    /// It is this hand's.
+    /// This tracer owns it.
     Ours,
-    /// The kernel has given it to another hand, which holds the thread that started it.
+    /// It was auto-attached to the tracer of its parent thread.
     OtherTracer(i32),
-    /// It has ended.
+    /// It has exited.
     Gone,
 }
 
 impl TracerThread<'_> {
-    /// Seizes threads until all are some hand's. When a reading of the list shows no thread that nobody has, none
-    /// can be missing: what a seized thread starts is seized by the kernel.
+    /// Seizes threads until a listing shows no unclaimed one. None can be missing then, because the
+    /// kernel auto-attaches the children of seized threads.
     pub(super) fn seize_all(&mut self) {
         self.meet();
         for listing in 0..LISTINGS_MAX {
@@ -50,8 +50,8 @@ impl TracerThread<'_> {
         self.take_strays();
     }
 
-    /// Seizes what no hand has. In a fair division no more than this hand's share: the hand with the most threads
-    /// is the one for which the whole process stands.
+    /// Seizes unclaimed threads, at most an equal share if `is_fair`. The tracer with the most
+    /// threads determines the pause.
     fn seize_listed(&mut self, is_fair: bool) {
         let Ok(listed) = proc::threads(self.shared.pid) else {
             return self.shared.reason.refuse(Refusal::Gone);
@@ -92,9 +92,8 @@ impl TracerThread<'_> {
 
     /// Seizes a thread.
     ///
-    /// One that a seized thread has started since belongs to that thread's hand already. One that was ours in the
-    /// attempt before may be that attempt's still: the kernel lets it go a moment after the attempt's thread has
-    /// been joined.
+    /// The child of a seized thread already belongs to its parent's tracer. A thread may also still
+    /// belong to the previous attempt, until shortly after that tracer was joined.
     fn seize_in_time(&self, tid: i32) -> io::Result<Seized> {
         let begun = Instant::now();
         loop {
@@ -112,7 +111,7 @@ impl TracerThread<'_> {
                 tracer if proc::is_own_thread(tracer) && begun.elapsed() < FORMER_TRACER_MAX => {
                     std::thread::yield_now();
                 }
-                // Nobody's now: it was let go between the two looks, or has ended.
+                // Untraced now: it was detached between the two checks, or has exited.
                 0 if begun.elapsed() < FORMER_TRACER_MAX => std::thread::yield_now(),
                 _ => return Err(error),
             }

@@ -1,10 +1,12 @@
-//! Breakpoints that end with the patcher.
+//! Hardware breakpoints that disappear with the patcher.
 //!
-//! A breakpoint of `ptrace` is the traced thread's: when the patcher is killed it stays, and its trap kills the program. One of
-//! the kernel's performance events (`perf_event_open(2)`, `PERF_TYPE_BREAKPOINT`) is a file of the patcher's and is gone with
-//! it; it traps nobody, the kernel counts it and goes on. What stops the thread is the signal that the file sends when
-//! something has happened (`fcntl(2)`, `F_SETSIG` and `F_SETOWN_EX`): one that every thread ignores unless the program handles it, but
-//! that stops a traced one on its way back from the trap, before its next instruction.
+//! A `ptrace` breakpoint outlives a killed patcher, and its trap kills the target. A perf
+//! breakpoint (`perf_event_open(2)`, `PERF_TYPE_BREAKPOINT`) is a file descriptor that closes with
+//! the patcher. The kernel only counts its hits and raises no `SIGTRAP`.
+//!
+//! To stop the thread, the descriptor sends a signal that is ignored by default (`fcntl(2)`,
+//! `F_SETSIG` and `F_SETOWN_EX`). A tracee still enters a signal-delivery stop before its next
+//! instruction.
 
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -12,11 +14,11 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use super::events::{Attributes, Subject};
 use super::{call, check, ptrace_value};
 
-/// Signals that a program ignores if it says nothing of them (`signal(7)`).
+/// Signals that are ignored by default (`signal(7)`).
 const IGNORED_BY_DEFAULT: [i32; 3] = [libc::SIGURG, libc::SIGWINCH, libc::SIGCHLD];
 
-/// A signal that can stop a thread and do nothing else to its program, which has handlers for the signals `caught`, and of
-/// which the thread blocks the signals `blocked`: bit n-1 for signal n. `None` if each has a use there.
+/// Picks a signal that stops a tracee without other effects, or `None` if all candidates are
+/// `caught` or `blocked`. The masks have bit n-1 for signal n.
 pub(crate) fn harmless_signal(caught: u64, blocked: u64) -> Option<i32> {
     IGNORED_BY_DEFAULT.into_iter().find(|signal| (caught | blocked) & (1 << (signal - 1)) == 0)
 }
@@ -35,8 +37,8 @@ const F_SETSIG: i32 = 10;
 const F_SETOWN_EX: i32 = 15;
 const F_OWNER_TID: i32 = 0;
 
-/// Codes of signals of files, from include/uapi/asm-generic/siginfo.h; the last of a signal that has codes of its own
-/// (`send_sigio_to_task` in fs/fcntl.c).
+/// `si_code` values of I/O signals (include/uapi/asm-generic/siginfo.h). The last is used for
+/// signals that have their own codes (`send_sigio_to_task` in fs/fcntl.c).
 const POLL_IN: i32 = 1;
 const POLL_HUP: i32 = 6;
 const SI_SIGIO: i32 = -5;
@@ -66,18 +68,18 @@ fn execution(address: u64) -> Attributes {
     }
 }
 
-/// Keeps the kernel ready for breakpoints while it lives.
+/// Keeps the kernel ready for breakpoints until dropped.
 ///
-/// For the first event of any thread the kernel rewrites its own code and waits until every processor has seen it:
-/// milliseconds that must not be a part of the stop. Whoever has to patch a process soon after it starts keeps it ready all the time: each
-/// change of threads on a processor then takes some nanoseconds more.
+/// For the first per-thread perf event, the kernel patches its own code and synchronizes all CPUs.
+/// These milliseconds must not fall into the stop. A caller that patches newly started processes
+/// keeps this permanently, at a few nanoseconds per context switch.
 #[derive(Debug)]
 pub struct Readiness {
     _event: OwnedFd,
 }
 
 impl Readiness {
-    /// Makes the kernel ready. An error where the kernel grants no events.
+    /// Makes the kernel ready. Fails if the kernel grants no events.
     pub fn begin() -> io::Result<Self> {
         Ok(Self { _event: none().open(Subject::Thread(0))? })
     }
@@ -87,14 +89,14 @@ impl Readiness {
 #[derive(Debug)]
 pub(crate) struct Breakpoint {
     event: OwnedFd,
-    /// What it stops a thread with.
+    /// The signal that stops the thread.
     pub(crate) signal: i32,
 }
 
 impl Breakpoint {
-    /// Sets one at an instruction of the thread's program: when the thread, traced by the caller, is about to execute it,
-    /// it stops as if for `signal`, see [`harmless_signal`]. An error where the kernel grants none, or when the processor
-    /// has no more.
+    /// Sets a breakpoint for a tracee of the caller. It stops with `signal` before executing
+    /// `address` (see [`harmless_signal`]). Fails if the kernel refuses or no debug register is
+    /// free.
     pub(crate) fn set(tid: i32, address: u64, signal: i32) -> io::Result<Self> {
         let event = execution(address).open(Subject::Thread(tid))?;
         let fd = event.as_raw_fd();
@@ -102,7 +104,8 @@ impl Breakpoint {
         call(|| {
             // SAFETY: a descriptor of ours and a number.
             check(i64::from(unsafe { libc::fcntl(fd, F_SETSIG, signal) }))?;
-            // SAFETY: a descriptor of ours; the kernel reads the structure, which outlives the call.
+            // SAFETY: a descriptor of ours; the kernel reads the structure, which outlives the
+            // call.
             check(i64::from(unsafe { libc::fcntl(fd, F_SETOWN_EX, &raw const owner) }))?;
             // SAFETY: a descriptor of ours and a number.
             check(i64::from(unsafe { libc::fcntl(fd, libc::F_SETFL, libc::O_ASYNC) }))?;
@@ -112,9 +115,9 @@ impl Breakpoint {
         Ok(Self { event, signal })
     }
 
-    /// Whether it is what a thread of ours has stopped for, which stands before the delivery of a signal.
+    /// Whether this breakpoint caused the tracee's signal-delivery stop.
     pub(crate) fn has_stopped(&self, tid: i32) -> io::Result<bool> {
-        /// Places of the code and of the descriptor in `siginfo_t` of an event on a file, in numbers of 4 bytes.
+        /// Indices of `si_code` and `si_fd` in `siginfo_t`, in 4-byte words.
         const CODE: usize = 2;
         const DESCRIPTOR: usize = 6;
         let mut info = [0_i32; size_of::<libc::siginfo_t>() / size_of::<i32>()];
@@ -123,7 +126,7 @@ impl Breakpoint {
         Ok(is_of_a_file && info[DESCRIPTOR] == self.event.as_raw_fd())
     }
 
-    /// Lets it stop nobody any more.
+    /// Disables the breakpoint.
     pub(crate) fn disarm(&self) -> io::Result<()> {
         // SAFETY: a descriptor of ours and a number.
         call(|| check(i64::from(unsafe { libc::ioctl(self.event.as_raw_fd(), IOCTL_DISABLE, 0) }))).map(drop)

@@ -1,9 +1,9 @@
-//! Every time that a thread leaves a processor, with the place in its program where it did.
+//! Records context switches with the user-space position of the outgoing thread.
 //!
-//! For each processor the kernel counts context switches and writes for each what it is asked for into memory that is shared with
-//! us (`perf_event_open(2)`, `PERF_COUNT_SW_CONTEXT_SWITCHES`): the thread that leaves, when, and the stack and instruction
-//! pointer of its program. To read that takes no system call. What had no processor from the beginning to the end appears not at
-//! all; what has none now stands where its last record says.
+//! The kernel writes samples to a shared ring buffer per CPU (`perf_event_open(2)`,
+//! `PERF_COUNT_SW_CONTEXT_SWITCHES`). Each has the thread, the time and the user stack and
+//! instruction pointers. Reading needs no system call. A thread that never ran has no record. Any
+//! other off-CPU thread is at its last recorded position.
 
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -12,28 +12,29 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::events::{Attributes, Subject};
 
-/// What the kernel tells of threads.
+/// A thread event from the kernel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Event {
-    /// One has left a processor.
+    /// A thread was switched out.
     SwitchedOut(SwitchedOut),
-    /// One has been born, in the process `pid`, by one of the process `parent`.
+    /// A thread of process `parent` has created a thread in process `pid`.
     Created { pid: i32, tid: i32, parent: i32 },
-    /// One is about to end. It may leave processors until then, but comes back to no program, and the last time has no number any more.
+    /// A thread is exiting. It may still be switched out, but never returns to user space. Its last
+    /// record has no thread id.
     Ending { tid: i32 },
 }
 
-/// A thread has left a processor.
+/// The record of a thread that was switched out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SwitchedOut {
     pub(crate) tid: i32,
-    /// When, on a clock that all processors share, nanoseconds.
+    /// When, on a clock that all CPUs share, nanoseconds.
     pub(crate) at_ns: u64,
-    /// Where it goes on in its program, and its stack pointer; `None` of one that has no program.
+    /// The user instruction and stack pointers, or `None` without a user context.
     pub(crate) place: Option<(u64, u64)>,
 }
 
-/// Watches some processors while it lives.
+/// Records the context switches of some CPUs until dropped.
 pub(crate) struct ContextSwitches {
     rings: Vec<Ring>,
 }
@@ -42,7 +43,7 @@ const CONTEXT_SWITCHES: u64 = 3;
 const SAMPLE_TID: u64 = 1 << 1;
 const SAMPLE_TIME: u64 = 1 << 2;
 const SAMPLE_REGISTERS: u64 = 1 << 12;
-/// Births and ends of threads are told of, too.
+/// Also report thread creation and exit.
 const TASKS: u64 = 1 << 13;
 const USE_CLOCK: u64 = 1 << 25;
 /// From `arch/x86/include/uapi/asm/perf_regs.h`.
@@ -53,36 +54,37 @@ const REGISTERS_64_BIT: u64 = 2;
 const RECORD_EXIT: u32 = 4;
 const RECORD_FORK: u32 = 7;
 const RECORD_SAMPLE: u32 = 9;
-/// Length of what all records begin with: kind, flags and length.
+/// Length of the record header: type, flags and size.
 const HEADER_LEN: usize = 8;
-/// Longer ones are not written here.
+/// Upper bound on the length of the requested records.
 const RECORD_LEN_MAX: usize = 128;
 /// Places in the first page of the shared memory (`struct perf_event_mmap_page`).
 const HEAD_OFFSET: usize = 1024;
 const TAIL_OFFSET: usize = 1032;
 const PAGE_LEN: usize = 4096;
-/// For each processor; thousands of records.
+/// Ring buffer size per CPU, enough for thousands of records.
 const DATA_LEN: usize = 64 * PAGE_LEN;
 
 impl ContextSwitches {
-    /// Begins to watch. An error without the permission (`CAP_PERFMON`, or a low `kernel.perf_event_paranoid`).
+    /// Begins to watch. Fails without the permission (`CAP_PERFMON`, or a low
+    /// `kernel.perf_event_paranoid`).
     pub(crate) fn watch(cpus: &[usize]) -> io::Result<Self> {
         let rings = cpus.iter().map(|processor| Ring::new(*processor)).collect::<io::Result<_>>()?;
         Ok(Self { rings })
     }
 
-    /// Tells of all that has happened since the last call. What happened on one processor comes in its order.
+    /// Reports all events since the last call, in order per CPU.
     ///
     /// # Errors
-    /// Some have not been written, for want of room.
+    /// A ring buffer overflowed and records were lost.
     pub(crate) fn drain(&mut self, mut see: impl FnMut(Event)) -> io::Result<()> {
         self.rings.iter_mut().try_for_each(|ring| ring.drain(&mut see))
     }
 }
 
-/// The records of one processor.
+/// The records of one CPU.
 struct Ring {
-    /// The event's; the memory is its, too.
+    /// The perf event that the mapping belongs to.
     _event: OwnedFd,
     memory: NonNull<u8>,
 }
@@ -116,18 +118,19 @@ impl Ring {
         Ok(Self { _event: event, memory })
     }
 
-    /// One of the two positions that we share with the kernel; they only grow.
+    /// The head or tail offset, shared with the kernel. Both only increase.
     fn position(&self, offset: usize) -> &AtomicU64 {
-        // SAFETY: within the first page of the mapping, aligned, and only ever used atomically by both sides.
+        // SAFETY: within the first page of the mapping, aligned, and only ever used atomically by
+        // both sides.
         unsafe { AtomicU64::from_ptr(self.memory.as_ptr().add(offset).cast()) }
     }
 
     fn drain(&mut self, see: &mut impl FnMut(Event)) -> io::Result<()> {
-        // What lies before the head has been written.
+        // Records before the head are complete.
         let head = self.position(HEAD_OFFSET).load(Ordering::Acquire);
         let mut at = self.position(TAIL_OFFSET).load(Ordering::Relaxed);
         let mut result = Ok(());
-        // What found no room is told of by a record of its own, but not before the next has found some.
+        // The kernel reports lost records only once there is room for the next one.
         if head - at > (DATA_LEN - RECORD_LEN_MAX) as u64 {
             result = Err(io::Error::other("there was no room for records of context switches"));
         }
@@ -154,7 +157,8 @@ impl Ring {
 
     fn copy(&self, at: u64, into: &mut [u8]) {
         for (offset, byte) in (at as usize..).zip(into) {
-            // SAFETY: within the data of the mapping, whose length is a power of two; the kernel writes nothing between tail and head.
+            // SAFETY: within the data of the mapping, whose length is a power of two; the kernel
+            // writes nothing between tail and head.
             *byte = unsafe { self.memory.as_ptr().add(PAGE_LEN + offset % DATA_LEN).read() };
         }
     }
@@ -170,7 +174,7 @@ impl Drop for Ring {
 // SAFETY: the mapping belongs to the value, whichever thread has it.
 unsafe impl Send for Ring {}
 
-/// What a record says; `None` if it says that others are missing.
+/// Parses a record. Returns `None` if it reports lost records.
 fn parse(record: &[u8]) -> Option<Event> {
     let kind = u32::from_le_bytes(record.get(..4)?.try_into().ok()?);
     let number = |at: usize| Some(u64::from_le_bytes(record.get(at..at + 8)?.try_into().ok()?));

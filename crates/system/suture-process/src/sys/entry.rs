@@ -1,19 +1,20 @@
-//! Where the program begins, before its C library does: with short turns.
+//! An entry point that requests short time slices before the C library starts.
 //!
-//! A program that has just been started has a whole turn before it, and a thread of the target that wakes on its processor waits until
-//! that is over. To make a C library and a Rust program ready takes longer than patching keeps anybody (docs/decisions/link-suture-statically.md), so
-//! turns are short from the first instruction on. The link editor takes [`suture_start`] for the entry point if it is asked to.
+//! A new process gets a full slice, and a target thread that wakes on its CPU must wait for it.
+//! Initializing libc and Rust takes longer than the pause of patching
+//! (docs/decisions/link-suture-statically.md). The linker must be told to use [`suture_start`] as
+//! the entry point.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::priority::SLICE_NS;
 
-/// The turn that the first thread had before, in nanoseconds; 0 where the kernel grants no other.
+/// The main thread's original time slice in nanoseconds, or 0 if the kernel has no custom slices.
 static USUAL_SLICE: AtomicU64 = AtomicU64::new(0);
 /// Whether it has been shortened.
 static IS_SHORT: AtomicU64 = AtomicU64::new(0);
 
-/// The first thread's attributes as they would be if it had not begun in short turns.
+/// The main thread's attributes without the short startup time slice.
 pub(super) fn as_started(now: libc::sched_attr) -> libc::sched_attr {
     if IS_SHORT.load(Ordering::Relaxed) == 0 || now.sched_runtime != SLICE_NS {
         return now;
@@ -21,16 +22,16 @@ pub(super) fn as_started(now: libc::sched_attr) -> libc::sched_attr {
     libc::sched_attr { sched_runtime: USUAL_SLICE.load(Ordering::Relaxed), ..now }
 }
 
-/// Asks for the shortest turns, if the thread is scheduled like most (`SCHED_OTHER`, `SCHED_BATCH`), and goes on where a program
-/// begins otherwise. What fails leaves it as it is.
+/// Requests the shortest time slice under `SCHED_OTHER` or `SCHED_BATCH`, then jumps to `_start`. A
+/// failure leaves the scheduling unchanged.
 ///
 /// # Safety
 ///
-/// It is the entry point of a program, and nothing else calls it.
-// SAFETY (of the attribute): the name is this project's; the link editor has to find it.
-// In instructions, since nothing else can run here: relocations, thread-local storage and functions that are chosen at the start are all
-// yet to come. `_start` is handed what it expects: the stack pointer, and in `rdx` what the dynamic linker wants to be called at
-// the end (System V ABI, AMD64 supplement, 3.4.1). The kernel keeps all registers but `rax`, `rcx` and `r11`.
+/// This must be used only as the program's entry point.
+// SAFETY (of the attribute): the name is unique to this project, and the linker must find it.
+// This is assembly because relocations, TLS and IFUNCs are not set up yet. `_start` receives the
+// original stack pointer and, in `rdx`, the dynamic linker's exit handler (System V ABI, AMD64
+// supplement, 3.4.1). System calls preserve all registers but `rax`, `rcx` and `r11`.
 #[unsafe(naked)]
 #[unsafe(no_mangle)]
 unsafe extern "C" fn suture_start() -> ! {

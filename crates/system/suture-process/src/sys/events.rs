@@ -1,4 +1,4 @@
-//! Performance events of the kernel (`perf_event_open(2)`): each is a file of the patcher's and is gone with it.
+//! Perf events (`perf_event_open(2)`). Each is a file descriptor that closes with the patcher.
 
 use std::io;
 use std::os::fd::{FromRawFd, OwnedFd};
@@ -30,12 +30,12 @@ pub(super) struct Attributes {
 const TYPE_SOFTWARE: u32 = 1;
 const CLOSE_ON_EXEC: libc::c_ulong = 1 << 3;
 
-/// Of whom an event is told.
+/// The thread or CPU that an event monitors.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Subject {
-    /// A thread on every processor; 0 is the calling one.
+    /// A thread on every CPU; 0 is the calling one.
     Thread(i32),
-    /// A processor, whoever has it.
+    /// A CPU, whichever thread runs on it.
     Processor(usize),
 }
 
@@ -61,7 +61,8 @@ impl Attributes {
         }
     }
 
-    /// Opens the event. An error without the permission (`CAP_PERFMON`, or a low `kernel.perf_event_paranoid`).
+    /// Opens the event. Fails without the permission (`CAP_PERFMON`, or a low
+    /// `kernel.perf_event_paranoid`).
     pub(super) fn open(&self, subject: Subject) -> io::Result<OwnedFd> {
         const NONE: i32 = -1;
         let (thread, processor) = match subject {
@@ -69,7 +70,8 @@ impl Attributes {
             Subject::Processor(processor) => (NONE, processor as i32),
         };
         let event = call(|| {
-            // SAFETY: the kernel reads the structure, whose size it contains and which outlives the call.
+            // SAFETY: the kernel reads the structure, whose size it contains and which outlives the
+            // call.
             check(unsafe {
                 let number = libc::SYS_perf_event_open;
                 libc::syscall(number, &raw const *self, thread, processor, NONE, CLOSE_ON_EXEC)

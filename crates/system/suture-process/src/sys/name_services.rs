@@ -1,8 +1,8 @@
-//! Names of users and hosts, in a program that is linked statically.
+//! User and host name lookup in a statically linked program.
 //!
-//! The C library asks for names whom the administrator has set up (`nsswitch.conf(5)`): modules that it loads, of which
-//! each wants the very C library that it was made with. A static program brings its own, and can't rely on finding the same; what it has built in
-//! are the system's files and the domain name system. Others are asked through `getent(1)`, a program that can load them.
+//! The C library loads the NSS modules listed in `nsswitch.conf(5)`. Each needs the exact C library
+//! it was built with, which a static program cannot guarantee. Only `files` and `dns` are built in.
+//! Other services are queried through `getent(1)`.
 
 use std::ffi::{CStr, c_char, c_int};
 use std::process::{Command, Stdio};
@@ -10,16 +10,17 @@ use std::process::{Command, Stdio};
 use nix::unistd::{Uid, User};
 
 unsafe extern "C" {
-    /// `nss.h`: what is asked for names of a kind, in place of what the system's file says.
+    /// From `nss.h`: overrides `nsswitch.conf` for one database.
     fn __nss_configure_lookup(database: *const c_char, services: *const c_char) -> c_int;
 }
 
-/// Names of users come from the system's files, those of hosts from there and from the domain name system, whatever else is set up. To
-/// be called by a static program before it has asked for a name.
+/// Restricts user lookups to `files` and host lookups to `files dns`. A static program must call
+/// this before its first lookup.
 pub fn leave_out_name_services() {
     const BUILT_IN: [(&CStr, &CStr); 2] = [(c"passwd", c"files"), (c"hosts", c"files dns")];
     for (database, services) in BUILT_IN {
-        // SAFETY: reads two strings that live as long as the program. It fails for databases that don't exist, and these do.
+        // SAFETY: reads two strings that live as long as the program. It fails for databases that
+        // don't exist, and these do.
         unsafe { __nss_configure_lookup(database.as_ptr(), services.as_ptr()) };
     }
 }

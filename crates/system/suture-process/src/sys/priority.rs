@@ -1,10 +1,9 @@
-//! Work that takes no processor from anybody: what the patcher prepares while the target runs.
+//! Scheduling priorities that keep the patcher from delaying the target process.
 //!
-//! It takes milliseconds, and a thread of the target that wakes on the patcher's processor meanwhile waits until the
-//! patcher's turn is over, which is as bad as a pause. A thread that is scheduled as idle (`SCHED_IDLE`, `sched(7)`) gives way at
-//! once. On processors that are never idle it would get nothing done, and somebody could wait for what it holds in the
-//! kernel; so a watch looks after such threads, and one that is starved goes on like any other, in the shortest turns
-//! that the kernel grants.
+//! Preparation takes milliseconds. A target thread that wakes on the patcher's CPU would wait out
+//! its time slice, which is as bad as a pause. A `SCHED_IDLE` thread (`sched(7)`) is preempted at
+//! once. On busy CPUs, however, it can starve while holding a kernel lock. A watchdog returns
+//! starved threads to normal priority with the shortest time slice.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,17 +15,18 @@ use super::check;
 use super::entry::as_started;
 use super::sched::{attributes, none, set_attributes};
 
-/// The shortest turn that the kernel grants, in nanoseconds (`__setparam_fair` in kernel/sched/syscalls.c, from 6.12).
+/// The shortest time slice that the kernel grants, in nanoseconds (`__setparam_fair` in
+/// kernel/sched/syscalls.c, from 6.12).
 pub(super) const SLICE_NS: u64 = 100_000;
-/// How often the watch looks.
+/// The watchdog's check interval.
 const PERIOD: Duration = Duration::from_millis(4);
-/// A thread that had less of a processor in a period, and wanted more, is starved.
+/// A runnable thread with less CPU time per period is starved.
 const SHARE_MIN: Duration = Duration::from_micros(400);
 
-/// Modesty of the calling thread, and of those that it starts, while it lives. Without the permission to become as before again
-/// there is less of it: short turns, where the kernel knows them.
+/// Gives the calling thread and its new threads idle priority until dropped. Without permission to
+/// restore the priority, it only shortens the time slice, if the kernel supports that.
 pub(crate) struct IdlePriority {
-    /// It is that thread's.
+    /// Ties the guard to its thread.
     _here: PhantomData<*const ()>,
     /// As the thread was before; `None` if nothing is to be put back.
     before: Option<libc::sched_attr>,
@@ -38,11 +38,11 @@ impl IdlePriority {
         let Ok(before) = attributes(0).map(as_started) else { return idle };
         let is_fair = [libc::SCHED_OTHER, libc::SCHED_BATCH].contains(&(before.sched_policy as i32));
         if !is_fair {
-            // Modest by whoever has started it, or as somebody wanted it.
+            // Keep an inherited idle policy or one that the user chose.
             return idle;
         }
-        // What fails leaves the thread as it is, which is what it would be without. The turns come first: to start the watchman
-        // takes longer than one.
+        // A failure harmlessly leaves the thread unchanged. Shorten the slice first, because
+        // starting the watchdog takes longer than one slice.
         let short = with_short_slices(&before);
         let _ = set_attributes(0, &short);
         let mut watchdog = WATCHDOG.lock();
@@ -57,13 +57,13 @@ impl IdlePriority {
     }
 }
 
-/// The calling thread is modest until the process ends, and so is what it starts.
+/// Gives the calling thread and its new threads idle priority until the process exits.
 pub fn use_idle_priority() {
     std::mem::forget(IdlePriority::begin());
 }
 
-/// The calling thread, and what it starts from here on, waits for nobody and is modest no more. It is for a target that has just been
-/// started: nobody waits for that yet, and the sooner it is patched the better.
+/// Gives the calling thread and its new threads real-time priority, and disables idle priority. Use
+/// it for a newly started target, which has no clients yet and should be patched quickly.
 pub fn use_realtime_priority() {
     WATCHDOG.lock().was_one_starved = true;
     let realtime = libc::sched_attr {
@@ -71,14 +71,14 @@ pub fn use_realtime_priority() {
         sched_priority: RealtimePriority::PRIORITY - 1,
         ..none()
     };
-    // Without the permission it takes its turns.
+    // Without permission the scheduling stays unchanged.
     let _ = set_attributes(0, &realtime);
 }
 
-/// The calling thread, the first of the program, has turns like any other. They are short while the program starts (`sys/entry.rs`).
+/// Restores the normal time slice, which `sys/entry.rs` shortened. Call it on the main thread.
 pub fn use_normal_priority() {
     if let Ok(now) = attributes(0) {
-        // What fails leaves it less of a processor than it could have.
+        // A failure only costs the thread some CPU time.
         let _ = set_attributes(0, &as_started(now));
     }
 }
@@ -88,7 +88,8 @@ impl Drop for IdlePriority {
         if let Some(before) = &self.before {
             let mut watchdog = WATCHDOG.lock();
             watchdog.guards -= 1;
-            // It was so before; if the permission for it has been lost since, the thread keeps what it has.
+            // Restore the previous attributes. If the permission was lost since, keep the current
+            // ones.
             let _ = set_attributes(0, before);
         }
     }
@@ -100,27 +101,27 @@ fn with_short_slices(before: &libc::sched_attr) -> libc::sched_attr {
     libc::sched_attr { sched_runtime: SLICE_NS, ..*before }
 }
 
-/// Whether a thread that is scheduled as idle could become as before again. That takes the same permission as to be nicer to
-/// itself by one, which can be tried.
+/// Whether the thread could leave `SCHED_IDLE` again. Tested by lowering its nice value by one,
+/// which needs the same permission.
 fn may_return(now: &libc::sched_attr) -> bool {
     const NICE_MIN: i32 = -20;
     let less_nice = libc::sched_attr { sched_nice: (now.sched_nice - 1).max(NICE_MIN), ..*now };
     set_attributes(0, &less_nice).and_then(|()| set_attributes(0, now)).is_ok()
 }
 
-/// Real-time priority for the calling thread while it lives.
+/// Gives the calling thread real-time priority until dropped.
 ///
-/// With as many runnable threads as the target may have, a patcher without it would wait for its turn
-/// between any two of them, with the whole process stopped.
+/// Otherwise the patcher would queue behind the target's many runnable threads, which lengthens the
+/// pause.
 pub(crate) struct RealtimePriority {
     before: Option<libc::sched_attr>,
 }
 
 impl RealtimePriority {
-    /// The least that is more than the holders of processors have.
+    /// The lowest priority above the CPU stoppers.
     pub(super) const PRIORITY: u32 = 2;
 
-    /// Whether this thread may have it.
+    /// Whether this thread may use real-time priority.
     pub(crate) fn is_granted() -> bool {
         let realtime = Self::begin();
         let is_granted = attributes(0).is_ok_and(|now| now.sched_policy == libc::SCHED_FIFO as u32);
@@ -128,7 +129,7 @@ impl RealtimePriority {
         is_granted
     }
 
-    /// Without the permission the thread is at least not modest.
+    /// Without permission, the thread at least leaves idle priority.
     pub(crate) fn begin() -> Self {
         let realtime = libc::sched_attr {
             sched_policy: libc::SCHED_FIFO as u32,
@@ -158,16 +159,17 @@ impl Drop for RealtimePriority {
         if let Some(before) = self.before {
             let watchdog = WATCHDOG.lock();
             let lifted = watchdog.usual.filter(|_| watchdog.was_one_starved && before.sched_policy == IDLE);
-            // It was so before; if the permission for it has been lost since, the thread keeps what it has.
+            // Restore the previous attributes. If the permission was lost since, keep the current
+            // ones.
             let _ = set_attributes(0, &lifted.map_or(before, |usual| with_short_slices(&usual)));
         }
     }
 }
 
-/// Looks after the threads of this process that are scheduled as idle.
+/// Monitors this process's idle-priority threads for starvation.
 struct Watchdog {
     state: Mutex<WatchdogState>,
-    /// When there is one to look after.
+    /// Notified when there is a thread to monitor.
     begun: Condvar,
 }
 
@@ -184,13 +186,13 @@ static WATCHDOG: Watchdog = Watchdog {
 
 struct WatchdogState {
     has_thread: bool,
-    /// Whether these processors have been seen to be never idle.
+    /// Whether starvation was detected, which disables idle priority.
     was_one_starved: bool,
-    /// How the first was before.
+    /// The original attributes of the first idle thread.
     usual: Option<libc::sched_attr>,
-    /// How many have asked to be modest.
+    /// Number of active [`IdlePriority`] guards.
     guards: usize,
-    /// How much of a processor each had had at the last look.
+    /// The CPU time of each thread at the last check.
     used: BTreeMap<i32, Duration>,
 }
 
@@ -199,8 +201,8 @@ impl Watchdog {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The work of the watchman, a thread for as long as the process lives. It has short turns and little to do in each, so that it
-    /// gets them soon where nobody else does.
+    /// The watchdog loop, which runs until the process exits. Short slices and little work get it
+    /// scheduled promptly even on busy CPUs.
     fn keep(&self) {
         if let Ok(own) = attributes(0) {
             let _ = set_attributes(0, &with_short_slices(&own));
@@ -217,7 +219,7 @@ impl Watchdog {
 }
 
 impl WatchdogState {
-    /// Whether there is somebody to look after threads.
+    /// Starts the watchdog thread if needed. Returns whether it runs.
     fn has_thread(&mut self) -> bool {
         if !self.has_thread {
             let thread = std::thread::Builder::new().name("watch".to_owned()).spawn(|| WATCHDOG.keep());
@@ -226,8 +228,8 @@ impl WatchdogState {
         self.has_thread
     }
 
-    /// Looks at every idle thread, also at those that one has started and that have not had a turn yet. One that is
-    /// starved ends the modesty of all.
+    /// Checks all idle-priority threads, including new ones that have not run yet. If one is
+    /// starved, all leave idle priority.
     fn check_starvation(&mut self) {
         let is_idle = |tid: &i32| attributes(*tid).is_ok_and(|found| found.sched_policy == IDLE);
         let idle: Vec<i32> = own_threads().into_iter().filter(is_idle).collect();
@@ -243,14 +245,16 @@ impl WatchdogState {
         if let Some(usual) = self.usual.filter(|_| is_one_starved) {
             self.was_one_starved = true;
             for tid in idle {
-                // It has ended, or the permission is lost; in neither case is there anything better to do.
+                // It has exited, or the permission is lost; in neither case is there anything
+                // better to do.
                 let _ = set_attributes(tid, &with_short_slices(&usual));
             }
         }
     }
 }
 
-/// Threads of this process. They are no business of patching: its calls are counted, and these come whenever they come.
+/// The threads of this process. These calls are not counted, because their timing is unrelated to
+/// patching.
 fn own_threads() -> Vec<i32> {
     let tasks = std::fs::read_dir("/proc/self/task");
     tasks.map_or_else(
@@ -265,7 +269,7 @@ fn is_runnable(tid: i32) -> bool {
     stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('R'))
 }
 
-/// How much of a processor a thread of this process has had.
+/// The CPU time of a thread of this process.
 fn used(tid: i32) -> io::Result<Duration> {
     /// `CPUCLOCK_PERTHREAD_MASK | CPUCLOCK_SCHED`, in include/linux/posix-timers_types.h.
     const THREAD_CLOCK: i32 = 4 | 2;
@@ -288,17 +292,17 @@ mod tests {
         attributes(0).unwrap().sched_policy as i32
     }
 
-    /// Modest, unless this machine has so much else to do that modesty is over.
+    /// Asserts idle priority, unless starvation has ended it.
     fn assert_idle() {
         assert!(policy() == libc::SCHED_IDLE || WATCHDOG.lock().was_one_starved);
     }
 
-    /// Whether this user may change back; otherwise there is nothing to see here.
+    /// Whether this user may leave idle priority, which the test requires.
     fn is_permitted() -> bool {
         may_return(&attributes(0).unwrap())
     }
 
-    /// In one test, because a thread that is starved anywhere in the process ends the modesty of all.
+    /// This is one test, because starvation of any thread ends idle priority for the whole process.
     #[test]
     fn idle_priority_ends_when_a_thread_starves() {
         if !is_permitted() {
@@ -307,7 +311,7 @@ mod tests {
         let before = policy();
         let idle = IdlePriority::begin();
         assert_idle();
-        // The inner one is none of its own.
+        // A nested guard has no effect.
         drop(IdlePriority::begin());
         assert_idle();
         let realtime = RealtimePriority::begin();
@@ -328,7 +332,7 @@ mod tests {
             let starved = scope.spawn(|| {
                 pin_to_one_cpu();
                 let _idle = IdlePriority::begin();
-                // What a modest thread starts is as idle, and may starve before it has done anything.
+                // A new thread inherits idle priority and may starve before it first runs.
                 let child = std::thread::spawn(policy);
                 while policy() == libc::SCHED_IDLE && begun.elapsed() < Duration::from_secs(50) {
                     std::hint::spin_loop();

@@ -1,5 +1,5 @@
-//! What the kernel says of other threads without stopping them. How often it is asked depends on what processors happen to be doing,
-//! so these calls are not counted; they change nothing.
+//! Read-only queries about threads, without stopping them. Their number depends on scheduling, so
+//! they are not counted.
 
 use std::fs::File;
 use std::io;
@@ -14,14 +14,14 @@ pub(crate) fn peek_file(path: impl AsRef<Path>) -> io::Result<String> {
     std::fs::read_to_string(path)
 }
 
-/// Reads an open file of `/proc` from its beginning, as much as there is room for: the text.
+/// Reads an open `/proc` file from offset 0 into `room` and returns the text.
 pub(crate) fn peek_at<'r>(file: &File, room: &'r mut [u8]) -> io::Result<&'r str> {
     let len = file.read_at(room, 0)?;
     let text = room.get(..len).and_then(|text| std::str::from_utf8(text).ok());
     text.ok_or_else(|| io::Error::from(io::ErrorKind::InvalidData))
 }
 
-/// The kernel takes so many pieces at once (`IOV_MAX`).
+/// Maximum number of spans per call (`IOV_MAX`).
 const PIECES_MAX: usize = 1024;
 
 /// [`read_spans`](super::read_spans), not counted.
@@ -37,7 +37,8 @@ pub(crate) fn peek_spans(pid: i32, spans: &[(u64, usize)], into: &mut [u8]) -> i
         let Some(room) = into.get_mut(total..) else { break };
         let local = libc::iovec { iov_base: room.as_mut_ptr().cast(), iov_len: room.len() };
         let count = remote.len() as libc::c_ulong;
-        // SAFETY: `local` spans `room`, which nobody else uses; `remote` are addresses of the other process.
+        // SAFETY: `local` spans `room`, which nobody else uses; `remote` are addresses of the other
+        // process.
         let read = unsafe { libc::process_vm_readv(pid, &raw const local, 1, remote.as_ptr(), count, 0) };
         let read = check(read as i64)? as usize;
         total += read;
@@ -48,8 +49,8 @@ pub(crate) fn peek_spans(pid: i32, spans: &[(u64, usize)], into: &mut [u8]) -> i
     Ok(total)
 }
 
-/// An address in the descriptor of a thread, which lies above its stack if the C library has put both into one mapping: that of
-/// its list of robust futexes (`get_robust_list(2)`). `None` if it has none.
+/// The address of a thread's robust futex list (`get_robust_list(2)`), if any. It is in the thread
+/// descriptor, above the stack if the C library maps both together.
 pub(crate) fn descriptor(tid: i32) -> Option<u64> {
     let (mut head, mut len) = (0_u64, 0_usize);
     // SAFETY: the kernel writes the two numbers, which outlive the call.
@@ -63,7 +64,7 @@ pub(crate) fn has_thread(pid: i32, tid: i32) -> bool {
     unsafe { libc::syscall(libc::SYS_tgkill, pid, tid, 0) == 0 }
 }
 
-/// Whether no process has this number.
+/// Whether no process has this PID.
 pub(crate) fn is_free(pid: i32) -> bool {
     // SAFETY: passes numbers only; signal 0 is none.
     let sent = check(i64::from(unsafe { libc::kill(pid, 0) }));
@@ -78,7 +79,7 @@ pub(crate) fn is_ordinary(tid: i32) -> bool {
     [libc::SCHED_OTHER, libc::SCHED_BATCH, libc::SCHED_IDLE].contains(&policy)
 }
 
-/// How much all threads of a process have run, those that have ended among them: as long as it does not grow, none runs.
+/// Total CPU time of a process, including exited threads. While it is constant, no thread runs.
 pub(crate) fn run_time(pid: i32) -> io::Result<Duration> {
     /// `CPUCLOCK_SCHED`, in include/linux/posix-timers_types.h.
     const PROCESS_CLOCK: i32 = 2;

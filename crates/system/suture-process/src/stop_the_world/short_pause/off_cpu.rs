@@ -1,4 +1,4 @@
-//! Threads that have no processor, and where they stand in their program.
+//! Tracks the user-space positions of off-CPU threads.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,35 +9,36 @@ use crate::proc::{self, ThreadPosition};
 use crate::stack_check::{OffCpu, StackCheck};
 use crate::sys::{self, ContextSwitches, Event, SwitchedOut};
 
-/// The threads of a process, and where each stood when it last left a processor.
+/// The threads of a process, each with its position at its last context switch.
 pub(super) struct ThreadTracker {
     pid: i32,
     switches: ContextSwitches,
     threads: BTreeMap<i32, Thread>,
-    /// Whether one of them has had a child that is a process of its own, perhaps in the same memory (`vfork`).
+    /// Whether one of them has had a child that is a process of its own, perhaps in the same memory
+    /// (`vfork`).
     has_child: bool,
 }
 
 struct Thread {
-    /// It does not change.
+    /// An address in the thread descriptor, which never moves.
     descriptor: u64,
-    /// When it last left a processor, since it is watched.
+    /// When it last left a CPU, since it is watched.
     left_ns: u64,
-    /// Where it stands, unless it has a processor.
+    /// Its position, valid while it is off CPU.
     state: ThreadState,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ThreadState {
-    /// It has had a processor all the time, or nothing can be said of it.
+    /// It has been on CPU throughout, or its position is unavailable.
     Unknown,
-    /// Here; not judged yet.
+    /// At this position, not checked yet.
     At(ThreadPosition),
-    /// Clear of forbidden code.
+    /// Outside forbidden code.
     Clear,
     /// Perhaps in forbidden code.
     MaybeBusy,
-    /// About to end, or has ended.
+    /// About to end, or has exited.
     Ending,
 }
 
@@ -46,7 +47,7 @@ impl Thread {
         Self { descriptor: sys::descriptor(tid).unwrap_or_default(), left_ns: 0, state: ThreadState::Unknown }
     }
 
-    /// It has left a processor. Records of two processors may come in the wrong order.
+    /// Records a context switch. Records from different CPUs may arrive out of order.
     fn leave(&mut self, left: &SwitchedOut) {
         if self.state != ThreadState::Ending && self.left_ns < left.at_ns {
             self.left_ns = left.at_ns;
@@ -56,36 +57,37 @@ impl Thread {
     }
 }
 
-/// What is known of all threads together.
+/// Counts over all threads.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct ThreadCounts {
-    /// How many there are.
+    /// All tracked threads.
     pub(super) total: usize,
-    /// How many have left a processor since the look before.
+    /// Threads switched out since the previous check.
     pub(super) moved: usize,
-    /// How many are not known to be clear of forbidden code.
+    /// Threads not known to be outside forbidden code.
     pub(super) unclear: usize,
 }
 
-/// How many threads tell whether most sleep.
+/// Sample size for estimating whether most threads are blocked.
 const SAMPLE: usize = 16;
 
-/// Whether most of some threads of a process sleep now: where they run there is nothing to be gained.
+/// Whether most sampled threads are blocked. Otherwise a CPU hold gains nothing.
 fn do_most_sleep(pid: i32, tids: &[i32]) -> bool {
     let sample: Vec<&i32> = tids.iter().step_by(tids.len().div_ceil(SAMPLE).max(1)).collect();
     let blocked = sample.iter().filter(|tid| ThreadPosition::of(pid, ***tid).is_some()).count();
     blocked > sample.len() / 2
 }
 
-/// How many threads are asked where they stand before the records of the others are read, which have room for thousands.
+/// Threads to query between two reads of the ring buffers, which hold thousands of records.
 const SOME: usize = 32;
 
 impl ThreadTracker {
-    /// Begins to watch the threads `tids` of `pid`, and asks each where it stands: what leaves a processor from now on is recorded,
-    /// what has none and gets none stays where it is. `None` if most of them run, or somebody traces one.
+    /// Starts recording context switches, then reads the position of each of `tids`. A thread that
+    /// stays off CPU keeps that position. Returns `None` if most threads are running or one is
+    /// traced.
     ///
     /// # Errors
-    /// The kernel does not tell enough, or does not allow it.
+    /// The kernel lacks support or denies permission.
     pub(super) fn begin(pid: i32, tids: &[i32], cpus: &Cpus) -> io::Result<Option<Self>> {
         if !do_most_sleep(pid, tids) {
             return Ok(None);
@@ -105,15 +107,15 @@ impl ThreadTracker {
         Ok(Some(tracker))
     }
 
-    /// Asks a thread where it stands; one that sleeps can say it. That counts until it next leaves a processor, and if it has
-    /// done so before it was asked the record, read later, says the same.
+    /// Reads the position of a blocked thread, valid until its next context switch. If that switch
+    /// preceded the query, its record is read later and agrees.
     fn ask(&mut self, tid: i32) {
         if let (Some(place), Some(thread)) = (ThreadPosition::of(self.pid, tid), self.threads.get_mut(&tid)) {
             thread.state = ThreadState::At(place);
         }
     }
 
-    /// Learns who has been born, who ends, and where those stand that have left a processor since the last time.
+    /// Processes the thread creations, exits and context switches since the last call.
     fn catch_up(&mut self) -> io::Result<()> {
         let (own, threads, has_child) = (self.pid, &mut self.threads, &mut self.has_child);
         let mut created = Vec::new();
@@ -123,7 +125,7 @@ impl ThreadTracker {
                     thread.leave(&left);
                 }
             }
-            // Another may have the number of one that has ended.
+            // The id of an exited thread may be reused.
             Event::Created { pid, tid, .. } if pid == own => created.push(tid),
             Event::Created { parent, .. } => *has_child |= parent == own,
             Event::Ending { tid } => {
@@ -134,16 +136,16 @@ impl ThreadTracker {
         })?;
         for tid in created {
             self.threads.insert(tid, Thread::unknown(tid));
-            // It may have left a processor whose records were read before those of its birth.
+            // Its context switch may be in a ring buffer that was read before its creation record.
             self.ask(tid);
         }
         Ok(())
     }
 
-    /// Learns what has changed, and judges it.
+    /// Processes new events and checks the affected threads.
     ///
     /// # Errors
-    /// Something may have been missed.
+    /// Events may have been lost.
     pub(super) fn check(&mut self, checker: &mut dyn StackCheck) -> io::Result<ThreadCounts> {
         self.catch_up()?;
         self.forget_ended();
@@ -156,7 +158,7 @@ impl ThreadTracker {
                     let off_cpu = OffCpu { place, descriptor: thread.descriptor };
                     moved.push((thread, off_cpu));
                 }
-                // One of real-time priority would run whoever holds its processor.
+                // A real-time thread would run despite the CPU stopper.
                 ThreadState::At(_) | ThreadState::Unknown | ThreadState::MaybeBusy | ThreadState::Ending => {
                     seen.unclear += 1
                 }
@@ -171,12 +173,12 @@ impl ThreadTracker {
         Ok(seen)
     }
 
-    /// Whether one of them has had a child that may run in their memory and is none of them.
+    /// Whether a thread has created a child process, which may share the memory.
     pub(super) fn has_child(&self) -> bool {
         self.has_child
     }
 
-    /// Forgets those that have ended, of which the kernel tells before.
+    /// Forgets exited threads. The kernel reports an exit before it is complete.
     fn forget_ended(&mut self) {
         let pid = self.pid;
         self.threads.retain(|tid, thread| match thread.state {
@@ -185,13 +187,12 @@ impl ThreadTracker {
         });
     }
 
-    /// How much all of them have run: as long as it does not grow, none runs.
+    /// Total CPU time of the threads. While it is constant, none runs.
     pub(super) fn run_time(&self) -> io::Result<Duration> {
         sys::run_time(self.pid)
     }
 
-    /// Whether these are all threads that there are: if so many are there as are known, and all that are known are there, nobody
-    /// else is.
+    /// Whether all threads are tracked: the count matches and every tracked thread exists.
     pub(super) fn is_complete(&self) -> bool {
         proc::thread_count(self.pid) == Some(self.threads.len() as u64)
     }
@@ -207,7 +208,7 @@ mod tests {
     use crate::stack_check::Obstacle;
     use crate::tracee::Tracee;
 
-    /// Everybody is clear; how many were looked at.
+    /// Reports every thread as quiescent and counts the checks.
     struct Count(usize);
 
     impl StackCheck for Count {
@@ -250,15 +251,15 @@ mod tests {
         fn end(self) {
             self.end.send(()).unwrap();
             self.thread.join().unwrap();
-            // It is joined before the kernel has done with it.
+            // `join` returns before the kernel has removed the thread.
             while sys::has_thread(std::process::id() as i32, self.tid) {
                 std::thread::yield_now();
             }
         }
     }
 
-    /// Whether this is a process in which only this test runs. If not, one is started and must succeed: what is watched is all
-    /// threads of a process, and those of other tests come and go.
+    /// Whether this test is alone in its process. If not, reruns it in a new one, which must
+    /// succeed. The tracker would otherwise see the threads of other tests.
     fn is_alone(test: &str) -> bool {
         const ALONE: &str = "SUTURE_TEST_ALONE";
         if std::env::var_os(ALONE).is_some() {
@@ -271,8 +272,8 @@ mod tests {
         false
     }
 
-    /// One that ends as soon as it has woken leaves no record with its number, and one that is born then makes their number right
-    /// again.
+    /// A thread that exits right after waking leaves no record with its id. A new thread then makes
+    /// the count match again.
     #[test]
     fn a_thread_created_as_another_exits_is_seen() {
         if !is_alone("stop_the_world::short_pause::off_cpu::tests::a_thread_created_as_another_exits_is_seen")

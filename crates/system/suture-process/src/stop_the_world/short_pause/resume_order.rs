@@ -1,38 +1,40 @@
-//! In which order threads that ran go back to the queues of the processors.
+//! Releases threads in an order that preserves their run queue positions.
 //!
-//! In a program with more runnable threads than processors each waits for its turn, and a stop that shuffles the queue makes
-//! some of them wait for two: a pause of a whole round, however short the stop was. The kernel keeps for each thread that
-//! leaves the queue how far it stood from the queue's average, and puts it back so far from the average of those that are there
-//! then (EEVDF: `update_entity_lag` and `place_entity` in kernel/sched/fair.c). So what leaves in some order stands where it
-//! stood exactly if it comes back in the opposite order, and the first to come back, that finds no average, is the one that was
-//! alone when it left. Threads leave the queue as they stop, each in its turn; when that was is in `/proc/PID/task/TID/sched`.
+//! With more runnable threads than CPUs, shuffling the queue makes some wait an extra round,
+//! however short the stop. EEVDF saves a dequeued thread's lag from the queue average and restores
+//! it relative to the new average. See `update_entity_lag` and `place_entity` in
+//! kernel/sched/fair.c.
 //!
-//! Where the kernel does not say it the order is any; the stop is the same, the round is longer for some.
+//! Positions are therefore preserved exactly if threads return in reverse order. The first to
+//! return finds an empty queue, just as it left one. Threads are dequeued as they stop, and
+//! `/proc/PID/task/TID/sched` gives that time.
+//!
+//! Without that file the order is arbitrary. The stop is the same, but some threads wait longer
+//! afterwards.
 
 use std::cmp::Reverse;
 
 use crate::proc;
 use crate::tracee::Tracee;
 
-/// So many threads have no order that is worth a reading.
+/// For shorter queues the order is not worth reading.
 const QUEUE_LEN_MIN: usize = 8;
 
-/// What the order depends on.
+/// The inputs that decide the order.
 pub(crate) struct ResumeOrder {
     pid: i32,
-    /// Whether the threads have been standing in a queue, most of them.
+    /// Whether most threads were in a run queue.
     is_ordered: bool,
 }
 
 impl ResumeOrder {
-    /// Of `all` threads of the process `pid`, of which `ran` ran when they were stopped. To find out when each was stopped
-    /// costs as much as to stop it: among many that slept nothing is gained by it.
+    /// `ran` of the `all` threads of `pid` were runnable when stopped. Reading a thread's stop time
+    /// costs as much as stopping it, which does not pay if many were blocked.
     pub(crate) fn new(pid: i32, ran: usize, all: usize) -> Self {
         Self { pid, is_ordered: ran >= QUEUE_LEN_MIN && ran > all / 2 }
     }
 
-    /// A key by which threads sort into the order in which they have to go back: those that ran come first, the one that was
-    /// stopped last at their head.
+    /// The sort key for release: runnable threads first, starting with the last one stopped.
     pub(crate) fn place(&self, thread: &Tracee) -> impl Ord + use<> {
         let ran = thread.is_stopped() && thread.is_running();
         let stopped = if self.is_ordered && ran { proc::last_run_ns(self.pid, thread.tid) } else { None };
@@ -49,7 +51,7 @@ mod tests {
     use crate::sys;
     use crate::tracee::Stop;
 
-    /// A thread that stands, `has_run` or in a system call.
+    /// A stopped thread that was running (`has_run`) or in a system call.
     fn stopped(tid: i32, has_run: bool) -> Tracee {
         let mut thread = Tracee::new(tid);
         thread.stop = Some(Stop::Event);
@@ -60,7 +62,7 @@ mod tests {
 
     #[test]
     fn running_threads_resume_in_reverse_order_before_blocked_ones() {
-        // The clocks of two processors' queues may differ by more than a turn takes.
+        // The clocks of two CPUs' queues may differ by more than a time slice.
         pin_to_one_cpu();
         let pid = std::process::id() as i32;
         let (done, ended) = mpsc::channel();
@@ -88,7 +90,7 @@ mod tests {
         let order = [3, 1, 7, 0, 5, 2, 6, 4];
         order.into_iter().for_each(has_turn);
         if proc::last_run_ns(pid, tids[0]).is_none() {
-            return; // A kernel that does not say it.
+            return; // The kernel does not report it.
         }
 
         let queue = ResumeOrder::new(pid, QUEUE_LEN_MIN, QUEUE_LEN_MIN + 1);
