@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use ed25519_dalek::{Signer as _, SigningKey};
-use suture_audit_log::tile::{self, Shelf, TILE_BYTES_MAX, Tile, WIDTH};
+use suture_audit_log::tile::{self, TILE_BYTES_MAX, Tile, TileSeries, WIDTH};
 use suture_audit_log::{
     Actor, Checkpoint, Draft, Frontier, Hash, KeyKind, Outcome, Policy, SignError, Signer, Subject, Time,
     VerifierKey,
@@ -167,13 +167,13 @@ fn synthesise(directory: &Path, size: u64, bundles: &[u64], key: &Key) -> Result
             });
         }
         if !bundle.is_empty() {
-            write(&Tile { shelf: Shelf::Entries, index, width: WIDTH as u16 }, &bundle)?;
+            write(&Tile { shelf: TileSeries::Entries, index, width: WIDTH as u16 }, &bundle)?;
         }
     }
     for (level, hashes) in (0..).zip(&tiles) {
         for (index, content) in (0..).zip(hashes.chunks(TILE_BYTES_MAX)) {
             let width = (content.len() / Hash::LEN) as u16;
-            write(&Tile { shelf: Shelf::Hashes(level), index, width }, content)?;
+            write(&Tile { shelf: TileSeries::Hashes(level), index, width }, content)?;
         }
     }
     let checkpoint = Checkpoint { origin: ORIGIN.to_owned(), size, root: frontier.root() }.sign(key)?;

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use ed25519_dalek::{Signer as _, SigningKey};
 use suture_trust::{
-    Digest, Envelope, IN_TOTO, OutputBuffer, Predicate, PublicKey, Received, Role, SignError, Signer,
+    BasicPredicate, Digest, Envelope, IN_TOTO, Predicate, PublicKey, Received, Role, SignError, Signer,
     Statement, Subject, TrustRoot, read_lines, verify,
 };
 
@@ -91,7 +91,7 @@ fn file(keys: &[MemoryKey], bundle: Digest) -> Result<String, Failure> {
     let mut file = String::new();
     for key in keys {
         let said =
-            OutputBuffer { signed_on, role: Role::Approver, comment: "read, rehearsed, fine".to_owned() };
+            BasicPredicate { signed_on, role: Role::Approver, comment: "read, rehearsed, fine".to_owned() };
         let subjects = vec![Subject { name: "fix.bundle".to_owned(), digest: bundle }];
         let statement = Statement { subjects, predicate: Predicate::Approved(said) };
         file += &Envelope::sign(IN_TOTO, statement.to_json(), key)?.to_json();

@@ -33,11 +33,11 @@ impl Update {
         for name in names.lines().filter_map(|line| line.split('#').next()?.split_whitespace().next()) {
             let patch =
                 String::from_utf8_lossy(&fs::read(tree.join("debian/patches").join(name))?).into_owned();
-            let named = Some(cves(name)).filter(|named| !named.is_empty());
+            let in_name = Some(cves(name)).filter(|found| !found.is_empty());
             let header = patch.split("\n+++ ").next().unwrap_or_default();
             series.push((
                 name.to_owned(),
-                !named.unwrap_or_else(|| cves(header)).is_disjoint(&vulnerabilities),
+                !in_name.unwrap_or_else(|| cves(header)).is_disjoint(&vulnerabilities),
             ));
         }
         if !series.iter().any(|(_, belongs)| *belongs) {

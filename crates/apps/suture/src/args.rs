@@ -33,7 +33,8 @@ pub(crate) use bundle::{
 };
 pub(crate) use data_choice::DataChoice;
 pub(crate) use dossier::{
-    DossierArgs, DossierCommand, DossierLintArgs, DossierNewArgs, DossierRenderArgs, FormatName, PaperName,
+    DocumentChoice, DossierArgs, DossierCommand, DossierLintArgs, DossierNewArgs, DossierRenderArgs,
+    FormatName,
 };
 pub(crate) use key::{KeyArgs, KeyCommand, KeyNewArgs, KeyShowArgs, KeyType};
 pub(crate) use policy::{
@@ -281,7 +282,7 @@ pub(crate) struct ApplyArgs {
     pub(crate) target: TargetArgs,
 
     #[command(flatten)]
-    pub(crate) patience: PatienceArgs,
+    pub(crate) patience: StopArgs,
 
     /// Put the patch into the process but leave it off; `suture toggle FILE enable` switches it on
     #[arg(long)]
@@ -317,7 +318,7 @@ pub(crate) struct ToggleArgs {
     pub(crate) target: TargetArgs,
 
     #[command(flatten)]
-    pub(crate) patience: PatienceArgs,
+    pub(crate) patience: StopArgs,
 }
 
 /// Remove a patch from running processes, or all their patches
@@ -334,7 +335,7 @@ pub(crate) struct RevertArgs {
     pub(crate) target: TargetArgs,
 
     #[command(flatten)]
-    pub(crate) patience: PatienceArgs,
+    pub(crate) patience: StopArgs,
 }
 
 /// Who is trusted.
@@ -373,7 +374,7 @@ pub(crate) struct TargetArgs {
 
 /// How long to try, and how.
 #[derive(Debug, Args)]
-pub(crate) struct PatienceArgs {
+pub(crate) struct StopArgs {
     /// How long to try while a thread is in the way, such as 500ms, 10s or 1m30s; 0 tries once
     #[arg(long = "timeout", visible_alias = "deadline", value_name = "TIME", default_value = "10s", value_parser = duration::patience)]
     pub(crate) deadline: Duration,

@@ -41,7 +41,7 @@ impl Advisory {
     ///
     /// # Errors
     /// If there are too many.
-    pub fn thank_signers(&mut self, verified: &Verified) -> Result<(), TooMany> {
+    pub fn credit_signers(&mut self, verified: &Verified) -> Result<(), TooMany> {
         let refuses = |principal: &str| verified.refusals().any(|refusal| refusal.principal == principal);
         let standing = verified.accepted.iter().filter(|accepted| !refuses(&accepted.principal));
         let deeds: BTreeSet<(CreditRole, &str, &str)> = standing
@@ -55,7 +55,7 @@ impl Advisory {
                 credit.role == role && credit.name.as_str().to_lowercase() == name.as_str().to_lowercase()
             };
             if !self.credit.iter().any(is_thanked) {
-                self.thank(Credit { role, name, organization: Some(Line::fitting(team)) })?;
+                self.add_credit(Credit { role, name, organization: Some(Line::fitting(team)) })?;
             }
         }
         Ok(())

@@ -85,7 +85,11 @@ impl Advisory {
             if let Some(person) =
                 person.as_ref().filter(|_| self.credit.iter().all(|credit| credit.role != role))
             {
-                self.thank(Credit { role, name: person.name.clone(), organization: person.team.clone() })?;
+                self.add_credit(Credit {
+                    role,
+                    name: person.name.clone(),
+                    organization: person.team.clone(),
+                })?;
             }
         }
         Ok(())
@@ -114,7 +118,7 @@ impl Advisory {
     ///
     /// # Errors
     /// If there are too many.
-    pub fn thank(&mut self, credit: Credit) -> Result<(), TooMany> {
+    pub fn add_credit(&mut self, credit: Credit) -> Result<(), TooMany> {
         add(&mut self.credit, [credit], "people who are thanked")
     }
 

@@ -6,7 +6,7 @@
 //!
 //! Versions are always included verbatim. They also appear as ranges if the ecosystem is known, and
 //! as commits if the repository is. Scanners treat unlisted versions as unaffected, so the list of
-//! single versions is omitted if it would be incomplete ([`unsaid`]). OSV has no field for hot
+//! single versions is omitted if it would be incomplete ([`inexpressible_versions`]). OSV has no field for hot
 //! patches, so they appear in the details and under `database_specific`.
 
 use serde::Serialize;
@@ -192,7 +192,7 @@ fn severity(advisory: &Advisory) -> Vec<Severity> {
 /// if the record is complete.
 ///
 /// Commit ranges help only consumers that match by repository, not those that match by package.
-pub fn unsaid(advisory: &Advisory) -> Vec<String> {
+pub fn inexpressible_versions(advisory: &Advisory) -> Vec<String> {
     let program = &advisory.program;
     if program.package.is_none() && commits(advisory).is_some() {
         return Vec::new();
@@ -225,7 +225,7 @@ fn affected(advisory: &Advisory) -> Affected {
             versions.push(version);
         }
     }
-    if !unsaid(advisory).is_empty() {
+    if !inexpressible_versions(advisory).is_empty() {
         versions.clear();
     }
     let mut ranges: Vec<Range> = commits(advisory).into_iter().collect();

@@ -83,7 +83,7 @@ pub enum StageError {
     #[error("it does not say {0}")]
     Incomplete(&'static str),
     /// The update is forced although no rule forbids it.
-    #[error("nothing stands against it, so there is nothing to force")]
+    #[error("nothing blocks this change, so --force is not needed")]
     NothingToForce,
     /// The limit on revisions is reached.
     #[error("it has the most revisions that one advisory has; begin another and refer to this one")]
@@ -96,7 +96,7 @@ impl StageError {
         match self {
             Self::NothingChanged(_) => "edit advisory.toml first, or give options that change it",
             Self::NotEditorial(_) => {
-                "leave --editorial out: readers have to compare with what they run again"
+                "leave --editorial out: readers must check again whether they are affected"
             }
             Self::Backwards { .. } => "leave --stage out; a later version can correct what is wrong",
             Self::TooEarly(_) => {

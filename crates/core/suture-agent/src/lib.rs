@@ -15,16 +15,16 @@
 mod catalog;
 mod health;
 mod machine;
-mod memory;
 mod messages;
+mod probation;
+mod saved_state;
 mod settings;
 mod status;
-mod trial;
 
 pub use catalog::{Bundle, Delta, PatchState, Process, Verdict};
 pub use health::{Check, Probe};
 pub use machine::Agent;
-pub use memory::{Memory, MemoryError};
 pub use messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
+pub use saved_state::{Memory, MemoryError};
 pub use settings::{PatchRule, SETTINGS_BYTES_MAX, Settings, SettingsError, Source, Wanted};
 pub use status::{BundleStatus, Probation, ProcessStatus, Status};

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::catalog::{Bundle, PatchState, Process, Verdict};
-use crate::memory::{CRASHES_MAX, Memory};
 use crate::messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
+use crate::probation::Trial;
+use crate::saved_state::{CRASHES_MAX, Memory};
 use crate::settings::{Settings, Wanted};
-use crate::trial::Trial;
 
 /// A program that ends so soon after it was patched may have ended because of that.
 const CRASH_WINDOW: Duration = Duration::from_secs(30);
@@ -160,7 +160,7 @@ impl Agent {
                 bundle.verdict = Verdict::Refused {
                     code: "gone".to_owned(),
                     why: "its file is no longer there".to_owned(),
-                    help: Some("put it back to have it in processes that start from now on".to_owned()),
+                    help: Some("restore the file so that new processes get the patch".to_owned()),
                 };
                 self.catalog.push(bundle);
             }

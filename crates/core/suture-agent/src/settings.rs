@@ -271,7 +271,7 @@ fn probe(table: &CheckTable) -> Result<Probe, &'static str> {
     ];
     let mut probes = probes.into_iter().flatten();
     match (probes.next(), probes.next()) {
-        (Some(Probe::Command(words)), None) if words.is_empty() => Err("the command has no words"),
+        (Some(Probe::Command(words)), None) if words.is_empty() => Err("the command is empty"),
         (Some(Probe::Http(url)), None) if !url.starts_with("http://") => {
             Err("`http` takes an address that begins with http://; for others use a `command`, such as curl")
         }

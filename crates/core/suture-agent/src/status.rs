@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::catalog::{Bundle, PatchState, Verdict};
 use crate::machine::{Agent, TrackedProcess};
-use crate::memory::CRASHES_MAX;
+use crate::probation::Trial;
+use crate::saved_state::CRASHES_MAX;
 use crate::settings::Wanted;
-use crate::trial::Trial;
 
 /// The state of a machine, as its agent sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

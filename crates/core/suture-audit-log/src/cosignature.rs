@@ -56,7 +56,7 @@ impl SignedCheckpoint {
     pub fn cosign<S: Signer + ?Sized>(&mut self, witness: &S, time_s: u64) -> Result<(), SignError> {
         let key = key_of(witness, KeyKind::Cosignature)?;
         if time_s > TIME_S_MAX {
-            let why = "the time is beyond what a cosignature can say".to_owned();
+            let why = "the time is out of range for a cosignature".to_owned();
             return Err(SignError { key: key.name().to_owned(), why });
         }
         let message = message(time_s, self.note().text());

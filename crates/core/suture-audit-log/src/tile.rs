@@ -23,7 +23,7 @@ pub const BUNDLE_BYTES_MAX: usize = WIDTH as usize * (ENTRY_BYTES_MAX + 2);
 
 /// The series that a file belongs to: entry bundles, or one level of hash tiles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Shelf {
+pub enum TileSeries {
     /// Entries of the log.
     Entries,
     /// Hashes of nodes at level 8 times this.
@@ -34,7 +34,7 @@ pub enum Shelf {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Tile {
     /// The series that a file belongs to: entry bundles, or one level of hash tiles.
-    pub shelf: Shelf,
+    pub shelf: TileSeries,
     /// Number in its shelf, from the left.
     pub index: u64,
     /// 1 to 256; less than 256 means partial.
@@ -55,7 +55,7 @@ pub struct TileRange {
 
 impl Tile {
     /// The tile `index` of `shelf` in a log of `size` entries; `None` if it would be empty.
-    pub fn at(shelf: Shelf, index: u64, size: u64) -> Option<Self> {
+    pub fn at(shelf: TileSeries, index: u64, size: u64) -> Option<Self> {
         let filled = count_at(shelf, size).checked_sub(index.checked_mul(WIDTH)?)?;
         (filled > 0).then_some(Self { shelf, index, width: filled.min(WIDTH) as u16 })
     }
@@ -87,8 +87,8 @@ impl Tile {
 
     fn full_path(&self) -> String {
         let directory = match self.shelf {
-            Shelf::Entries => "entries".to_owned(),
-            Shelf::Hashes(level) => level.to_string(),
+            TileSeries::Entries => "entries".to_owned(),
+            TileSeries::Hashes(level) => level.to_string(),
         };
         let mut groups = vec![format!("{:03}", self.index % 1000)];
         let mut rest = self.index / 1000;
@@ -109,7 +109,7 @@ impl TileRange {
     pub fn of(node: Node, size: u64) -> Self {
         let (level, within) = (node.level / HEIGHT, node.level % HEIGHT);
         let first = node.index << within;
-        let tile = Tile::at(Shelf::Hashes(level), first / WIDTH, size);
+        let tile = Tile::at(TileSeries::Hashes(level), first / WIDTH, size);
         let place = Self {
             tile: tile.expect("the node is in the tree"),
             first: (first % WIDTH) as usize,
@@ -135,8 +135,8 @@ impl TileRange {
 /// from the leaves upwards.
 pub fn grown(old: u64, new: u64) -> Vec<Tile> {
     let mut tiles = Vec::new();
-    let levels = (0..).map(Shelf::Hashes).take_while(|shelf| count_at(*shelf, new) > 0);
-    for shelf in std::iter::once(Shelf::Entries).chain(levels) {
+    let levels = (0..).map(TileSeries::Hashes).take_while(|shelf| count_at(*shelf, new) > 0);
+    for shelf in std::iter::once(TileSeries::Entries).chain(levels) {
         let (before, after) = (count_at(shelf, old), count_at(shelf, new));
         if before < after {
             let indices = before / WIDTH..=(after - 1) / WIDTH;
@@ -147,10 +147,10 @@ pub fn grown(old: u64, new: u64) -> Vec<Tile> {
 }
 
 /// Hashes or entries that a shelf has in a log of `size` entries.
-pub fn count_at(shelf: Shelf, size: u64) -> u64 {
+pub fn count_at(shelf: TileSeries, size: u64) -> u64 {
     match shelf {
-        Shelf::Entries => size,
-        Shelf::Hashes(level) => size.checked_shr(u32::from(level) * u32::from(HEIGHT)).unwrap_or(0),
+        TileSeries::Entries => size,
+        TileSeries::Hashes(level) => size.checked_shr(u32::from(level) * u32::from(HEIGHT)).unwrap_or(0),
     }
 }
 
@@ -210,11 +210,11 @@ mod tests {
         let tiles = grown(0, 70_000);
         let count =
             |shelf, is_full| tiles.iter().filter(|t| t.shelf == shelf && t.is_full() == is_full).count();
-        assert_eq!((count(Shelf::Hashes(0), true), count(Shelf::Hashes(0), false)), (273, 1));
-        assert_eq!((count(Shelf::Hashes(1), true), count(Shelf::Hashes(1), false)), (1, 1));
-        assert_eq!((count(Shelf::Hashes(2), true), count(Shelf::Hashes(2), false)), (0, 1));
+        assert_eq!((count(TileSeries::Hashes(0), true), count(TileSeries::Hashes(0), false)), (273, 1));
+        assert_eq!((count(TileSeries::Hashes(1), true), count(TileSeries::Hashes(1), false)), (1, 1));
+        assert_eq!((count(TileSeries::Hashes(2), true), count(TileSeries::Hashes(2), false)), (0, 1));
         let last = |shelf| tiles.iter().rfind(|tile| tile.shelf == shelf).unwrap();
-        assert_eq!((last(Shelf::Hashes(0)).width, last(Shelf::Hashes(1)).width), (112, 17));
+        assert_eq!((last(TileSeries::Hashes(0)).width, last(TileSeries::Hashes(1)).width), (112, 17));
         assert_eq!(paths(0, 256), ["tile/entries/000", "tile/0/000", "tile/1/000.p/1"]);
     }
 
@@ -229,7 +229,7 @@ mod tests {
 
     #[test]
     fn a_large_index_is_cut_into_folders() {
-        let tile = Tile { shelf: Shelf::Hashes(0), index: 1_234_067, width: 256 };
+        let tile = Tile { shelf: TileSeries::Hashes(0), index: 1_234_067, width: 256 };
         assert_eq!(tile.path(), "tile/0/x001/x234/067");
         assert_eq!(Tile { width: 7, ..tile }.path(), "tile/0/x001/x234/067.p/7");
     }

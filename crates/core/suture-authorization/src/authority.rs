@@ -83,7 +83,7 @@ impl Authority {
     ///
     /// # Errors
     /// No request can be evaluated with this configuration.
-    pub fn try_out(&self) -> Result<(), RequestError> {
+    pub fn check_configuration(&self) -> Result<(), RequestError> {
         let now = Timestamp::UNIX_EPOCH;
         let facts = Facts {
             now: statements::moment(now),

@@ -7,7 +7,7 @@ use suture_policy::{
 use suture_trust::{Lines, Received, Verified, verify};
 use thiserror::Error;
 
-use crate::refusal::{Standing, active_refusals};
+use crate::refusal::{ActiveRefusal, active_refusals};
 use crate::unverifiable::{UnverifiableLines, unverifiable_lines};
 use crate::{Authority, Gaps, Patch, facts, statements};
 
@@ -40,7 +40,7 @@ pub struct Authorization {
     /// Number of lines by untrusted signers that were dropped for exceeding the limit.
     pub left_out: usize,
     /// The active refusals.
-    pub refusals: Vec<Standing>,
+    pub refusals: Vec<ActiveRefusal>,
     /// The facts computed from the patch.
     pub facts: PatchFacts,
     /// The requested action.

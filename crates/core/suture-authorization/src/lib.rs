@@ -32,5 +32,5 @@ pub use authorize::{Authorization, AuthorizeError, Use, authorize};
 pub use case::{CaseView, Routed, Rules, route_of, view};
 pub use facts::{because, class, touches, unseen};
 pub use patch::{Gaps, Patch, PatchError};
-pub use refusal::Standing;
+pub use refusal::ActiveRefusal;
 pub use unverifiable::UnverifiableLines;

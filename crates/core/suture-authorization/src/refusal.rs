@@ -8,7 +8,7 @@ use suture_trust::{Digest, Role, TrustRoot, Verified};
 
 /// A refusal that nobody has withdrawn.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Standing {
+pub struct ActiveRefusal {
     /// The signer.
     pub by: String,
     /// Their team.
@@ -26,8 +26,8 @@ pub struct Standing {
 }
 
 /// Returns the active refusals, sorted by signer and time.
-pub(crate) fn active_refusals(root: &TrustRoot, verified: &Verified, now: Timestamp) -> Vec<Standing> {
-    let active_refusals = verified.refusals().map(|refusal| Standing {
+pub(crate) fn active_refusals(root: &TrustRoot, verified: &Verified, now: Timestamp) -> Vec<ActiveRefusal> {
+    let active_refusals = verified.refusals().map(|refusal| ActiveRefusal {
         by: refusal.principal.clone(),
         team: refusal.team.clone(),
         role: refusal.role,
@@ -36,12 +36,12 @@ pub(crate) fn active_refusals(root: &TrustRoot, verified: &Verified, now: Timest
         statement: refusal.id,
         can_withdraw: root.principal(&refusal.principal).is_some_and(|person| person.can_sign(now)),
     });
-    let mut active_refusals: Vec<Standing> = active_refusals.collect();
+    let mut active_refusals: Vec<ActiveRefusal> = active_refusals.collect();
     active_refusals.sort_by(|a, b| (&a.by, a.at, a.statement).cmp(&(&b.by, b.at, b.statement)));
     active_refusals
 }
 
-impl fmt::Display for Standing {
+impl fmt::Display for ActiveRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { by, team, role, reason, statement, can_withdraw, .. } = self;
         write!(f, "{by} ({team}) as {role}: {reason}; ")?;

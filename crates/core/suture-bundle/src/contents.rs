@@ -84,7 +84,7 @@ pub enum ContentsError {
     },
     /// Two deltas for the same build, neither of which is a base patch of the other.
     #[error(
-        "{one} and {other} are both for build {} of {}, and neither stands on the other",
+        "{one} and {other} are both for build {} of {}, and neither is based on the other",
         clean(build_id),
         clean(program)
     )]

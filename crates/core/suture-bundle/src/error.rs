@@ -75,7 +75,7 @@ pub enum BundleError {
     },
     /// Two members that can't both be unpacked: one is a parent folder of the other, or they differ
     /// only in case.
-    #[error("the bundle's members `{name}` and `{other}` can't stand beside each other on every file system")]
+    #[error("the bundle's members `{name}` and `{other}` have names that conflict on some file systems")]
     Clash {
         /// The first name.
         name: String,
@@ -93,7 +93,7 @@ pub enum BundleError {
         before: String,
     },
     /// Bytes between or behind the members that are not 0.
-    #[error("the bundle has bytes that mean nothing at offset {offset:#x}")]
+    #[error("the bundle has unexpected bytes at offset {offset:#x}")]
     Hidden {
         /// Offset of the first of them.
         offset: usize,
@@ -129,7 +129,7 @@ pub enum BundleError {
         what: &'static str,
     },
     /// The manifest lists the right members, but is not canonically encoded.
-    #[error("the bundle's manifest.json is not in its one spelling, first at byte {offset}")]
+    #[error("the bundle's manifest.json is not in canonical encoding, first at byte {offset}")]
     ManifestNotCanonical {
         /// First byte that differs.
         offset: usize,
@@ -142,7 +142,7 @@ impl BundleError {
         match self {
             Self::NotABundle(_) => "name the file that `suture bundle create -o FILE` wrote",
             Self::TooLong(_) | Self::TooMany { .. } | Self::MemberTooLong { .. } => {
-                "a patch is small: leave out what its readers can find elsewhere"
+                "make the bundle smaller: leave out material that is available elsewhere"
             }
             Self::UnknownSchema { .. } => {
                 "use the suture that made it, or ask its author to make it again with this one"

@@ -93,12 +93,12 @@ impl Timeline {
             }
             if act.prev != prev {
                 return Err(fault(match number {
-                    1 => "the first act stands on another that is not here".to_owned(),
+                    1 => "the first entry refers to a missing earlier entry".to_owned(),
                     _ => format!("the line before was changed after act {number} was written"),
                 }));
             }
             if acts.last().is_some_and(|before| act.at < before.at) {
-                return Err(fault("the act is older than the one before".to_owned()));
+                return Err(fault("the entry is older than the previous one".to_owned()));
             }
             prev = Digest::of(line.as_bytes());
             acts.push(act);

@@ -2,7 +2,7 @@
 //! path.
 
 use crate::model::Delta;
-use crate::report::{Report, Way};
+use crate::report::{EdgeKind, Report};
 
 impl Report {
     /// One sentence for each gap in the analysis from the change to the marks. Empty without marks.
@@ -12,12 +12,12 @@ impl Report {
         }
         let mut unseen = Vec::new();
         let is_followed = |way| self.followed.contains(&way);
-        if ![Way::Calls, Way::New, Way::Data].into_iter().all(is_followed) {
+        if ![EdgeKind::Calls, EdgeKind::New, EdgeKind::Data].into_iter().all(is_followed) {
             unseen.push(
                 "the delta was made by an earlier suture, which followed the calls of replaced functions alone"
                     .to_owned(),
             );
-        } else if !is_followed(Way::Inlined) {
+        } else if !is_followed(EdgeKind::Inlined) {
             unseen.push(
                 "debug information is missing, without which inlined copies of marked functions can't be seen"
                     .to_owned(),

@@ -69,7 +69,7 @@ pub enum RefusalCode {
     NeverReturns,
     /// The new build is incompatible with its base patches.
     StackMismatch,
-    /// A reference of changed code that has no certain meaning in the old build.
+    /// A reference of changed code that is ambiguous in the old build.
     UnresolvedReference,
     /// Changed code or data has a relocation of a type that is not carried over.
     UnsupportedRelocation,

@@ -31,7 +31,7 @@ pub struct Report {
     /// The kinds of edges followed from the change to the marks. Other kinds may lead to marked
     /// code that is not in `critical`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub followed: Vec<Way>,
+    pub followed: Vec<EdgeKind>,
     /// The groups of marks in `suture.toml` that were looked for. If there are none, an empty
     /// `critical` is inconclusive.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -148,7 +148,7 @@ pub struct Readers {
 /// A kind of edge from a change to marked code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Way {
+pub enum EdgeKind {
     /// Calls of functions that are replaced, and calls in them.
     Calls,
     /// Calls in functions that are new, hooks among them.

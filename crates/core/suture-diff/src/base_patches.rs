@@ -28,7 +28,7 @@ use crate::side::EntityId;
 use suture_delta::model::{Delta, Entered, PatchCode, SymbolKind};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
-use alike::Alike;
+use alike::EquivalentSymbols;
 
 /// A symbol in the patch image of a base patch.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,7 +79,7 @@ impl BasePatches {
         let tops = tops(below);
         let mut refusals = undone(full.delta, below);
         let variables = variables::pair(full.delta, below, &mut refusals);
-        let alike = Alike::find(full.delta, below, &tops, &variables);
+        let alike = EquivalentSymbols::find(full.delta, below, &tops, &variables);
         variables::check(&alike, &variables, options, &mut refusals);
         refusals.extend(alike.changed_behind_pointers());
         if !refusals.is_empty() {
@@ -137,7 +137,7 @@ pub(crate) fn preconditions(old: &Build<'_>, below: &[Earlier]) -> Vec<Refusal> 
         let before: Vec<String> = below[..index].iter().map(|earlier| earlier.id.to_string()).collect();
         if meta.on != before {
             let message = if meta.on.is_empty() {
-                format!("patch {} does not stand on the ones before it", earlier.id)
+                format!("patch {} is not based on the patches listed before it", earlier.id)
             } else {
                 format!("patch {} stands on {}", earlier.id, meta.on.join(" and "))
             };

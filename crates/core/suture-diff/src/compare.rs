@@ -16,13 +16,13 @@ mod vtables;
 use suture_elf::Build;
 
 use crate::base_patches::{self, BasePatches, Full};
+use crate::byte_ownership;
 use crate::classify::classify;
 use crate::data;
 use crate::equivalence::{self, Changed, Same};
 use crate::matching;
 use crate::names;
 use crate::options::Options;
-use crate::owned;
 use crate::side::{EntityKind, Side};
 use suture_delta::model::Delta;
 use suture_delta::probes;
@@ -90,7 +90,7 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     let layouts = layouts::compare(&same, &work.changed, &overwritten, options);
     refusals.extend(layouts.refusals);
     refusals.extend(pointed_to);
-    refusals.extend(owned::compare(&same, &work.changed));
+    refusals.extend(byte_ownership::compare(&same, &work.changed));
     report.notes.extend(layouts.notes);
     let never_returns = never_returns::compare(&same, &work.changed);
     refusals.extend(never_returns.refusals);
@@ -173,7 +173,7 @@ pub(crate) fn whole(code: RefusalCode, message: &str, help: &str) -> Refusal {
 
 fn no_difference(report: &Report, options: &Options) -> Refusal {
     let message = if !options.below.is_empty() {
-        "the patches that it is to stand on have brought all of it"
+        "the base patches already contain all changes"
     } else if report.removed.is_empty() && report.new.is_empty() {
         "the two builds do the same"
     } else {

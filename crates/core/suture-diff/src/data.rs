@@ -140,7 +140,7 @@ impl Objects {
             } else if is_exported(old, before) {
                 say("refused");
                 let message = format!(
-                    "other modules of the process may use it where it stands with {} bytes, and it would need {}",
+                    "other modules of the process may use it at its current address with {} bytes, and it would need {}",
                     before.size, after.size
                 );
                 let help = "put what is new into a new constant, or restart with the new build";

@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use crate::base_patches::{BasePatches, Provided};
 use crate::equivalence::{Same, extent, included_len, old_place};
 use crate::fields::{self, Field, Form};
-use crate::frames::Aside;
+use crate::frames::OutOfLine;
 use crate::referent::{self, Meaning};
 use crate::side::{EntityId, EntityKind};
 use suture_delta::model::{
@@ -58,9 +58,9 @@ pub(crate) struct Emitter<'s, 'a, 'b, 'd> {
     /// Copies of old functions: which, and their symbols.
     pub(crate) copies: Vec<(EntityId, u32)>,
     /// Entry adapters that restore the stack pointer: function, symbol and unwind description.
-    pub(crate) entered: Vec<(EntityId, u32, Aside)>,
+    pub(crate) entered: Vec<(EntityId, u32, OutOfLine)>,
     /// The thunks appended to the code of each symbol.
-    thunks: BTreeMap<u32, Vec<Aside>>,
+    thunks: BTreeMap<u32, Vec<OutOfLine>>,
 }
 
 /// A reserved symbol whose section is still to be filled.
@@ -198,7 +198,8 @@ impl<'s, 'a, 'b, 'd> Emitter<'s, 'a, 'b, 'd> {
             return self.refuse_code(RefusalCode::UnreadableCode, entity.name, &why);
         }
         if !entity.is_measured && self.same.new.runs_on(id) {
-            let why = "it is hand-written code that goes on behind its end, in what the linker has put there";
+            let why =
+                "it is hand-written code that falls through its end into whatever the linker placed next";
             return self.refuse_code(RefusalCode::UnreadableCode, entity.name, why);
         }
         let Some(bytes) = self.same.new.bytes(id) else { return };

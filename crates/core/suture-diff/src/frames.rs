@@ -46,7 +46,7 @@ pub struct Piece<'n> {
 
 /// Out-of-line code, such as a thunk, that an instruction of a piece branches to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Aside {
+pub struct OutOfLine {
     /// The address of that instruction in the piece's build.
     pub from: u64,
     /// Offsets from the first byte of the piece.
@@ -93,7 +93,7 @@ pub enum UnwindError {
     #[error(transparent)]
     Unreadable(#[from] FrameError),
     /// A reference in the rules can't be resolved.
-    #[error("the unwind rules of {name} refer to {address:#x}, which has no certain meaning: {why}")]
+    #[error("the unwind rules of {name} refer to {address:#x}, which is ambiguous: {why}")]
     Unresolved {
         /// The code.
         name: String,
@@ -152,11 +152,11 @@ impl<'d> Rules<'d> {
     }
 
     /// Adds the rules for a piece's out-of-line code, which never catches exceptions.
-    pub fn add_aside(
+    pub fn add_out_of_line(
         &mut self,
         Origin { frames, .. }: Origin<'_, 'd>,
         piece: &Piece<'_>,
-        aside: &Aside,
+        aside: &OutOfLine,
     ) -> Result<(), UnwindError> {
         /// `DW_CFA_advance_loc4` and `DW_CFA_def_cfa_offset`
         const ADVANCE: u8 = 0x04;

@@ -25,6 +25,7 @@ pub mod types;
 
 mod assembly;
 mod base_patches;
+mod byte_ownership;
 mod closure_names;
 mod data;
 mod dataflow;
@@ -35,7 +36,6 @@ mod fields;
 mod matching;
 mod names;
 mod one_past_end;
-mod owned;
 mod pairs;
 mod range_thunk;
 mod referent;

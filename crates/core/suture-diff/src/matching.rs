@@ -85,7 +85,7 @@ fn pair_group(
     if !is_single && by_declaration::is_numbered(new, &news) {
         by_declaration::join_numbered((old, new), (&mut olds, &mut news), pairs);
     } else if !is_single
-        || by_declaration::is_worth_asking(old.entity(olds[0]), new.entity(news[0]))
+        || by_declaration::needs_declaration_check(old.entity(olds[0]), new.entity(news[0]))
         || pairs.units.are_apart((old, olds[0]), (new, news[0]), debug)
     {
         by_declaration::join((old, new), debug, (&mut olds, &mut news), pairs);

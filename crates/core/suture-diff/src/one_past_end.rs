@@ -68,7 +68,7 @@ pub(crate) fn reading<'d>(
 ) -> Reading<'d> {
     let plain = referent::meaning(side, field);
     let begins = side.at(field.address).map(|id| side.entity(id));
-    if !may_be_an_end(field) || begins.is_some_and(|found| names::is_guard(found.name)) {
+    if !may_be_one_past_end(field) || begins.is_some_and(|found| names::is_guard(found.name)) {
         return Reading::Certain(plain);
     }
     let is_code = |id: &EntityId| side.entity(*id).kind != EntityKind::Object;
@@ -115,7 +115,7 @@ fn is_own_table(side: &Side<'_, '_>, owner: EntityId, fields: &[Field], field: &
 }
 
 /// Whether the field takes an address through a section-relative relocation.
-pub(crate) fn may_be_an_end(field: &Field) -> bool {
+pub(crate) fn may_be_one_past_end(field: &Field) -> bool {
     is_address(field) && field.section.is_some()
 }
 

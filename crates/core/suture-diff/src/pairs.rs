@@ -74,7 +74,7 @@ impl Pairs {
     }
 
     /// Evaluates `ask` with the pairs in `joined` temporarily in effect.
-    pub(crate) fn supposing<T>(
+    pub(crate) fn with_assumed_pairs<T>(
         &mut self,
         joined: &[(EntityId, EntityId)],
         ask: impl FnOnce(&Self) -> T,
@@ -82,7 +82,7 @@ impl Pairs {
         let partners = joined.iter().map(|(old, new)| (self.new_of(*old), self.old_of(*new)));
         let were: Vec<_> = joined.iter().copied().zip(partners.collect::<Vec<_>>()).collect();
         for (old, new) in joined {
-            self.join_anew(*old, *new);
+            self.replace_pair(*old, *new);
         }
         let answer = ask(self);
         for ((old, new), _) in &were {
@@ -100,7 +100,7 @@ impl Pairs {
     }
 
     /// Pairs two that may have been paired with others.
-    pub(crate) fn join_anew(&mut self, old: EntityId, new: EntityId) {
+    pub(crate) fn replace_pair(&mut self, old: EntityId, new: EntityId) {
         if let Some(other) = self.new_of(old) {
             self.separate(old, other);
         }

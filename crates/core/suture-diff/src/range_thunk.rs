@@ -29,7 +29,7 @@ use iced_x86::{
 };
 
 use crate::assembly::{Assembly, Value, Values};
-use crate::frames::Aside;
+use crate::frames::OutOfLine;
 use suture_delta::model::{Range, Relocation, RelocationKind, Target};
 
 /// `nop`
@@ -89,7 +89,7 @@ pub(crate) struct Thunk {
 pub(crate) enum Transfer {
     /// By a jump. It jumps back to the next instruction.
     #[default]
-    Around,
+    Context,
     /// By a jump; it does not come back.
     Away,
     /// By a call. The thunk's jump target returns to the caller.
@@ -138,10 +138,10 @@ impl Thunk {
         instruction: &Instruction,
         data: &mut Vec<u8>,
         relocations: &mut Vec<Relocation>,
-    ) -> Option<Aside> {
+    ) -> Option<OutOfLine> {
         let Self { code, way, depths } = self;
         let (here, behind) = (instruction.ip() as usize, instruction.next_ip() as usize);
-        let fits = way == Transfer::Around && depths.is_empty() && code.bytes.len() <= instruction.len();
+        let fits = way == Transfer::Context && depths.is_empty() && code.bytes.len() <= instruction.len();
         let start = if fits { here } else { data.len() };
         let moved = |r: Relocation| Relocation { offset: r.offset + start as u64, ..r };
         relocations.extend(code.relocations.into_iter().map(moved));
@@ -151,7 +151,7 @@ impl Thunk {
             return None;
         }
         data.extend(code.bytes);
-        if way == Transfer::Around {
+        if way == Transfer::Context {
             data.extend(branch_code(JUMP, data.len(), behind));
         }
         // A call must keep its original return address.
@@ -160,7 +160,7 @@ impl Thunk {
         data[here..behind].fill(rest);
         data[at..at + BRANCH_LEN].copy_from_slice(&branch_code(opcode, at, start));
         let range = Range { start: start as u64, end: data.len() as u64 };
-        Some(Aside { from: instruction.ip(), range, depths, is_called: way == Transfer::Call })
+        Some(OutOfLine { from: instruction.ip(), range, depths, is_called: way == Transfer::Call })
     }
 
     fn encode(&mut self, instruction: Result<Instruction, IcedError>, values: Values) -> Encoded {

@@ -185,7 +185,7 @@ pub(crate) fn held<'d>(side: &Side<'_, 'd>, slot: u64) -> Option<Meaning<'d>> {
 }
 
 /// The referent of `field`, looking through a GOT slot.
-pub(crate) fn led_to<'d>(side: &Side<'_, 'd>, field: &Field) -> Option<Meaning<'d>> {
+pub(crate) fn referent_through_got<'d>(side: &Side<'_, 'd>, field: &Field) -> Option<Meaning<'d>> {
     match meaning(side, field) {
         Meaning::Slot(slot) => held(side, slot),
         meaning => Some(meaning),

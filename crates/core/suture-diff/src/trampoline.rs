@@ -120,7 +120,7 @@ pub(crate) fn room_for_jump(side: &Side<'_, '_>, old: EntityId, behind: u64) -> 
     let room = entity.size + padding(side, entity.address + entity.size);
     if room < jump_address - entity.address + JUMP_LEN as u64 {
         let message =
-            format!("it has {room} bytes, and the jump needs {JUMP_LEN}, with nothing behind it to take");
+            format!("it has {room} bytes, and the jump needs {JUMP_LEN}, with no usable padding after it");
         let help = "build with -falign-functions=16, or let the fix change its callers";
         return Err(refusal(side, old, RefusalCode::FunctionTooShort, message, help));
     }
@@ -345,7 +345,7 @@ fn copy(emitter: &mut Emitter<'_, '_, '_, '_>, old: EntityId) -> Result<u32, Ref
     };
     if fields.iter().any(jumps_by_table) || side.with_fragments(old).count() > 1 {
         let message =
-            "its first instructions can not be moved: it comes back to them, and has parts or a jump table"
+            "its first instructions can not be moved: it branches back to them, and has split-off parts or a jump table"
                 .to_owned();
         let help = "restart with the new build";
         return Err(refusal(side, old, RefusalCode::FunctionTooShort, message, help));

@@ -222,7 +222,7 @@ impl Comparison<'_, '_, '_> {
 
     /// Whether two types, and all types that they depend on, are equal.
     fn is_same(&mut self, a: EntryId, b: EntryId) -> Result<bool, DebugError> {
-        self.queue.extend(self.layouts.take_relied_on());
+        self.queue.extend(self.layouts.take_assumed_pairs());
         let root = self.first((a, b));
         let mut open = vec![root];
         let mut seen = HashSet::new();
@@ -234,7 +234,7 @@ impl Comparison<'_, '_, '_> {
             let differs = self.other.contains(&(a, b))
                 || self.layouts.difference(a, b)?.is_some()
                 || describe::changed_constant(self.old, self.new, a, b)?.is_some();
-            open.extend(self.layouts.take_relied_on());
+            open.extend(self.layouts.take_assumed_pairs());
             if differs {
                 self.other.extend([root, (a, b)]);
                 return Ok(false);
@@ -330,7 +330,7 @@ impl Comparison<'_, '_, '_> {
     /// Compares the queued pairs. Each comparison may queue the types that it depends on.
     fn work_off(&mut self) -> Result<(), DebugError> {
         loop {
-            self.queue.extend(self.layouts.take_relied_on());
+            self.queue.extend(self.layouts.take_assumed_pairs());
             let Some(pair) = self.queue.pop_front() else { return Ok(()) };
             let (a, b) = self.first(pair);
             if !self.seen.insert((a, b)) {

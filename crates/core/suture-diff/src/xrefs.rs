@@ -17,7 +17,7 @@ use crate::one_past_end::Types;
 use crate::referent;
 use crate::side::{EntityId, EntityKind, Side};
 
-use escape::{EscapeRoute, Spot};
+use escape::{EscapeRoute, ReferenceSite};
 
 /// How far before an object an address that is taken may mean it.
 const BEFORE_MAX: u64 = 1024;
@@ -35,7 +35,7 @@ pub(crate) struct References<'s, 'b, 'd> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum From {
     /// In a piece of code.
-    Code(EntityId, Spot),
+    Code(EntityId, ReferenceSite),
     /// In data, at this address.
     Data(u64),
 }
@@ -59,7 +59,7 @@ enum Near {
 /// Where an object is referred to.
 struct Uses {
     /// Places in each piece of code; those with `true` refer to data that points to it.
-    spots: BTreeMap<EntityId, Vec<(Spot, bool)>>,
+    spots: BTreeMap<EntityId, Vec<(ReferenceSite, bool)>>,
     /// Whether data that the program may write points to it when the program starts.
     in_variables: bool,
     /// Whether each reference leads to code.
@@ -220,7 +220,7 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
             // In a `lea`, the opcode and the ModRM byte precede the displacement.
             let opcode = (field.offset as usize).checked_sub(2).and_then(|at| bytes.get(at));
             let is_taken = field.form != Form::Relative || opcode == Some(&0x8d);
-            let spot = Spot { end: field.end, address: field.address, is_slot: false };
+            let spot = ReferenceSite { end: field.end, address: field.address, is_slot: false };
             self.field(&field, From::Code(id, spot), is_taken);
         }
     }
@@ -231,7 +231,7 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
         let may_be_slot = matches!(field.form, Form::Relative | Form::FromOffsetTable);
         if may_be_slot && !is_direct && referent::is_slot(self.side, field.address) {
             let from = match from {
-                From::Code(id, spot) => From::Code(id, Spot { is_slot: true, ..spot }),
+                From::Code(id, spot) => From::Code(id, ReferenceSite { is_slot: true, ..spot }),
                 From::Data(_) => from,
             };
             let slot = fields::pointer(self.side.build, field.address);
@@ -293,7 +293,7 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
 pub(crate) fn passes_on(side: &Side<'_, '_>, code: EntityId, fields: &[Field]) -> bool {
     let spot = |field: &Field| {
         let is_slot = field.form == Form::Relative && referent::is_slot(side, field.address);
-        (Spot { end: field.end, address: field.address, is_slot }, false)
+        (ReferenceSite { end: field.end, address: field.address, is_slot }, false)
     };
     escape::escapes(side, code, &fields.iter().map(spot).collect::<Vec<_>>(), EscapeRoute::PassedOn)
 }

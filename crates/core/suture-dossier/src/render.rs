@@ -49,7 +49,7 @@ pub struct Rendering<'a> {
 
 /// A template that does not fit its values: a defect.
 #[derive(Debug, Error)]
-#[error("the paper can't be rendered: {0}")]
+#[error("the document can't be rendered: {0}")]
 pub struct RenderError(#[from] minijinja::Error);
 
 const TEMPLATES: [(&str, &str); 3] = [

@@ -7,6 +7,7 @@ mod moved;
 
 use std::collections::BTreeSet;
 
+use crate::frames::{Fde, Frames};
 use crate::{Build, Section, Symbol, SymbolKind};
 pub use moved::laid_out_as;
 
@@ -70,6 +71,38 @@ pub fn parts(shipped: &Build<'_>, twin: &Build<'_>) -> Option<Vec<String>> {
         }
     }
     Some(parts.into_iter().collect())
+}
+
+/// The functions of the twin that have another length in the shipped build, or are missing there.
+///
+/// A stripped build has no symbols, but its unwind rules give the length of each function. The two
+/// lists of lengths are aligned like lines of text. The result is a hint, and proves nothing.
+pub fn resized(shipped: &Build<'_>, twin: &Build<'_>) -> Vec<String> {
+    /// How far the two lists may get out of step, and how many equal lengths show that they agree.
+    const SKIPPED_MAX: usize = 64;
+    const AGREEING: usize = 3;
+    let (Ok(wanted), Ok(made)) = (Frames::parse(shipped), Frames::parse(twin)) else { return Vec::new() };
+    let (mut wanted, mut made) = (wanted.fdes(), made.fdes());
+    let mut starts = BTreeSet::new();
+    while let ([a, ..], [b, ..]) = (wanted, made) {
+        let agree = |(left, right): &(usize, usize)| {
+            let lengths =
+                |fdes: &[Fde<'_>]| fdes.iter().take(AGREEING).map(|fde| fde.len).collect::<Vec<_>>();
+            wanted.get(*left..).zip(made.get(*right..)).is_some_and(|(a, b)| lengths(a) == lengths(b))
+        };
+        let mut skipped = (1, 1);
+        if a.len != b.len {
+            let mut candidates =
+                (1..=SKIPPED_MAX).flat_map(|sum| (0..=sum).map(move |left| (left, sum - left)));
+            skipped = candidates.find(agree).unwrap_or(skipped);
+            let is_new = |fde: &&Fde<'_>| wanted[..skipped.0].iter().all(|other| other.len != fde.len);
+            starts.extend(made[..skipped.1].iter().filter(is_new).map(|fde| fde.start));
+        }
+        (wanted, made) = (&wanted[skipped.0..], &made[skipped.1..]);
+    }
+    starts.extend(made.iter().map(|fde| fde.start));
+    let functions = twin.symbols().iter().filter(|symbol| symbol.kind == SymbolKind::Function);
+    functions.filter(|symbol| starts.contains(&symbol.address)).map(|symbol| symbol.name.to_owned()).collect()
 }
 
 /// The function or object at an offset in a section, and where it ends.

@@ -44,9 +44,13 @@ fn a_twin_is_the_same_in_memory() {
     let other = Build::parse(&other).unwrap();
     assert_eq!(twin::differences(&shipped, &other), [".text"]);
     assert_eq!(twin::parts(&shipped, &other), Some(vec!["limit".to_owned()]));
-    // An id of another length has no room.
+    let longer = compile(&["-DLIMIT=getchar()", "-Wl,--emit-relocs"], "longer");
+    let longer = Build::parse(&longer).unwrap();
+    assert_eq!(twin::parts(&shipped, &longer), None);
+    assert_eq!(twin::resized(&shipped, &longer), ["limit"]);
     let dated = compile(&["-DLIMIT=100", "-Wl,--emit-relocs", "-DDATE=\"2027\""], "dated");
     assert_eq!(twin::parts(&shipped, &Build::parse(&dated).unwrap()), Some(vec!["2026 %d\n".to_owned()]));
+    // An id of another length has no room.
     let short = compile(&["-DLIMIT=100", "-Wl,--build-id=md5"], "short");
     assert_eq!(twin::with_build_id_of(&shipped, &short), None);
 }

@@ -91,7 +91,7 @@ impl RecordedHooks {
     }
 
     /// The hook that runs after the switch, if it has not yet.
-    pub fn behind_switch(&self, way: Direction, prepared: Prepared) -> Option<Hook> {
+    pub fn after_switch(&self, way: Direction, prepared: Prepared) -> Option<Hook> {
         let (name, function, during) = match way {
             Direction::On => ("suture_post_apply", self.post_apply, Prepared::BothOrNew),
             Direction::Off => ("suture_post_revert", self.post_revert, Prepared::OldOrBoth),

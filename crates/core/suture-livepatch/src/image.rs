@@ -314,7 +314,7 @@ pub enum ImageError {
     },
     /// The record was written by another version.
     #[error(
-        "the patch at {address:#x} was applied by another version of suture (record version {found}, this one reads {RECORD_SCHEMA}); use that version to take it back"
+        "the patch at {address:#x} was applied by another version of suture (record version {found}, this one reads {RECORD_SCHEMA}); use that version to revert it"
     )]
     OtherVersion {
         /// Base of the patch image.
@@ -370,7 +370,7 @@ pub fn decode(memory: &dyn Memory, base: u64, room: &mut u64) -> Result<PatchIma
     }
     let len = word(&head, BODY_LEN_OFFSET);
     if len > BODY_LEN_MAX.min(*room) {
-        return Err(damaged("its length is beyond all reason"));
+        return Err(damaged("its length is implausibly large"));
     }
     *room -= len;
     let mut body = vec![0; len as usize];
@@ -413,7 +413,7 @@ impl PatchImage {
     /// Whether all hooks for the current position of the switch have run.
     pub fn hooks_settled(&self) -> bool {
         let way = Direction::of(self.head.switch);
-        self.record.hooks.behind_switch(way, self.head.prepared).is_none()
+        self.record.hooks.after_switch(way, self.head.prepared).is_none()
     }
 
     /// Whether the content of the overwritten objects matches the switch.

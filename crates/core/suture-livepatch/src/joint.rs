@@ -21,7 +21,7 @@ use crate::switch::Write;
 
 /// Operations that commit in the same stop.
 #[derive(Debug, Clone)]
-pub struct Joint {
+pub struct JointOperation {
     members: Vec<Member>,
     pending: Pending,
 }
@@ -52,7 +52,7 @@ enum Pending {
     Wait,
 }
 
-impl Joint {
+impl JointOperation {
     /// The given operations, in the order in which their writes are to happen.
     pub fn new(operations: Vec<Operation>) -> Self {
         let members = operations
@@ -135,7 +135,7 @@ impl Joint {
         let mut is_any = false;
         for member in &mut self.members {
             let is_on_its_way = matches!(member.progress, Progress::Commits(_) | Progress::Waits(_));
-            if is_on_its_way && !member.operation.is_taking_back() {
+            if is_on_its_way && !member.operation.is_rolling_back() {
                 member.progress = Progress::Answered(Input::Abandoned { why: why.clone() });
                 is_any = true;
             }

@@ -238,7 +238,7 @@ impl Operation {
     }
 
     /// Whether the operation was refused and is rolling back.
-    pub fn is_taking_back(&self) -> bool {
+    pub fn is_rolling_back(&self) -> bool {
         self.refusal.is_some()
     }
 
@@ -331,7 +331,7 @@ impl Operation {
         if self.image.head.switch != is_on || (!self.settled && self.refusal.is_none()) {
             return self.commit(way, now);
         }
-        match hooks.behind_switch(way, self.image.head.prepared) {
+        match hooks.after_switch(way, self.image.head.prepared) {
             Some(hook) => self.hook(hook, now),
             None => self.conclude(now),
         }
@@ -454,7 +454,7 @@ impl Operation {
         }
         let wait_ms = self.backoff_ms;
         let in_time = now.steady_ms.saturating_add(wait_ms) < self.deadline_ms;
-        if self.at == Step::Commit && why.is_passing() && in_time {
+        if self.at == Step::Commit && why.is_transient() && in_time {
             self.backoff_ms = (self.backoff_ms * 2).min(BACKOFF_MAX_MS);
             self.at = Step::Backoff;
             return Effect::Wait { ms: wait_ms };

@@ -49,7 +49,7 @@ pub struct FrameText {
 }
 
 /// The message suffix for a thread's start function.
-const FIRST: &str = ", with which it began, and which returns only when it ends";
+const FIRST: &str = ", which is its start function and returns only when it ends";
 
 /// Why nothing was changed. Every variant has a stable code ([`Refusal::code`]).
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -348,7 +348,7 @@ impl Refusal {
     }
 
     /// Whether trying again a moment later may help.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         // Between `vfork` and `exec` a process shares memory for a moment.
         matches!(
             self,
@@ -363,7 +363,7 @@ impl Refusal {
 
     /// Whether an operation keeps waiting while this refusal persists.
     pub fn is_waited_for(&self) -> bool {
-        self.is_passing() || matches!(self, Self::Starting | Self::AnotherPatcher(_))
+        self.is_transient() || matches!(self, Self::Starting | Self::AnotherPatcher(_))
     }
 
     /// The stack of the thread that is in the way, innermost frame first; empty if none is.

@@ -68,7 +68,7 @@ impl Registers {
     /// Whether the kernel would continue the interrupted call of the thread through
     /// `restart_syscall`. A call with a timeout (`nanosleep`, `poll`, `futex`) then waits for the
     /// remaining time.
-    pub fn is_to_be_continued(&self) -> bool {
+    pub fn uses_restart_syscall(&self) -> bool {
         self.orig_rax != NO_SYSTEM_CALL && self.rax as i64 == -ERESTART_RESTARTBLOCK
     }
 
@@ -78,11 +78,11 @@ impl Registers {
     /// The number of a call that has been continued before is lost. It ends as if its time were
     /// over: that is no error for any of these calls.
     pub fn begin_anew(&mut self) -> bool {
-        let is_to_be_continued = self.is_to_be_continued();
-        if is_to_be_continued {
+        let uses_restart_syscall = self.uses_restart_syscall();
+        if uses_restart_syscall {
             self.rax = if self.was_continued() { 0 } else { -ERESTARTNOHAND as u64 };
         }
-        is_to_be_continued
+        uses_restart_syscall
     }
 
     /// Whether the call of the thread is `restart_syscall`.
@@ -200,7 +200,7 @@ mod tests {
     fn a_call_that_may_not_be_continued_begins_anew() {
         const NANOSLEEP: u64 = 35;
         let mut registers = interrupted(NANOSLEEP, -ERESTART_RESTARTBLOCK);
-        assert!(registers.is_to_be_continued() && registers.begin_anew());
+        assert!(registers.uses_restart_syscall() && registers.begin_anew());
         assert_eq!(registers.rewound().rax, NANOSLEEP);
         assert!(!registers.begin_anew());
         for call in [SYS_RESTART_SYSCALL, SYS_RESTART_SYSCALL | X32_BIT, SYS_RESTART_SYSCALL_32] {

@@ -101,7 +101,7 @@ pub enum ResolveError {
     #[error("a symbol table of the process can't be read")]
     Unreadable(#[from] MemoryError),
     /// More than one module defines it, and which the linker chooses can't be known.
-    #[error("several modules have it, and whose this process means can't be told")]
+    #[error("several modules have it, and it is unknown which one this process binds to")]
     Ambiguous,
     /// The dynamic linker does not know the module, or does not tell which others it sees.
     #[error("the dynamic linker does not list the module, so which libraries it uses can't be told")]

@@ -69,7 +69,7 @@ pub fn evaluate(programs: &[Vec<u8>], data: &SeccompData) -> Action {
 
 impl SeccompData {
     /// The call with which the kernel continues the interrupted call of a thread, see
-    /// [`Registers::is_to_be_continued`].
+    /// [`Registers::uses_restart_syscall`].
     pub fn continuing(registers: &Registers, is_32_bit: bool) -> Self {
         let r = registers;
         let (nr, arch, args) = if is_32_bit {

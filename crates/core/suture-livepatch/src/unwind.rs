@@ -77,7 +77,7 @@ pub enum StopReason {
         pc: u64,
     },
     /// The return address follows no call: the creator of the stack put it at the base.
-    #[error("no call has left the return address {pc:#x}")]
+    #[error("no call instruction precedes the return address {pc:#x}")]
     NotCalled {
         /// The program counter.
         pc: u64,

@@ -31,7 +31,7 @@ pub const CLOCK_AHEAD_S_MAX: i64 = 300;
 
 /// A statement that does not count.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct SetAside {
+pub struct IgnoredStatement {
     /// The signer.
     pub by: String,
     /// The kind of statement.
@@ -116,7 +116,7 @@ impl fmt::Display for Why {
 /// The outcome of counting.
 pub(crate) struct Count<'a, 'p> {
     pub(crate) ledger: Ledger<'a>,
-    pub(crate) set_aside: Vec<SetAside>,
+    pub(crate) set_aside: Vec<IgnoredStatement>,
     pub(crate) authors: BTreeSet<String>,
     pub(crate) author_teams: BTreeSet<String>,
     /// Rules for signing that matched.
@@ -258,7 +258,10 @@ fn authors(
 }
 
 /// Enters what is permitted into the ledger, later statements over earlier ones.
-fn latest<'a>(mut permitted: Vec<(&Statement, &'a Principal)>, set_aside: &mut Vec<SetAside>) -> Ledger<'a> {
+fn latest<'a>(
+    mut permitted: Vec<(&Statement, &'a Principal)>,
+    set_aside: &mut Vec<IgnoredStatement>,
+) -> Ledger<'a> {
     permitted.sort_by_key(|(statement, person)| (statement.at, stops(statement), person.name.as_str()));
     let mut ledger = Ledger::default();
     let mut last: BTreeMap<(&str, bool), &Statement> = BTreeMap::new();
@@ -279,8 +282,8 @@ fn latest<'a>(mut permitted: Vec<(&Statement, &'a Principal)>, set_aside: &mut V
     ledger
 }
 
-fn aside(statement: &Statement, why: Why) -> SetAside {
-    SetAside { by: statement.by.clone(), kind: statement.kind, at: statement.at, why }
+fn aside(statement: &Statement, why: Why) -> IgnoredStatement {
+    IgnoredStatement { by: statement.by.clone(), kind: statement.kind, at: statement.at, why }
 }
 
 fn limit(what: &'static str, count: usize, limit: usize) -> Result<(), RequestError> {

@@ -17,7 +17,7 @@ use cedar_policy::Entities;
 use serde::Serialize;
 
 use crate::cedar::{self, Requester, Scenario, SharedContext, Use};
-use crate::count::{self, Count, SetAside};
+use crate::count::{self, Count, IgnoredStatement};
 use crate::error::RequestError;
 use crate::ledger::Ledger;
 use crate::model::{Class, Kind, PatchFacts, PolicyRequest, Principal, RequestKind, Switch};
@@ -33,13 +33,13 @@ pub struct Decision {
     /// Whether the request is allowed.
     pub allowed: bool,
     /// Every rule that matched on the request itself, those that forbid first.
-    pub rules: Vec<Spoken>,
+    pub rules: Vec<MatchedRule>,
     /// One requirement per rule that forbids, or would forbid without the existing statements.
     pub requirements: Vec<Requirement>,
     /// The signers of active refusals. Each blocks the patch regardless of the rules.
     pub refused_by: Vec<Principal>,
     /// Statements that do not count.
-    pub set_aside: Vec<SetAside>,
+    pub set_aside: Vec<IgnoredStatement>,
     /// Rules for signing that matched on one of the statements.
     pub signing_rules: Vec<String>,
     /// The consensus class that counts.
@@ -50,7 +50,7 @@ pub struct Decision {
 
 /// A rule that matched.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct Spoken {
+pub struct MatchedRule {
     /// Its name.
     pub rule: String,
     /// Whether it forbids.
@@ -154,7 +154,7 @@ pub fn decide(pack: &Pack, query: &PolicyRequest<'_>) -> Result<Decision, Reques
         counted.ledger.of(Kind::Refused).iter().map(|person| (*person).clone()).collect();
     Ok(Decision {
         allowed: actual.allow() && failed.is_empty() && refused_by.is_empty(),
-        rules: actual.forbids.iter().chain(&actual.permits).map(|rule| Spoken::of(rule)).collect(),
+        rules: actual.forbids.iter().chain(&actual.permits).map(|rule| MatchedRule::of(rule)).collect(),
         requirements,
         refused_by,
         class: patch.class(counted.ledger.accepts_laxer()),
@@ -173,7 +173,7 @@ pub fn may_sign(
     query: &PolicyRequest<'_>,
     by: &str,
     kind: Kind,
-) -> Result<(bool, Vec<Spoken>), RequestError> {
+) -> Result<(bool, Vec<MatchedRule>), RequestError> {
     count::check(query)?;
     let patch = query.facts.patch.as_ref().ok_or(RequestError::Missing("patch"))?;
     let usage = usage(query)?;
@@ -183,11 +183,11 @@ pub fn may_sign(
     let person = query.principals.iter().find(|person| person.name == by);
     let person = person.ok_or_else(|| RequestError::Unknown(by.to_owned()))?;
     let matched = evaluator.signing(person, kind)?;
-    let spoken = matched.forbids.iter().chain(&matched.permits).map(|rule| Spoken::of(rule)).collect();
+    let spoken = matched.forbids.iter().chain(&matched.permits).map(|rule| MatchedRule::of(rule)).collect();
     Ok((matched.allow(), spoken))
 }
 
-impl Spoken {
+impl MatchedRule {
     pub(crate) fn of(rule: &Rule) -> Self {
         Self {
             rule: rule.id.clone(),

@@ -191,7 +191,7 @@ impl Expectation {
     }
 }
 
-fn ids(rules: &[crate::decide::Spoken], forbids: bool) -> BTreeSet<String> {
+fn ids(rules: &[crate::decide::MatchedRule], forbids: bool) -> BTreeSet<String> {
     rules.iter().filter(|rule| rule.forbids == forbids).map(|rule| rule.rule.clone()).collect()
 }
 

@@ -37,8 +37,8 @@ mod rule;
 mod schema;
 mod timestamp;
 
-pub use count::{SetAside, Why};
-pub use decide::{Decision, Requirement, RequirementState, Spoken, decide, may_sign};
+pub use count::{IgnoredStatement, Why};
+pub use decide::{Decision, MatchedRule, Requirement, RequirementState, decide, may_sign};
 pub use default_pack::{DEFAULT_EXAMPLES, DEFAULT_PACK, default_pack};
 pub use error::{PackError, RequestError};
 pub use model::{

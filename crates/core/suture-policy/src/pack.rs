@@ -185,7 +185,7 @@ impl Pack {
         if let Some(template) = set.templates().next() {
             let offset = text.find(template.to_cedar().as_str()).unwrap_or(0);
             let help = "name the principal and the resource instead of ?principal and ?resource";
-            return Err(PackError::at(name, text, offset, "a template, which nobody fills in", help));
+            return Err(PackError::at(name, text, offset, "a template, which is not supported", help));
         }
         let mut from = 0;
         for policy in in_order(&set) {

@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::cedar::{self, SharedContext};
 use crate::count;
-use crate::decide::Spoken;
+use crate::decide::MatchedRule;
 use crate::error::RequestError;
 use crate::model::{CaseFacts, Facts, Kind, Principal, Route};
 use crate::pack::{MatchedRules, Pack};
@@ -43,7 +43,7 @@ pub struct RouteVerdict {
     /// Whether it is open.
     pub open: bool,
     /// The rules that matched, those against it first.
-    pub rules: Vec<Spoken>,
+    pub rules: Vec<MatchedRule>,
     /// Rules that could not be evaluated. Each closes the route.
     pub failed: Vec<String>,
 }
@@ -87,7 +87,7 @@ fn verdict(route: Route, matched: &MatchedRules<'_>) -> RouteVerdict {
     RouteVerdict {
         route,
         open: matched.allow(),
-        rules: matched.forbids.iter().chain(&matched.permits).map(|rule| Spoken::of(rule)).collect(),
+        rules: matched.forbids.iter().chain(&matched.permits).map(|rule| MatchedRule::of(rule)).collect(),
         failed: matched.failed.clone(),
     }
 }

@@ -185,7 +185,10 @@ fn only_on_permits(effect: Effect, id: &str, annotation: &str) -> Result<(), Fau
     if effect == Effect::Permit {
         return Ok(());
     }
-    fault(format!("rule `{id}` forbids and has `@{annotation}`"), "it belongs to what permits a route")
+    fault(
+        format!("rule `{id}` forbids and has `@{annotation}`"),
+        "use it only on a rule that permits a route",
+    )
 }
 
 /// The actions and groups of actions that the head of a rule names; none for all.

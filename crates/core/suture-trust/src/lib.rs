@@ -44,15 +44,15 @@ pub use envelope::{ENVELOPE_LEN_MAX, Envelope, EnvelopeError, EnvelopeSignature,
 pub use keys::{KeyError, KeyId, PublicKey, SignError, Signer};
 pub use kind::{Kind, Role};
 pub use predicate::{
-    Acceptance, Commitment, Emergency, Outcome, Predicate, Product, Provenance, Refusal, Reproduction, Said,
-    Sha256Only, TestResult, Withdrawal,
+    Acceptance, BasicPredicate, Commitment, Emergency, Outcome, Predicate, Product, Provenance, Refusal,
+    Reproduction, Sha256Only, TestResult, Withdrawal,
 };
 pub use predicate_fields::PredicateError;
 pub use rejection::{Reason, SKEW_MAX};
 pub use root::{Principal, Revocation, RootError, RootKey, TrustRoot};
 pub use statement::{Statement, StatementError, Subject};
 pub use statement_lines::{
-    ENVELOPES_MAX, FILE_LEN_MAX, Lines, TooMuch, WRITTEN_LEN_MAX, lines, read_lines, read_lines_for,
+    ENVELOPES_MAX, FILE_LEN_MAX, LimitExceeded, Lines, WRITTEN_LEN_MAX, lines, read_lines, read_lines_for,
     read_lines_for_any,
 };
 pub use summary::{Summary, Verdict};

@@ -26,7 +26,7 @@ const SIGNED_ON: &str = "suture_signedOn";
 #[derive(Debug, Clone, PartialEq)]
 pub enum Predicate {
     /// [`Kind::Authored`].
-    Authored(Said),
+    Authored(BasicPredicate),
     /// [`Kind::Built`].
     Built(Provenance),
     /// [`Kind::Reproduced`].
@@ -34,9 +34,9 @@ pub enum Predicate {
     /// [`Kind::Rehearsed`].
     Rehearsed(TestResult),
     /// [`Kind::Reviewed`].
-    Reviewed(Said),
+    Reviewed(BasicPredicate),
     /// [`Kind::Approved`].
-    Approved(Said),
+    Approved(BasicPredicate),
     /// [`Kind::Refused`].
     Refused(Refusal),
     /// [`Kind::Withdrawn`].
@@ -54,7 +54,7 @@ pub enum Predicate {
 /// A predicate with only a time, a role and an optional comment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Said {
+pub struct BasicPredicate {
     /// The signing time, by the signer's clock.
     pub signed_on: Timestamp,
     /// The role in which it was signed.
@@ -316,7 +316,7 @@ impl Predicate {
             Self::Laxer(Acceptance { reason, .. }) | Self::Emergency(Emergency { reason, .. })
                 if reason.trim().is_empty() =>
             {
-                Err("`reason` is empty: what makes rules laxer says why".to_owned())
+                Err("`reason` is empty: a statement that relaxes rules needs a reason".to_owned())
             }
             Self::Emergency(emergency) if emergency.ends <= emergency.signed_on => {
                 Err("`ends` is not after `signedOn`".to_owned())
@@ -324,7 +324,7 @@ impl Predicate {
             Self::Reproduced(reproduction) => {
                 check_count("products", reproduction.products.len())?;
                 if reproduction.products.is_empty() {
-                    return Err("`products` is empty: nothing came out the same".to_owned());
+                    return Err("`products` is empty: no reproduced file is listed".to_owned());
                 }
                 let build_type = reproduction.build_definition.get("buildType").and_then(Value::as_str);
                 check_name("buildType", build_type.ok_or("`buildDefinition.buildType` is missing")?)?;

@@ -37,7 +37,7 @@ pub struct Lines {
 
 /// Why a file of statements is not read at all.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum TooMuch {
+pub enum LimitExceeded {
     /// Too many bytes.
     #[error("it is {0} bytes long, a file of statements is at most {FILE_LEN_MAX}")]
     Bytes(usize),
@@ -57,7 +57,7 @@ pub fn lines(bytes: &[u8]) -> impl Iterator<Item = (usize, Result<Envelope, Enve
 ///
 /// # Errors
 /// A limit is passed.
-pub fn read_lines(bytes: &[u8]) -> Result<Lines, TooMuch> {
+pub fn read_lines(bytes: &[u8]) -> Result<Lines, LimitExceeded> {
     read(bytes, |_| false)
 }
 
@@ -65,7 +65,7 @@ pub fn read_lines(bytes: &[u8]) -> Result<Lines, TooMuch> {
 ///
 /// # Errors
 /// The file is too long or has too many possibly trusted lines.
-pub fn read_lines_for(bytes: &[u8], root: &TrustRoot) -> Result<Lines, TooMuch> {
+pub fn read_lines_for(bytes: &[u8], root: &TrustRoot) -> Result<Lines, LimitExceeded> {
     read(bytes, |envelope| names_only_unknown_keys(root, envelope))
 }
 
@@ -74,14 +74,14 @@ pub fn read_lines_for(bytes: &[u8], root: &TrustRoot) -> Result<Lines, TooMuch> 
 ///
 /// # Errors
 /// The file is too long or has too many possibly trusted lines.
-pub fn read_lines_for_any(bytes: &[u8], roots: &[TrustRoot]) -> Result<Lines, TooMuch> {
+pub fn read_lines_for_any(bytes: &[u8], roots: &[TrustRoot]) -> Result<Lines, LimitExceeded> {
     let is_untrusted = |envelope: &Envelope| roots.iter().all(|root| names_only_unknown_keys(root, envelope));
     read(bytes, |envelope| !roots.is_empty() && is_untrusted(envelope))
 }
 
-fn read(bytes: &[u8], is_untrusted: impl Fn(&Envelope) -> bool) -> Result<Lines, TooMuch> {
+fn read(bytes: &[u8], is_untrusted: impl Fn(&Envelope) -> bool) -> Result<Lines, LimitExceeded> {
     if bytes.len() > FILE_LEN_MAX {
-        return Err(TooMuch::Bytes(bytes.len()));
+        return Err(LimitExceeded::Bytes(bytes.len()));
     }
     let mut read = Lines::default();
     let (mut untrusted, mut others) = (0, 0);
@@ -96,7 +96,7 @@ fn read(bytes: &[u8], is_untrusted: impl Fn(&Envelope) -> bool) -> Result<Lines,
         }
     }
     if others > ENVELOPES_MAX {
-        return Err(TooMuch::Statements);
+        return Err(LimitExceeded::Statements);
     }
     if untrusted > ENVELOPES_MAX {
         // All or none, so that the order of the lines makes no difference.

@@ -1,7 +1,7 @@
 //! The right edge of the log: the files that are not full yet, and what they become when entries
 //! are added.
 
-use suture_audit_log::tile::{self, Shelf, TILE_BYTES_MAX, Tile, WIDTH};
+use suture_audit_log::tile::{self, TILE_BYTES_MAX, Tile, TileSeries, WIDTH};
 use suture_audit_log::{Frontier, Hash, SignedCheckpoint, Time};
 
 use crate::error::Error;
@@ -37,11 +37,11 @@ impl Edge {
             let tile = Tile::at(shelf, tile::count_at(shelf, size) / WIDTH, size);
             tile.map_or(Ok(Vec::new()), |tile| reader.content(&tile))
         };
-        let levels = (0..).map(Shelf::Hashes).take_while(|shelf| tile::count_at(*shelf, size) > 0);
+        let levels = (0..).map(TileSeries::Hashes).take_while(|shelf| tile::count_at(*shelf, size) > 0);
         let tiles = levels.map(partial).collect::<Result<_, _>>()?;
         let last_time = size.checked_sub(1).map(|last| reader.entry(last)).transpose()?;
         let last_time = last_time.map(|entry| entry.when);
-        Ok(Self { frontier, bundle: partial(Shelf::Entries)?, tiles, last_time })
+        Ok(Self { frontier, bundle: partial(TileSeries::Entries)?, tiles, last_time })
     }
 
     pub(crate) fn size(&self) -> u64 {
@@ -91,13 +91,15 @@ impl Edge {
         let size = self.frontier.size();
         if size.is_multiple_of(WIDTH) {
             let bundle = std::mem::take(&mut self.bundle);
-            files
-                .push((Tile { shelf: Shelf::Entries, index: size / WIDTH - 1, width: WIDTH as u16 }, bundle));
+            files.push((
+                Tile { shelf: TileSeries::Entries, index: size / WIDTH - 1, width: WIDTH as u16 },
+                bundle,
+            ));
         }
         for (level, content) in (0..).zip(&mut self.tiles) {
             if content.len() == TILE_BYTES_MAX {
-                let index = tile::count_at(Shelf::Hashes(level), size) / WIDTH - 1;
-                let tile = Tile { shelf: Shelf::Hashes(level), index, width: WIDTH as u16 };
+                let index = tile::count_at(TileSeries::Hashes(level), size) / WIDTH - 1;
+                let tile = Tile { shelf: TileSeries::Hashes(level), index, width: WIDTH as u16 };
                 files.push((tile, std::mem::take(content)));
             }
         }
@@ -106,8 +108,8 @@ impl Edge {
     /// The files that are not full, as far as they have grown since the log had `old` entries.
     fn partial_files(&self, old: u64, files: &mut Vec<NewFile>) {
         let size = self.size();
-        let levels = (0..).map(Shelf::Hashes).zip(&self.tiles);
-        for (shelf, content) in std::iter::once((Shelf::Entries, &self.bundle)).chain(levels) {
+        let levels = (0..).map(TileSeries::Hashes).zip(&self.tiles);
+        for (shelf, content) in std::iter::once((TileSeries::Entries, &self.bundle)).chain(levels) {
             let (before, after) = (tile::count_at(shelf, old), tile::count_at(shelf, size));
             let tile = Tile::at(shelf, after / WIDTH, size);
             if let Some(tile) = tile.filter(|_| before < after) {

@@ -72,7 +72,7 @@ pub enum Error {
     #[error(transparent)]
     Time(#[from] TimeError),
     /// An operation cannot be encoded as an entry.
-    #[error("the act can't be recorded: {0}")]
+    #[error("the operation can't be recorded: {0}")]
     Entry(#[from] EntryError),
     /// The key did not sign.
     #[error(transparent)]
@@ -111,7 +111,7 @@ impl Error {
         match self {
             Self::Io { .. } => "remove the cause that the error names: missing permission, or a full disk",
             Self::NotALog { .. } => "`suture audit init` makes a log",
-            Self::Exists(_) => "name another directory; a log is never made anew",
+            Self::Exists(_) => "name another directory; a log is never overwritten",
             Self::Followed { .. } => {
                 "name the directory of the log that follows it with SUTURE_AUDIT_DIR; if there is none, remove `successor` from `log.toml`"
             }
@@ -121,10 +121,10 @@ impl Error {
             }
             Self::WrongKey { .. } => "name the log's key with SUTURE_AUDIT_KEY or in its `log.toml`",
             Self::Time(_) => {
-                "set the clock right; if it was the last entry's that was wrong, `suture audit init --after` begins a new log"
+                "set the clock right; if the time of the last entry is wrong, `suture audit init --after` begins a new log"
             }
             Self::Entry(_) | Self::NoEntry { .. } => "`suture audit show` shows what is in the log",
-            Self::Sign(_) => "see to the log's key",
+            Self::Sign(_) => "check the log's key",
             Self::BatchTooLarge(_) => "append it in several batches",
             Self::GoneOn { .. } => "have the witness sign the newest checkpoint",
             Self::Poisoned => "open the log again",

@@ -22,7 +22,6 @@ mod batch;
 mod disk;
 mod edge;
 mod error;
-mod fit;
 mod group;
 mod history;
 mod layout;
@@ -34,6 +33,7 @@ mod reader;
 mod recovery;
 mod settings;
 mod signatures;
+mod split_entries;
 mod wait;
 mod walk;
 

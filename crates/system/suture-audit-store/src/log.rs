@@ -10,7 +10,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use suture_audit_log::tile::{self, Shelf, WIDTH};
+use suture_audit_log::tile::{self, TileSeries, WIDTH};
 use suture_audit_log::{Checkpoint, Draft, SignedCheckpoint, Signer, Time, VerifierKey};
 
 use crate::batch::{self, BATCH_ENTRIES_MAX};
@@ -228,8 +228,8 @@ impl Log {
     /// Removes the partial versions of tiles that have become full since the log had `old` entries.
     fn forget_partials(&mut self, old: u64) {
         let size = self.edge.size();
-        let levels = (0..).map(Shelf::Hashes).take_while(|shelf| tile::count_at(*shelf, old) > 0);
-        for shelf in std::iter::once(Shelf::Entries).chain(levels) {
+        let levels = (0..).map(TileSeries::Hashes).take_while(|shelf| tile::count_at(*shelf, old) > 0);
+        for shelf in std::iter::once(TileSeries::Entries).chain(levels) {
             let before = tile::count_at(shelf, old);
             let was_partial = !before.is_multiple_of(WIDTH);
             let now = tile::Tile::at(shelf, before / WIDTH, size);

@@ -23,10 +23,10 @@ use suture_audit_log::{Draft, Entry, Time};
 
 use crate::disk;
 use crate::error::Error;
-use crate::fit::split_to_fit;
 use crate::layout::Layout;
 use crate::pending_record::{RecordId, first_line, later_line};
 use crate::settings::Settings;
+use crate::split_entries::split_to_fit;
 
 /// Beyond this size, only the end of the operation is recorded. It fits about 200,000 subjects.
 const NOTED_BYTES_MAX: u64 = 32 << 20;

@@ -128,7 +128,7 @@ impl Noted {
             read = (follows || line.is_whole()).then_some(line.line).filter(|_| noted.apply(line));
         }
         match noted.entries.iter().find_map(|entry| entry.encode().err()) {
-            Some(why) => Content::Unusable(format!("it says what can be no entry: {why}")),
+            Some(why) => Content::Unusable(format!("its content is not a valid entry: {why}")),
             None => Content::Noted(noted),
         }
     }

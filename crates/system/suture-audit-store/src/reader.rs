@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use suture_audit_log::tile::{self, BUNDLE_BYTES_MAX, Shelf, TILE_BYTES_MAX, Tile, TileRange, WIDTH};
+use suture_audit_log::tile::{self, BUNDLE_BYTES_MAX, TILE_BYTES_MAX, Tile, TileRange, TileSeries, WIDTH};
 use suture_audit_log::tree::{self, Node, Nodes};
 use suture_audit_log::{Entry, Hash, NOTE_BYTES_MAX, ProofFile, SignedCheckpoint};
 
@@ -55,7 +55,7 @@ impl Reader {
     /// There is no such entry, or it can't be read.
     pub fn entry_bytes(&self, index: u64) -> Result<Vec<u8>, Error> {
         let missing = Error::NoEntry { index, size: self.size() };
-        let bundle = Tile::at(Shelf::Entries, index / WIDTH, self.size());
+        let bundle = Tile::at(TileSeries::Entries, index / WIDTH, self.size());
         let within = (index % WIDTH) as usize;
         let bundle = bundle.filter(|bundle| within < usize::from(bundle.width)).ok_or(missing)?;
         self.bundle(&bundle).map(|mut entries| entries.swap_remove(within))
@@ -100,7 +100,7 @@ impl Reader {
     /// Reads a tile or bundle. If a partial tile has since become full, returns the matching prefix
     /// of the full one.
     pub(crate) fn content(&self, tile: &Tile) -> Result<Vec<u8>, Error> {
-        let limit = if tile.shelf == Shelf::Entries { BUNDLE_BYTES_MAX } else { TILE_BYTES_MAX };
+        let limit = if tile.shelf == TileSeries::Entries { BUNDLE_BYTES_MAX } else { TILE_BYTES_MAX };
         let path = self.layout.tile(tile);
         let mut content = read_up_to(&path, limit)?;
         if content.is_none() && !tile.is_full() {
@@ -109,13 +109,13 @@ impl Reader {
         let damaged = |what: &str| Error::Damaged { path: path.clone(), what: what.to_owned() };
         let mut content = content.ok_or_else(|| damaged("is missing"))?;
         match tile.shelf {
-            Shelf::Entries => {
+            TileSeries::Entries => {
                 let entries =
                     tile::entries(&content, tile.width.into()).map_err(|why| damaged(&why.to_string()))?;
                 let len = entries.iter().map(|entry| entry.len() + 2).sum();
                 content.truncate(len);
             }
-            Shelf::Hashes(_) => {
+            TileSeries::Hashes(_) => {
                 let len = usize::from(tile.width) * Hash::LEN;
                 if content.len() < len {
                     return Err(damaged("is too short"));

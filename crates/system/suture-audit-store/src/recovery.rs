@@ -6,7 +6,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use suture_audit_log::tile::{self, Shelf, Tile, WIDTH};
+use suture_audit_log::tile::{self, Tile, TileSeries, WIDTH};
 
 use crate::batch::BATCH_ENTRIES_MAX;
 use crate::disk;
@@ -20,15 +20,15 @@ const FILES_MAX: u64 = BATCH_ENTRIES_MAX as u64 / WIDTH + 1;
 pub(crate) fn clean(layout: &Layout, size: u64) -> Result<(), Error> {
     disk::remove_file(&layout.next())?;
     let reachable = size + BATCH_ENTRIES_MAX as u64;
-    let levels = (0..).map(Shelf::Hashes).take_while(|shelf| tile::count_at(*shelf, reachable) > 0);
-    for shelf in std::iter::once(Shelf::Entries).chain(levels) {
+    let levels = (0..).map(TileSeries::Hashes).take_while(|shelf| tile::count_at(*shelf, reachable) > 0);
+    for shelf in std::iter::once(TileSeries::Entries).chain(levels) {
         clean_shelf(layout, shelf, tile::count_at(shelf, size))?;
     }
     Ok(())
 }
 
 /// `count`: hashes or entries that the shelf has.
-fn clean_shelf(layout: &Layout, shelf: Shelf, count: u64) -> Result<(), Error> {
+fn clean_shelf(layout: &Layout, shelf: TileSeries, count: u64) -> Result<(), Error> {
     let (edge, width) = (count / WIDTH, count % WIDTH);
     let full = |index| Tile { shelf, index, width: WIDTH as u16 };
     for index in edge.saturating_sub(FILES_MAX)..edge {

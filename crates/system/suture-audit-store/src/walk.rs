@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use suture_audit_log::tile::{HEIGHT, Shelf, Tile, WIDTH};
+use suture_audit_log::tile::{HEIGHT, Tile, TileSeries, WIDTH};
 use suture_audit_log::tree::Node;
 use suture_audit_log::{Auditor, ExportRecord, Finding, Hash, Policy, SignedCheckpoint, Verdict};
 use thiserror::Error as ThisError;
@@ -64,8 +64,8 @@ impl<'r> Walk<'r> {
     fn read_bundle(&self) -> Result<VecDeque<(Vec<u8>, Hash)>, Error> {
         let of = |shelf| Tile::at(shelf, self.at / WIDTH, self.reader.size());
         let missing = || Error::NoEntry { index: self.at, size: self.reader.size() };
-        let entries = self.reader.bundle(&of(Shelf::Entries).ok_or_else(missing)?)?;
-        let hashes = self.reader.content(&of(Shelf::Hashes(0)).ok_or_else(missing)?)?;
+        let entries = self.reader.bundle(&of(TileSeries::Entries).ok_or_else(missing)?)?;
+        let hashes = self.reader.content(&of(TileSeries::Hashes(0)).ok_or_else(missing)?)?;
         let leaves = hashes.as_chunks().0.iter().map(|hash| Hash(*hash));
         Ok(entries.into_iter().zip(leaves).collect())
     }
@@ -118,7 +118,7 @@ struct UpperTiles<'r> {
 impl UpperTiles<'_> {
     fn compare(&mut self, node: Node, hash: Hash) -> Result<(), AuditError> {
         let level = node.level / HEIGHT;
-        let tile = Tile::at(Shelf::Hashes(level), node.index / WIDTH, self.reader.size());
+        let tile = Tile::at(TileSeries::Hashes(level), node.index / WIDTH, self.reader.size());
         let Some(tile) = tile else { return Ok(()) };
         self.current.resize(self.current.len().max(usize::from(level) + 1), None);
         let current = &mut self.current[usize::from(level)];

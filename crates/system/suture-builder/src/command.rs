@@ -60,7 +60,7 @@ fn prepare(command: &mut Command, scratch: &Scratch) {
 
 /// Moves a log to where it outlives the scratch directory.
 fn keep(scratch: &Scratch) -> std::io::Result<PathBuf> {
-    let (mut kept, path) = scratch.lasting_file()?;
+    let (mut kept, path) = scratch.persistent_file()?;
     std::io::copy(&mut File::open(scratch.log())?, &mut kept)?;
     Ok(path)
 }

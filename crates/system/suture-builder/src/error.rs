@@ -31,7 +31,7 @@ pub enum BuildError {
         artifact: PathBuf,
     },
     /// The requested build path is invalid.
-    #[error("the tree can't stand at `{}` while it is built", directory.display())]
+    #[error("the source tree can't be mounted at `{}` while it is built", directory.display())]
     NoPlace {
         /// The path as it was given.
         directory: PathBuf,

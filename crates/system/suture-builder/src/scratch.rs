@@ -125,7 +125,7 @@ impl Scratch {
     }
 
     /// A file that outlives this directory, beside it.
-    pub(crate) fn lasting_file(&self) -> std::io::Result<(fs::File, PathBuf)> {
+    pub(crate) fn persistent_file(&self) -> std::io::Result<(fs::File, PathBuf)> {
         let beside = self.directory.path().parent().unwrap_or(Path::new("/"));
         let file = tempfile::Builder::new().prefix("suture-build.").suffix(".log").tempfile_in(beside)?;
         Ok(file.keep()?)

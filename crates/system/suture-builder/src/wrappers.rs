@@ -69,8 +69,6 @@ pub(crate) const CARGO_WRAPPER: &str = "rustc-for-cargo";
 
 /// Base names of C and C++ compilers. They may have a target prefix and a version suffix.
 const COMPILERS: [&str; 8] = ["cc", "c++", "gcc", "g++", "clang", "clang++", "c99", "c11"];
-/// Most entries of one `PATH` directory that are searched for compilers.
-const DIRECTORY_ENTRIES_MAX: usize = 4096;
 
 /// Writes a wrapper for each compiler in `PATH` into `directory`, or writes them anew.
 pub(crate) fn write(directory: &Path, flag_mode: FlagMode) -> io::Result<()> {
@@ -192,7 +190,7 @@ fn compilers(own: &Path) -> Vec<(String, PathBuf)> {
     let mut found: Vec<(String, PathBuf)> = Vec::new();
     for directory in search_path().into_iter().filter(|directory| directory != own) {
         let Ok(entries) = fs::read_dir(&directory) else { continue };
-        for entry in entries.flatten().take(DIRECTORY_ENTRIES_MAX) {
+        for entry in entries.flatten() {
             let Ok(name) = entry.file_name().into_string() else { continue };
             // A cache finds the compiler by its name in `PATH`, which would be the wrapper again.
             if is_compiler(&name)

@@ -57,7 +57,7 @@ impl ChannelDir {
 
     /// Sets the publisher's trust root. Signers in the channel's own trust policy are trusted too.
     #[must_use]
-    pub fn believing(self, trust: Option<TrustRoot>) -> Self {
+    pub fn with_trust_root(self, trust: Option<TrustRoot>) -> Self {
         Self { trust, ..self }
     }
 

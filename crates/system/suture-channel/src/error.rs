@@ -142,7 +142,7 @@ pub enum Rejection {
     },
     /// The channel exceeds a limit.
     #[error("the channel has {what} {found}, at most {limit} are accepted")]
-    TooMuch {
+    LimitExceeded {
         /// The limited quantity.
         what: &'static str,
         /// Its value.
@@ -152,7 +152,7 @@ pub enum Rejection {
     },
     /// A delegated key was used outside what was delegated to it (TUF 5.6.7).
     #[error(
-        "`{name}` is listed by a role that it was not delegated to: a key is used for what it was not given for"
+        "`{name}` is listed by a role that it was not delegated to: a key is used outside its delegation"
     )]
     OutsidePaths {
         /// The file.
@@ -179,7 +179,7 @@ pub enum Rejection {
     },
     /// The clock was set back, which would make expired metadata good again.
     #[error(
-        "the clock shows {now}, and it has shown {seen} before: it was set back, so that nothing can be said about expiry"
+        "the clock shows {now}, and it has shown {seen} before: it was set back, so expiry can't be checked"
     )]
     ClockBack {
         /// The current time.
@@ -196,7 +196,7 @@ pub enum Rejection {
         why: String,
     },
     /// Two channels are about to be mixed.
-    #[error("{what} is of another channel: its root and that of this one do not lead to each other")]
+    #[error("{what} is of another channel: no chain of root rotations links the two")]
     OtherChannel {
         /// The datastore or output directory that belongs to the other channel.
         what: String,
@@ -221,7 +221,7 @@ pub enum Rejection {
         reason: String,
     },
     /// The statements about a bundle may contain a refusal that can't be verified.
-    #[error("among the statements about `{name}` may be a refusal that can't be judged\n{lines}")]
+    #[error("among the statements about `{name}` may be a refusal that can't be verified\n{lines}")]
     Doubtful {
         /// The bundle.
         name: String,
@@ -229,7 +229,7 @@ pub enum Rejection {
         lines: String,
     },
     /// The stored refusals are damaged or forged.
-    #[error("what was remembered of refusals of `{name}` can't be judged, in `refusals/{file}`\n{lines}")]
+    #[error("the record of refusals of `{name}` can't be judged, in `refusals/{file}`\n{lines}")]
     DoubtfulMemory {
         /// The bundle.
         name: String,
@@ -283,7 +283,7 @@ pub enum Rejection {
         name: String,
     },
     /// An embargo record is missing or damaged.
-    #[error("nobody here can say what is under embargo, or until when\n{lines}")]
+    #[error("it is unknown which bundles are under embargo, or until when\n{lines}")]
     EmbargoUnknown {
         /// The affected bundles, each with the reason.
         lines: String,
@@ -303,7 +303,7 @@ impl Rejection {
             Self::Threshold { .. } => "threshold",
             Self::Tampered { .. } => "tampered",
             Self::Endless { .. } => "endless-data",
-            Self::TooMuch { .. } => "too-much",
+            Self::LimitExceeded { .. } => "too-much",
             Self::OutsidePaths { .. } => "outside-delegation",
             Self::Malformed { .. } => "malformed",
             Self::PinnedRoot(_) => "pinned-root",
@@ -349,23 +349,23 @@ impl Rejection {
             Self::ClockBack { .. } => "set the clock right",
             Self::PinnedRoot(_) => "get the root file from the channel's owner by a way that you trust",
             Self::Expired { .. } => {
-                "look whether the channel can be reached by another way, and tell its owner; what was fetched before is as it was"
+                "look whether the channel can be reached by another way, and tell its owner; previously fetched files are unchanged"
             }
             Self::OtherChannel { .. } => {
-                "give each channel a --datastore and an --out of its own; nothing was changed here. If this channel was founded anew, begin with new ones"
+                "give each channel a --datastore and an --out of its own; nothing was changed here. If this channel was recreated, use new directories"
             }
             Self::SignedForAnother { .. } => {
                 "look whether the address is that of the channel whose root is pinned, and tell its owner; nothing was changed here"
             }
             Self::TrustPolicy(_) => {
-                "what was fetched before is as it was; tell the channel's owner, who has to publish another policy. That this one was there is remembered, and nothing older is accepted"
+                "previously fetched files are unchanged; tell the channel's owner, who has to publish another policy. This version is recorded, and nothing older is accepted"
             }
             Self::Tampered { .. } | Self::Sealed { .. } => {
-                "what was fetched before is as it was; tell the channel's owner, since someone may be tampering with it. What its metadata says is remembered, and nothing older is accepted"
+                "previously fetched files are unchanged; tell the channel's owner, since someone may be tampering with it. Its metadata is recorded, and nothing older is accepted"
             }
-            Self::TooMuch { .. } => "ask the channel's owner whether that is meant",
+            Self::LimitExceeded { .. } => "ask the channel's owner whether that is meant",
             _ => {
-                "what was fetched before is as it was; tell the channel's owner, since someone may be tampering with it"
+                "previously fetched files are unchanged; tell the channel's owner, since someone may be tampering with it"
             }
         }
     }

@@ -27,7 +27,7 @@ use crate::{ChannelError, Identities, Rejection, Role, embargo, metadata, padded
 
 use chain::Roots;
 use delivery::Directory;
-pub use delivery::{Delivered, Delivery, Fetched, NotForUs, fetched};
+pub use delivery::{Delivered, Delivery, Fetched, UndecryptableBundle, fetched};
 use trusted::Trusted;
 
 /// The parameters of a fetch.
@@ -209,7 +209,7 @@ fn wanted(
     repository: &Repository,
     limits: &Limits,
 ) -> Result<BTreeMap<Kind, (TargetName, Target)>, Rejection> {
-    let too_much = |what, found, limit| Rejection::TooMuch { what, found, limit };
+    let too_much = |what, found, limit| Rejection::LimitExceeded { what, found, limit };
     let top = &repository.targets().signed;
     let mut files = BTreeMap::new();
     let mut total: u64 = 0;

@@ -10,7 +10,7 @@ use crate::{ChannelDir, ChannelError, Keys, Lifetimes, Role, RoleSigner, metadat
 
 /// The initial settings of a channel.
 #[derive(Debug, Clone)]
-pub struct Founding {
+pub struct InitialSettings {
     /// The validity period of each role's metadata.
     pub lifetimes: Lifetimes,
     /// The keys of all roles.
@@ -26,7 +26,7 @@ pub struct Founding {
 /// There is a channel already, a role has no keys, or the directory can't be written.
 pub fn init(
     dir: &ChannelDir,
-    founding: &Founding,
+    founding: &InitialSettings,
     signers: &[&dyn RoleSigner],
     now: Timestamp,
 ) -> Result<RootState, ChannelError> {

@@ -18,7 +18,6 @@
 #![forbid(unsafe_code)]
 
 mod add;
-mod carry_out;
 mod channel_dir;
 mod cleanup;
 mod content;
@@ -49,21 +48,22 @@ mod role_keys;
 mod rotate;
 mod seal;
 mod show;
+mod write_out;
 
 pub use add::{add_bundle, add_policy};
 pub use channel_dir::ChannelDir;
 pub use content::Added;
 pub use embargo::{Identities, Recipients};
 pub use error::{ChannelError, Rejection};
-pub use fetch::{Delivered, Delivery, Fetch, Fetched, NotForUs, fetch, fetched};
-pub use init::{Founding, init};
+pub use fetch::{Delivered, Delivery, Fetch, Fetched, UndecryptableBundle, fetch, fetched};
+pub use init::{InitialSettings, init};
 pub use key::{PublicKey, RoleSigner};
 pub use lifetime::{Lifetime, Lifetimes};
-pub use pending_publication::{Bundle, News, Unknown};
+pub use pending_publication::{Bundle, PendingPublication, Unknown};
 pub use planned_write::Write;
 pub use publish::{Plan, Publication, Scope, plan, publish, publish_if};
 pub use refusals::{Dropped, forget_unverifiable};
-pub use remove::{Held, Removed, Taken, remove, remove_policy};
+pub use remove::{Held, RemovalResult, Removed, remove, remove_policy};
 pub use reveal::{Revealed, reveal};
 pub use role::Role;
 pub use role_keys::Keys;

@@ -92,7 +92,7 @@ pub fn pack(files: &[Packed]) -> Result<Vec<u8>, String> {
 /// # Errors
 /// The archive is malformed. The text says where.
 pub fn unpack(archive: &[u8]) -> Result<Vec<Packed>, String> {
-    let rest = archive.strip_prefix(MAGIC).ok_or("it does not begin as a parcel of version 1")?;
+    let rest = archive.strip_prefix(MAGIC).ok_or("it does not begin with a version 1 archive header")?;
     let head = &rest[..rest.len().min(LIST_LEN_MAX + 1)];
     let end = head.iter().position(|byte| *byte == b'\n');
     let end = end.ok_or_else(|| format!("its list of files does not end within {LIST_LEN_MAX} bytes"))?;

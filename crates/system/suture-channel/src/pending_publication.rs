@@ -13,7 +13,7 @@ use crate::{ChannelDir, ChannelError, metadata, refusals};
 
 /// The files that a publication makes public, and the embargoes that it must respect.
 #[derive(Debug)]
-pub struct News<'a> {
+pub struct PendingPublication<'a> {
     dir: &'a ChannelDir,
     /// Names in the channel that are new or have new content.
     pub names: &'a [String],
@@ -55,7 +55,7 @@ pub struct Bundle {
     pub is_public: bool,
 }
 
-impl<'a> News<'a> {
+impl<'a> PendingPublication<'a> {
     pub(crate) fn of(dir: &'a ChannelDir, names: &'a [String], signed: &'a BTreeMap<String, String>) -> Self {
         Self { dir, names, signed, over: RefCell::default() }
     }
@@ -89,7 +89,7 @@ impl<'a> News<'a> {
         self.over.borrow().clone()
     }
 
-    /// The bytes that everybody will see under one of [`News::names`].
+    /// The bytes that everybody will see under one of [`PendingPublication::names`].
     ///
     /// # Errors
     /// They can't be read, or are not what is signed.
@@ -129,8 +129,8 @@ impl<'a> News<'a> {
         }))
     }
 
-    /// Iterates over the embargoed bundles, staged or not, until [`News::is_over`] retires them.
-    /// Damaged ones are left out: see [`News::unknown`].
+    /// Iterates over the embargoed bundles, staged or not, until [`PendingPublication::is_over`] retires them.
+    /// Damaged ones are left out: see [`PendingPublication::unknown`].
     ///
     /// # Errors
     /// An item is an error if its files can't be read.

@@ -49,7 +49,7 @@ pub(crate) fn check(files: &Files) -> Result<(), String> {
         // It would also lift every refusal that was ever signed.
         return Err(format!("{ROOT}: there is nobody in it"));
     }
-    authority.try_out().map_err(|error| format!("its rules can't be asked: {error}"))
+    authority.check_configuration().map_err(|error| format!("its rules can't be evaluated: {error}"))
 }
 
 /// How metadata lists its files, by their names in the policy.

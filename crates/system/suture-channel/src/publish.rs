@@ -11,7 +11,6 @@ use jiff::Timestamp as Time;
 use tough::TargetName;
 use tough::schema::{Root, Target, Targets};
 
-use crate::carry_out::carry_out;
 use crate::channel_dir::{self, Settings};
 use crate::limits::{FILE_LEN_MAX, FILES_MAX};
 use crate::metadata::{self, Document, keys_of, sha256};
@@ -19,9 +18,10 @@ use crate::name::Kind;
 use crate::planned_write::{Content, TIMESTAMP, Write};
 use crate::policy::{self, Files, staged};
 use crate::published::{Current, Published};
+use crate::write_out::carry_out;
 use crate::{
-    ChannelDir, ChannelError, Keys, News, Rejection, Role, RoleSigner, content, directories, embargo,
-    embargo_record, identity, lock, refusals, rotate,
+    ChannelDir, ChannelError, Keys, PendingPublication, Rejection, Role, RoleSigner, content, directories,
+    embargo, embargo_record, identity, lock, refusals, rotate,
 };
 
 /// The metadata to sign again.
@@ -91,7 +91,7 @@ pub fn publish_if<E: From<ChannelError>>(
     scope: Scope,
     signers: &[&dyn RoleSigner],
     now: Time,
-    approve: impl FnOnce(&News<'_>) -> Result<(), E>,
+    approve: impl FnOnce(&PendingPublication<'_>) -> Result<(), E>,
 ) -> Result<Publication, E> {
     let _lock = lock::acquire(dir)?;
     if scope == Scope::Content {
@@ -100,7 +100,7 @@ pub fn publish_if<E: From<ChannelError>>(
         refusals::keep_all(dir)?;
     }
     let plan = plan(dir, scope, signers, now)?;
-    let news = News::of(dir, &plan.publication.added, &plan.signed);
+    let news = PendingPublication::of(dir, &plan.publication.added, &plan.signed);
     approve(&news)?;
     let sweep = || if scope == Scope::Content { embargo_record::sweep(dir, &news.over()) } else { Ok(()) };
     let left = carry_out(dir, &plan.writes, sweep)?;

@@ -115,13 +115,15 @@ impl<'a> RefusalStore<'a> {
         if new.is_empty() {
             return Ok(());
         }
-        let old = remembered.envelopes.iter().map(|(_, envelope)| envelope);
-        self.write(bundle, &old.chain(new).collect::<Vec<_>>())
+        // Damaged lines stay: each may be a refusal, and only `forget_unverifiable` drops them.
+        let stored = channel_dir::read(&self.file(bundle), FILE_LEN_MAX)?.unwrap_or_default();
+        let stored = String::from_utf8_lossy(&stored);
+        self.write(bundle, stored.lines().map(str::to_owned).chain(new.into_iter().map(Envelope::to_json)))
     }
 
-    fn write(&self, bundle: Digest, refusals: &[&Envelope]) -> Result<(), ChannelError> {
+    fn write(&self, bundle: Digest, refusals: impl Iterator<Item = String>) -> Result<(), ChannelError> {
         let mut lines: Vec<String> = Vec::new();
-        for line in refusals.iter().map(|refusal| format!("{}\n", refusal.to_json())) {
+        for line in refusals.map(|refusal| refusal + "\n") {
             if !lines.contains(&line) {
                 lines.push(line);
             }
@@ -267,9 +269,9 @@ pub fn forget_unverifiable(dir: &ChannelDir, bundle: &[u8]) -> Result<Vec<Droppe
     let store = RefusalStore::open(dir)?;
     let digest = Digest::of(bundle);
     if store.roots.is_empty() {
-        let why = "nobody is known here, so that no signature can be judged";
+        let why = "no trusted signers are known, so no signature can be verified";
         return Err(ChannelError::input(
-            "what was remembered of refusals",
+            "the record of refusals",
             why,
             "give a trust directory with --trust",
         ));
@@ -286,7 +288,7 @@ pub fn forget_unverifiable(dir: &ChannelDir, bundle: &[u8]) -> Result<Vec<Droppe
         text.split(|byte| *byte == b'\n').enumerate().filter(|(number, _)| is_unverifiable(*number));
     let dropped = dropped.map(|(_, line)| Dropped { sha256: embargo_record::sha256(line) }).collect();
     let retained = lines.envelopes.iter().filter(|(line, _)| !is_unverifiable(line - 1));
-    store.write(digest, &retained.map(|(_, envelope)| envelope).collect::<Vec<_>>())?;
+    store.write(digest, retained.map(|(_, envelope)| envelope.to_json()))?;
     Ok(dropped)
 }
 

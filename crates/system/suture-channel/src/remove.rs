@@ -51,7 +51,7 @@ pub struct Held {
 
 /// The result of a removal.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Taken {
+pub struct RemovalResult {
     /// The files.
     pub files: Vec<Removed>,
     /// The embargoes that still hold.
@@ -69,10 +69,10 @@ pub struct Taken {
 /// # Errors
 /// There is no such bundle, its embargo record is unreadable and `early` is not set, or the
 /// directory can't be written.
-pub fn remove(dir: &ChannelDir, name: &str, early: bool) -> Result<Taken, ChannelError> {
+pub fn remove(dir: &ChannelDir, name: &str, early: bool) -> Result<RemovalResult, ChannelError> {
     let _lock = lock::acquire(dir)?;
     let public = Published::read(dir)?.files();
-    let mut taken = Taken::default();
+    let mut taken = RemovalResult::default();
     let own = name.strip_prefix("bundle.").filter(|_| !exists(dir, &format!("bundle.{name}")));
     let own = own.unwrap_or(name);
     refuse_statements(dir, own)?;
@@ -157,7 +157,7 @@ pub fn remove_policy(dir: &ChannelDir) -> Result<Vec<Removed>, ChannelError> {
     let staged = staged::read(dir);
     if strays.is_empty() && staged.as_ref().is_ok_and(|staged| *staged == restored) {
         let why = "no trust policy waits in it to be published";
-        let help = "one that is public is replaced by another: `suture channel add --policy`";
+        let help = "to replace a published policy, add another: `suture channel add --policy`";
         return Err(ChannelError::input("the channel", why, help));
     }
     let sha256 = |content: &[u8]| metadata::sha256(&metadata::target(content));

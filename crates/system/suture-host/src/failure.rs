@@ -57,7 +57,7 @@ impl Failure {
     }
 
     /// The analysis refuses.
-    pub fn not_hot(what: impl Into<String>) -> Self {
+    pub fn not_live_patchable(what: impl Into<String>) -> Self {
         Self::new(Kind::Analysis, what)
     }
 

@@ -19,6 +19,13 @@ pub const FILE_BYTES_MAX: u64 = 8 << 30;
 /// Longest small file that people write, in bytes.
 pub const TEXT_BYTES_MAX: u64 = 16 << 20;
 
+/// Whether an optional file has to be read. Unlike [`Path::exists`], this is true for a dangling
+/// link and inside a directory that can't be searched, so that reading reports the problem.
+pub fn may_exist(path: &Path) -> bool {
+    let is_absent = |kind| matches!(kind, ErrorKind::NotFound | ErrorKind::NotADirectory);
+    !path.symlink_metadata().is_err_and(|error| is_absent(error.kind()))
+}
+
 /// The content of the file that the user calls `role`, such as "the old build".
 pub fn read(path: &Path, role: &str) -> Result<Vec<u8>, Failure> {
     read_up_to(path, role, FILE_BYTES_MAX)
@@ -243,4 +250,19 @@ fn read_up_to(path: &Path, role: &str, limit: u64) -> Result<Vec<u8>, Failure> {
         return Err(too_long());
     }
     Ok(content)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_cannot_be_looked_up_is_not_taken_as_absent() {
+        let directory = tempfile::tempdir().unwrap();
+        let link = directory.path().join("link");
+        assert!(!may_exist(&link.join("trust")));
+        // Unlike a missing permission, a loop of links stops root too.
+        std::os::unix::fs::symlink(&link, &link).unwrap();
+        assert!(may_exist(&link) && may_exist(&link.join("trust")));
+    }
 }

@@ -41,7 +41,7 @@ pub enum AgentError {
         source: io::Error,
     },
     /// The response violates the protocol.
-    #[error("the agent answers what can't be understood: {0}")]
+    #[error("the agent sent an invalid reply: {0}")]
     Nonsense(&'static str),
     /// The agent refused the request.
     #[error("the agent refuses")]

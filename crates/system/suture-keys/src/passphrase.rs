@@ -41,7 +41,7 @@ pub enum PassphraseSource {
 #[derive(Debug, Error)]
 pub enum PassphraseError {
     /// The key is used unattended.
-    #[error("nobody is there to be asked for its passphrase")]
+    #[error("its passphrase can't be asked for interactively")]
     Nobody,
     /// No terminal to ask at.
     #[error("there is no terminal to ask at: {0}")]

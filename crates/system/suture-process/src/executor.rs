@@ -1,4 +1,4 @@
-//! Where the effects of an operation meet the process.
+//! Executes the effects of an operation on the target process.
 
 use std::collections::VecDeque;
 use std::io;
@@ -19,64 +19,68 @@ use crate::proc::ThreadPosition;
 use crate::remote_call::{self, BorrowFrom, BorrowedThread, Called};
 use crate::stack_check::{StackCheck, StackChecker};
 use crate::stop_the_world::{self, CriticalSection, StepOutBudget, StopError};
-use crate::sys::{Awake, Readiness};
+use crate::sys::{CpuLatencyGuard, Readiness};
 use crate::target::TargetProcess;
 use crate::writer::{self, Writer};
 use crate::{access, deadline, pages, proc, seccomp_check, sys};
 
-/// One operation's way to the process.
+/// The executor of one operation.
 pub(crate) struct Executor<'p, 'j> {
     target: &'p TargetProcess,
     journal: &'j mut Journal,
     deadline: Instant,
     /// Whether every thread is to be stopped in any case.
     stop_all: bool,
-    /// What is known of the process as it is now.
+    /// The current memory layout of the process.
     address_space: Option<AddressSpace>,
     /// Whether it is known that no other process runs in the memory of this one.
     is_alone: bool,
-    /// How long the next stop may follow busy threads.
+    /// The step-out time limits for the next stop.
     budget: StepOutBudget,
-    /// What breakpoints need, where the kernel grants any.
+    /// Keeps perf events enabled for breakpoints, if the kernel allows them.
     breakpoints: Option<Readiness>,
 }
 
-/// How long a stop may follow busy threads, for each thread of the process and at most: it is a part of the
-/// pause, and what is a long pause depends on how many threads share the processors anyway. A stop after one for which that
-/// was too short may twice as long: where processors are slow to come back, many short stops would cost more than one.
+/// Total step-out time of a stop: per thread of the process, and the upper limit. It adds to the
+/// pause, and an acceptable pause depends on how many threads share the CPUs.
+///
+/// The budget doubles after a stop that exhausted it. On CPUs that wake slowly, many short stops
+/// cost more than one long stop.
 const STEP_OUT_PER_THREAD: Duration = Duration::from_millis(1);
 const STEP_OUT_PER_THREAD_MAX: Duration = Duration::from_millis(4);
 const STEP_OUT_ALL: Duration = Duration::from_millis(250);
 const STEP_OUT_ALL_MAX: Duration = Duration::from_secs(1);
-/// How long the first stop may follow one of them, and any further stop at most; each may twice as long as the
-/// one before. Of a thread that is outside a tenth of its time, one in a thousand looks in vain 70 times, and a look takes
-/// up to half a millisecond where processors are slow to come back. After the longest it begins anew, so that a thread
-/// that never leaves does not cost every stop the most.
+/// Step-out time for one thread: in the first stop, and the upper limit. It doubles with each stop.
+///
+/// A thread that is quiescent 10% of the time fails 70 polls in one case in a thousand. A poll
+/// takes up to 0.5 ms on CPUs that wake slowly. The budget resets after the limit, so that a thread
+/// that never leaves does not make every stop long.
 const STEP_OUT_EACH_FIRST: Duration = Duration::from_millis(3);
 const STEP_OUT_EACH_MAX: Duration = Duration::from_millis(48);
 
-/// What a thread is in whose return addresses are hidden.
+/// The location reported for a thread whose return addresses are hidden.
 const PROBED: &str = "a function that returns to a probe (uretprobe)";
-/// What a thread is in that a killed patcher had borrowed.
-const RETURNING: &str = "code that returns it from a call of a killed suture";
-/// The longest that an injected function may take before the operation goes on without it.
+/// The location reported for a thread that a killed patcher had borrowed.
+const RETURNING: &str = "code that resumes it after a remote call by a killed suture";
+/// The longest that a remote function may take before the operation goes on without it.
 const FUNCTION_MAX: Duration = Duration::from_secs(30);
 const THREAD_RETRY: Duration = Duration::from_millis(2);
-/// Most bytes that are left on the stack of a borrowed thread: the red zone, its resume frame, and a name.
+/// Most bytes that are left on the stack of a borrowed thread: the red zone, its resume frame, and
+/// a name.
 const LEFT_ON_STACK_MAX: u64 = 512;
-/// How often a thread that waits is looked for before one that runs will do.
+/// Searches for a blocked thread before a running one is accepted.
 const ROUNDS_WAITING: u32 = 3;
 
-/// What an injected call needs of the thread that makes it.
+/// The requirements of a remote call on the borrowed thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Need {
-    /// System calls only: any thread, best one that waits in the kernel.
+    /// System calls only: any thread will do, preferably a blocked one.
     SystemCalls,
-    /// A function of the program: one that holds no lock of the allocator, the loader or the unwinder.
+    /// A function call: the thread must hold no allocator, loader or unwinder lock.
     Function,
 }
 
-/// The code at the entry point while the stub stands there.
+/// The original entry code, saved while the stub replaces it.
 struct EntryStub {
     range: Range,
     /// Whether a killed patcher has left the stub.
@@ -117,9 +121,9 @@ impl<'p, 'j> Executor<'p, 'j> {
         Ok(self.choose(installation)?)
     }
 
-    /// Gives the words of a mapped patch image their values that only the process can tell.
+    /// Fills in the words of a mapped patch image whose values only the target process can compute.
     fn choose(&mut self, installation: &Installation) -> Result<(), Refusal> {
-        const WHAT: &str = "the choice of a library's function";
+        const WHAT: &str = "an IFUNC resolver";
         for choice in &installation.choices {
             let call = Call { what: WHAT, function: choice.chooser, arguments: [0; 2] };
             let chosen = match self.try_call(&installation.image, call)? {
@@ -131,7 +135,7 @@ impl<'p, 'j> Executor<'p, 'j> {
         Ok(())
     }
 
-    /// Fills a parked patch image again.
+    /// Fills a retained patch image again.
     pub(crate) fn refill(&mut self, installation: &Installation) -> Result<Input, InstallError> {
         let image = installation.image.record.image;
         if let Err(error) =
@@ -153,7 +157,7 @@ impl<'p, 'j> Executor<'p, 'j> {
 
     fn try_call(&mut self, image: &PatchImage, call: Call) -> Result<Input, Refusal> {
         let record = &image.record;
-        let _awake = Awake::begin();
+        let _awake = CpuLatencyGuard::begin();
         let mut thread = self.borrow(Need::Function, call.what)?;
         check_calls(&mut thread, record.text.start)?;
         let called = thread.function(record, call.function, call.arguments, FUNCTION_MAX);
@@ -173,7 +177,7 @@ impl<'p, 'j> Executor<'p, 'j> {
         })
     }
 
-    /// Stops the process, and writes if every thread is clear.
+    /// Stops the process, and writes if every thread is quiescent.
     pub(crate) fn commit(&mut self, commit: &Commit) -> Input {
         let target = self.target;
         if !self.is_alone {
@@ -207,7 +211,7 @@ impl<'p, 'j> Executor<'p, 'j> {
         let prefault = can_prefault.then_some(&prefault as _);
         let section =
             CriticalSection { memory: &target.memory, budget, checker: &checker, action: &action, prefault };
-        let _awake = Awake::begin();
+        let _awake = CpuLatencyGuard::begin();
         let (result, took) = stop_the_world::stop(target.pid, &section);
         let pause_us = took.as_micros() as u64;
         if let Err(StopError::Refused(Refusal::Busy { thread, .. } | Refusal::UnknownStack { thread, .. })) =
@@ -230,7 +234,7 @@ impl<'p, 'j> Executor<'p, 'j> {
     ) -> Result<T, InstallError> {
         let entry_stub = self.install_stub()?;
         let stub = entry_stub.range.start;
-        let _awake = Awake::begin();
+        let _awake = CpuLatencyGuard::begin();
         let thread = self.borrow(Need::SystemCalls, "system calls");
         let mut thread = match thread.and_then(|mut thread| check_calls(&mut thread, stub).map(|()| thread)) {
             Ok(thread) => thread,
@@ -249,7 +253,8 @@ impl<'p, 'j> Executor<'p, 'j> {
         result
     }
 
-    /// Where the stub of system calls stands while it is there: at the program's entry point, whose code never runs again.
+    /// The location of the system call stub: the executable's entry point, whose code never runs
+    /// again.
     fn stub(&self) -> Result<Range, Refusal> {
         let start = suture_livepatch::modules::entry_point(&self.target.auxv).ok_or_else(|| {
             Refusal::Unsupported("the kernel does not say where the program begins".to_owned())
@@ -257,7 +262,7 @@ impl<'p, 'j> Executor<'p, 'j> {
         Ok(Range { start, end: start + remote_call::system_call_stub().len() as u64 })
     }
 
-    /// Lends the code at the entry point to the stub. One that a killed patcher has left there will do.
+    /// Writes the stub over the entry point, or reuses one left by a killed patcher.
     fn install_stub(&mut self) -> Result<EntryStub, Refusal> {
         let range = self.stub()?;
         let stub = remote_call::system_call_stub();
@@ -278,7 +283,8 @@ impl<'p, 'j> Executor<'p, 'j> {
         written.map_err(|error| pages::refusal(self.target.pid, "its code".to_owned(), address, &error))
     }
 
-    /// Gives the entry point back, if it is known what stood there. A stub that was left stays as long as a thread may stand in it.
+    /// Restores the entry point if its original bytes are known. A leftover stub stays while a
+    /// thread may be in it.
     fn remove_stub(&mut self, entry_stub: &EntryStub) -> Result<(), Refusal> {
         let found =
             self.journal.saved_entry_point().filter(|(address, _)| *address == entry_stub.range.start);
@@ -291,7 +297,7 @@ impl<'p, 'j> Executor<'p, 'j> {
         self.journal.write(&JournalEntry::EntryPointRestored)
     }
 
-    /// Whether it is beyond doubt that no thread stands in a range.
+    /// Whether it is certain that no thread is executing in `range`.
     fn is_left_by_all(&self, range: Range) -> bool {
         let is_elsewhere = |tid: &i32| {
             ThreadPosition::of(self.target.pid, *tid).is_some_and(|place| !range.contains(place.pc))
@@ -314,7 +320,7 @@ impl<'p, 'j> Executor<'p, 'j> {
             let threads = proc::threads(self.target.pid).map_err(|_| Refusal::Gone)?;
             let mut queue: VecDeque<(i32, bool)> = threads.into_iter().map(|tid| (tid, false)).collect();
             while let Some((tid, is_second_time)) = queue.pop_front() {
-                if !is_second_time && proc::would_lose_time(self.target.pid, tid) {
+                if !is_second_time && proc::would_reset_timeout(self.target.pid, tid) {
                     queue.push_back((tid, true));
                     continue;
                 }
@@ -336,7 +342,8 @@ impl<'p, 'j> Executor<'p, 'j> {
         Err(Refusal::NoSafeThread { what: what.to_owned(), why })
     }
 
-    /// Why a borrowed thread can't be used: its stack is full, or what it is in may hold a lock that a function would wait for.
+    /// Why a borrowed thread is unusable: its stack is full, or it may hold a lock that the
+    /// function needs.
     fn unfit(&self, need: Need, thread: &BorrowedThread<'_>) -> Option<String> {
         let rsp = thread.registers().rsp;
         if !address_space::has_room(&self.target.maps, rsp, LEFT_ON_STACK_MAX)
@@ -367,7 +374,7 @@ impl<'p, 'j> Executor<'p, 'j> {
         }
     }
 
-    /// Sees what has changed in the process since the last look.
+    /// Sees what has changed in the process since the last check.
     fn refresh_address_space(&mut self) -> Result<&AddressSpace, Refusal> {
         let target = self.target;
         let address_space = self.address_space.get_or_insert_with(|| AddressSpace::examined(target));
@@ -376,30 +383,31 @@ impl<'p, 'j> Executor<'p, 'j> {
     }
 }
 
-/// Refuses a thread on which system calls made from `stub` would not do what they are to do.
+/// Refuses a thread on which system calls from `stub` would be filtered or redirected.
 fn check_calls(thread: &mut BorrowedThread<'_>, stub: u64) -> Result<(), Refusal> {
     seccomp_check::check(thread.tid(), stub, thread.is_dispatched())?;
     thread.check_dispatch(stub)
 }
 
-/// Writes what stands there already wherever a throw is going to write: afterwards the pages are in memory and the process's own.
-/// What is written belongs to patching alone, or is code that is as expected.
+/// Rewrites the current bytes wherever the commit will write, which makes the pages resident and
+/// private. It writes only patching's own data and code that has the expected bytes.
 fn prefault(target: &TargetProcess, writer: &Writer<'_>, commit: &Commit) -> io::Result<()> {
     for write in &commit.writes {
         let Write::Bytes { address, bytes } = write else { continue };
         let mut found = vec![0; bytes.len()];
         target.memory.read_exact(*address, &mut found)?;
-        // A breakpoint that somebody has set and removes just now must not come back.
+        // Do not write back a breakpoint that another tool is just removing.
         let mut here = commit.expected.iter().filter(|expected| expected.address == *address);
         if here.any(|expected| expected.any_of.iter().all(|bytes| found != bytes)) {
-            return Err(io::Error::other("something else stands at a site"));
+            return Err(io::Error::other("a patch site holds unexpected bytes"));
         }
         writer.write(*address, &found)?;
     }
     Ok(())
 }
 
-/// The writes of a throw, if nothing but what is expected stands at the sites, and as long as all threads `all_stopped`.
+/// Performs the writes of a commit if the patch sites hold the expected bytes. Continues only while
+/// `all_stopped` holds.
 fn write(
     target: &TargetProcess,
     writer: &Writer<'_>,

@@ -118,7 +118,7 @@ impl Caller<'_, '_> {
         });
         written.map_err(|error| match error.raw_os_error() {
             Some(libc::EFBIG) => {
-                let limit = "the files of this suture may not become so long (RLIMIT_FSIZE)".to_owned();
+                let limit = "the file size limit of this suture process is too low (RLIMIT_FSIZE)".to_owned();
                 Refusal::LimitReached { call: FILL, limit }.into()
             }
             _ => unexpected(FILL, &error).into(),

@@ -1,14 +1,17 @@
-//! Locks of patchers: one works on a process at a time.
+//! Ensures that only one patcher works on a process at a time.
 //!
-//! Who operates on a process holds a lock (`flock`) on its `/proc/PID/mem`. Nobody can open that without the right to trace the
-//! process, so no stranger can keep patchers away; whoever opens it meets the others there, whichever user they are and
-//! wherever they keep their journals; and the kernel frees it when they are killed.
+//! A patcher holds an `flock` on `/proc/PID/mem`. Opening that file requires ptrace permission, so
+//! unauthorized users cannot block patchers. The lock works across users and state directories, and
+//! the kernel releases it if the patcher is killed.
 //!
-//! Those who look at the process through another mount of `/proc`, as from a container and from outside of it, have other files
-//! there. They meet at the file that the kernel has for each process (`pidfd_open`, Linux 6.9), where a second lock is held. Everybody who
-//! sees a process can open that, so that only those have to be waited for there who could work on the process, and those of whom nothing can be
-//! seen from here. Older kernels have no such file: there a process is to be patched from one side, or with one state directory for
-//! both. That a thread has one tracer, whoever looks, is not enough: between its stops a patcher holds no thread.
+//! Another `/proc` mount, as in a container, has different inodes. Patchers therefore also lock the
+//! pidfd (`pidfd_open`, Linux 6.9). Anyone who sees the process can open it. A patcher thus waits
+//! only for lock owners that could patch the process or are invisible from here.
+//!
+//! Older kernels have no per-process pidfd inode. There, patch from one side only or share one
+//! state directory.
+//!
+//! The rule of one tracer per thread is not enough, because a patcher detaches between stops.
 
 use std::fs::File;
 use std::os::linux::fs::MetadataExt as _;
@@ -19,25 +22,25 @@ use suture_livepatch::outcome::Refusal;
 use crate::memory::RemoteMemory;
 use crate::{deadline, proc, sys, target};
 
-/// Keeps other patchers from a process while it lives.
+/// Excludes other patchers from a process until dropped.
 pub(crate) struct ProcessLock {
     _memory: RemoteMemory,
     _everywhere: Option<File>,
 }
 
 const RETRY: Duration = Duration::from_millis(5);
-/// How long the kernel may take to let go what a patcher had seized that was killed.
+/// Time allowed for the kernel to detach the tracees of a killed patcher.
 const FORMER_TRACER_MAX: Duration = Duration::from_millis(50);
 const FORMER_TRACER_RETRY: Duration = Duration::from_millis(1);
 
 impl ProcessLock {
-    /// Locks process `pid`, waiting until then for another patcher to finish with it.
+    /// Locks process `pid`, waiting up to `until` for another patcher.
     pub(crate) fn take(pid: i32, until: Instant) -> Result<Self, Refusal> {
-        // The number may be that of one of its threads, whose files are others.
+        // `pid` may be a thread id, which has different files in `/proc`.
         let process = proc::status(pid).map_err(|_| Refusal::Gone)?.thread_group;
         let (status, memory) = target::open(process)?;
         let mut was_free = lock_in_time(memory.file(), until)?;
-        // It may have gone, or be on a kernel without.
+        // The process may have exited, or the kernel may lack pidfds.
         let everywhere = sys::file_of_process(process).unwrap_or_default();
         if let Some(file) = &everywhere {
             was_free &= lock_against(file, until, |holder| may_operate(holder, status.uid))?;
@@ -49,12 +52,12 @@ impl ProcessLock {
     }
 }
 
-/// Locks a file, waiting until then for who has it. Whether it was free.
+/// Locks a file, waiting up to `until` for its owner. Returns whether no wait was needed.
 pub(crate) fn lock_in_time(file: &File, until: Instant) -> Result<bool, Refusal> {
     lock_against(file, until, |_| true)
 }
 
-/// The same where only those count who `is_patcher`: from others it is as free as it has to be.
+/// Like [`lock_in_time`], but ignores a lock whose owner fails `is_patcher`.
 fn lock_against(file: &File, until: Instant, is_patcher: impl Fn(i32) -> bool) -> Result<bool, Refusal> {
     let mut was_free = true;
     loop {
@@ -81,13 +84,14 @@ fn lock_against(file: &File, until: Instant, is_patcher: impl Fn(i32) -> bool) -
     }
 }
 
-/// Whether a process could work on one of user `owner`: it is root's, that user's, one of ours, or can't be seen.
+/// Whether a process could work on one of user `owner`: it is root's, that user's, one of ours, or
+/// can't be seen.
 fn may_operate(holder: i32, owner: u32) -> bool {
     let user = proc::status(holder).map(|status| status.uid);
     user.is_ok_and(|user| [0, owner, sys::effective_uid()].contains(&user)) || holder == 0
 }
 
-/// A patcher that is killed loses its lock a moment before its threads.
+/// A killed patcher loses its lock shortly before its tracees are detached.
 fn wait_for_former_tracers(pid: i32, until: Instant) {
     let until = until.max(Instant::now() + FORMER_TRACER_MAX);
     let is_held = |tid: &i32| proc::status(*tid).is_ok_and(|status| is_former_tracer(status.tracer));
@@ -97,7 +101,7 @@ fn wait_for_former_tracers(pid: i32, until: Instant) {
 }
 
 fn is_former_tracer(tracer: i32) -> bool {
-    tracer != 0 && proc::has_gone(tracer)
+    tracer != 0 && proc::has_exited(tracer)
 }
 
 /// The process that has locked a file, 0 if it is not known here.
@@ -113,7 +117,7 @@ fn holder(file: &File) -> i32 {
 /// The process that has locked the whole of `file` (device and inode as `/proc/locks` writes them).
 fn holder_in(locks: &str, file: &str) -> Option<i32> {
     locks.lines().find_map(|line| {
-        // `1: FLOCK  ADVISORY  WRITE 4711 00:15:1823581 0 EOF`; who waits has an arrow behind the number.
+        // `1: FLOCK ADVISORY WRITE 4711 00:15:1823581 0 EOF`. Waiters have `->` after the number.
         let words: Vec<&str> = line.split_whitespace().collect();
         let [_, "FLOCK", _, _, pid, of, ..] = words[..] else { return None };
         (of == file).then(|| pid.parse().ok())?

@@ -1,12 +1,12 @@
-//! One operation on one process, from the first look to the outcome.
+//! Runs one operation on one process, from inspection to outcome.
 //!
-//! The core decides ([`Operation`]); here its effects meet the process.
+//! The core's [`Operation`] decides, and this module applies its effects.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use suture_livepatch::image::{ImageState, PatchImage};
-use suture_livepatch::joint::Joint;
+use suture_livepatch::joint::JointOperation;
 use suture_livepatch::operation::{Effect, Goal, Input, Now, Operation};
 use suture_livepatch::outcome::{End, Fault, Outcome, Refusal};
 use suture_livepatch::switch::{Direction, Write};
@@ -24,18 +24,18 @@ use crate::target::TargetProcess;
 use crate::transaction::{self, Operator, Subject};
 use crate::{cgroup_memory, deadline, pages, proc, startup, symbolize, sys};
 
-/// How long the kernel may take to let a process that has been killed be seen to end.
+/// Time allowed for the exit of a killed process to become visible.
 const KILLED_MAX: Duration = Duration::from_millis(40);
-/// The least time for changing back a copy of a module when another has refused.
+/// Minimum time for rolling back one copy of a module after another was refused.
 const ROLLBACK_MIN: Duration = Duration::from_secs(5);
-/// How often another place is looked for when the one that was free is taken meanwhile.
+/// Attempts to find a new address when the chosen one is mapped concurrently.
 const PLACES_MAX: usize = 8;
 
-/// Carries out operations with the same goal for several patches: all of them, their switches thrown in one stop of the process, or none.
-/// An outcome for each; there must be one at least.
+/// Runs requests with the same goal atomically: all patches are switched in one stop, or none is.
+/// Requires at least one request and returns an outcome for each.
 ///
 /// # Errors
-/// Which patch was refused, and why. The process is as it was before, or the outcome says in what it is not.
+/// The refused patch and the reason. The process is unchanged unless the outcome reports otherwise.
 pub fn operate(
     config: &Config,
     pid: i32,
@@ -46,10 +46,10 @@ pub fn operate(
     carry_out(config, pid, requests).map_err(|(which, outcome)| (which, with_cause(pid, outcome)))
 }
 
-/// The outcome of an operation that was refused, with what was in the way of it in the first place.
+/// Puts the root cause into the outcome of a refused operation.
 fn with_cause(pid: i32, outcome: Outcome) -> Outcome {
     let is_gone = match outcome.end {
-        // A thread that has been killed answers to nothing a moment before it is seen to end.
+        // A killed thread stops responding shortly before its exit is visible.
         End::Refused(
             Refusal::Unstoppable { .. }
             | Refusal::System { .. }
@@ -59,10 +59,10 @@ fn with_cause(pid: i32, outcome: Outcome) -> Outcome {
             | Refusal::Unwritable { .. },
         )
         | End::Failed(_) => has_gone_by(pid, KILLED_MAX),
-        End::Refused(_) => proc::has_gone(pid),
+        End::Refused(_) => proc::has_exited(pid),
         End::Done | End::Already => false,
     };
-    // Whatever went wrong went wrong because it was ending.
+    // If the process is exiting, that is the cause of the failure.
     let end = match outcome.end {
         _ if is_gone => End::Refused(Refusal::Gone),
         End::Refused(why) if deadline::is_interrupted() && why.is_waited_for() => {
@@ -76,7 +76,7 @@ fn with_cause(pid: i32, outcome: Outcome) -> Outcome {
 fn has_gone_by(pid: i32, time: Duration) -> bool {
     let begun = Instant::now();
     loop {
-        match proc::has_gone(pid) {
+        match proc::has_exited(pid) {
             false if begun.elapsed() < time => std::thread::sleep(time / 20),
             gone => return gone,
         }
@@ -132,7 +132,8 @@ fn refused(why: Refusal) -> Outcome {
     Outcome { end: End::Refused(why), pause_us: 0, attempts: 0 }
 }
 
-/// The copies of the module that each request is about, by their load biases; none for a module that is loaded once.
+/// The copies of the module that each request is about, by their load biases; none for a module
+/// that is loaded once.
 fn copies(pid: i32, requests: &[Request<'_>]) -> Result<Vec<Vec<u64>>, (usize, Outcome)> {
     let target = TargetProcess::examine(pid).map_err(|why| (0, refused(why)))?;
     let copies = requests.iter().enumerate().map(|(which, request)| {
@@ -142,7 +143,8 @@ fn copies(pid: i32, requests: &[Request<'_>]) -> Result<Vec<Vec<u64>>, (usize, O
     copies.collect()
 }
 
-/// What is switched together: of patches that stand on others of them each comes behind those, and on the way out before them.
+/// Groups the patches that are switched together. A patch is applied after its base patches and
+/// reverted before them.
 fn levels(requests: &[Request<'_>], copies: &[Vec<u64>]) -> Vec<Vec<Subject>> {
     let below = |request: &Request<'_>| match request.patch {
         Patch::Delta { delta, .. } => {
@@ -157,7 +159,7 @@ fn levels(requests: &[Request<'_>], copies: &[Vec<u64>]) -> Vec<Vec<Subject>> {
         let alone = copies.is_empty().then_some(Subject { patch, copy: None });
         level.extend(copies.iter().map(|copy| Subject { patch, copy: Some(*copy) }).chain(alone));
     }
-    // What others may use of a patch is there before they are put in.
+    // Install patches that export symbols before those that may use them.
     let adds_symbols = |subject: &Subject| match requests[subject.patch].patch {
         Patch::Delta { delta, .. } => !delta.meta.exports.is_empty(),
         Patch::Id(_) => false,
@@ -172,7 +174,7 @@ fn levels(requests: &[Request<'_>], copies: &[Vec<u64>]) -> Vec<Vec<Subject>> {
 /// Works on one process.
 struct Patcher<'r, 'j> {
     pid: i32,
-    /// Those that were asked for, and one for each patch that leaves.
+    /// The caller's requests, plus one for each replaced patch.
     requests: &'r [Request<'r>],
     leaving: &'r [String],
     begun: Instant,
@@ -181,7 +183,7 @@ struct Patcher<'r, 'j> {
 
 impl Operator for Patcher<'_, '_> {
     fn operate(&mut self, goals: &[(Goal, Subject)], is_rollback: bool) -> Vec<Outcome> {
-        // What is changed back has its own time.
+        // A rollback gets its own deadline.
         let begun = if is_rollback { Instant::now() } else { self.begun };
         let task = |(goal, subject): &(Goal, Subject)| {
             let asked = self.requests[subject.patch];
@@ -195,10 +197,10 @@ impl Operator for Patcher<'_, '_> {
     }
 }
 
-/// One operation for each task; all switches are thrown in one stop.
+/// Runs one operation per task and commits all of them in one stop.
 ///
 /// # Errors
-/// The copies, if there are several.
+/// The copies of the module, if it is loaded more than once.
 fn once(
     pid: i32,
     tasks: &[Task<'_>],
@@ -218,7 +220,7 @@ fn once(
                 for outcome in &outcomes {
                     let entry = JournalEntry::End { at: unix_s(), outcome: format!("{:?}", outcome.end) };
                     if let Err(error) = journal.write(&entry) {
-                        tracing::warn!(%error, "the operation is over, but the journal could not be told");
+                        tracing::warn!(%error, "the operation is over, but the journal could not be updated");
                     }
                 }
                 journal.tidy();
@@ -238,19 +240,19 @@ fn once(
 enum Attempt {
     /// An outcome for each task.
     Over(Vec<Outcome>),
-    /// Nothing was done: it is for each copy of a module alone.
+    /// Nothing was done: each copy of the module needs its own operation.
     Several(Vec<u64>),
     /// The module was closed meanwhile.
     ModuleGone,
 }
 
-/// The process is this patcher's alone while the lock lives.
+/// Locks the process for this patcher and opens its journal.
 fn begin(config: &Config, pid: i32, time: Duration) -> Result<(ProcessLock, Journal), Refusal> {
     let until = Instant::now() + time;
     let (_, start) = proc::state_and_start(pid).map_err(|_| Refusal::Gone)?;
     let lock = ProcessLock::take(pid, until)?;
     let journal = Journal::open(&config.state_directory, pid, start, until)?;
-    // No patcher's any more: whoever traces it now is a debugger.
+    // The lock excludes other patchers, so any remaining tracer is a debugger.
     match crate::access::traced(pid) {
         Some(refusal) => Err(refusal),
         None => Ok((lock, journal)),
@@ -288,8 +290,8 @@ fn attempt(
     if let Some(first) = which.first() {
         let stop_all = tasks.iter().any(|task| task.request.stop_all);
         let executor = Executor::new(&target, journal, time, stop_all);
-        let ended =
-            perform(&target, executor, Joint::new(operations), begun).map_err(|error| (*first, error))?;
+        let ended = perform(&target, executor, JointOperation::new(operations), begun)
+            .map_err(|error| (*first, error))?;
         let Some(ended) = ended else { return Ok(Attempt::ModuleGone) };
         for (which, outcome) in which.into_iter().zip(ended) {
             outcomes[which] = Some(outcome);
@@ -298,7 +300,7 @@ fn attempt(
     Ok(Attempt::Over(outcomes.into_iter().flatten().collect()))
 }
 
-/// What comes before the first effect.
+/// Prepares an operation for its first effect.
 fn begin_operation(
     target: &TargetProcess,
     request: &Request<'_>,
@@ -320,16 +322,17 @@ fn begin_operation(
     Ok(Operation::new(request.goal, image, settled, installation, register_frames, deadline_ms))
 }
 
-/// Carries out the effects of operations until all are over. Nothing if a module was closed meanwhile.
+/// Carries out the effects of operations until all are over. `None` if a module was closed
+/// meanwhile.
 fn perform(
     target: &TargetProcess,
     mut executor: Executor<'_, '_>,
-    mut joint: Joint,
+    mut joint: JointOperation,
     begun: Instant,
 ) -> Result<Option<Vec<Outcome>>, InstallError> {
     let mut input = Input::Start;
     loop {
-        // Who is interrupted has come to the deadline.
+        // An interrupt counts as reaching the deadline.
         let steady_ms =
             if deadline::is_interrupted() { u64::MAX } else { begun.elapsed().as_millis() as u64 };
         let now = Now { steady_ms, unix_s: unix_s() };
@@ -379,10 +382,10 @@ fn poke(target: &TargetProcess, writes: &[Write]) -> Input {
     Input::Done
 }
 
-/// Reads back what was written: the sites must say what the outcome claims.
+/// Reads the patch sites back and verifies that they match the outcome.
 fn verified(target: &TargetProcess, image: &PatchImage, outcome: Outcome) -> Outcome {
     let was_written = image.head.state != ImageState::Installed && matches!(outcome.end, End::Done);
-    if !was_written || target.is_settled(image) || proc::has_gone(target.pid) {
+    if !was_written || target.is_settled(image) || proc::has_exited(target.pid) {
         return outcome;
     }
     let end = End::Failed(Fault::Overwritten);

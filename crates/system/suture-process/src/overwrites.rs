@@ -1,7 +1,7 @@
-//! Objects of the build that a patch changes in place, as the process has them.
+//! Reads and checks the data objects that a patch overwrites in place.
 //!
-//! All of it is read before anything is stopped. Code that is stopped can't change a constant, and who runs does not either, unless
-//! it is something that changes programs; that was there before, or comes while a patcher is at work, which nobody can.
+//! All reads happen before the stop. Only a tool that modifies programs changes constants. Such a
+//! tool has either acted already or cannot act while a patcher is working.
 
 use suture_delta::model::{BuildKind, Delta, Overwrite, Range};
 use suture_livepatch::constants::Content;
@@ -15,8 +15,8 @@ use suture_livepatch::variables;
 use crate::symbol_scope::Scope;
 use crate::target::TargetProcess;
 
-/// The delta for a library that changes objects of which the program has a copy: it changes the copies too. Which of the two
-/// the library's own code uses depends on how it was linked.
+/// Extends a library's delta to the executable's copy relocations of the changed objects. The way
+/// the library was linked decides which instance its own code uses.
 pub(crate) fn with_copies(delta: &Delta, bias: u64, scope: &Scope<'_>) -> Result<Option<Delta>, Refusal> {
     if delta.meta.old.kind != BuildKind::SharedLibrary || delta.meta.overwrites.is_empty() {
         return Ok(None);
@@ -26,7 +26,7 @@ pub(crate) fn with_copies(delta: &Delta, bias: u64, scope: &Scope<'_>) -> Result
     for object in &delta.meta.overwrites {
         let original = object.address.wrapping_add(bias);
         for copied in copies.iter().filter(|copied| copied.original == original) {
-            // What is behind the program's room for it belongs to something else.
+            // Memory past the executable's copy belongs to another object.
             if copied.room < object.size {
                 let why = format!(
                     "the program was linked with a library whose {} had {} bytes, has a copy of that length, and the patch would write {}",
@@ -44,8 +44,8 @@ pub(crate) fn with_copies(delta: &Delta, bias: u64, scope: &Scope<'_>) -> Result
     Ok(delta)
 }
 
-/// What the constants hold that `delta` changes, one for each overwrite, nothing for what the program may write. Refused unless it
-/// is what the build has there, or the patches that are in the process.
+/// Reads the constants that `delta` changes: one entry per overwrite, empty for writable objects.
+/// Refuses values that match neither the build nor the applied patches.
 pub(crate) fn constants(target: &TargetProcess, delta: &Delta, bias: u64) -> Result<Vec<Vec<u8>>, Refusal> {
     let mut all = Vec::with_capacity(delta.meta.overwrites.len());
     for object in &delta.meta.overwrites {
@@ -68,7 +68,7 @@ pub(crate) fn constants(target: &TargetProcess, delta: &Delta, bias: u64) -> Res
     Ok(all)
 }
 
-/// Puts what constants hold where it is kept for the way back, so that it is known there even while the patch has never been on.
+/// Saves the constants for rollback, so that they are known even if the patch was never enabled.
 pub(crate) fn keep(installation: &mut Installation, constants: &[Vec<u8>]) {
     for (object, bytes) in installation.image.record.overwrites.iter().zip(constants) {
         let part = installation.parts.iter_mut().find(|part| part.range.contains(object.saved));
@@ -82,9 +82,9 @@ pub(crate) fn keep(installation: &mut Installation, constants: &[Vec<u8>]) {
     }
 }
 
-/// Whether a patch may begin with first values in the patch image where it is parked: the process can't know its variables, or nothing has been written to them
-/// since it had them there.
-pub(crate) fn may_begin_anew(
+/// Whether the variables of a retained image may be reinitialized. They may if the process cannot
+/// refer to them or they still have their initial values.
+pub(crate) fn may_reinitialize(
     target: &TargetProcess,
     delta: &Delta,
     installation: &Installation,
@@ -94,7 +94,7 @@ pub(crate) fn may_begin_anew(
     if !variables::may_be_known(delta) {
         return Ok(true);
     }
-    // What the process itself fills, and what objects of the build hold.
+    // Words that the process fills in itself, and the contents of the build's objects.
     let chosen = choices.iter().map(|choice| Range { start: choice.word, end: choice.word + WORD_LEN });
     let overwrites = image.record.overwrites.iter();
     let kept = overwrites.map(|object| Range { start: object.saved, end: object.content + object.size });
@@ -125,8 +125,8 @@ fn are_zeros(target: &TargetProcess, from: u64, len: u64) -> Result<bool, Refusa
     Ok(true)
 }
 
-/// Refused unless the constants that an applied patch changes hold what it or the build has given them. A patcher that was killed
-/// may have left some of them old and some new.
+/// Refused unless the constants that an applied patch changes hold what it or the build has given
+/// them. A patcher that was killed may have left some of them old and some new.
 pub(crate) fn unchanged(target: &TargetProcess, image: &PatchImage) -> Result<(), Refusal> {
     let is_constant =
         |object: &&RecordedOverwrite| object.constant && image.head.state == ImageState::Applied;

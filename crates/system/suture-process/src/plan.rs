@@ -1,4 +1,4 @@
-//! What has to be known of a process before an operation on it can begin.
+//! Plans an operation from a request and the state of the target process.
 
 use std::time::Instant;
 
@@ -24,17 +24,18 @@ pub(crate) enum Plan {
     Each(Vec<u64>),
 }
 
-/// What an operation begins with.
+/// The initial state of an operation.
 pub(crate) struct Ready {
     pub(crate) image: PatchImage,
     pub(crate) installation: Option<Box<Installation>>,
     pub(crate) register_frames: Vec<u64>,
 }
 
-/// Works out what a task means for `target process`, when nothing runs any more that an earlier operation has called for the same patch.
+/// Plans a task for `target`, after any pending call into the same patch has returned.
 ///
 /// # Errors
-/// Why the operation can't begin; [`Refusal::Busy`] if such a call has not come to its end at `deadline`.
+/// The reason why the operation cannot begin. [`Refusal::Busy`] if a call is still pending at
+/// `deadline`.
 pub(crate) fn plan(
     target: &TargetProcess,
     task: &Task<'_>,
@@ -68,7 +69,7 @@ pub(crate) fn plan(
         (Goal::Apply { .. }, Patch::Delta { id, delta }, image) => {
             let applied = image.filter(|image| image.head.state == ImageState::Applied);
             if let Some(image) = applied {
-                // The sites lead to those above it, and it can't be off below them.
+                // The sites jump to dependent patches, and a base patch cannot be off.
                 if !dependents(target, image).is_empty() {
                     return Ok(ALREADY);
                 }
@@ -79,7 +80,7 @@ pub(crate) fn plan(
             Ok(operate(installation.image.clone(), Some(Box::new(installation)), register_frames))
         }
         (_, _, Some(image)) => Ok(operate(image.clone(), None, register_frames)),
-        // Nothing to take back is what revert wants; nothing to switch is not what toggle wants.
+        // An absent patch is a success for revert, but an error for toggle.
         (Goal::Revert, _, None) => Ok(ALREADY),
         (_, _, None) => Err(Refusal::NotApplied),
     }
@@ -102,7 +103,7 @@ fn subject<'p>(
     let bias = bias.or_else(|| of_delta().or_else(of_image).map(|module| module.bias))?;
     let is_applied = |image: &&PatchImage| image.head.state == ImageState::Applied;
     let mut here = named().filter(|image| image.record.bias == bias);
-    // Of a patch that was applied, reverted and applied elsewhere, the living patch image counts.
+    // If the patch was reverted and reapplied at another address, use the applied image.
     let image = here.clone().find(is_applied);
     let image = image.or_else(|| here.rfind(|image| target.module_of(image).is_some()));
     let build = match (patch, image) {
@@ -114,7 +115,7 @@ fn subject<'p>(
     (module.is_some() || image.is_some()).then_some((module, image))
 }
 
-/// What becomes of a request for a module that is not loaded. A patch that the process has had is gone with its module.
+/// Plans a request whose module is not loaded. Any earlier patch went away with the module.
 fn without_module(target: &TargetProcess, request: &Request<'_>) -> Result<Plan, Refusal> {
     let was_there = target.images.iter().any(|image| image.record.id.starts_with(request.patch.id()));
     match (request.goal, request.patch) {
@@ -128,7 +129,8 @@ fn operate(image: PatchImage, installation: Option<Box<Installation>>, register_
     Plan::Operate(Box::new(Ready { image, installation, register_frames }))
 }
 
-/// Where each unwinder of the process is told of frames: that which is part of the patched build, and that which the libraries use.
+/// The frame registration functions of the unwinder in the patched build and of the one that
+/// libraries use.
 fn unwinders(patch: &Patch<'_>, module: Option<&Module>, scope: &Scope<'_>) -> Vec<u64> {
     let own = match patch {
         Patch::Delta { delta, .. } => {
@@ -141,14 +143,14 @@ fn unwinders(patch: &Patch<'_>, module: Option<&Module>, scope: &Scope<'_>) -> V
     own.into_iter().chain(shared.filter(|shared| Some(*shared) != own)).collect()
 }
 
-/// What gives the address of a thread's `errno`: the C library exports it, a static program has it.
+/// The function that returns the address of `errno`, from the C library or a static executable.
 fn errno(target: &TargetProcess, scope: &Scope<'_>) -> Option<u64> {
     const LOCATION: &str = "__errno_location";
     let exported = scope.function(LOCATION);
     exported.or_else(|| Some(static_symbols::functions(target, &|name| name == LOCATION).first()?.0.start))
 }
 
-/// Refuses the beginning of an id that several patches of the process have.
+/// Refuses an id prefix that matches several patches in the process.
 fn one_patch(target: &TargetProcess, id: &str) -> Result<(), Refusal> {
     if let Some(error) = target.unreadable.first() {
         return Err(error.clone().into());
@@ -164,7 +166,7 @@ fn one_patch(target: &TargetProcess, id: &str) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The patches that stand on this one, newest first.
+/// The patches that depend on this one, newest first.
 fn dependents<'p>(target: &'p TargetProcess, image: &PatchImage) -> Vec<&'p PatchImage> {
     let here = target.applied().filter(|other| other.record.bias == image.record.bias);
     let mut dependents: Vec<&PatchImage> =
@@ -173,7 +175,7 @@ fn dependents<'p>(target: &'p TargetProcess, image: &PatchImage) -> Vec<&'p Patc
     dependents
 }
 
-/// A patch on which others stand is neither reverted nor switched; they are named, newest first.
+/// Refuses to revert or switch a base patch, and names its dependents, newest first.
 fn in_order(
     target: &TargetProcess,
     image: &PatchImage,
@@ -182,7 +184,7 @@ fn in_order(
 ) -> Result<(), Refusal> {
     let mut dependents = dependents(target, image);
     if goal == Goal::Revert {
-        // Patches of other modules call functions that came with it.
+        // Patches of other modules may call functions that it added.
         dependents.extend(target.applied().filter(|other| other.record.uses.contains(&image.record.id)));
     }
     dependents.retain(|other| !leaving.contains(&other.record.id));
@@ -190,7 +192,7 @@ fn in_order(
         return Ok(());
     }
     Err(Refusal::Order {
-        why: "other patches stand on it; revert these before".to_owned(),
+        why: "other patches are based on it; revert these first".to_owned(),
         order: dependents.into_iter().map(|other| other.record.id.clone()).collect(),
     })
 }
@@ -239,10 +241,10 @@ fn prepare(
     let layout = install::layout(&order)?;
     if let Some(parked) = parked.filter(|parked| crate::install::is_whole(&target.maps, parked)) {
         let mut again = install::prepare(&order, &layout, parked.record.image.start, &before, scope)?;
-        // What a patcher was killed in the middle of has never run.
+        // An image whose patcher was killed midway has never run.
         let is_new = parked.head.state == ImageState::Installed;
         if again.image.record == parked.record
-            && (is_new || overwrites::may_begin_anew(target, delta, &again)?)
+            && (is_new || overwrites::may_reinitialize(target, delta, &again)?)
         {
             overwrites::keep(&mut again, &constants);
             again.refill(&parked.head);
@@ -262,7 +264,8 @@ fn prepare(
     Ok(installation)
 }
 
-/// The id of a build is what the delta says, and so is where the build lies, within which all that it changes must be.
+/// Verifies the build's address range, which bounds all changes. Like the build-id, it is only a
+/// claim of the delta.
 fn check_address_range(delta: &Delta, module: &Module) -> Result<(), Refusal> {
     let Range { start, end } = delta.meta.old.image;
     let place = Range { start: start.wrapping_add(module.bias), end: end.wrapping_add(module.bias) };
@@ -291,7 +294,7 @@ fn check_base_patches(
     let missing = |id: &&String| !applied.iter().any(|image| &image.record.id == *id);
     let missing: Vec<String> = on.iter().filter(missing).cloned().collect();
     if !missing.is_empty() {
-        return refused("it stands on patches that are not applied; apply these before", missing);
+        return refused("its base patches are not applied; apply these first", missing);
     }
     let ids = |images: &mut dyn Iterator<Item = &&PatchImage>| {
         images.map(|image| image.record.id.clone()).collect()
@@ -306,12 +309,13 @@ fn check_base_patches(
     }
     let off: Vec<String> = ids(&mut applied.iter().filter(|image| !image.head.switch));
     if !off.is_empty() {
-        return refused("it stands on patches that are switched off; switch these on before", off);
+        return refused("its base patches are switched off; switch these on first", off);
     }
     Ok(())
 }
 
-/// A patch that brings another version of a symbol than one below it would not reach the patches of other modules that use that one.
+/// Refuses a new version of a base patch's symbol that patches of other modules use. They would
+/// keep the old version.
 fn check_export_users(
     target: &TargetProcess,
     delta: &Delta,
@@ -329,14 +333,14 @@ fn check_export_users(
         let order: Vec<String> = users.map(|user| user.record.id.clone()).collect();
         if !order.is_empty() {
             let why =
-                "patches of other modules use functions that it brings anew; revert these before".to_owned();
+                "patches of other modules use functions that it provides; revert these first".to_owned();
             return Err(Refusal::Order { why, order });
         }
     }
     Ok(())
 }
 
-/// What stands at each site: the code of the build, or the jump of a patch below.
+/// The bytes at each patch site: the build's code or the jump of a base patch.
 fn before(
     target: &TargetProcess,
     delta: &Delta,

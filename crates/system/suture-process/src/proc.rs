@@ -1,7 +1,7 @@
-//! What `/proc` says of a process and its threads.
+//! Reads process and thread information from `/proc`.
 //!
-//! Process ids are those of this mount of `/proc`, that is, of the patcher's own PID namespace; a target
-//! in another one has an id here as well.
+//! PIDs are those of this `/proc` mount, that is, of the patcher's PID namespace. A target in
+//! another namespace has a PID here too.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::sys;
 
-/// Length of a tick towards programs (`USER_HZ` is 100 on every x86-64 machine).
+/// Length of a user-visible clock tick (`USER_HZ` is 100 on every x86-64 machine).
 const TICK_MS: u64 = 10;
 
 /// Fields of `/proc/PID/status` that patching looks at.
@@ -24,9 +24,9 @@ pub(crate) struct Status {
     pub(crate) uid: u32,
     /// 0 none, 1 strict, 2 filters.
     pub(crate) seccomp: u32,
-    /// Capabilities that it has now, bit n for capability n.
+    /// Effective capabilities, bit n for capability n.
     pub(crate) capabilities: u64,
-    /// Signals that wait for the thread, bit n-1 for signal n.
+    /// Pending signals, bit n-1 for signal n.
     pub(crate) pending_signals: u64,
     /// Signals that it blocks.
     pub(crate) blocked_signals: u64,
@@ -34,7 +34,7 @@ pub(crate) struct Status {
     pub(crate) caught_signals: u64,
     /// Whether the kernel keeps a shadow stack for it.
     pub(crate) shadow_stack: bool,
-    /// Whether it has no memory of its own: a kernel thread, or one that has ended.
+    /// Whether it has no memory of its own: a kernel thread, or one that has exited.
     pub(crate) no_memory: bool,
 }
 
@@ -53,8 +53,8 @@ pub(crate) fn read_text(pid: i32, file: &str) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&read(pid, file)?).into_owned())
 }
 
-/// A thread of a process that has not ended: the first one, or, if only that has (`pthread_exit` in `main`), another. What belongs to the
-/// whole process (memory, mappings, files) can be asked for through the living ones alone.
+/// A live thread: the main thread, or another one after `pthread_exit` in `main`. Memory, mappings
+/// and files are accessible only through live threads.
 pub(crate) fn living_thread(pid: i32) -> i32 {
     let has_ended = |tid: i32| Stat::read_thread(pid, tid).is_ok_and(|stat| matches!(stat.state, 'Z' | 'X'));
     if !has_ended(pid) {
@@ -98,10 +98,10 @@ pub(crate) fn is_own_thread(tid: i32) -> bool {
     Path::new("/proc/self/task").join(tid.to_string()).exists()
 }
 
-/// Who traces a thread of a process, any of them, and is not this process.
+/// The tracer of any thread of `pid`, other than this process.
 pub(crate) fn debugger(pid: i32) -> io::Result<Option<i32>> {
     let threads = threads(pid)?.into_iter();
-    // One that has ended meanwhile is traced by nobody.
+    // One that has exited meanwhile is traced by nobody.
     let mut tracers = threads.filter_map(|tid| Some(status(tid).ok()?.tracer));
     Ok(tracers.find(|tracer| *tracer != 0 && !is_own_thread(*tracer)))
 }
@@ -117,9 +117,9 @@ pub(crate) fn threads(pid: i32) -> io::Result<Vec<i32>> {
     })
 }
 
-/// A process that runs in the memory of `pid` and is no thread of it (`clone` with `CLONE_VM` alone, `vfork`).
+/// A separate process that shares the memory of `pid` (`clone` with `CLONE_VM` alone, `vfork`).
 ///
-/// Only one that runs the same program can; a kernel that does not compare memory (no `kcmp`) tells of none.
+/// Only processes with the same executable are candidates. Without `kcmp`, none is found.
 pub(crate) fn memory_sharer(pid: i32) -> Option<i32> {
     let program = |pid| std::fs::read_link(path(pid, "exe")).ok();
     let thread = living_thread(pid);
@@ -138,17 +138,18 @@ pub(crate) fn processes() -> io::Result<Vec<i32>> {
     Ok(processes)
 }
 
-/// State letter of a thread (`R`, `S`, `D`, `T`, `t`, `Z`, `X`), and when it was started, in ticks since boot.
+/// State letter of a thread (`R`, `S`, `D`, `T`, `t`, `Z`, `X`), and when it was started, in ticks
+/// since boot.
 pub(crate) fn state_and_start(tid: i32) -> io::Result<(char, u64)> {
     Stat::read(tid).map(|stat| (stat.state, stat.start))
 }
 
-/// The stack pointer that the kernel started the program with, 0 for those who may not know.
+/// The initial stack pointer, or 0 without permission to read it.
 pub(crate) fn start_stack(pid: i32) -> io::Result<u64> {
     Stat::read(living_thread(pid)).map(|stat| stat.start_stack)
 }
 
-/// Processor time that all threads of a process have used.
+/// CPU time that all threads of a process have used.
 pub(crate) fn cpu_time(pid: i32) -> io::Result<Duration> {
     Ok(Duration::from_millis(Stat::read(pid)?.cpu_ticks.saturating_mul(TICK_MS)))
 }
@@ -176,16 +177,16 @@ pub(crate) fn runs_a_program(pid: i32) -> bool {
     }
 }
 
-/// Whether a process is there no more, or all of it is ending.
-pub(crate) fn has_gone(pid: i32) -> bool {
+/// Whether a process is gone or all its threads are exiting.
+pub(crate) fn has_exited(pid: i32) -> bool {
     match threads(pid) {
         Ok(threads) => threads.into_iter().all(|tid| is_ending(pid, tid)),
         Err(error) => means_gone(&error),
     }
 }
 
-/// Whether a thread is on its way out of the world, or gone. One that has been killed is on its way before it runs again:
-/// it answers to nothing any more, and until a processor is free for it only the signal that waits for it says so.
+/// Whether a thread is exiting or gone. A killed thread stops responding at once, but until it is
+/// scheduled only its pending `SIGKILL` shows that.
 fn is_ending(pid: i32, tid: i32) -> bool {
     let is_killed = match status(tid) {
         Ok(status) => status.pending_signals & SIGKILL_PENDING != 0,
@@ -198,17 +199,16 @@ fn is_ending(pid: i32, tid: i32) -> bool {
         }
 }
 
-/// Whether an error of `/proc` means that there is no such thread; any other tells nothing of it.
+/// Whether a `/proc` error means that the thread does not exist. Other errors are inconclusive.
 fn means_gone(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::ENOENT | libc::ESRCH))
 }
 
-/// Whether a thread is the kernel's, made for the process and with none of its code to run: a worker of `io_uring`,
-/// vhost and the like. To interrupt it would interrupt what it does for the process.
+/// Whether a thread is a kernel worker (`io_uring`, vhost and the like), which runs no user code.
+/// Interrupting it would interrupt its work for the process.
 ///
-/// In older kernels the flags meant other things, of threads that run code (`PF_VCPU`, `PF_USED_ASYNC`); so the name
-/// that the kernel gives its workers must be there too. A worker that has been renamed counts as a thread like
-/// any other, and is in the way of everything.
+/// Older kernels used the same flag bits for ordinary threads (`PF_VCPU`, `PF_USED_ASYNC`), so the
+/// name must match too. A renamed worker counts as an ordinary thread and blocks every operation.
 pub(crate) fn is_kernel_worker(pid: i32, tid: i32) -> bool {
     const NAMES: [&str; 3] = ["iou-wrk-", "iou-sqp-", "vhost-"];
     Stat::read_thread(pid, tid).is_ok_and(|stat| {
@@ -225,18 +225,18 @@ const PF_EXITING: u64 = 0x4;
 const PF_IO_WORKER: u64 = 0x10;
 const PF_USER_WORKER: u64 = 0x4000;
 
-/// What `stat` says of a thread.
+/// Fields of a thread's `stat` file.
 struct Stat {
     name: String,
     state: char,
     flags: u64,
-    /// Processor time that it has used.
+    /// CPU time that it has used.
     cpu_ticks: u64,
     /// When it was started, in ticks since boot.
     start: u64,
     /// Its memory that is not swapped out.
     resident_pages: u64,
-    /// The stack pointer that it was started with; 0 for those who may not know.
+    /// The initial stack pointer, or 0 without permission to read it.
     start_stack: u64,
 }
 
@@ -245,8 +245,8 @@ impl Stat {
         Self::read_file(tid, "stat")
     }
 
-    /// The same for a thread of `pid`. In a process of many threads much cheaper: for `/proc/TID/stat` the kernel
-    /// adds up the times of all.
+    /// The same for a thread of `pid`. In a process of many threads much cheaper: for
+    /// `/proc/TID/stat` the kernel adds up the times of all.
     fn read_thread(pid: i32, tid: i32) -> io::Result<Self> {
         Self::read_file(pid, &format!("task/{tid}/stat"))
     }
@@ -280,17 +280,18 @@ pub(crate) fn blocked_in(pid: i32, tid: i32) -> Option<u64> {
     text.split_whitespace().next()?.parse().ok()
 }
 
-/// Whether a thread waits in a call with a time limit that begins again with its full time when it is interrupted. Limits of sockets are
-/// not seen.
-pub(crate) fn would_lose_time(pid: i32, tid: i32) -> bool {
+/// Whether a thread is blocked in a call whose timeout restarts in full after an interruption.
+/// Socket timeouts are not detected.
+pub(crate) fn would_reset_timeout(pid: i32, tid: i32) -> bool {
     let text = sys::peek_file(path(pid, &format!("task/{tid}/syscall"))).unwrap_or_default();
     let mut words = text.split_whitespace();
     let call = words.next().and_then(|number| number.parse().ok());
     let mut argument = |index| u64::from_str_radix(words.nth(index)?.strip_prefix("0x")?, 16).ok();
     match call {
-        // epoll_wait and epoll_pwait have milliseconds, and a negative number for no limit.
+        // `epoll_wait` and `epoll_pwait` take milliseconds, negative for no timeout.
         Some(232 | 281) => argument(3).is_some_and(|limit| limit & 1 << 31 == 0),
-        // The others have the address of a time: epoll_pwait2 and semtimedop, rt_sigtimedwait, io_getevents and io_pgetevents.
+        // The others take a pointer to the timeout: `epoll_pwait2`, `semtimedop`,
+        // `rt_sigtimedwait`, `io_getevents` and `io_pgetevents`.
         Some(441 | 220) => argument(3) != Some(0),
         Some(128) => argument(2) != Some(0),
         Some(208 | 333) => argument(4) != Some(0),
@@ -298,16 +299,16 @@ pub(crate) fn would_lose_time(pid: i32, tid: i32) -> bool {
     }
 }
 
-/// Where a thread has left its program.
+/// The user-space position at which a thread entered the kernel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ThreadPosition {
-    /// Behind the instruction of its system call, if it is in one.
+    /// After the instruction of its system call, if it is in one.
     pub(crate) pc: u64,
     pub(crate) stack_pointer: u64,
 }
 
 impl ThreadPosition {
-    /// Where a thread stands; `None` if it does not sleep.
+    /// The position of a thread, or `None` if it is not blocked.
     pub(crate) fn of(pid: i32, tid: i32) -> Option<Self> {
         Self::parse(&sys::peek_file(path(pid, &format!("task/{tid}/syscall"))).ok()?)
     }
@@ -317,12 +318,12 @@ impl ThreadPosition {
         let mut words = text.split_whitespace().rev();
         let mut address = || u64::from_str_radix(words.next()?.strip_prefix("0x")?, 16).ok();
         let (pc, stack_pointer) = (address()?, address()?);
-        // One that has ended has no place any more.
+        // An exited thread has no position.
         (pc != 0 && stack_pointer != 0).then_some(Self { pc, stack_pointer })
     }
 }
 
-/// Whether a thread is traced, or the kernel does not say it.
+/// Whether a thread is traced, assuming yes if unknown.
 pub(crate) fn is_traced(pid: i32, tid: i32) -> bool {
     let status = sys::peek_file(path(pid, &format!("task/{tid}/status"))).unwrap_or_default();
     let tracer = status.lines().find_map(|line| line.strip_prefix("TracerPid:"));
@@ -338,11 +339,12 @@ pub(crate) fn is_filtered(tid: i32) -> bool {
 
 /// How many threads a process has.
 pub(crate) fn thread_count(pid: i32) -> Option<u64> {
-    // The directory has a link for each, two for itself and none for what is in it.
+    // The link count is the number of threads plus two.
     Some(std::fs::metadata(path(pid, "task")).ok()?.nlink().saturating_sub(2))
 }
 
-/// When the thread last had a processor, in nanoseconds of the scheduler's clock, if the kernel says it (`CONFIG_SCHED_DEBUG`).
+/// When the thread last had a CPU, in nanoseconds of the scheduler's clock, if the kernel reports
+/// it (`CONFIG_SCHED_DEBUG`).
 pub(crate) fn last_run_ns(pid: i32, tid: i32) -> Option<u64> {
     let text = sys::peek_file(path(pid, &format!("task/{tid}/sched"))).ok()?;
     let line = text.lines().find(|line| line.starts_with("se.exec_start"))?;

@@ -1,8 +1,8 @@
-//! Running system calls and functions inside the target, on a thread that waits in the kernel anyway.
+//! Runs system calls and functions in the target process, on a thread that is blocked anyway.
 //!
-//! A borrowed thread has its resume frame laid before its registers are touched ([`ResumeFrame`]). Normally the
-//! patcher gives everything back itself, to the bit, and the kernel then restarts the interrupted system
-//! call as if nothing had been. A patcher killed on the way is not needed for that.
+//! A [`ResumeFrame`] is written before the borrowed thread's registers change. Normally the patcher
+//! restores the exact state, and the kernel restarts the interrupted system call. If the patcher is
+//! killed, the thread restores itself from the frame.
 
 mod function_calls;
 mod stubs;
@@ -27,11 +27,11 @@ pub(crate) use stubs::{prelude, system_call_stub};
 
 /// Direction, trap and alignment-check flags, which must be clear when a function is entered.
 const FLAGS_NOT_FOR_FUNCTIONS: u64 = 0x400 | 0x100 | 0x4_0000;
-/// Signals that an instruction raises, a system call among them (`SIGSYS`): if one of them is blocked, the kernel takes the program's
-/// handler away before it delivers it (kernel/signal.c, `force_sig_info_to_task`).
+/// Synchronous signals, including `SIGSYS`. If one is raised while blocked, the kernel resets its
+/// handler before delivery (kernel/signal.c, `force_sig_info_to_task`).
 const FAULTS: [i32; 6] =
     [libc::SIGSEGV, libc::SIGBUS, libc::SIGFPE, libc::SIGILL, libc::SIGTRAP, libc::SIGSYS];
-/// The signals that wait while a thread is borrowed.
+/// The signals that are blocked while a thread is borrowed.
 const BLOCKED: u64 = {
     let (mut mask, mut index) = (u64::MAX, 0);
     while index < FAULTS.len() {
@@ -40,24 +40,25 @@ const BLOCKED: u64 = {
     }
     mask
 };
-/// Length of the instruction in front of the resume frame in the stub of system calls.
+/// Length of the `syscall` instruction that precedes the resume code in the stub.
 const SYSCALL_LEN: u64 = 2;
-/// How long an injected system call may take; it is none that waits for anything.
+/// Timeout of a remote system call. None of them blocks.
 const SYSTEM_CALL_MAX: Duration = Duration::from_secs(10);
-/// A stopped thread of the target that runs something for us. Given back by [`BorrowedThread::give_back`], or by itself.
+/// A stopped target thread that runs remote calls. [`BorrowedThread::give_back`] restores it, or it
+/// restores itself.
 #[expect(clippy::struct_excessive_bools, reason = "each is about something else")]
 pub(crate) struct BorrowedThread<'m> {
     memory: &'m RemoteMemory,
     tracee: Tracee,
     context: ThreadContext,
     moved: bool,
-    /// The word in the patch image that says that a function is under way on this thread.
+    /// Address of the patch image's flag that marks a pending call on this thread.
     pending_flag: Option<u64>,
-    /// Whether the program may answer system calls itself and the kernel does not tell (before Linux 6.4).
+    /// Whether syscall user dispatch may be on without the kernel reporting it (before Linux 6.4).
     may_dispatch: bool,
-    /// Whether it waits in a call of the table of 32-bit programs.
+    /// Whether it is blocked in a 32-bit system call.
     is_32_bit: bool,
-    /// Whether a function has made the kernel forget how to continue what the thread waits for.
+    /// Whether a remote function has invalidated the restart block of the interrupted system call.
     is_wait_forgotten: bool,
     _alarm: Alarm,
 }
@@ -65,26 +66,26 @@ pub(crate) struct BorrowedThread<'m> {
 /// Where a thread may be borrowed from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BorrowFrom {
-    /// Only from the kernel: from a wait there, or at the end of a call.
+    /// Only when it is blocked in a system call or leaving one.
     Waiting,
-    /// From anywhere in its own code too: for system calls, of which the program notices nothing.
+    /// Also in user code. This is for remote system calls, which the target does not notice.
     Anywhere,
 }
 
-/// What became of an injected function.
+/// The result of a remote function call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Called {
-    /// It came back with this.
+    /// It returned this value.
     Returned(i64),
-    /// It raised this signal; the thread was taken back from it.
+    /// It raised this signal, and the call was abandoned.
     Crashed(i32),
-    /// It had not come back in time; the thread goes on with it and then comes patch image by itself.
+    /// It timed out. The thread finishes the function and then restores itself.
     StillRunning,
 }
 
 impl<'m> BorrowedThread<'m> {
-    /// Borrows a thread, if it waits in a system call or has just ended one or, should that be enough, runs its own
-    /// code. `Ok(None)` if it does anything else just now.
+    /// Borrows a thread that is in or just leaving a system call, or in user code if the caller
+    /// allows that. Otherwise returns `Ok(None)`.
     pub(crate) fn take(
         memory: &'m RemoteMemory,
         tid: i32,
@@ -105,7 +106,8 @@ impl<'m> BorrowedThread<'m> {
         let found = context_of(&tracee)
             .map_err(|error| failed(tid, "read the state of", &error))
             .and_then(|context| Ok((context, dispatch_of(tid)?)));
-        let is_32_bit = tracee.registers.is_to_be_continued() && sys::is_32_bit_call(tid, &tracee.registers);
+        let is_32_bit =
+            tracee.registers.uses_restart_syscall() && sys::is_32_bit_call(tid, &tracee.registers);
         match found {
             Ok((context, (is_reported, dispatch))) => Ok(Some(Self {
                 memory,
@@ -125,7 +127,8 @@ impl<'m> BorrowedThread<'m> {
         }
     }
 
-    /// Refuses a thread whose system calls do not go to the kernel. `stub` is that of [`Self::system_call`].
+    /// Refuses a thread whose system calls do not go to the kernel. `stub` is that of
+    /// [`Self::system_call`].
     pub(crate) fn check_dispatch(&mut self, stub: u64) -> Result<(), Refusal> {
         const SYS_GETPID: u64 = 39;
         if !self.may_dispatch {
@@ -138,7 +141,7 @@ impl<'m> BorrowedThread<'m> {
         tried.map(drop).map_err(|error| failed(self.tid(), "run a system call on", &error))
     }
 
-    /// Whether the program answers system calls of the thread itself.
+    /// Whether the thread uses syscall user dispatch.
     pub(crate) fn is_dispatched(&self) -> bool {
         self.context.dispatch.is_some()
     }
@@ -153,7 +156,8 @@ impl<'m> BorrowedThread<'m> {
         &self.context.registers
     }
 
-    /// Makes the thread run one system call from the stub at `stub`; gives what the kernel returned.
+    /// Makes the thread run one system call from the stub at `stub`; returns what the kernel
+    /// returned.
     pub(crate) fn system_call(&mut self, stub: u64, number: u64, arguments: [u64; 6]) -> io::Result<i64> {
         let frame = self.write_resume_frame(stub, false)?;
         let [rdi, rsi, rdx, r10, r8, r9] = arguments;
@@ -178,16 +182,18 @@ impl<'m> BorrowedThread<'m> {
         Ok(sys::registers(self.tracee.tid)?.rax as i64)
     }
 
-    /// Leaves bytes on the thread's stack, below its resume frame, where they stay until it is given back.
+    /// Leaves bytes on the thread's stack, below its resume frame, where they stay until it is
+    /// given back.
     pub(crate) fn leave(&self, bytes: &[u8]) -> io::Result<u64> {
-        // Where it leads is not changed: the thread may have been sent away already.
+        // Do not rewrite the frame: the thread may have been redirected already.
         let top = self.resume_frame(0, false)?.address;
         let address = top.saturating_sub(bytes.len() as u64) & !15;
         self.memory.write(address, bytes)?;
         Ok(address)
     }
 
-    /// Makes the thread run a function with two arguments on the call stack of `patch image`, which no other thread uses.
+    /// Makes the thread run a function with two arguments on the call stack of `image`, which no
+    /// other thread uses.
     pub(crate) fn function(
         &mut self,
         image: &Record,
@@ -244,7 +250,7 @@ impl<'m> BorrowedThread<'m> {
                     calls.see(&registers, begun + time)?;
                 }
                 Some(Stop::Signal(signal)) if sys::is_sent(self.tracee.tid)? => {
-                    calls.put_off(signal)?;
+                    calls.defer_signal(signal)?;
                     deliver = signal;
                 }
                 Some(Stop::Signal(signal)) => {
@@ -265,10 +271,10 @@ impl<'m> BorrowedThread<'m> {
         Ok(bytes)
     }
 
-    /// Detaches in the middle of the function: the stub brings the thread patch image.
+    /// Detaches in the middle of the function. The stub restores the thread afterwards.
     fn leave_running(&mut self) -> io::Result<Called> {
         self.tracee.interrupt()?;
-        // What the function waits for goes on like any other wait.
+        // A blocking call of the function is restarted like any other.
         while self.tracee.wait_stopped().map_err(io::Error::other)? == Stop::SystemCall {
             sys::resume(self.tracee.tid, 0)?;
         }
@@ -277,7 +283,7 @@ impl<'m> BorrowedThread<'m> {
         Ok(Called::StillRunning)
     }
 
-    /// Puts the thread back where it was, to the bit, and lets it go.
+    /// Restores the exact state of the thread and detaches.
     pub(crate) fn give_back(mut self) -> io::Result<()> {
         self.restore()
     }
@@ -288,7 +294,7 @@ impl<'m> BorrowedThread<'m> {
         }
         if self.moved {
             self.reach_event_stop()?;
-            // In this order: killed in between, the thread still walks patch image by itself.
+            // With this order the thread still restores itself if the patcher is killed in between.
             sys::set_extended_state(self.tracee.tid, &self.context.extended)?;
             sys::set_signal_mask(self.tracee.tid, self.context.signal_mask)?;
             if let Some(dispatch) = self.context.dispatch {
@@ -306,7 +312,7 @@ impl<'m> BorrowedThread<'m> {
         self.tracee.release()
     }
 
-    /// Only when it leaves an event stop does the kernel look whether a system call is to be restarted.
+    /// The kernel checks for a system call restart only when the thread leaves an event stop.
     fn reach_event_stop(&mut self) -> io::Result<()> {
         if self.tracee.stop == Some(Stop::Event) {
             return Ok(());
@@ -324,10 +330,11 @@ impl<'m> BorrowedThread<'m> {
         }
     }
 
-    /// The resume frame, behind the system call at `stub`.
+    /// Builds the resume frame for the code after the system call at `stub`.
     ///
-    /// A thread that goes it continues its wait by the number that 64-bit programs have for that, if any. And nobody sees then whether
-    /// the kernel still knows that wait after a function that may have slept: it begins anew, if its own number is known.
+    /// A thread that uses it restarts its call by the 64-bit number, if there is one. No tracer can
+    /// then check whether a sleeping function invalidated the restart block. In that case the
+    /// original call starts over, if its number is known.
     fn resume_frame(&self, stub: u64, may_sleep: bool) -> io::Result<ResumeFrame> {
         let mut context = self.context.clone();
         if self.is_32_bit || may_sleep && !context.registers.was_continued() {
@@ -337,15 +344,15 @@ impl<'m> BorrowedThread<'m> {
             .ok_or_else(|| io::Error::other("the thread has no room on its stack"))
     }
 
-    /// Puts it on the thread's stack; gives where.
+    /// Writes the resume frame to the thread's stack and returns its address.
     fn write_resume_frame(&self, stub: u64, may_sleep: bool) -> io::Result<u64> {
         let frame = self.resume_frame(stub, may_sleep)?;
         self.memory.write(frame.address, &frame.bytes)?;
         Ok(frame.address)
     }
 
-    /// Puts the extended state at the top of a stack, and the block below it; what is below its address is free and aligned
-    /// for a function.
+    /// Writes the extended state at the top of a stack and the block below it. The stack below the
+    /// returned address is free and aligned for a call.
     fn write_block(&self, top: u64, block: &Block) -> io::Result<u64> {
         let extended = top.saturating_sub(self.context.extended.len() as u64) & !(BLOCK_LEN - 1);
         let address = extended.saturating_sub(BLOCK_LEN);
@@ -354,8 +361,8 @@ impl<'m> BorrowedThread<'m> {
         Ok(address)
     }
 
-    /// From here on the registers are not the thread's own. Signals are blocked after the registers are
-    /// set, not before: only then is the thread on its way to the instruction that unblocks them.
+    /// Replaces the thread's registers, then blocks signals. Only this order ensures that the
+    /// thread reaches the instruction that unblocks them.
     fn redirect(&mut self, registers: &Registers, blocked: u64) -> io::Result<()> {
         self.moved = true;
         sys::set_registers(self.tracee.tid, registers)?;
@@ -374,7 +381,8 @@ impl<'m> BorrowedThread<'m> {
             match self.next_stop(begun, SYSTEM_CALL_MAX)? {
                 Some(Stop::SystemCall) => return Ok(()),
                 Some(Stop::Event | Stop::Clone(_)) => {}
-                // Sent by a process. The kernel keeps a signal that is blocked when it is to be delivered.
+                // Sent by a process. The kernel keeps a signal that is blocked when it is to be
+                // delivered.
                 Some(Stop::Signal(signal)) if sys::is_sent(self.tracee.tid)? => {
                     sys::set_signal_mask(self.tracee.tid, BLOCKED | 1 << (signal - 1))?;
                     later = signal;
@@ -406,16 +414,17 @@ impl<'m> BorrowedThread<'m> {
 
 impl Drop for BorrowedThread<'_> {
     fn drop(&mut self) {
-        // Reached with a thread still on loan only when an error is on its way to the user already; what
-        // can't be restored here is restored by the thread itself when the patcher's thread ends.
+        // The thread is still borrowed here only if an error is already being returned. If
+        // restoring fails, the thread restores itself when the tracer thread exits.
         if let Err(error) = self.restore() {
-            tracing::warn!(tid = self.tracee.tid, %error, "could not give a thread back; it returns by itself");
+            tracing::warn!(tid = self.tracee.tid, %error, "could not restore a borrowed thread; it resumes by itself");
         }
     }
 }
 
-/// At the end of a call a thread is found when its process was stopped just then. No restartable sequence may
-/// contain a call, so that only elsewhere one has to be looked for.
+/// Whether the thread can be borrowed. It is found at a system call exit if its process was stopped
+/// just then. Restartable sequences contain no system calls, so only other positions are checked
+/// for one.
 fn is_fit(tracee: &Tracee, memory: &RemoteMemory, from: BorrowFrom) -> bool {
     let registers = &tracee.registers;
     if registers.in_system_call() || registers.at_end_of_system_call() {
@@ -424,8 +433,8 @@ fn is_fit(tracee: &Tracee, memory: &RemoteMemory, from: BorrowFrom) -> bool {
     from == BorrowFrom::Anywhere && !in_restartable_sequence(tracee, memory)
 }
 
-/// A restartable sequence ends early when its thread leaves it for anything; the kernel would not see that we
-/// had been in between. Where nothing can be learned about it, it is assumed.
+/// Whether the thread is in a restartable sequence, assuming yes if unknown. An interruption must
+/// abort the sequence, but the kernel would not notice a remote call.
 fn in_restartable_sequence(tracee: &Tracee, memory: &RemoteMemory) -> bool {
     match sys::restartable_sequence(tracee.tid) {
         Ok(Some(pointer)) => !matches!(memory.read_u64(pointer), Ok(0)),
@@ -443,8 +452,8 @@ fn context_of(tracee: &Tracee) -> io::Result<ThreadContext> {
     })
 }
 
-/// Which system calls of a thread the program answers itself, if any, and whether the kernel tells that. Refused if that could not be
-/// set again.
+/// Whether the kernel reports syscall user dispatch, and the thread's setting. Refuses a setting
+/// that could not be restored.
 fn dispatch_of(tid: i32) -> Result<(bool, Option<Dispatch>), Refusal> {
     match sys::dispatch(tid) {
         Ok(Dispatch { mode: dispatch::OFF, .. }) => Ok((true, None)),

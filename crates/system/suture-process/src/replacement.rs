@@ -38,7 +38,7 @@ pub(crate) fn find(pid: i32, requests: &[Request<'_>]) -> Result<Vec<String>, (u
         }
         if let Some(image) = found.first().filter(|_| delta.meta.hooks.post_apply.is_some()) {
             return alone(
-                "the new patch has a hook behind the switch, which could refuse when the old one is gone",
+                "the new patch has a hook that runs after the switch, which could refuse when the old one is gone",
                 image,
             );
         }

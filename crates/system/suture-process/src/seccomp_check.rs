@@ -49,7 +49,7 @@ fn check_calls(tid: i32, stub: u64, calls: &[((u64, &'static str), [u64; 6])]) -
     }
     let programs = programs(tid).map_err(|error| match error.raw_os_error() {
         Some(libc::EINVAL | libc::EIO) => Refusal::Unsupported(format!(
-            "thread {tid} has a seccomp filter, and this kernel tells nobody what that allows (CONFIG_CHECKPOINT_RESTORE)"
+            "thread {tid} has a seccomp filter, and this kernel does not support reading it (CONFIG_CHECKPOINT_RESTORE)"
         )),
         Some(libc::ESRCH) => Refusal::Gone,
         _ => unreadable_filter(tid, missing_permission().unwrap_or(ADMIN)),
@@ -59,7 +59,7 @@ fn check_calls(tid: i32, stub: u64, calls: &[((u64, &'static str), [u64; 6])]) -
         let answer = match evaluate(&programs, &data) {
             Action::Allow | Action::Log => continue,
             Action::Errno(number) => io::Error::from_raw_os_error(i32::from(number)).to_string(),
-            Action::Trace | Action::UserNotify => "a question to another process".to_owned(),
+            Action::Trace | Action::UserNotify => "a notification to another process".to_owned(),
             Action::Trap => "SIGSYS".to_owned(),
             Action::KillThread | Action::KillProcess => "death".to_owned(),
         };
@@ -79,7 +79,7 @@ pub(crate) fn allow_continuing(tid: i32, registers: &Registers) -> bool {
 }
 
 pub(crate) fn strict_mode_refusal() -> Refusal {
-    let answer = "death: it may only read, write and exit".to_owned();
+    let answer = "SIGKILL: it may only read, write and exit".to_owned();
     Refusal::Seccomp { call: SYS_MMAP.1, answer }
 }
 

@@ -159,7 +159,9 @@ impl StackCheck for StackChecker<'_> {
         };
         let place = stack.last().filter(|_| doubt != Uncertainty::Left).map(|frame| frame.place.as_str());
         let place = place.filter(|place| !place.is_empty()).map(|place| format!(" ({place})"));
-        let beyond = obstacle.function.map(|function| format!("; a word beyond may lead into {function}"));
+        let beyond = obstacle
+            .function
+            .map(|function| format!("; a word further up the stack may point into {function}"));
         let why = format!("{doubt}{}{}", place.unwrap_or_default(), beyond.unwrap_or_default());
         Refusal::UnknownStack { thread, thread_name, why, stack }
     }

@@ -1,11 +1,11 @@
-//! Stopping every thread of the target at once, and letting them go.
+//! Stops and releases all threads of the target process.
 //!
-//! What takes time stands outside the stop: seizing costs a call for each thread but stops none. Then
-//! *all* are interrupted before the first is waited for, so that each stops by itself within microseconds
-//! of getting a processor and uses its time slice no more. Many threads are shared out to several hands,
-//! threads of the patcher that stop, look and let go side by side.
+//! Slow work happens before the stop: seizing costs one call per thread but stops none. *All*
+//! threads are interrupted before the first wait. Each then stops within microseconds of being
+//! scheduled, without using up its time slice. With many threads, several tracer threads stop,
+//! check and release them in parallel.
 //!
-//! Where most threads are blocked most of the time they are not even woken ([`cpu_hold`]).
+//! If most threads are blocked, they are not woken at all ([`cpu_hold`]).
 
 mod attach;
 mod barrier;
@@ -32,60 +32,61 @@ use barrier::{Barrier, Member};
 use short_pause::cpu_hold;
 use short_pause::resume_order::ResumeOrder;
 
-/// What is to be done in a stop.
+/// The work to do during a stop.
 pub(crate) struct CriticalSection<'d> {
     /// The memory of the process.
     pub(crate) memory: &'d RemoteMemory,
-    /// How busy threads that run may be followed.
+    /// Time limits for stepping out busy threads.
     pub(crate) budget: StepOutBudget,
-    /// Makes what looks at each thread as soon as it stands; each hand has its own.
+    /// Creates a stack checker for each tracer thread. Threads are checked as soon as they stop.
     pub(crate) checker: &'d (dyn Fn() -> Box<dyn StackCheck + 'd> + Sync),
-    /// What is done while all stand, if none gave a reason against it. It asks before each step whether they still do, and does
-    /// nothing more if not; done again from the beginning it comes to the same. What it reads it reads before it asks for the first time: until
-    /// then it may be given up without harm.
+    /// Runs when all threads are stopped and quiescent, and is idempotent. Before each step it
+    /// checks that they are still stopped, and aborts otherwise. All reads precede the first check,
+    /// so it can safely be abandoned until then.
     pub(crate) action: &'d Action<'d>,
-    /// Meets, while all run, whatever could make `action` wait, and changes nothing. `None` if that can't be done.
+    /// Triggers, before the stop, anything that could block `action`. Changes nothing. `None` if
+    /// that is impossible.
     pub(crate) prefault: Option<&'d Prefault<'d>>,
 }
 
-/// What is done while all threads stand; it is given what writes, and what tells whether they still do.
+/// Runs during the stop. Receives the writer and a check that all threads are still stopped.
 pub(crate) type Action<'d> = dyn Fn(&Writer<'_>, &dyn Fn() -> bool) -> Result<(), StopError> + Sync + 'd;
-/// What is done before; it is given what writes.
+/// Runs before the stop. Receives the writer.
 pub(crate) type Prefault<'d> = dyn Fn(&Writer<'_>) -> io::Result<()> + Sync + 'd;
 
-/// How long a stop may follow busy threads that run.
+/// Time limits for stepping out busy threads in one stop.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct StepOutBudget {
-    /// All of them together, for each thread of the process.
+    /// The total budget, per thread of the process.
     pub(crate) per_thread: Duration,
-    /// All of them together, at most.
+    /// The upper limit of the total budget.
     pub(crate) all: Duration,
-    /// Each. One that has not left by then will not leave soon.
+    /// The limit for one thread. A thread that is still busy by then will not leave soon.
     pub(crate) each: Duration,
-    /// The thread that had not left the last time.
+    /// The thread that stayed busy in the previous stop.
     pub(crate) last_busy: Option<i32>,
 }
 
-/// Why a stop did not end as wished.
+/// Why a stop failed.
 #[derive(Debug)]
 pub(crate) enum StopError {
-    /// A thread gave a reason against it; nothing was written.
+    /// A thread prevented the switch. Nothing was written.
     Refused(Refusal),
     /// Writing failed.
     Action(io::Error),
 }
 
-/// Threads of a target for which another hand is worth its while.
+/// Number of target threads that justifies another tracer thread.
 const THREADS_PER_TRACER: usize = 32;
 const TRACERS_MAX: usize = 8;
-/// So many threads are let go faster by the end of the hand, all at once, than one by one.
+/// Beyond this many tracees, exiting the tracer thread is faster than detaching each.
 const DETACH_SINGLY_MAX: usize = 48;
 const GONE_RETRY: Duration = Duration::from_micros(10);
-/// Stops all threads of a process, looks at each, and, if none gave a reason against it, acts while they stand.
-/// Lets all go in any case. Gives how long that took from the first interrupt to the last release.
+/// Stops all threads, runs the action if all are quiescent, and always releases them. Returns the
+/// time from the first interrupt to the last release.
 ///
-/// Threads that are busy but running may be followed: they go on alone until they have left what they are in. Where most sleep
-/// they are left asleep, and nobody is stopped at all.
+/// Running busy threads may be stepped out. If most threads are blocked, a CPU hold replaces the
+/// stop.
 pub(crate) fn stop(pid: i32, section: &CriticalSection<'_>) -> (Result<(), StopError>, Duration) {
     let held = hold(pid, section);
     let (result, took) = match held.result {
@@ -95,7 +96,7 @@ pub(crate) fn stop(pid: i32, section: &CriticalSection<'_>) -> (Result<(), StopE
     let result = match result {
         Err(StopError::Refused(why)) if held.is_doubtful => {
             let what =
-                format!("a thread ran while the patch was thrown with all processors held, and then: {why}");
+                format!("a thread ran while the patch was switched with all CPUs held, and then: {why}");
             Err(StopError::Action(io::Error::other(what)))
         }
         result => result,
@@ -103,7 +104,8 @@ pub(crate) fn stop(pid: i32, section: &CriticalSection<'_>) -> (Result<(), StopE
     (result, held.took + took)
 }
 
-/// Acts while the processors are held. What has to be traced for that is traced until its thread ends, so it gets one of its own.
+/// Runs the action under a CPU hold. It uses its own thread, because any tracee stays attached
+/// until that thread exits.
 fn hold(pid: i32, section: &CriticalSection<'_>) -> cpu_hold::Held {
     if writer::is_open_to_all() {
         return cpu_hold::stop(pid, section);
@@ -117,7 +119,7 @@ fn hold(pid: i32, section: &CriticalSection<'_>) -> cpu_hold::Held {
         std::thread::Builder::new().spawn_scoped(scope, work).ok()?.join().ok()
     });
     wait_until_gone(lock(&tracer).as_slice());
-    // One that is lost may have begun to write.
+    // A thread that panicked may have begun to write.
     held.unwrap_or(cpu_hold::Held { is_doubtful: true, ..cpu_hold::Held::default() })
 }
 
@@ -131,10 +133,10 @@ fn stop_all(pid: i32, section: &CriticalSection<'_>) -> (Result<(), StopError>, 
             let shared = &shared;
             let work = move || TracerThread::new(shared, index == 0).work(section);
             let spawned = std::thread::Builder::new().spawn_scoped(scope, work);
-            spawned.inspect_err(|_| shared.barrier.miss_one()).ok()
+            spawned.inspect_err(|_| shared.barrier.mark_member_absent()).ok()
         };
         let working: Vec<_> = (0..tracers).map(spawn).collect();
-        // So that the end of the stop is seen when it comes.
+        // Real-time priority lets this thread see the end of the stop without delay.
         let _realtime = RealtimePriority::begin();
         let worked = working.into_iter().map(|tracer| tracer?.join().ok()).collect();
         wait_until_gone(&lock(&shared.tracers));
@@ -154,43 +156,43 @@ fn stop_all(pid: i32, section: &CriticalSection<'_>) -> (Result<(), StopError>, 
     (result, took.unwrap_or_default())
 }
 
-/// Waits until the kernel has let go what threads of ours had seized that have ended: it is done when they have no number
-/// any more, a moment after they could be joined.
+/// Waits until the kernel has detached the tracees of exited tracer threads. That is complete when
+/// the tracers' ids disappear, shortly after they can be joined.
 fn wait_until_gone(tracers: &[i32]) {
     while tracers.iter().any(|tracer| sys::is_there(*tracer)) {
         std::thread::sleep(GONE_RETRY);
     }
 }
 
-/// How many hands a process needs: on many processors many threads are stopped and let go side by side.
+/// The number of tracer threads to use. With many CPUs and threads, several work in parallel.
 fn tracers(pid: i32) -> usize {
     let threads = proc::threads(pid).map_or(0, |threads| threads.len());
     let cpus = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
     (threads / THREADS_PER_TRACER).clamp(1, cpus.min(TRACERS_MAX))
 }
 
-/// What the hands of one patcher share.
+/// State shared by the tracer threads.
 struct SharedStop {
     pid: i32,
     /// Signals that the program has handlers for, bit n-1 for signal n.
     caught_signals: u64,
     tracer_count: usize,
     barrier: Barrier,
-    /// Thread ids of the hands.
+    /// Thread ids of the tracer threads.
     tracers: Mutex<Vec<i32>>,
-    /// Threads of the target that a hand has taken on.
+    /// Target threads that a tracer has claimed.
     claimed: Mutex<BTreeSet<i32>>,
-    /// Threads that a hand came across and the kernel had given to another: that one, and the thread.
+    /// Pairs of (tracer, thread) for threads found to be auto-attached to another tracer thread.
     strays: Mutex<Vec<(i32, i32)>>,
     /// Whether the list of threads has to be read again.
     again: AtomicBool,
-    /// Why nothing is to be done.
+    /// The reason for abandoning the stop.
     reason: Reason,
-    /// What became of the act, if it came to that.
+    /// The result of the action, if it ran.
     result: Mutex<Option<Result<(), StopError>>>,
 }
 
-/// The first reason that anybody had.
+/// The first refusal of any tracer thread.
 #[derive(Default)]
 struct Reason {
     is_there: AtomicBool,
@@ -216,7 +218,7 @@ impl SharedStop {
     fn new(pid: i32, tracers: usize) -> Self {
         Self {
             pid,
-            // All, if it can't be told: then none is harmless.
+            // If unknown, assume that all are caught, so that none counts as harmless.
             caught_signals: proc::status(pid).map_or(u64::MAX, |status| status.caught_signals),
             tracer_count: tracers,
             barrier: Barrier::new(tracers),
@@ -234,34 +236,34 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// One thread of the patcher, and the threads of the target that it has seized: the kernel lets only the one that
-/// seized a thread do anything with it, and detaches what it still has when it ends.
+/// A patcher thread and its tracees. Only the seizing thread may make ptrace requests on a tracee.
+/// The kernel detaches the remaining tracees when it exits.
 struct TracerThread<'t> {
     shared: &'t SharedStop,
     member: Member<'t>,
-    /// The one that reads lists and acts.
+    /// The leader lists the threads and runs the action.
     is_leader: bool,
     threads: Vec<Tracee>,
-    /// So that no wait is for ever.
+    /// Interrupts waits, so that they can time out.
     alarm: Option<Alarm>,
-    /// Breakpoints that are needed no more: to give one back costs as much as to set it.
+    /// Used breakpoints. Closing is deferred because it costs as much as setting one.
     spent: Vec<Breakpoint>,
 }
 
-/// A thread that is in the way, and of what it is in.
+/// A busy thread and its obstacle.
 struct Busy {
-    /// Its place in the list of the hand.
+    /// Its place in the list of the tracer thread.
     thread: usize,
     obstacle: Obstacle,
 }
 
-/// What a hand leaves when it ends.
+/// The result of a tracer thread.
 struct TracerResult<'d> {
     /// When its first interrupt was.
     begun: Instant,
-    /// When its last release was; `None` if it left that to its own end.
+    /// The time of its last detach, or `None` if it detaches by exiting.
     ended: Option<Instant>,
-    /// To be given back after the stop.
+    /// Freed after the stop.
     _checker: Box<dyn StackCheck + 'd>,
     _spent: Vec<Breakpoint>,
 }
@@ -273,7 +275,7 @@ impl<'t> TracerThread<'t> {
         Self { shared, member, is_leader, threads: Vec::new(), alarm: None, spent: Vec::new() }
     }
 
-    /// All that this hand does for a stop.
+    /// Runs this tracer's part of a stop.
     fn work<'d>(mut self, section: &CriticalSection<'d>) -> TracerResult<'d> {
         let idle = IdlePriority::begin();
         let mut checker = (section.checker)();
@@ -286,7 +288,7 @@ impl<'t> TracerThread<'t> {
         self.meet();
         let begun = Instant::now();
         self.stop_all();
-        // A hand that went on would keep its processor from threads that another waits for.
+        // A tracer that continued would take its CPU from threads that another tracer waits for.
         self.meet();
         let busy = self.check_stacks((0..self.threads.len()).collect(), &mut *checker);
         self.meet();
@@ -302,7 +304,7 @@ impl<'t> TracerThread<'t> {
         TracerResult { begun, ended, _checker: checker, _spent: self.spent }
     }
 
-    /// Does what all stand for. The thread that was to be written through may have ended.
+    /// Runs the action. The tracee chosen for writing may have exited.
     fn action(&self, section: &CriticalSection<'_>, writer: Option<Writer<'_>>) -> Result<(), StopError> {
         let stopped = |tid: i32| self.threads.iter().any(|thread| thread.tid == tid && thread.is_stopped());
         if let Some(writer) = writer.filter(|writer| writer.works_with(stopped)) {
@@ -314,15 +316,15 @@ impl<'t> TracerThread<'t> {
         (section.action)(&writer, &|| true)
     }
 
-    /// Puts the threads into the order in which they have to be let go.
+    /// Puts the threads into the order in which they have to be released.
     fn line_up(&mut self) {
         let ran = self.threads.iter().filter(|thread| thread.is_stopped() && thread.is_running()).count();
         let queue = ResumeOrder::new(self.shared.pid, ran, self.threads.len());
         self.threads.sort_by_cached_key(|thread| queue.place(thread));
     }
 
-    /// Lets all go; when that was done. Of many, those that slept are let go by the kernel when this thread ends, but for those
-    /// that get a signal with it.
+    /// Releases the tracees and returns the time of completion. If there are many, blocked ones
+    /// without a signal to deliver are left for the kernel to detach when this thread exits.
     fn release(&mut self) -> Option<Instant> {
         let at_once = self.threads.len() > DETACH_SINGLY_MAX;
         let singly = |thread: &&mut Tracee| {
@@ -336,7 +338,7 @@ impl<'t> TracerThread<'t> {
         (!at_once).then(Instant::now)
     }
 
-    /// Waits for the other hands; what a lost one had stopped runs again.
+    /// Waits for the other tracer threads. If one was lost, its tracees are running again.
     fn meet(&self) {
         if !self.member.meet() {
             let why = io::Error::other("a tracer thread is lost");
@@ -348,17 +350,18 @@ impl<'t> TracerThread<'t> {
         self.shared.reason.refuse(refused(self.shared.pid, why));
     }
 
-    /// Stops the threads of this hand.
+    /// Stops the threads of this tracer thread.
     fn stop_all(&mut self) {
         for thread in &self.threads {
             if let Err(error) = thread.interrupt() {
                 self.refuse(&error);
             }
         }
-        // Also after a reason has been found every thread is waited for: one that was interrupted and
-        // let go unseen would take patch image the EINTR of a call that nobody meant to interrupt.
+        // Wait for every thread, even after a refusal. A thread that is interrupted and detached
+        // without inspection would see a spurious `EINTR`.
         let known = self.threads.len();
-        // The last first: when it stands most others do, and the wait for each costs no turn of the scheduler.
+        // Start with the last. Once it has stopped, most others have too, so their waits do not
+        // block.
         for index in (0..known).rev() {
             self.wait(index);
         }
@@ -375,15 +378,15 @@ impl<'t> TracerThread<'t> {
         }
     }
 
-    /// Waits until a thread stands.
+    /// Waits until a thread is stopped.
     fn wait_stopped(&mut self, index: usize) -> Result<(), Refusal> {
         let stop = self.threads[index].wait_stopped()?;
         self.adopt_child(stop);
         Ok(())
     }
 
-    /// What a thread that stands has just started joins the others; it stands in the call that started it, and its stack
-    /// counts like any other.
+    /// Tracks the thread that a tracee has just cloned. It is stopped in `clone`, and its stack is
+    /// checked like any other.
     fn adopt_child(&mut self, stop: Stop) {
         if let Stop::Clone(child) = stop
             && !self.threads.iter().any(|known| known.tid == child)
@@ -392,7 +395,7 @@ impl<'t> TracerThread<'t> {
         }
     }
 
-    /// Looks at threads of this hand that stand. Gives those that are busy but running.
+    /// Checks the stacks of stopped tracees. Returns those that are busy but not blocked.
     fn check_stacks(&self, threads: Vec<usize>, checker: &mut dyn StackCheck) -> Vec<Busy> {
         if self.shared.reason.is_there() {
             return Vec::new();

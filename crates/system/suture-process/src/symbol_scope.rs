@@ -1,4 +1,4 @@
-//! Names of the delta that only the process can resolve.
+//! Resolves the delta's external symbols in the target process.
 
 use suture_delta::model::{Delta, Reference, Resolution};
 use suture_livepatch::image::{ImageState, PatchImage};
@@ -12,20 +12,21 @@ use crate::target::TargetProcess;
 /// The link scope of a process, as its dynamic loader sees it, and the patches in it.
 pub(crate) struct Scope<'p> {
     target: &'p TargetProcess,
-    /// What the tables are read through.
+    /// The reader for the symbol tables.
     memory: Paged<'p>,
     tables: Result<resolve::Scope, resolve::ResolveError>,
-    /// In which order the linker searches for the module whose references are resolved; without one, all in load order.
+    /// The dynamic linker's search order for the referring module. Without a module, load order
+    /// applies.
     order: Option<resolve::Order>,
-    /// What the program itself sees, where the module is in another namespace.
+    /// The executable's scope, if the module is in another namespace.
     program: Option<resolve::Scope>,
     bias: u64,
-    /// Patches that are on their way out: nothing new may use them.
+    /// Patches being removed, which new patches must not use.
     leaving: &'p [String],
 }
 
 impl<'p> Scope<'p> {
-    /// For references of this module; without one, as the program sees it.
+    /// The scope of `module`, or of the executable if there is none.
     pub(crate) fn new(target: &'p TargetProcess, module: Option<&Module>, leaving: &'p [String]) -> Self {
         let memory = Paged::new(&target.memory);
         let modules = &target.modules;
@@ -35,7 +36,7 @@ impl<'p> Scope<'p> {
         };
         let tables = resolve::Scope::read_for(module, modules, &memory);
         let order = tables.as_ref().ok().map(|tables| tables.order(module.dynamic, &memory));
-        let is_apart = tables.as_ref().is_ok_and(|tables| !tables.is_programs()) || tables.is_err();
+        let is_apart = tables.as_ref().is_ok_and(|tables| !tables.is_main_namespace()) || tables.is_err();
         let program = if is_apart { resolve::Scope::read(modules, &memory).ok() } else { None };
         Self { target, memory, tables, order, program, bias: module.bias, leaving }
     }
@@ -48,7 +49,7 @@ impl<'p> Scope<'p> {
         found.filter(|found| !found.is_ifunc).map(|found| found.address)
     }
 
-    /// Objects of libraries of which the program has a copy.
+    /// The executable's copy relocations.
     pub(crate) fn copies(&self) -> Result<Vec<resolve::Copied>, resolve::ResolveError> {
         self.tables.as_ref().map_err(Clone::clone)?.copies(&self.memory)
     }
@@ -64,7 +65,7 @@ impl<'p> Scope<'p> {
             Some(found) => Ok(Value::Known(found.address)),
             None => match self.patch_export(tables, symbol, version) {
                 Some((_, address)) => Ok(Value::Known(address)),
-                None => Err("no loaded library has it, and no patch that is applied brings it".to_owned()),
+                None => Err("no loaded library has it, and no applied patch adds it".to_owned()),
             },
         }
     }
@@ -83,7 +84,7 @@ impl<'p> Scope<'p> {
             .filter(is_here)
             .flat_map(|image| image.record.exports.iter().map(move |export| (image, export)))
             .filter(|(_, export)| export.is_meant(symbol, version))
-            // Of patches that stand on each other the newest counts.
+            // Among stacked patches the newest wins.
             .max_by_key(|(image, _)| image.record.on.len())
             .map(|(image, export)| (image, export.address))
     }

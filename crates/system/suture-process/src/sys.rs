@@ -1,10 +1,11 @@
-//! The one door to the kernel: every system call that changes anything in the process, stops or frees a thread of it, or writes a file passes
-//! [`call`].
+//! The kernel interface. [`call`] wraps every system call that changes the target process, stops or
+//! releases a thread, or writes a file.
 //!
-//! There it is counted and, in tests, the patcher dies behind the one that was named; so a test can kill
-//! it after each call in turn. What only looks (`peeks`, links and directories of `/proc`) or concerns the patcher alone (its timers,
-//! its turns on the processors) is not counted: a patcher that dies behind it leaves what it would have left before. All `unsafe` of
-//! the crate stands in this file and in its children.
+//! It counts the calls, so that a test can kill the patcher after each in turn. Read-only queries
+//! (`queries`, links and directories of `/proc`) and the patcher's own timers and scheduling are
+//! not counted. Dying after one of those leaves the same state as dying before it.
+//!
+//! All `unsafe` of the crate is in this module and its children.
 
 mod breakpoints;
 mod call_state;
@@ -38,10 +39,10 @@ pub use priority::{use_idle_priority, use_normal_priority, use_realtime_priority
 pub(crate) use queries::{
     descriptor, has_thread, is_free, is_ordinary, peek_at, peek_file, peek_spans, run_time,
 };
-pub(crate) use sched::{Alarm, Awake};
+pub(crate) use sched::{Alarm, CpuLatencyGuard};
 
-/// Names the call behind which somebody is to be killed: a test hook. `kill-after:N` counts from 1 and means the
-/// patcher, `kill-after:N:PID` a process.
+/// Test hook. `kill-after:N` kills the patcher after call N, counted from 1. `kill-after:N:PID`
+/// kills that process instead.
 const FAULT_VARIABLE: &str = "SUTURE_FAULT";
 
 static CALLS: AtomicU64 = AtomicU64::new(0);
@@ -60,12 +61,13 @@ pub(crate) fn call<T>(body: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     result
 }
 
-/// How many system calls patching has made in this process, for tests that kill it after each in turn.
+/// How many system calls patching has made in this process, for tests that kill it after each in
+/// turn.
 pub fn calls_made() -> u64 {
     CALLS.load(Ordering::Relaxed)
 }
 
-/// At which call somebody is to be killed, and who; nobody named is this process.
+/// The call number and the PID to kill. No PID means this process.
 fn fault() -> Option<(u64, Option<i32>)> {
     static FAULT: OnceLock<Option<(u64, Option<i32>)>> = OnceLock::new();
     *FAULT.get_or_init(|| {
@@ -73,7 +75,8 @@ fn fault() -> Option<(u64, Option<i32>)> {
         let mut words = text.strip_prefix("kill-after:")?.split(':');
         let number = words.next()?.parse().ok()?;
         let victim = words.next().map(str::parse).transpose().ok()?;
-        Some((number, victim))
+        // For `kill`, 0 and below mean whole groups of processes.
+        victim.is_none_or(|pid| pid > 0).then_some((number, victim))
     })
 }
 
@@ -89,7 +92,8 @@ pub(crate) fn read_file(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
 /// One `ptrace` request whose data is a number.
 fn ptrace(request: libc::c_uint, tid: i32, address: usize, data: usize) -> io::Result<i64> {
     call(|| {
-        // SAFETY: the requests made through here pass numbers only; the kernel touches no memory of ours.
+        // SAFETY: the requests made through here pass numbers only; the kernel touches no memory of
+        // ours.
         check(unsafe { libc::ptrace(request, tid, address, data) })
     })
 }
@@ -99,19 +103,21 @@ fn ptrace(request: libc::c_uint, tid: i32, address: usize, data: usize) -> io::R
 /// The caller guarantees that `T` is the structure that the kernel moves for `request`.
 fn ptrace_value<T>(request: libc::c_uint, tid: i32, address: usize, value: *mut T) -> io::Result<()> {
     call(|| {
-        // SAFETY: `value` points to a live `T`, which is what the kernel reads or writes for `request`.
+        // SAFETY: `value` points to a live `T`, which is what the kernel reads or writes for
+        // `request`.
         check(unsafe { libc::ptrace(request, tid, address, value) }).map(drop)
     })
 }
 
-/// Becomes the tracer of a thread without stopping it, and of what it starts if that is wished: such a thread is stopped at its birth.
+/// Seizes a thread without stopping it. With `with_children`, its new threads are auto-attached and
+/// start stopped.
 pub(crate) fn seize(tid: i32, with_children: bool) -> io::Result<()> {
     let clone = if with_children { libc::PTRACE_O_TRACECLONE } else { 0 };
     ptrace(libc::PTRACE_SEIZE, tid, 0, (libc::PTRACE_O_TRACESYSGOOD | clone) as usize).map(drop)
 }
 
-/// The same, and threads that it starts are left alone: it stops for nothing but signals.
-pub(crate) fn seize_quietly(tid: i32) -> io::Result<()> {
+/// Seizes a thread without options. It stops only for signals, and its children are not traced.
+pub(crate) fn seize_without_clone_tracing(tid: i32) -> io::Result<()> {
     ptrace(libc::PTRACE_SEIZE, tid, 0, 0).map(drop)
 }
 
@@ -120,8 +126,8 @@ pub(crate) fn poke(tid: i32, address: u64, word: u64) -> io::Result<()> {
     ptrace(libc::PTRACE_POKEDATA, tid, address as usize, word as usize).map(drop)
 }
 
-/// Address of the pointer to the restartable sequence that a stopped thread is in (`rseq(2)`); `None` if it
-/// has not registered for any.
+/// Address of the pointer to the restartable sequence that a stopped thread is in (`rseq(2)`);
+/// `None` if it has not registered for any.
 pub(crate) fn restartable_sequence(tid: i32) -> io::Result<Option<u64>> {
     /// `struct ptrace_rseq_configuration`, in include/uapi/linux/ptrace.h.
     #[repr(C)]
@@ -136,7 +142,8 @@ pub(crate) fn restartable_sequence(tid: i32) -> io::Result<Option<u64>> {
     const PTRACE_GET_RSEQ_CONFIGURATION: libc::c_uint = 0x420f;
     const POINTER_OFFSET: u64 = 8;
     let mut found = Configuration::default();
-    // SAFETY: the kernel writes at most as many bytes as the structure has, which outlives the call.
+    // SAFETY: the kernel writes at most as many bytes as the structure has, which outlives the
+    // call.
     let result = unsafe {
         libc::ptrace(PTRACE_GET_RSEQ_CONFIGURATION, tid, size_of::<Configuration>(), &raw mut found)
     };
@@ -149,7 +156,7 @@ pub(crate) fn interrupt(tid: i32) -> io::Result<()> {
     ptrace(libc::PTRACE_INTERRUPT, tid, 0, 0).map(drop)
 }
 
-/// Lets a stopped thread go for good, delivering `signal` if it is not 0.
+/// Detaches from a stopped thread, delivering `signal` if it is not 0.
 pub(crate) fn detach(tid: i32, signal: i32) -> io::Result<()> {
     ptrace(libc::PTRACE_DETACH, tid, 0, signal as usize).map(drop)
 }
@@ -186,7 +193,7 @@ pub(crate) fn set_registers(tid: i32, registers: &Registers) -> io::Result<()> {
 }
 
 const NT_X86_XSTATE: usize = 0x202;
-/// More than any processor has: 8 KiB of AMX tiles and everything before them.
+/// More than any CPU has: 8 KiB of AMX tiles and everything before them.
 const EXTENDED_LEN_MAX: usize = 16 << 10;
 
 /// Extended state of a stopped thread, standard XSAVE format.
@@ -219,17 +226,18 @@ pub(crate) fn set_signal_mask(tid: i32, mut mask: u64) -> io::Result<()> {
     ptrace_value(PTRACE_SETSIGMASK, tid, size_of::<u64>(), &raw mut mask)
 }
 
-/// Whether the signal that a stopped thread is about to get was sent by a process, not raised by what the thread did.
+/// Whether the signal that a stopped thread is about to get was sent by a process, not raised by
+/// what the thread did.
 pub(crate) fn is_sent(tid: i32) -> io::Result<bool> {
-    /// Place of the code in `siginfo_t`, in numbers of 4 bytes; codes of the kernel are above 0.
+    /// Index of `si_code` in `siginfo_t`, in 4-byte words. Kernel-generated codes are positive.
     const CODE: usize = 2;
     let mut info = [0_i32; size_of::<libc::siginfo_t>() / size_of::<i32>()];
     ptrace_value(libc::PTRACE_GETSIGINFO, tid, 0, info.as_mut_ptr())?;
     Ok(info[CODE] <= 0)
 }
 
-/// State of a traced thread from `waitpid`; `None` if `block` is false and nothing has happened, or if a
-/// signal (an [`Alarm`]) ended the wait.
+/// State of a traced thread from `waitpid`; `None` if `block` is false and nothing has happened, or
+/// if a signal (an [`Alarm`]) ended the wait.
 pub(crate) fn wait(tid: i32, block: bool) -> io::Result<Option<i32>> {
     let flags = libc::__WALL | if block { 0 } else { libc::WNOHANG };
     let mut status = 0;
@@ -250,7 +258,8 @@ pub(crate) fn read_memory(pid: i32, address: u64, into: &mut [u8]) -> io::Result
     let local = libc::iovec { iov_base: into.as_mut_ptr().cast(), iov_len: into.len() };
     let remote = libc::iovec { iov_base: address as *mut libc::c_void, iov_len: into.len() };
     let read = call(|| {
-        // SAFETY: `local` spans `into`, which nobody else uses; `remote` is an address of the other process.
+        // SAFETY: `local` spans `into`, which nobody else uses; `remote` is an address of the other
+        // process.
         check(unsafe { libc::process_vm_readv(pid, &raw const local, 1, &raw const remote, 1, 0) } as i64)
     })?;
     if read as usize == into.len() { Ok(()) } else { Err(io::Error::from_raw_os_error(libc::EFAULT)) }
@@ -268,21 +277,21 @@ pub(crate) fn read_pieces<const N: usize>(pid: i32, addresses: &[u64]) -> io::Re
     }
 }
 
-/// Reads spans of memory of another process, (address, length), one behind the other into `into`, at once. How many
-/// bytes were read: it ends at the first that can't be, and when `into` is full.
+/// Reads (address, length) spans of another process consecutively into `into`. Returns the bytes
+/// read, stopping at the first unreadable span or when `into` is full.
 pub(crate) fn read_spans(pid: i32, spans: &[(u64, usize)], into: &mut [u8]) -> io::Result<usize> {
     call(|| peek_spans(pid, spans, into))
 }
 
-/// Whether two processes run in the same memory. An error where the kernel does not tell.
+/// Whether two processes run in the same memory. Fails if the kernel does not report it.
 pub(crate) fn share_memory(a: i32, b: i32) -> io::Result<bool> {
     const KCMP_VM: libc::c_int = 1;
     // SAFETY: passes numbers only.
     call(|| check(unsafe { libc::syscall(libc::SYS_kcmp, a, b, KCMP_VM, 0, 0) })).map(|order| order == 0)
 }
 
-/// A file that is the same whoever opens it for a process, in whatever namespace and through whatever mount of `/proc`. `None` before Linux
-/// 6.9, where all processes have one between them.
+/// Opens a pidfd, whose inode is the same across namespaces and `/proc` mounts. `None` before Linux
+/// 6.9, where all pidfds share one inode.
 pub(crate) fn file_of_process(pid: i32) -> io::Result<Option<std::fs::File>> {
     const PIDFS_MAGIC: i64 = 0x5049_4446;
     let number = call(|| {
@@ -298,7 +307,7 @@ pub(crate) fn file_of_process(pid: i32) -> io::Result<Option<std::fs::File>> {
     Ok((system.f_type == PIDFS_MAGIC).then_some(file))
 }
 
-/// Takes the lock on an open file, or says that another has it.
+/// Tries to `flock` a file. Returns `false` if it is already locked.
 pub(crate) fn try_lock(file: &std::fs::File) -> io::Result<bool> {
     let locked = call(|| {
         // SAFETY: passes numbers only.
@@ -311,13 +320,14 @@ pub(crate) fn try_lock(file: &std::fs::File) -> io::Result<bool> {
     }
 }
 
-/// Lets a write that would make a file longer than this process may (`RLIMIT_FSIZE`) fail with `EFBIG` and not end it.
+/// Ignores `SIGXFSZ`, so that a write beyond `RLIMIT_FSIZE` fails with `EFBIG` instead of killing
+/// this process.
 pub(crate) fn ignore_sigxfsz() {
     // SAFETY: to ignore a signal runs no code.
     unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };
 }
 
-/// Number of the calling thread.
+/// Id of the calling thread.
 pub(crate) fn thread_id() -> i32 {
     // SAFETY: reads a number.
     unsafe { libc::gettid() }

@@ -1,4 +1,4 @@
-//! One traced thread: seized, stopped, looked at, let go.
+//! Seizes, stops, inspects and detaches one thread.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -11,7 +11,7 @@ use crate::{proc, seccomp_check, sys};
 /// Why a traced thread has stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stop {
-    /// We asked for it, or the process is stopped as a whole, or the thread has just been born.
+    /// `PTRACE_INTERRUPT`, a group-stop or the initial stop of a new thread.
     Event,
     /// A signal is about to be delivered.
     Signal(i32),
@@ -19,7 +19,7 @@ pub(crate) enum Stop {
     Clone(i32),
     /// It enters or leaves a system call.
     SystemCall,
-    /// It has ended.
+    /// It has exited.
     Gone,
 }
 
@@ -27,26 +27,27 @@ pub(crate) enum Stop {
 #[derive(Debug)]
 pub(crate) struct Tracee {
     pub(crate) tid: i32,
-    /// Why it stands, if it does.
+    /// The reason for its stop, if it is stopped.
     pub(crate) stop: Option<Stop>,
-    /// Its registers, if it stands: as they shall be when it goes on.
+    /// The registers that it will resume with. Valid while it is stopped.
     pub(crate) registers: Registers,
-    /// Whether it has seccomp filters; `None` if nobody has looked. To look takes longer than to stop it.
+    /// Whether it has seccomp filters, or `None` if unchecked. Checking takes longer than stopping
+    /// it.
     pub(crate) is_filtered: Option<bool>,
 }
 
 /// How long a thread may stay in the kernel without answering, before the stop is given up.
 const UNINTERRUPTIBLE_MAX: Duration = Duration::from_millis(20);
-/// How long a thread may wait for its turn on a processor.
+/// How long a runnable thread may wait for a CPU.
 const STARVED_MAX: Duration = Duration::from_secs(10);
 
 impl Tracee {
-    /// Seizes a thread, and no other that it starts. Whether it was there; it may have ended.
+    /// Seizes a thread without its future children. Returns `false` if it has exited.
     pub(crate) fn seize(tid: i32) -> io::Result<bool> {
         Self::seized(tid, sys::seize(tid, false))
     }
 
-    /// The same with all that it starts from now on, each of which has to be let go too.
+    /// Seizes a thread and its future children, each of which must be detached too.
     pub(crate) fn seize_with_children(tid: i32) -> io::Result<bool> {
         Self::seized(tid, sys::seize(tid, true))
     }
@@ -55,13 +56,13 @@ impl Tracee {
         match result {
             Ok(()) => Ok(true),
             Err(error) if error.raw_os_error() == Some(libc::ESRCH) => Ok(false),
-            // A thread that is ending can't be seized any more; it says so by its state.
+            // A thread that is ending can't be seized any more; it shows that by its state.
             Err(_) if Self::new(tid).has_ended() => Ok(false),
             Err(error) => Err(error),
         }
     }
 
-    /// A thread that has been seized: by us, or with its birth, when a thread of ours started it.
+    /// A thread that was seized explicitly or auto-attached at its creation.
     pub(crate) fn new(tid: i32) -> Self {
         Self { tid, stop: None, registers: Registers::default(), is_filtered: None }
     }
@@ -71,15 +72,16 @@ impl Tracee {
         ignore_gone(sys::interrupt(self.tid))
     }
 
-    /// Waits until it stands, and hides from it that it was interrupted. The caller has an alarm running. An error if
-    /// it does not come to stand.
+    /// Waits for the stop and hides the interruption from the thread. The caller must have an alarm
+    /// running. Fails if the thread does not stop.
     pub(crate) fn wait_stopped(&mut self) -> Result<Stop, Refusal> {
         let begun = Instant::now();
         let mut in_kernel_since = None;
         loop {
             match sys::wait(self.tid, true) {
                 Ok(Some(status)) => return self.stopped(status).map_err(|error| self.failed(&error)),
-                // The first thread of a process is given to nobody before all others are, one of which may be seized and not known yet.
+                // The main thread's exit is reported only after all others are reaped. One of them
+                // may be a tracee that we do not know yet.
                 Ok(None) if self.has_ended() => {
                     self.stop = Some(Stop::Gone);
                     return Ok(Stop::Gone);
@@ -94,7 +96,8 @@ impl Tracee {
         }
     }
 
-    /// The same for a thread that was not asked to stop, until a time at the latest; `None` if it runs then.
+    /// Waits up to `until` for a thread that was not interrupted. `None` if it is still running
+    /// then.
     pub(crate) fn wait_stopped_until(&mut self, until: Instant) -> Result<Option<Stop>, Refusal> {
         loop {
             let is_early = Instant::now() < until;
@@ -132,16 +135,17 @@ impl Tracee {
         Ok(stop)
     }
 
-    /// Sees to it that an interrupted call goes on as if nothing had been. Gives whether registers were changed for it.
+    /// Makes an interrupted system call restart transparently. Returns whether registers were
+    /// changed.
     fn hide_interruption(&mut self) -> bool {
-        if self.registers.is_to_be_continued() && self.is_filtered() {
+        if self.registers.uses_restart_syscall() && self.is_filtered() {
             return !seccomp_check::allow_continuing(self.tid, &self.registers)
                 && self.registers.begin_anew();
         }
         self.registers.hide_interruption()
     }
 
-    /// Filters are never taken away, but a thread may have got some since somebody looked.
+    /// Filters cannot be removed, but may have been added since the last check.
     fn is_filtered(&mut self) -> bool {
         if self.is_filtered != Some(true) {
             let asked = sys::has_filters(self.tid);
@@ -170,24 +174,24 @@ impl Tracee {
         Ok(())
     }
 
-    /// Whether it stands.
+    /// Whether it is stopped.
     pub(crate) fn is_stopped(&self) -> bool {
         !matches!(self.stop, None | Some(Stop::Gone))
     }
 
-    /// Whether it is on its way: not waiting in the kernel for something that may never come.
+    /// Whether it makes progress when resumed, rather than blocking indefinitely.
     pub(crate) fn is_running(&self) -> bool {
         !self.registers.in_system_call() || matches!(self.stop, Some(Stop::Clone(_)))
     }
 
-    /// Whether it stands and a signal waits that it will get before it executes anything.
-    pub(crate) fn is_about_to_get(&self, signal: i32) -> bool {
+    /// Whether it is stopped with `signal` pending, to be delivered before its next instruction.
+    pub(crate) fn has_deliverable_signal(&self, signal: i32) -> bool {
         let bit = 1 << (signal - 1);
         let waits = |status: proc::Status| status.pending_signals & !status.blocked_signals & bit != 0;
         self.is_stopped() && proc::status(self.tid).is_ok_and(waits)
     }
 
-    /// Lets it run on. A signal that it was about to get it gets.
+    /// Resumes it, delivering any intercepted signal.
     pub(crate) fn resume(&mut self) -> io::Result<()> {
         let signal = match self.stop.take() {
             Some(Stop::Signal(signal)) => signal,
@@ -199,19 +203,19 @@ impl Tracee {
     /// Lets it run for about `time`, and asks it to stop again.
     pub(crate) fn let_run(&mut self, time: Duration) -> io::Result<()> {
         self.resume()?;
-        // Asleep, because it may need this very processor.
+        // Sleep, because the tracee may need this CPU.
         std::thread::sleep(time);
         self.interrupt()
     }
 
-    /// Takes the signal away that it was about to get.
+    /// Discards the intercepted signal.
     pub(crate) fn suppress_signal(&mut self) {
         if let Some(Stop::Signal(_)) = self.stop {
             self.stop = Some(Stop::Event);
         }
     }
 
-    /// Lets it go. What it would have got (a signal) it gets.
+    /// Detaches, delivering any intercepted signal.
     pub(crate) fn release(&mut self) -> io::Result<()> {
         let signal = match self.stop.take() {
             None | Some(Stop::Gone) => return Ok(()),
@@ -231,7 +235,7 @@ impl Tracee {
     }
 }
 
-/// What a status from `waitpid` means.
+/// Decodes a `waitpid` status.
 pub(crate) fn decode(tid: i32, status: i32) -> io::Result<Stop> {
     if !libc::WIFSTOPPED(status) {
         return Ok(Stop::Gone);
@@ -245,7 +249,7 @@ pub(crate) fn decode(tid: i32, status: i32) -> io::Result<Stop> {
     })
 }
 
-/// A thread that has ended meanwhile needs nothing any more.
+/// Ignores the error for a thread that has exited.
 pub(crate) fn ignore_gone(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.raw_os_error() == Some(libc::ESRCH) => Ok(()),
@@ -262,7 +266,7 @@ mod tests {
     use super::*;
     use crate::sys::Alarm;
 
-    /// The filter kills a thread that the kernel continues in its sleep.
+    /// The filter kills a thread whose sleep is resumed by `restart_syscall`.
     #[test]
     fn a_thread_that_got_a_filter_since_somebody_looked_is_not_killed() {
         let directory = tempfile::tempdir().unwrap();

@@ -1,6 +1,7 @@
 //! Writing pages of a process that it may not write itself: code and constants.
 //!
-//! Whether `/proc/PID/mem` can do that is a setting of the kernel (`proc_mem.force_override`, since Linux 6.12):
+//! Whether `/proc/PID/mem` can do that is a setting of the kernel (`proc_mem.force_override`, since
+//! Linux 6.12):
 //!
 //! | setting | who may |
 //! |---|---|
@@ -8,7 +9,8 @@
 //! | `ptrace` | the thread that traces the thread whose file it is |
 //! | `never` | nobody: `PTRACE_POKEDATA` is left, for a thread that is stopped |
 //!
-//! In every case a write within one page is done as a whole or not at all, even if the writer is killed.
+//! In every case a write within one page is done as a whole or not at all, even if the writer is
+//! killed.
 
 use std::fs::File;
 use std::io;
@@ -25,7 +27,8 @@ use crate::tracee::Tracee;
 /// Length of what `PTRACE_POKEDATA` writes, in bytes.
 const WORD: u64 = 8;
 
-/// Whether the kernel lets whoever may open `/proc/PID/mem` write read-only pages. Tried once, on a constant of this program.
+/// Whether the kernel lets whoever may open `/proc/PID/mem` write read-only pages. Tried once, on a
+/// constant of this program.
 pub(crate) fn is_open_to_all() -> bool {
     static FOUND: OnceLock<bool> = OnceLock::new();
     static CONSTANT: [u8; 1] = [0x5a];
@@ -39,11 +42,12 @@ pub(crate) fn is_open_to_all() -> bool {
     })
 }
 
-/// Writes any page of a process. Of use only in the thread that made it.
+/// Writes any page of a process. Usable only in the thread that created it.
 #[derive(Debug)]
 pub(crate) struct Writer<'m> {
     memory: &'m RemoteMemory,
-    /// A thread of the process that the calling thread traces, and the memory as that thread's file.
+    /// A thread of the process that the calling thread traces, and the memory as that thread's
+    /// file.
     traced: Option<(i32, File)>,
 }
 
@@ -58,13 +62,14 @@ impl<'m> Writer<'m> {
         Ok(Self { memory, traced: Some((tid, file)) })
     }
 
-    /// Traces one of some threads, if the kernel asks for that, and stops none. The kernel ends it with the calling thread.
+    /// Seizes one of `tids` without stopping it, if the kernel requires a tracer. It is detached
+    /// when the calling thread exits.
     pub(crate) fn beside(memory: &'m RemoteMemory, tids: &[i32]) -> io::Result<Self> {
         if is_open_to_all() {
             return Ok(Self { memory, traced: None });
         }
         for tid in tids.iter().filter(|tid| !proc::is_kernel_worker(memory.pid(), **tid)) {
-            match sys::seize_quietly(*tid) {
+            match sys::seize_without_clone_tracing(*tid) {
                 Ok(()) => return Self::of_traced(memory, *tid),
                 Err(error) if error.raw_os_error() == Some(libc::ESRCH) => {}
                 Err(error) => return Err(error),
@@ -73,13 +78,13 @@ impl<'m> Writer<'m> {
         Err(io::Error::from_raw_os_error(libc::ESRCH))
     }
 
-    /// Whether it still works when only these threads stand.
+    /// Whether it still works when only these threads are stopped.
     pub(crate) fn works_with(&self, is_stopped: impl Fn(i32) -> bool) -> bool {
         self.traced.as_ref().is_none_or(|(tid, _)| is_stopped(*tid))
     }
 
-    /// Writes all of `bytes`, also into pages that the process itself may not write: they are copied first, so that no file and no
-    /// other process sees it.
+    /// Writes all of `bytes`, even to read-only pages. Copy-on-write keeps the change from files
+    /// and other processes.
     pub(crate) fn write(&self, address: u64, bytes: &[u8]) -> io::Result<()> {
         let Some((tid, file)) = &self.traced else { return self.memory.write(address, bytes) };
         match sys::call(|| file.write_all_at(bytes, address)) {
@@ -88,7 +93,7 @@ impl<'m> Writer<'m> {
         }
     }
 
-    /// Writes word by word. What lies within one page and one word is written by one call.
+    /// Writes word by word. Bytes within one page and one word are written by one call.
     fn poke(&self, tid: i32, address: u64, bytes: &[u8]) -> io::Result<()> {
         let mut rest = bytes;
         let mut at = address;
@@ -110,7 +115,8 @@ impl<'m> Writer<'m> {
     }
 }
 
-/// Lets `action` write any page of a process that runs. If the kernel asks for it, one of its threads is stopped meanwhile.
+/// Lets `action` write any page of a process that runs. If the kernel asks for it, one of its
+/// threads is stopped meanwhile.
 pub(crate) fn while_running<T>(
     memory: &RemoteMemory,
     action: impl FnOnce(&Writer<'_>) -> io::Result<T>,
@@ -149,7 +155,7 @@ mod tests {
 
     use super::*;
 
-    /// What kernels leave that let nobody write through the file.
+    /// The fallback for kernels that forbid forced writes through `/proc/PID/mem`.
     #[test]
     fn words_are_written_into_code_and_nothing_beside() {
         let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();

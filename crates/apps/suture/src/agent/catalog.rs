@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use suture_agent::{Settings, Source};
 use suture_host::Failure;
+use suture_host::files::may_exist;
 
 use super::{StateDirectory, inputs, others_may_write};
 
@@ -23,7 +24,7 @@ pub(super) fn directory(settings: &Settings, state: &StateDirectory) -> PathBuf 
 /// Lists the bundles in a directory, sorted by name. A missing directory has none.
 pub(super) fn files(directory: &Path, settings: &Settings) -> Result<Vec<PathBuf>, Failure> {
     let unusable = || Failure::usage(format!("the bundles in `{}` can't be used", directory.display()));
-    if directory.symlink_metadata().is_err() {
+    if !may_exist(directory) {
         return Ok(Vec::new());
     }
     if settings.unverified

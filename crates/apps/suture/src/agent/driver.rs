@@ -46,6 +46,14 @@ struct Due {
     fetch: Duration,
 }
 
+/// Which process events the kernel has delivered since all processes were last listed.
+#[derive(PartialEq, Eq)]
+enum Events {
+    Complete,
+    SomeLost,
+    Unavailable,
+}
+
 /// The step machine, and the state needed to execute its effects.
 pub(super) struct Driver {
     agent: Agent,
@@ -65,8 +73,7 @@ pub(super) struct Driver {
     catalog_seen: Fingerprint,
     is_cataloging: bool,
     is_fetching: bool,
-    /// Whether the kernel delivers process events.
-    has_events: bool,
+    events: Events,
     problems: Problems,
 }
 
@@ -95,7 +102,7 @@ impl Driver {
             catalog_seen: Fingerprint::default(),
             is_cataloging: false,
             is_fetching: false,
-            has_events: true,
+            events: Events::Complete,
             problems: Problems::default(),
         };
         driver.step(Input::Settings(driver.settings.clone()));
@@ -104,6 +111,10 @@ impl Driver {
 
     fn now(&self) -> Duration {
         self.begun.elapsed()
+    }
+
+    fn has_events(&self) -> bool {
+        self.events != Events::Unavailable
     }
 
     /// Runs the event loop until [`Message::Stop`] arrives.
@@ -163,12 +174,15 @@ impl Driver {
                     self.step(Input::Ended { pid, end: end(status) });
                 }
             }
-            Message::Process(ProcessEvent::Lost) => self.due.processes = Duration::ZERO,
+            Message::Process(ProcessEvent::Lost) => {
+                self.events = Events::SomeLost;
+                self.due.processes = Duration::ZERO;
+            }
             Message::NoEvents(why) => {
-                self.has_events = false;
+                self.events = Events::Unavailable;
                 self.due.processes = Duration::ZERO;
                 let text = format!(
-                    "the kernel does not tell of new processes ({why}): they are looked for each second"
+                    "the kernel does not report new processes ({why}): they are looked for each second"
                 );
                 self.problems.set("events", Some(text));
             }
@@ -197,7 +211,7 @@ impl Driver {
                         self.due.ready = Duration::ZERO;
                     }
                     Err(why) => {
-                        self.problems.set("catalog", Some(format!("the bundles can't be judged: {why}")));
+                        self.problems.set("catalog", Some(format!("the bundles can't be verified: {why}")));
                     }
                 }
             }
@@ -248,12 +262,15 @@ impl Driver {
         }
         if self.due.processes <= now {
             self.due.processes =
-                now + if self.has_events { PROCESSES_EVERY } else { PROCESSES_EVERY_NO_EVENTS };
-            let (new, ended) = self.observer.sweep();
+                now + if self.has_events() { PROCESSES_EVERY } else { PROCESSES_EVERY_NO_EVENTS };
+            let (new, ended) = self.observer.sweep(self.events != Events::Complete);
+            if self.has_events() {
+                self.events = Events::Complete;
+            }
             for pid in ended {
                 if self.agent.processes().any(|known| known == pid) {
                     // An exit event that was lost in a burst is no evidence of a crash.
-                    let end = if self.has_events { End::Well } else { End::Unknown };
+                    let end = if self.has_events() { End::Well } else { End::Unknown };
                     self.step(Input::Ended { pid, end });
                 }
             }
@@ -359,7 +376,7 @@ impl Driver {
             match look {
                 Look::Seen(process) => seen.push(process),
                 // With process events, the kernel reports the exit status later.
-                Look::Gone if is_known && !self.has_events => {
+                Look::Gone if is_known && !self.has_events() => {
                     self.step(Input::Ended { pid, end: End::Unknown });
                 }
                 Look::Unseen if is_known => self.step(Input::Unseen(pid)),
@@ -436,7 +453,7 @@ impl Driver {
         Running {
             status: self.agent.status(),
             source,
-            told_by_kernel: self.has_events,
+            told_by_kernel: self.has_events(),
             unexamined: self.observer.unexamined(),
             problems: self.problems.texts().chain(self.observer.unexamined_warning()).collect(),
         }

@@ -64,7 +64,7 @@ pub(super) fn outcomes(results: Result<Vec<ProcessResult>, String>, pids: &[i32]
         Err(why) => {
             let refusal = ProcessRefusal {
                 code: "worker".to_owned(),
-                why: format!("the process that should have done it has failed: {why}"),
+                why: format!("the worker process failed: {why}"),
                 help: None,
             };
             pids.iter().map(|pid| Outcome { pid: *pid, refusal: Some(refusal.clone()) }).collect()

@@ -52,7 +52,9 @@ fn answer(mut stream: &TcpStream, agent: &Sender<Message>) -> io::Result<()> {
         line.clear();
     }
     let (status, body) = match request.split_whitespace().collect::<Vec<_>>()[..] {
-        ["GET", "/metrics", _] => ("200 OK", page(agent).unwrap_or_default()),
+        ["GET", "/metrics", _] => {
+            page(agent).map_or(("503 Service Unavailable", String::new()), |page| ("200 OK", page))
+        }
         _ => ("404 Not Found", String::new()),
     };
     write!(

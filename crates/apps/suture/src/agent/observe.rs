@@ -32,8 +32,8 @@ pub(super) enum Look {
 pub(super) struct Observer {
     /// The build-id of each program file that was started.
     programs: HashMap<FileKey, String>,
-    /// All processes that have been examined, relevant or not.
-    known: HashSet<i32>,
+    /// All processes that have been examined, relevant or not, each with its [`exec_stamp`].
+    known: HashMap<i32, Vec<u8>>,
     /// The build-id of each mapped file, by device and inode. Each sweep clears it, because inodes
     /// are reused.
     mapped: HashMap<(String, String), Option<String>>,
@@ -48,7 +48,8 @@ impl Observer {
         // If the program can't be identified now, the next sweep examines the process.
         self.known.remove(&pid);
         let build = self.build_of_program(pid)?;
-        self.known.insert(pid);
+        // Without a stamp, the process is examined again when events are lost.
+        self.known.insert(pid, Vec::new());
         is_wanted(&build).then(|| process(pid, vec![build], Vec::new()))
     }
 
@@ -77,7 +78,7 @@ impl Observer {
 
     /// Examines all modules and patches of a process.
     pub(super) fn look(&mut self, pid: i32, is_wanted: &dyn Fn(&str) -> bool) -> Look {
-        self.known.insert(pid);
+        self.known.insert(pid, exec_stamp(pid));
         self.inaccessible.remove(&pid);
         let target = match TargetProcess::examine(pid) {
             Ok(target) => target,
@@ -119,19 +120,23 @@ impl Observer {
     }
 
     /// Lists all processes. Returns those not yet examined, and those that have exited unnoticed.
-    pub(super) fn sweep(&mut self) -> (Vec<i32>, Vec<i32>) {
+    ///
+    /// With `missed_events`, a process that has called `exec` counts as not yet examined.
+    pub(super) fn sweep(&mut self, missed_events: bool) -> (Vec<i32>, Vec<i32>) {
         self.mapped.clear();
         let Ok(running) = processes::all() else { return Default::default() };
         let running: HashSet<i32> = running.into_iter().collect();
-        let ended: Vec<i32> = self.known.difference(&running).copied().collect();
-        let new: Vec<i32> = running.difference(&self.known).copied().collect();
+        let ended: Vec<i32> = self.known.keys().filter(|pid| !running.contains(pid)).copied().collect();
+        let is_new =
+            |pid: &i32| self.known.get(pid).is_none_or(|stamp| missed_events && *stamp != exec_stamp(*pid));
+        let new: Vec<i32> = running.into_iter().filter(is_new).collect();
         for pid in &ended {
             self.ended(*pid);
         }
         // Kernel threads never need to be examined.
         let (programs, others): (Vec<i32>, Vec<i32>) =
             new.into_iter().partition(|pid| suture_process::runs_a_program(*pid));
-        self.known.extend(others);
+        self.known.extend(others.into_iter().map(|pid| (pid, Vec::new())));
         (programs, ended)
     }
 
@@ -194,6 +199,11 @@ fn state(patch: &applied::Applied) -> PatchState {
         applied::PatchState::Off | applied::PatchState::Dark => PatchState::Off,
         applied::PatchState::Partly => PatchState::Partly,
     }
+}
+
+/// A value that `exec` changes: the auxiliary vector has the addresses of program and stack.
+fn exec_stamp(pid: i32) -> Vec<u8> {
+    std::fs::read(format!("/proc/{pid}/auxv")).unwrap_or_default()
 }
 
 fn file_key(pid: i32) -> Option<FileKey> {

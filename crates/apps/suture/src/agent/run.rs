@@ -22,7 +22,7 @@ pub(crate) fn run(settings_file: &Path, state: &StateDirectory) -> Result<Exit, 
     std::fs::create_dir_all(&state.0).map_err(|error| files::unwritable(&state.0, &error))?;
     let _lock = lock(state)?;
     let settings = read_settings(settings_file)?;
-    let memory = read_memory(state);
+    let memory = read_memory(state)?;
     let (sender, receiver) = channel();
     let failed = |error: io::Error| Failure::unexpected("signals can't be watched").why(&error);
     let mut signals = Signals::new([SIGINT, SIGTERM]).map_err(failed)?;
@@ -58,15 +58,22 @@ fn lock(state: &StateDirectory) -> Result<File, Failure> {
 
 /// Reads the saved state. A file that can't be parsed is renamed, and patches that failed earlier
 /// are then tried again.
-fn read_memory(state: &StateDirectory) -> Memory {
+fn read_memory(state: &StateDirectory) -> Result<Memory, Failure> {
     let path = state.memory();
-    let Ok(text) = std::fs::read_to_string(&path) else { return Memory::default() };
-    Memory::parse(&text).unwrap_or_else(|error| {
+    if !files::may_exist(&path) {
+        return Ok(Memory::default());
+    }
+    let content = std::fs::read(&path).map_err(|error| {
+        Failure::usage(format!("the agent's state `{}` can't be read", path.display()))
+            .why(&error)
+            .help("make it readable, or remove it to try patches again that were rolled back")
+    })?;
+    Ok(Memory::parse(&String::from_utf8_lossy(&content)).unwrap_or_else(|error| {
         let aside = path.with_extension("damaged");
         tracing::warn!("`{}` can't be used ({error}), and is now `{}`", path.display(), aside.display());
         let _ = std::fs::rename(&path, &aside);
         Memory::default()
-    })
+    }))
 }
 
 /// The initial PID namespace (`PROC_PID_INIT_INO` in `linux/proc_ns.h`). The kernel silently

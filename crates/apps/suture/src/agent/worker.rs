@@ -12,7 +12,7 @@ use suture_delta::model::BuildKind;
 use suture_host::Failure;
 use suture_host::audit::Act;
 use suture_host::operation::entries::subject;
-use suture_host::operation::operate::{self, Patience, Targets, Wish};
+use suture_host::operation::operate::{self, OperationRequest, StopOptions, Targets};
 use suture_host::operation::patch_name::PatchName;
 use suture_host::operation::processes::Selection;
 use suture_host::operation::row::Row;
@@ -279,10 +279,16 @@ fn operate(operation: &Operation, ready: Option<Ready>) -> Result<Vec<ProcessRes
             let targets = Targets::Chosen(Selection { pids: operation.pids.clone(), ..Selection::default() });
             // A new process has few threads. Stopping them all is faster than finding out which are
             // blocked.
-            let patience = Patience { deadline: OPERATION_TIMEOUT, stop_all: are_young };
+            let patience = StopOptions { deadline: OPERATION_TIMEOUT, stop_all: are_young };
             rows.extend(
-                operate::run(Wish { goal, replace: operation.replace }, patch, &targets, patience, &act)?
-                    .rows,
+                operate::run(
+                    OperationRequest { goal, replace: operation.replace },
+                    patch,
+                    &targets,
+                    patience,
+                    &act,
+                )?
+                .rows,
             );
         }
         Ok(rows)
@@ -309,7 +315,7 @@ fn patches(
     let changed = || {
         Failure::refused(format!("`{}` has changed", operation.file.display()))
             .with_code("changed")
-            .why("it is not the file that was judged")
+            .why("it is not the file that was checked")
     };
     let patch = permission::read_patch(&operation.file).and_then(|patch| {
         if patch.digest.to_string() == operation.bundle { Ok(patch) } else { Err(changed()) }

@@ -20,7 +20,7 @@ pub(crate) struct AgentArgs {
     #[arg(long, value_name = "FILE", default_value = "/etc/suture/agent.toml", value_hint = ValueHint::FilePath)]
     pub(crate) settings: PathBuf,
 
-    /// The directory in which the agent keeps what it must not forget
+    /// The directory for the agent's persistent state
     #[arg(long, value_name = "DIR", default_value = "/var/lib/suture/agent", global = true, value_hint = ValueHint::DirPath)]
     pub(crate) state: PathBuf,
 }
@@ -30,7 +30,7 @@ pub(crate) struct AgentArgs {
 pub(crate) enum AgentCommand {
     /// Show what is patched, what is not, and why
     Status,
-    /// Try a patch again that was taken back, or that a program was left without
+    /// Retry a patch that was rolled back, or withheld from a program after crashes
     Retry {
         /// The file name of a bundle, or the beginning of its digest
         bundle: String,

@@ -79,7 +79,7 @@ pub(crate) struct DossierRenderArgs {
 
     /// Which document [default: both]
     #[arg(long, value_enum, value_name = "dossier|runbook", hide_possible_values = true)]
-    pub(crate) paper: Option<PaperName>,
+    pub(crate) paper: Option<DocumentChoice>,
 
     /// Which format [default: both]
     #[arg(long, value_enum, value_name = "markdown|html", hide_possible_values = true)]
@@ -96,7 +96,7 @@ pub(crate) struct DossierRenderArgs {
 
 /// Which paper.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum PaperName {
+pub(crate) enum DocumentChoice {
     /// What was decided and why.
     Dossier,
     /// What is typed and watched.

@@ -68,7 +68,7 @@ fn new(args: &NewArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
         by: who(args.changes.by.as_ref())?,
     };
     let advisory = advisory.revised(&update).map_err(|refusal| refused(&file, &refusal))?;
-    act.outlast_interruptions();
+    act.ignore_interruptions();
     act.on(content("advisory", location::write(&file, None, &advisory)?.as_bytes()));
     note(stored, &update, &advisory, act)?;
     documents::answer(&file, &advisory, console)?;
@@ -101,7 +101,7 @@ fn update(args: &UpdateArgs, act: &Act, console: &Console) -> Result<Exit, Failu
         by: who(args.changes.by.as_ref())?,
     };
     let advisory = advisory.revised(&update).map_err(|refusal| refused(&file, &refusal))?;
-    act.outlast_interruptions();
+    act.ignore_interruptions();
     act.became(content("advisory", location::write(&file, Some(&text), &advisory)?.as_bytes()));
     note(stored, &update, &advisory, act)?;
     documents::answer(&file, &advisory, console)?;
@@ -143,12 +143,12 @@ fn render(args: &RenderArgs, act: &Act, console: &Console) -> Result<Exit, Failu
 
 /// Refuses affected versions that OSV can't express. Tools would treat them as not affected.
 fn check_versions(file: &std::path::Path, advisory: &Advisory) -> Result<(), Failure> {
-    let unsaid = osv::unsaid(advisory);
-    if unsaid.is_empty() {
+    let inexpressible_versions = osv::inexpressible_versions(advisory);
+    if inexpressible_versions.is_empty() {
         return Ok(());
     }
     Err(Failure::usage(format!("`{}` can't be rendered as OSV", file.display()))
-        .why(&format!("a machine would take these versions for not affected: {}", unsaid.join("; ")))
+        .why(&format!("a machine would take these versions for not affected: {}", inexpressible_versions.join("; ")))
         .help(
             "write all that is `affected` under [program] as versions such as `1.1` (`=7` where that is one version), with the \
              `package` (ecosystem and name) also as ranges such as `>=1.0, <1.2`; or, without a `package`, name the `repository` \
@@ -198,7 +198,9 @@ fn note(stored: Stored, update: &Update, advisory: &Advisory, act: &Act) -> Resu
 }
 
 pub(super) fn too_many(error: &TooMany) -> Failure {
-    Failure::usage("the advisory would say too much").why(error).help("say the rest behind a reference")
+    Failure::usage("the advisory would exceed a size limit")
+        .why(error)
+        .help("move long text elsewhere and link to it as a reference")
 }
 
 fn refused(file: &std::path::Path, refusal: &StageError) -> Failure {

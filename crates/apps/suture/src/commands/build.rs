@@ -55,9 +55,10 @@ fn running(named: &Path, artifact: &Path) -> Result<Vec<u8>, Failure> {
     })?;
     let name = artifact.file_name().unwrap_or_default().to_string_lossy();
     let library = process.modules.iter().find(|module| !module.is_executable && module.name == name);
-    let path = library
-        .map_or_else(|| format!("/proc/{pid}/exe"), |module| format!("/proc/{pid}/root{}", module.path));
-    files::read(Path::new(&path), ROLE)
+    let Some(library) = library else { return files::read(Path::new(&format!("/proc/{pid}/exe")), ROLE) };
+    // Only root can open a mapping, which works even after its file was replaced.
+    let mapped = package::mapped(pid, library.base).filter(|link| link.exists());
+    files::read(&mapped.unwrap_or_else(|| format!("/proc/{pid}/root{}", library.path).into()), ROLE)
 }
 
 /// Makes both builds, and shows progress.

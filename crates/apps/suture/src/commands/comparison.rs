@@ -126,9 +126,12 @@ fn no_difference(refusal: &Refusal, look: &Look) -> String {
 
 /// Serializes the delta, if there is one.
 pub(super) fn written(comparison: &Comparison) -> Result<Option<Vec<u8>>, Failure> {
-    comparison.delta.as_ref().map(format::write).transpose().map_err(|error| {
-        Failure::unexpected("the delta can't be written down").why(&error).help(error.help())
-    })
+    comparison
+        .delta
+        .as_ref()
+        .map(format::write)
+        .transpose()
+        .map_err(|error| Failure::unexpected("the delta can't be encoded").why(&error).help(error.help()))
 }
 
 /// Compares two builds. The result has a delta if the change can be a hot patch.
@@ -199,7 +202,7 @@ pub(super) fn options(
     for choice in &args.data {
         let action = if choice.overwrite { DataAction::Overwrite } else { DataAction::Keep };
         if data.insert(choice.name.clone(), action).is_some_and(|earlier| earlier != action) {
-            return Err(Failure::usage(format!("--data says two things about `{}`", choice.name)));
+            return Err(Failure::usage(format!("--data has conflicting choices for `{}`", choice.name)));
         }
     }
     Ok(Options {

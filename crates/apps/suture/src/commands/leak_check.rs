@@ -183,7 +183,7 @@ fn page(document: &Document<'_>, look: &Look) -> String {
     if document.count == 0 && document.closed.is_empty() {
         page.heading("nothing found");
     } else if document.count == 0 {
-        page.heading("nothing found in what can be looked into");
+        page.heading("nothing found in the searchable content");
     } else {
         page.heading(&count(document.count, "finding", "findings"));
     }

@@ -2,26 +2,26 @@
 
 use suture_host::Failure;
 use suture_host::audit::Act;
-use suture_host::operation::operate::{Patience, Targets, Wish, ordered, run as operate};
+use suture_host::operation::operate::{OperationRequest, StopOptions, Targets, ordered, run as operate};
 use suture_host::operation::patch_name::PatchName;
 
 use super::outcomes;
-use crate::args::{PatienceArgs, TargetArgs};
+use crate::args::{StopArgs, TargetArgs};
 use crate::console::{Console, Progress};
 use crate::exit::Exit;
 
 /// Runs the operation on every selected process, and prints a row for each.
 pub(super) fn run(
-    wish: impl Into<Wish>,
+    wish: impl Into<OperationRequest>,
     patch: &PatchName,
     target: &TargetArgs,
-    patience: &PatienceArgs,
+    patience: &StopArgs,
     act: &Act,
     console: &Console,
 ) -> Result<Exit, Failure> {
     let wish = wish.into();
     let targets = if target.all { Targets::All } else { Targets::Chosen(target.processes.selection()) };
-    let patience = Patience { deadline: patience.deadline, stop_all: patience.stop_all };
+    let patience = StopOptions { deadline: patience.deadline, stop_all: patience.stop_all };
     let progress = Progress::start("waiting for a moment in which no thread is in the way");
     let operated = operate(wish, patch, &targets, patience, act);
     drop(progress);

@@ -46,7 +46,7 @@ pub(super) fn run(args: &ReproduceArgs, act: &Act, console: &Console) -> Result<
     let orders = order::orders(args, &bundle, &contents)?;
     // Report an unusable key before the two slow builds.
     let signer = signer::named(args.signer.key.as_deref(), args.signer.agent.as_deref())?;
-    act.sees_to_interruptions();
+    act.delegate_interruptions();
     let mut built = Vec::new();
     for order in &orders {
         built.push(rebuild::rebuild(order, args, &contents.deltas, console)?);

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use suture_advisory::leak::Secrets;
 use suture_delta::Delta;
-use suture_host::Failure;
+use suture_host::{Failure, files};
 
 use super::advisory::location::{self, AdvisoryLocation};
 use super::case::store::Store;
@@ -25,7 +25,7 @@ pub(super) fn of_case(named: &Path, cases: &Path, secrets: &mut Secrets) -> Resu
         secrets.symbols.extend(delta.touches.iter().map(|touch| touch.function.to_string()));
         secrets.symbols.extend(delta.by_pointer.iter().map(ToString::to_string));
     }
-    if location.file().exists() {
+    if files::may_exist(&location.file()) {
         let (_, advisory) = location::read(&location.file())?;
         secrets.titles.push(advisory.title.to_string());
         secrets.ids.extend(advisory.ids.iter().map(ToString::to_string));

@@ -111,8 +111,7 @@ fn subject(args: &StatementsArgs) -> Result<Subject, Failure> {
             file: statements(file),
         }),
         (None, digest) => {
-            let digest =
-                digest.ok_or_else(|| Failure::usage("nothing is named that statements are about"))?;
+            let digest = digest.ok_or_else(|| Failure::usage("no file or digest was given"))?;
             let name = format!("sha256:{digest}");
             Ok(Subject { file: statements(Path::new(&name)), name, digest })
         }
@@ -122,7 +121,7 @@ fn subject(args: &StatementsArgs) -> Result<Subject, Failure> {
 /// Removes the lines that no key of the trust root can have signed. Returns their number.
 fn prune(file: &StatementFile, digest: Digest, root: &TrustRoot, act: &Act) -> Result<usize, Failure> {
     act.on(suture_audit_log::Subject::digest("file", &digest.to_string()));
-    file.must_be_there()?;
+    file.require_exists()?;
     let gone = if file.absent().is_some() { Vec::new() } else { statement_file::prune(file.path(), root)? };
     // The audit log gets one digest, computed over the list of their digests.
     if !gone.is_empty() {
@@ -155,7 +154,7 @@ fn text(document: &Document, look: &Look) -> String {
     page.prose(INDENT, "", Tone::Faint, &format!("sha256 {}", document.digest));
     page.gap();
     if let Some(pruned) = document.pruned {
-        let words = format!("{} of strangers taken out", counted(pruned, "line"));
+        let words = format!("{} by untrusted signers removed", counted(pruned, "line"));
         page.prose(INDENT, "", Tone::Plain, &words);
         page.gap();
     }
@@ -201,6 +200,6 @@ fn conclude(document: &Document, page: &mut Page) {
     if !document.verified {
         page.prose(0, "!", Tone::Warn, "Nothing was verified: this is what the file says. Give --trust DIR.");
     } else if document.refused {
-        page.prose(0, "✗", Tone::Bad, "It is refused, until who refused withdraws that.");
+        page.prose(0, "✗", Tone::Bad, "It is refused, until the signer withdraws the refusal.");
     }
 }

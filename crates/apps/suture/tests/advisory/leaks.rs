@@ -57,7 +57,7 @@ fn unsearchable_files_are_named_and_fail_the_check() {
         let output = run(&here, &["leak-check", file, "--term", "moonstone"]);
         let told = String::from_utf8(output.stdout).unwrap();
         assert_eq!(output.status.code(), Some(5), "{told}");
-        assert!(told.contains(place) && told.contains("nothing found in what can be looked into"), "{told}");
+        assert!(told.contains(place) && told.contains("nothing found in the searchable content"), "{told}");
     }
     let output = run(&here, &["leak-check", "notes.bz2", "--term", "moonstone", "--json"]);
     let found: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();

@@ -148,7 +148,7 @@ fn an_unknown_embargoed_bundle_blocks_new_content() {
     fs::create_dir(here.join("trust/policy")).unwrap();
     fs::write(here.join("trust/policy/1.cedar"), rule).unwrap();
     done(&here, &["channel", "add", "channel", "--policy", "trust"]);
-    let why = refused(&here, "nobody here can say what is under embargo");
+    let why = refused(&here, "it is unknown which bundles are under embargo");
     assert!(why.contains(&name) && why.contains("suture channel remove"), "{why}");
     let shown = json(&here, 0, &["channel", "show", "channel"]);
     assert_eq!(shown["unknown"][0]["opaque"], name.as_str());
@@ -161,7 +161,7 @@ fn an_unknown_embargoed_bundle_blocks_new_content() {
     let content = here.join("channel/content").join(format!("sealed.{name}"));
     let encrypted = fs::read(&content).unwrap();
     fs::write(&content, "something else").unwrap();
-    let why = refused(&here, "nobody here can say what is under embargo");
+    let why = refused(&here, "it is unknown which bundles are under embargo");
     assert!(why.contains("not what was encrypted"), "{why}");
     fs::write(&content, encrypted).unwrap();
     publish(&here, "cora", &[]).unwrap();

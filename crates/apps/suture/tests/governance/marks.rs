@@ -7,7 +7,7 @@ use std::path::Path;
 
 use serde_json::Value;
 use suture_delta::format;
-use suture_delta::report::Way;
+use suture_delta::report::EdgeKind;
 
 use crate::fixture::{check, open, sign, sign_all};
 use crate::patch::{self, json};
@@ -201,7 +201,7 @@ fn the_scope_of_the_analysis_is_compared() {
     C.build(&here, "author", "fix", &[]);
     let mut delta = format::read(&fs::read(here.join("fix.delta")).unwrap()).unwrap();
     assert_eq!(delta.unseen(), Vec::<String>::new());
-    delta.meta.report.followed.retain(|way| *way != Way::Inlined);
+    delta.meta.report.followed.retain(|way| *way != EdgeKind::Inlined);
     let edited = format::write(&delta).unwrap();
     let mut record: Value = serde_json::from_slice(&fs::read(here.join("fix.delta.json")).unwrap()).unwrap();
     record["id"] = format::id(&edited).to_string().into();
@@ -210,7 +210,7 @@ fn the_scope_of_the_analysis_is_compared() {
     bundle(&here, &["fix"], &["fix.patch"]);
     let told = reproduce(&here, 5, "author", &[]);
     let differences = told["deltas"][0]["differences"].as_array().unwrap();
-    let row = differences.iter().find(|row| row["what"] == "what was not followed to the marks");
+    let row = differences.iter().find(|row| row["what"] == "gaps in the analysis of critical code");
     let row = row.unwrap_or_else(|| panic!("{told}"));
     assert!(row["recorded"].as_str().unwrap().contains("inlined"), "{told}");
     assert_eq!(row["here"], "-");

@@ -180,7 +180,7 @@ fn an_embargo_holds_whatever_the_rules_say() {
     fs::write(here.join("trust/policy/1.cedar"), rule).unwrap();
     add(&here, &[]);
     let why = publish(&here, "cora", &[]).unwrap_err();
-    assert!(why.contains("before its time") && why.contains(LATER), "{why}");
+    assert!(why.contains("before its embargo ends") && why.contains(LATER), "{why}");
     assert_eq!(public(&here), Vec::<String>::new());
 }
 

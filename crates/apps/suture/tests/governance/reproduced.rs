@@ -126,7 +126,7 @@ fn other_tools_are_reported_with_what_differs() {
     let output = suture(&here, &arguments).env("PATH", path).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     assert_eq!(output.status.code(), Some(5), "{text}");
-    for said in ["DIFFERENT", "another compiler 1.0", "differ: limit", "the tools are others"] {
+    for said in ["DIFFERENT", "another compiler 1.0", "differ: limit", "the build tools differ"] {
         assert!(text.contains(said), "`{said}` is not in\n{text}");
     }
     assert!(

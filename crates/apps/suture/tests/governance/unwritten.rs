@@ -27,7 +27,7 @@ fn is_switched_off(log: &Log, server: &Server, run: impl FnOnce(&[&str]) -> Outp
     let answer = document(&output);
     assert_eq!(output.status.code(), Some(1), "{answer}");
     let what = answer["error"]["what"].as_str().unwrap();
-    assert!(what.starts_with("the act was done, and is not in the audit log"), "{answer}");
+    assert!(what.starts_with("the operation was carried out, and is not in the audit log"), "{answer}");
     assert_eq!(answer["unrecorded"]["exit"], 0);
     assert_eq!(answer["unrecorded"]["answer"]["results"][0]["outcome"], "done", "{answer}");
     server.awaits("count");

@@ -109,6 +109,18 @@ fn unsigned_refusals_are_forgotten_on_request() {
     assert!(told["error"]["why"].as_str().unwrap().contains("was refused"), "{told}");
 }
 
+#[test]
+fn a_damaged_refusal_stays_when_another_is_stored() {
+    let here = begun("verdict-damaged");
+    sign(&here, "fix.bundle", "ray", "reviewer", &["--refuse", "--reason", "it drops packets"]);
+    add(&here, &[]);
+    let stored = fs::read_dir(here.join("channel/refusals")).unwrap().next().unwrap().unwrap().path();
+    fs::write(&stored, "{\"cut").unwrap();
+    done(&here, &["channel", "remove", "channel", "fix.bundle"]);
+    assert!(fs::read_to_string(&stored).unwrap().starts_with("{\"cut\n{"));
+    assert_eq!(json(&here, 5, &ADD)["error"]["code"], "damaged-statements");
+}
+
 /// An unreadable refusal blocks nodes, so it is published and kept.
 #[test]
 fn a_refusal_in_another_form_reaches_the_nodes_and_stays() {

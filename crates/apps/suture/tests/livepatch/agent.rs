@@ -318,11 +318,18 @@ fn without_exec_events_the_agent_polls() {
     // The kernel sends exec events only in the initial network namespace.
     let _running = wrapped(&agent, &["unshare", "--net"]);
     until("the problem", || agent.ask(&["status"]).json["told_by_kernel"] == false);
+    let mut script = Command::new("sh");
+    script.args(["-c", "read line; echo starting; exec \"$0\""]).arg(&pair.old);
+    let mut late = Target::start(script);
     for _ in 0..2 {
         let mut target = pair.start();
         agent.until_patch_is(&target, "on");
         assert_new(&mut target);
     }
+    // The agent has seen the start script by now. The program takes over its PID.
+    late.ask("start");
+    late.ask("pointer");
+    agent.until_patch_is(&late, "on");
 }
 
 #[test]
@@ -429,7 +436,7 @@ fn bundles_that_are_too_large_or_writable_by_others_are_refused_by_name() {
             pair.directory().join("bundles/fix.delta"),
             std::fs::Permissions::from_mode(mode),
         )
-        .unwrap()
+        .unwrap();
     };
     set_mode(0o666);
     let agent = agent.restarted();

@@ -32,6 +32,7 @@ mod programs;
 mod range_thunk;
 mod remote_calls;
 mod shadows;
+mod shared_builds;
 mod shown;
 mod stacked;
 mod stacks;

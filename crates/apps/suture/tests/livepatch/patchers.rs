@@ -250,7 +250,7 @@ fn a_borrowed_thread_resumes_despite_the_next_patcher() {
         send(target, "CONT");
         match ran.exit {
             Some(0) => assert_new(target),
-            _ => refused(&ran, "busy", &["returns it from a call"]),
+            _ => refused(&ran, "busy", &["resumes it after a remote call"]),
         }
         assert_eq!(pair.operate(&["revert"], target, &[]).exit, Some(0));
         assert_old(target);

@@ -243,8 +243,8 @@ fn a_filtered_call_is_never_attempted() {
     for (kind, answer) in [
         ("errno", "Operation not permitted"),
         ("trap", "SIGSYS"),
-        ("trace", "a question to another process"),
-        ("notify", "a question to another process"),
+        ("trace", "a notification to another process"),
+        ("notify", "a notification to another process"),
     ] {
         let mut target = filtered(&pair, kind);
         let maps = || std::fs::read_to_string(format!("/proc/{}/maps", target.pid())).unwrap();

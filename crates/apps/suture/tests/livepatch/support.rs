@@ -10,6 +10,8 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::shared_builds;
+
 /// Longer than any answer takes on the slowest machine: a target that is silent for so long has
 /// stopped working.
 const ANSWER_MAX: Duration = Duration::from_mins(5);
@@ -70,16 +72,16 @@ impl Pair {
     /// Compiles `fixtures/SOURCE` with `compiler` (a command with its options) twice: as it is, and
     /// with `-DFIX`.
     pub(crate) fn build(source: &str, compiler: &str) -> Self {
-        let directory = TempDir::new().expect("a directory");
-        let source = root().join("fixtures").join(source);
-        let stem = source.file_stem().expect("a name").to_string_lossy().into_owned();
-        let compile = |which: &str, define: &[&str]| {
-            let output = directory.path().join(format!("{stem}.{which}"));
-            run(compilation(compiler, &output, &source).args(FLAGS).args(define).args(["-pthread", "-lm"]));
-            output
-        };
-        let (old, new) = (compile("old", &[]), compile("new", &["-DFIX"]));
-        let delta = directory.path().join(format!("{stem}.delta"));
+        let path = root().join("fixtures").join(source);
+        let stem = path.file_stem().expect("a name").to_string_lossy();
+        let directory = shared_builds::copy_of(&[source, compiler], |directory| {
+            for (which, define) in [("old", None), ("new", Some("-DFIX"))] {
+                let output = directory.join(format!("{stem}.{which}"));
+                run(compilation(compiler, &output, &path).args(FLAGS).args(define).args(["-pthread", "-lm"]));
+            }
+        });
+        let [old, new, delta] =
+            ["old", "new", "delta"].map(|which| directory.path().join(format!("{stem}.{which}")));
         Self { directory, old, new, delta }
     }
 
@@ -90,21 +92,29 @@ impl Pair {
 
     /// The same, with a crate that it uses and that has the fix as well.
     pub(crate) fn build_crates(source: &str, used: Option<&str>, options: &str) -> Self {
-        let directory = TempDir::new().expect("a directory");
+        let recipe = [source, used.unwrap_or_default(), options];
+        let directory = shared_builds::copy_of(&recipe, |directory| {
+            Self::compile_crates(directory, source, used, options);
+        });
+        let [old, new, delta] = ["old", "new", "fixture.delta"].map(|name| directory.path().join(name));
+        Self { directory, old, new, delta }
+    }
+
+    fn compile_crates(directory: &Path, source: &str, used: Option<&str>, options: &str) {
         let source = root().join("fixtures").join(source);
         let mut hooks = Command::new("rustc");
         hooks.args(["--edition", "2024", "--crate-name", "suture_hooks", "--crate-type", "rlib", "-g", "-O"]);
-        run(hooks.arg("--out-dir").arg(directory.path()).arg(root().join("hooks/src/lib.rs")));
+        run(hooks.arg("--out-dir").arg(directory).arg(root().join("hooks/src/lib.rs")));
         let rustc = |name: &str| {
             let mut command = Command::new("rustc");
             command.args(["--edition", "2024", "--crate-name", name, "--check-cfg", "cfg(fix)", "-g"]);
             command
         };
         let compile = |which: &str, cfg: &[&str]| {
-            let output = directory.path().join(which);
+            let output = directory.join(which);
             let mut command = rustc("fixture");
             if let Some(used) = used {
-                let library = directory.path().join(format!("lib{which}.rlib"));
+                let library = directory.join(format!("lib{which}.rlib"));
                 let mut using = rustc("used");
                 using.args(["--crate-type", "rlib", "-O"]).args(cfg).arg("-o").arg(&library);
                 run(using.arg(root().join("fixtures").join(used)));
@@ -113,15 +123,13 @@ impl Pair {
             command
                 .args(["-C", "link-arg=-Wl,--emit-relocs"])
                 .arg("-L")
-                .arg(directory.path())
+                .arg(directory)
                 .args(options.split_whitespace())
                 .args(cfg);
             run(command.arg("-o").arg(&output).arg(&source));
-            output
         };
-        let (old, new) = (compile("old", &[]), compile("new", &["--cfg", "fix"]));
-        let delta = directory.path().join("fixture.delta");
-        Self { directory, old, new, delta }
+        compile("old", &[]);
+        compile("new", &["--cfg", "fix"]);
     }
 
     /// A directory for whatever else the test needs.

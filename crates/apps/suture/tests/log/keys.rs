@@ -41,7 +41,7 @@ fn an_encrypted_key_signs_with_the_passphrase_of_a_file() {
     ends(&with(&place, words, &ACT), 0, "");
     place.done(&["audit", "verify", "--key", document["vkey"].as_str().unwrap()]);
     // There is no prompt: without the passphrase the operation does not start.
-    ends(&place.run(&ACT), 2, "nobody is there to be asked for its passphrase");
+    ends(&place.run(&ACT), 2, "its passphrase can't be asked for interactively");
     assert_eq!(place.json(&["audit", "show", "--json"])["size"], 2);
 }
 

@@ -133,7 +133,7 @@ fn witnesses_sign_what_goes_on() {
     assert_eq!(output.status.code(), Some(5));
     assert!(
         String::from_utf8_lossy(&output.stderr)
-            .contains("does not go on from the 3 entries that were witnessed")
+            .contains("is not consistent with the 3 entries that were witnessed")
     );
 }
 

@@ -120,7 +120,7 @@ fn of_sites(good: &[u8]) -> Vec<Lie> {
             "code of a patch that it does not stand on",
             with_site(good, |site| site.below = below(&id, 5)),
             2,
-            "not among those",
+            "not a base patch",
         ),
         (
             "code below of no length",
@@ -255,7 +255,7 @@ fn of_references(good: &[u8]) -> Vec<Lie> {
             "a reference into a patch that it does not stand on",
             with_reference(good, "below", &format!("\"kind\":\"patch\",\"id\":\"{id}\",\"symbol\":0")),
             2,
-            "not among those",
+            "not a base patch",
         ),
         ("ten gigabytes of zeros", with_zeros(good, 10 << 30), 2, "more than the"),
     ]

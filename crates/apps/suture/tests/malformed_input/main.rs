@@ -11,6 +11,8 @@ mod forged;
 #[allow(dead_code, reason = "other tests use more of it")]
 mod little_memory;
 mod patch_images;
+#[path = "../livepatch/shared_builds.rs"]
+mod shared_builds;
 #[path = "../livepatch/support.rs"]
 #[allow(dead_code, reason = "other tests use more of it")]
 mod support;

@@ -22,7 +22,7 @@ const CONTROL_ONE_IN: usize = 16;
 const ASCII_IN_TEN: usize = 7;
 
 const GZIP: &[u8] = b"\x1f\x8b";
-const NOT_TEXT: &str = "neither text nor a format that is looked into";
+const NOT_TEXT: &str = "neither text nor a searchable format";
 
 /// Magic bytes and descriptions of formats that can't be scanned.
 const MAGIC_BYTES: [(&[u8], &str); 23] = [

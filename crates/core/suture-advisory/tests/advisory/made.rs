@@ -67,7 +67,7 @@ pub(crate) fn full() -> Advisory {
     advisory.workaround = "Take the right to run EVAL and EVALSHA from users who don't need it.".parse().ok();
     advisory.offer(hot_patch()).unwrap();
     for (role, name) in [(CreditRole::Reporter, "Dana Finder"), (CreditRole::Verifier, "Erin Tester")] {
-        advisory.thank(Credit { role, name: line(name), organization: None }).unwrap();
+        advisory.add_credit(Credit { role, name: line(name), organization: None }).unwrap();
     }
     let reference = Reference {
         summary: line("The fix"),
@@ -220,7 +220,7 @@ pub(crate) fn any_advisory() -> impl Strategy<Value = Advisory> {
                 advisory.offer(patch).unwrap();
             }
             for (role, name) in people {
-                advisory.thank(Credit { role, name, organization: None }).unwrap();
+                advisory.add_credit(Credit { role, name, organization: None }).unwrap();
             }
             let links = links.into_iter().filter_map(|(summary, url)| {
                 Some(Reference { summary, url: url.parse::<Url>().ok()?, kind: ReferenceKind::Web })

@@ -6,13 +6,13 @@ use ed25519_dalek::{Signer as _, SigningKey};
 use jiff::Timestamp;
 use suture_authorization::{Authority, AuthorityFiles, Authorization, Patch, Use, authorize};
 use suture_bundle::{Facts, MemberName, delta_name};
-use suture_delta::report::{CriticalPath, Readers, Report, Way};
+use suture_delta::report::{CriticalPath, EdgeKind, Readers, Report};
 use suture_delta::{Delta, format};
 use suture_dossier::{Draft, Origin, draft};
 use suture_policy::{CaseFacts, RequirementState, Source};
 use suture_trust::{
-    Acceptance, Emergency, Envelope, IN_TOTO, Kind, Lines, Predicate, PublicKey, Refusal, Role, Said,
-    SignError, Signer, Statement, Subject, Withdrawal,
+    Acceptance, BasicPredicate, Emergency, Envelope, IN_TOTO, Kind, Lines, Predicate, PublicKey, Refusal,
+    Role, SignError, Signer, Statement, Subject, Withdrawal,
 };
 
 use crate::sample;
@@ -110,7 +110,7 @@ pub(crate) fn marked_delta(critical: &[CriticalPath], groups: &[&str]) -> Vec<u8
 /// Everything was followed to the marks: `parse` alone refers to the object that the sample
 /// overwrites.
 pub(crate) fn look_at_all(report: &mut Report) {
-    report.followed = vec![Way::Calls, Way::New, Way::Data, Way::Inlined];
+    report.followed = vec![EdgeKind::Calls, EdgeKind::New, EdgeKind::Data, EdgeKind::Inlined];
     let (object, functions) = ("limits".to_owned(), vec!["parse".to_owned()]);
     report.readers = vec![Readers { object, functions, complete: true }];
 }
@@ -202,8 +202,8 @@ pub(crate) fn statement(patch: &Patch, predicate: Predicate) -> Statement {
     Statement { subjects: vec![Subject { name: "fix.bundle".to_owned(), digest: patch.digest }], predicate }
 }
 
-fn said(role: Role) -> Said {
-    Said { signed_on: time(SIGNED), role, comment: String::new() }
+fn said(role: Role) -> BasicPredicate {
+    BasicPredicate { signed_on: time(SIGNED), role, comment: String::new() }
 }
 
 /// Returns the statements that the default pack requires for a non-critical patch.

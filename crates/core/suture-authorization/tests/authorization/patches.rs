@@ -5,7 +5,7 @@ use suture_authorization::{
     touches, unseen,
 };
 use suture_delta::format;
-use suture_delta::report::{CriticalPath, Report, Unmatched, Way};
+use suture_delta::report::{CriticalPath, EdgeKind, Report, Unmatched};
 use suture_policy::{Class, RequirementState, Source};
 use suture_trust::{Digest, Lines};
 
@@ -88,8 +88,8 @@ fn analysis_gaps_give_the_strictest_class() {
     assert_eq!((class(&whole), unseen(&whole).len()), (Class::Local, 0));
     let rows: [(&str, Change); 5] = [
         ("an earlier suture", |report| report.followed.clear()),
-        ("an earlier suture", |report| report.followed.retain(|way| *way != Way::New)),
-        ("debug information is missing", |report| report.followed.retain(|way| *way != Way::Inlined)),
+        ("an earlier suture", |report| report.followed.retain(|way| *way != EdgeKind::New)),
+        ("debug information is missing", |report| report.followed.retain(|way| *way != EdgeKind::Inlined)),
         ("limits changes where it stands", |report| report.readers[0].complete = false),
         ("limits changes where it stands", |report| report.readers.clear()),
     ];

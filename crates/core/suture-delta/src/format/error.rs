@@ -62,7 +62,7 @@ pub enum FormatError {
         found: u64,
     },
     /// The file is not in the canonical encoding.
-    #[error("the delta has bytes that mean nothing, first at offset {offset:#x}")]
+    #[error("the delta has unexpected bytes, first at offset {offset:#x}")]
     NotCanonical {
         /// Offset of the first differing byte.
         offset: usize,
@@ -233,7 +233,7 @@ pub(super) fn shown(text: &str) -> String {
 #[non_exhaustive]
 pub enum Rule {
     /// The version of the metadata is the one that this crate knows.
-    #[error("its version is {0}, which is not the one for what it says")]
+    #[error("its version is {0}, which does not match its contents")]
     Schema(u32),
     /// Only a change that can be hot has a delta.
     #[error("the verdict on the change is not `hot`")]
@@ -344,6 +344,6 @@ pub enum Rule {
     #[error("the symbol is exported twice")]
     ExportedTwice,
     /// A reference into another delta names a base patch.
-    #[error("the delta that it refers to is not among those that this one stands on")]
+    #[error("the delta that it refers to is not a base patch of this one")]
     NotOnThatDelta,
 }

@@ -8,7 +8,7 @@ mod tools;
 use proptest::prelude::*;
 use suture_delta::format::{FormatError, Rule, id, read, write};
 use suture_delta::model::{OFFSET_TABLE, Reference, RelocationKind, Resolution};
-use suture_delta::report::{CriticalPath, Readers, Report, Way};
+use suture_delta::report::{CriticalPath, EdgeKind, Readers, Report};
 
 #[test]
 fn everything_that_is_written_is_read() {
@@ -32,7 +32,7 @@ fn a_delta_has_the_lowest_version_that_says_it() {
     assert_eq!(delta.meta.schema, 3);
     assert_eq!(read(&write(&delta).unwrap()).unwrap(), delta);
     for change in [
-        (|report| report.followed = vec![Way::Calls, Way::Inlined]) as fn(&mut Report),
+        (|report| report.followed = vec![EdgeKind::Calls, EdgeKind::Inlined]) as fn(&mut Report),
         |report| {
             let (object, functions) = ("limits".to_owned(), vec!["parse".to_owned()]);
             report.readers = vec![Readers { object, functions, complete: true }];

@@ -8,7 +8,7 @@ use suture_delta::format::{id, write};
 use suture_delta::inspect;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::{
-    ChangedFunction, CriticalPath, DataChange, FunctionRef, Impact, Readers, Report, Verdict, Way,
+    ChangedFunction, CriticalPath, DataChange, EdgeKind, FunctionRef, Impact, Readers, Report, Verdict,
 };
 use suture_text::page::Look;
 
@@ -80,7 +80,7 @@ fn hot() -> Report {
             functions: names(&["lpNext", "streamIterate"]),
             complete: false,
         }],
-        followed: vec![Way::Calls, Way::New, Way::Data, Way::Inlined],
+        followed: vec![EdgeKind::Calls, EdgeKind::New, EdgeKind::Data, EdgeKind::Inlined],
         impact: vec![Impact {
             function: "lpNext".into(),
             callers: names(&["a", "b", "c", "d", "e", "f", "g", "h"]),

@@ -20,14 +20,14 @@ use suture_delta::refusal::Refusal;
 pub(super) type BaseSymbol = (usize, u32);
 
 /// The pairs of equivalent symbols between the full delta and the base patches.
-pub(super) struct Alike<'a> {
+pub(super) struct EquivalentSymbols<'a> {
     full: Contents<'a>,
     below: Vec<Contents<'a>>,
     ids: HashMap<String, usize>,
     pairs: BTreeSet<(u32, BaseSymbol)>,
 }
 
-impl<'a> Alike<'a> {
+impl<'a> EquivalentSymbols<'a> {
     pub(super) fn find(
         full: &'a Delta,
         below: &'a [Earlier],
@@ -187,7 +187,7 @@ impl<'a> Alike<'a> {
             if let Some((index, _)) = taken {
                 let id = self.ids.iter().find(|(_, other)| **other == index).map_or("", |(id, _)| id);
                 let message = format!(
-                    "patch {id} brought it and takes its address, so that pointers to it live in the process, and it changed"
+                    "patch {id} added it and takes its address, so the process holds pointers to it, and it changed"
                 );
                 let help = "revert that patch first, or leave the function as it is and write a new one";
                 refusals.push(mismatch(&found.name, message, help));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::alike::{Alike, BaseSymbol, Class, class};
+use super::alike::{BaseSymbol, Class, EquivalentSymbols, class};
 use super::mismatch;
 use crate::names;
 use crate::options::{DataAction, Earlier, Options};
@@ -59,7 +59,7 @@ pub(super) fn pair(
 
 /// Refuses variables that changed since a base patch added them.
 pub(super) fn check(
-    alike: &Alike<'_>,
+    alike: &EquivalentSymbols<'_>,
     pairs: &BTreeMap<u32, BaseSymbol>,
     options: &Options,
     refusals: &mut Vec<Refusal>,
@@ -70,8 +70,7 @@ pub(super) fn check(
             .iter()
             .any(|name| options.data.get(*name) == Some(&DataAction::Keep));
         let (code, message, help) = if before != after {
-            let message =
-                format!("an earlier patch brought it with {before} bytes, and it would need {after}");
+            let message = format!("an earlier patch added it with {before} bytes, and it would need {after}");
             (
                 RefusalCode::DataResized,
                 message,
@@ -81,7 +80,7 @@ pub(super) fn check(
             continue;
         } else {
             let message =
-                "an earlier patch brought it, it has a live value, and its initial value changed".to_owned();
+                "an earlier patch added it, it has a live value, and its initial value changed".to_owned();
             (RefusalCode::InitialiserChanged, message, format!("say --data {name}=keep"))
         };
         refusals.push(Refusal { code, help, ..mismatch(name, message, "") });
@@ -91,7 +90,7 @@ pub(super) fn check(
 fn ambiguous(delta: &Delta, symbol: u32) -> Refusal {
     let name = delta.symbols.get(symbol as usize).map_or("", |symbol| symbol.name.as_str());
     let message =
-        "an earlier patch brought it, and which variable of the new build it is can't be told".to_owned();
+        "an earlier patch added it, and which variable of the new build it is can't be told".to_owned();
     mismatch(
         name,
         message,

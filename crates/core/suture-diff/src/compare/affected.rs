@@ -17,7 +17,7 @@ use crate::names;
 use crate::options::Options;
 use crate::side::{EntityId, EntityKind, Side};
 use crate::xrefs::{Found, References};
-use suture_delta::report::{Impact, Readers, Report, Way};
+use suture_delta::report::{EdgeKind, Impact, Readers, Report};
 
 /// Adds to `report`:
 /// - the users of changed data
@@ -45,10 +45,10 @@ pub(super) fn touched(
         return;
     }
     report.marked = options.marks.groups();
-    report.followed = vec![Way::Calls, Way::New, Way::Data];
+    report.followed = vec![EdgeKind::Calls, EdgeKind::New, EdgeKind::Data];
     let inlined = [&old, &new].map(|touched| touched.inlined(same, options));
     if inlined.iter().all(Option::is_some) {
-        report.followed.push(Way::Inlined);
+        report.followed.push(EdgeKind::Inlined);
     }
     let mut found = Vec::new();
     for (touched, inlined) in [old, new].iter().zip(inlined) {

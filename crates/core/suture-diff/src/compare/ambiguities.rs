@@ -38,7 +38,7 @@ fn refusal(
             let names: BTreeSet<_> = news.iter().map(|entity| names::demangle(entity.name)).collect();
             let anew: Vec<_> = names.iter().map(|name| format!("--data {name}=overwrite")).collect();
             let help = format!(
-                "give the new one another name, or say {} if each of them may begin anew",
+                "give the new one another name, or say {} if each of them may be reinitialised",
                 anew.join(" ")
             );
             Some(Refusal { symbol: path.clone(), ..unresolved(news.first()?, &message, &help) })
@@ -65,7 +65,7 @@ fn refusal(
                 names::demangle(is.name)
             );
             let help = format!(
-                "put what is new behind the closures of the function that were there, or say --ignore-symbol {} if what lives may go on with the old code",
+                "put new closures after the function's existing ones, or say --ignore-symbol {} if live closures may keep running the old code",
                 was.name
             );
             Some(unresolved(was, &message, &help))

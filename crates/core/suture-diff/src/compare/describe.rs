@@ -89,7 +89,7 @@ fn place_of_made(same: &Same<'_, '_, '_>, name: &str) -> Option<(String, u32)> {
             continue;
         }
         let code = side.with_fragments(function).flat_map(|part| side.code_fields(part));
-        for meaning in code.filter_map(|field| referent::led_to(side, &field)) {
+        for meaning in code.filter_map(|field| referent::referent_through_got(side, &field)) {
             let Meaning::Entity(id, _) = meaning else { continue };
             match side.entity(id).kind {
                 EntityKind::Function => waiting.push_back(id),

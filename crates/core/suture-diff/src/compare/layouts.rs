@@ -100,7 +100,8 @@ fn coroutines<'a>(same: &'a Same<'_, '_, '_>, changed: &'a [Changed]) -> impl It
         symbol: crate::names::demangle(same.new.entity(*new).name),
         file: String::new(),
         line: 0,
-        message: "it is a coroutine, and where those that have begun go on can't be told".to_owned(),
+        message: "it is a coroutine, and the resume points of started instances can't be determined"
+            .to_owned(),
         help: "change what it calls and leave the coroutine as it is, or restart with the new build"
             .to_owned(),
     })
@@ -122,7 +123,7 @@ fn live_variables(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Variables {
     let fields = pieces.flat_map(|piece| same.new.code_fields(piece));
     let (mut objects, mut thread_locals) = (BTreeSet::new(), BTreeSet::new());
     for field in fields {
-        match referent::led_to(same.new, &field) {
+        match referent::referent_through_got(same.new, &field) {
             Some(Meaning::Entity(id, _)) if same.new.entity(id).writable => {
                 let new = same.new.entity(id);
                 // A size change is refused separately.
@@ -156,16 +157,16 @@ impl Layouts {
         }
         let (meaning, mut help) = match change.kind {
             LayoutChangeKind::Layout => (
-                "new code would misread what lives in the process",
+                "new code would misread live objects in the process",
                 format!(
-                    "keep the layout and put new fields into shadow variables, or convert what lives in a \
+                    "keep the layout and put new fields into shadow variables, or convert live objects in a \
                      suture_pre_apply hook and say --type '{name}=hooks', or restart with the new build"
                 ),
             ),
             LayoutChangeKind::EnumValue => (
                 "what the process has stored has another meaning for new code",
                 format!(
-                    "give the constant a value that was free, or convert what lives in a suture_pre_apply hook \
+                    "give the constant a value that was free, or convert live objects in a suture_pre_apply hook \
                      and say --type '{name}=hooks', or restart with the new build"
                 ),
             ),

@@ -104,12 +104,12 @@ fn first_functions(side: &Side<'_, '_>) -> Vec<EntityId> {
         return Vec::new();
     }
     let Some(main) = (0..side.entities.len() as EntityId).find(is_main) else { return Vec::new() };
-    let led_to = side.code_fields(main).into_iter().filter_map(|field| side.at(field.address));
+    let referent_through_got = side.code_fields(main).into_iter().filter_map(|field| side.at(field.address));
     let is_rust_main = |id: &EntityId| {
         let name = side.entity(*id).name;
         names::is_rust(name) && names::demangle(name).ends_with("::main")
     };
-    std::iter::once(main).chain(led_to.filter(is_rust_main)).collect()
+    std::iter::once(main).chain(referent_through_got.filter(is_rust_main)).collect()
 }
 
 /// Whether no path leaves the function. Control flow that can't be followed counts as an exit.

@@ -82,7 +82,7 @@ fn refusal(name: &str) -> Refusal {
         file: String::new(),
         line: 0,
         message: "`dyn` objects that live in the process have the old table of methods".to_owned(),
-        help: "keep which methods the trait has, and which of them the type has its own, or restart with the new build"
+        help: "don't change which methods the trait has or the type overrides, or restart with the new build"
             .to_owned(),
     }
 }

@@ -39,12 +39,12 @@ pub fn critical_paths(graph: &CallGraph<'_>, marked: &Marked<'_>, starts: &[Star
                 }
             };
             if let Some(above) = up.reached().iter().find(is_marked) {
-                paths.push(path(up.way_back(*above), Some(*above), false));
+                paths.push(path(up.path_to_start(*above), Some(*above), false));
             }
             let inside = copies.iter().find(is_marked);
             let below = down.reached().iter().find(is_marked).filter(|_| !is_marked(&&function));
             if let Some(found) = inside.or(below) {
-                let mut way = down.way_back(*found);
+                let mut way = down.path_to_start(*found);
                 way.reverse();
                 paths.push(path(way, Some(*found), inside.is_some()));
             }

@@ -66,7 +66,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
             .filter(|object| {
                 // Rust iterates up to an end address only over slices.
                 let may_be_gone_through = || !names::is_rust(side.entity(*object).name);
-                types.may_end_alone(address(*object))
+                types.may_use_end_without_start(address(*object))
                     || may_be_gone_through() && one_past_end::refers_to(side, fields, field, *object)
             })
             .collect();
@@ -88,7 +88,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         if let Some(other) = candidates.iter().find(|object| !self.can_be_adjacent(**object, plain)) {
             let name = side.entity(*other).name;
             return Err(format!(
-                "the end of {name}, or what stands there (a name that is not static would tell)"
+                "the end of {name}, or the next object (a non-static symbol would be unambiguous)"
             ));
         }
         for object in candidates {
@@ -143,7 +143,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         let count = |fields: &[Field], address: u64| {
             fields
                 .iter()
-                .filter(|other| one_past_end::may_be_an_end(other) && other.address == address)
+                .filter(|other| one_past_end::may_be_one_past_end(other) && other.address == address)
                 .count()
         };
         let file = one_past_end::own_file(self.same.old.entity(before));
@@ -240,7 +240,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
             None => old.address + old.size,
         };
         let fields = self.same.old.fields(owner);
-        fields.iter().any(|field| one_past_end::may_be_an_end(field) && field.address == place)
+        fields.iter().any(|field| one_past_end::may_be_one_past_end(field) && field.address == place)
     }
 
     /// Whether this is the only reference to a new object. Compilers drop unused file-local

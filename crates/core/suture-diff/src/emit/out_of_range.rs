@@ -8,7 +8,7 @@ use iced_x86::{ConstantOffsets, Decoder, DecoderOptions, Instruction};
 use super::Emitter;
 use crate::assembly::Value;
 use crate::fields::Field;
-use crate::frames::Aside;
+use crate::frames::OutOfLine;
 use crate::range_thunk::{self, Fields};
 use suture_delta::model::{Relocation, RelocationKind, Resolution, SectionKind, Target};
 
@@ -56,13 +56,14 @@ impl Emitter<'_, '_, '_, '_> {
             if let Some(thunk) = range_thunk::thunk(&instruction, known) {
                 done.extend(own.iter().map(|r| r.offset));
                 let aside = thunk.put(&instruction, data, relocations);
-                let aside = aside.map(|aside| Aside { from: address + aside.from, ..aside });
+                let aside = aside.map(|aside| OutOfLine { from: address + aside.from, ..aside });
                 self.thunks.entry(symbol).or_default().extend(aside);
             }
         }
         for relocation in far.iter().filter(|r| !done.contains(&r.offset)) {
             let what = self.elsewhere(relocation.target).unwrap_or_default();
-            let why = format!("{what} is another module's object, which may be further away than it reaches");
+            let why =
+                format!("{what} is another module's object, which may be out of range of the relocation");
             if let Some(field) = fields.iter().find(|field| u64::from(field.offset) == relocation.offset) {
                 self.refuse(name, field, &why);
             }

@@ -16,7 +16,7 @@ impl Emitter<'_, '_, '_, '_> {
             file: String::new(),
             line: 0,
             message: format!(
-                "its reference at offset {:#x} has no certain meaning in the old build: {why}",
+                "its reference at offset {:#x} is ambiguous in the old build: {why}",
                 field.offset
             ),
             help: "restart with the new build, or write the fix without that reference".to_owned(),

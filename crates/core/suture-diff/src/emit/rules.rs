@@ -31,7 +31,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
             let asides = self.thunks.remove(&symbol).unwrap_or_default();
             let added = rules.add(origin, &piece, self);
             let added =
-                added.and_then(|()| asides.iter().try_for_each(|a| rules.add_aside(origin, &piece, a)));
+                added.and_then(|()| asides.iter().try_for_each(|a| rules.add_out_of_line(origin, &piece, a)));
             if let Err(error) = added {
                 self.refuse_code(RefusalCode::UnresolvedReference, entity.name, &error.to_string());
             }
@@ -40,7 +40,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
             let entity = same.new.entity(id);
             let range = Range { start: entity.address, end: entity.address + entity.size };
             let piece = Piece { name: entity.name, range, code: symbol };
-            if let Err(error) = rules.add_aside(origin, &piece, &aside) {
+            if let Err(error) = rules.add_out_of_line(origin, &piece, &aside) {
                 self.refuse_code(RefusalCode::UnresolvedReference, entity.name, &error.to_string());
             }
         }
@@ -83,7 +83,8 @@ impl Outside for Emitter<'_, '_, '_, '_> {
     fn code(&mut self, address: u64) -> Result<TargetOffset, String> {
         let id = self.same.new.at(address).ok_or_else(|| "no function is there".to_owned())?;
         let distance = (address - self.same.new.entity(id).address) as i64;
-        let symbol = self.carried.get(&id).ok_or_else(|| "that function does not travel".to_owned())?;
+        let symbol =
+            self.carried.get(&id).ok_or_else(|| "that function is not included in the delta".to_owned())?;
         Ok((Target::Symbol(*symbol), distance))
     }
 

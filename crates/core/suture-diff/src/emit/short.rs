@@ -5,7 +5,7 @@
 
 use super::Emitter;
 use crate::fields::{Field, Form};
-use crate::frames::Aside;
+use crate::frames::OutOfLine;
 use suture_delta::model::Range;
 
 /// `jmp` with a distance of 32 bits.
@@ -32,7 +32,7 @@ impl Emitter<'_, '_, '_, '_> {
         *room = distance.ok_or_else(too_far)?.cast_unsigned();
         data.extend(JUMP);
         let end = data.len();
-        self.thunks.entry(symbol).or_default().push(Aside {
+        self.thunks.entry(symbol).or_default().push(OutOfLine {
             // The opcode is one byte.
             from: address + u64::from(field.offset) - 1,
             range: Range { start: start as u64, end: end as u64 },

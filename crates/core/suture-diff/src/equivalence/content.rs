@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::extent::{gap, to_the_next};
+use super::extent::{comparison_extent, gap};
 use super::{Same, differences, same_places};
 use crate::fields::{self, Field, Form};
 use crate::referent;
@@ -33,11 +33,11 @@ impl Same<'_, '_, '_> {
     }
 
     fn compare_content(&self, old: u64, new: u64, depth: u32) -> bool {
-        let len = to_the_next(self.new, new);
+        let len = comparison_extent(self.new, new);
         let Some(b) = self.new.build.read(new, len) else { return false };
         let y = fields::of_data(self.new.build, new, len, true);
         let after = Constant { address: new, bytes: b, fields: y };
-        let whole = to_the_next(self.old, old);
+        let whole = comparison_extent(self.old, old);
         Constant::read(self.old, old, len).is_some_and(|before| self.same_bytes(&before, &after, depth))
             || Constant::read(self.old, old, whole)
                 .is_some_and(|before| self.same_but_gaps(&before, &after, depth))

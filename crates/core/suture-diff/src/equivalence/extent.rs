@@ -15,7 +15,7 @@ pub(crate) fn extent(side: &Side<'_, '_>, address: u64) -> u64 {
 /// The length of an unnamed constant, also bounded by constants that only offset tables refer to.
 ///
 /// Never exceeds [`extent`]. Used only for comparison, so it never truncates emitted data.
-pub(super) fn to_the_next(side: &Side<'_, '_>, address: u64) -> u64 {
+pub(super) fn comparison_extent(side: &Side<'_, '_>, address: u64) -> u64 {
     let len = extent(side, address);
     side.next_listed(address).map_or(len, |next| len.min(next - address))
 }

@@ -37,7 +37,7 @@ impl Walk {
     }
 
     /// The path from a reached function back to the start, including both.
-    pub(crate) fn way_back(&self, function: u32) -> Vec<u32> {
+    pub(crate) fn path_to_start(&self, function: u32) -> Vec<u32> {
         let mut way = vec![function];
         let mut at = function;
         while let Some(from) = self.from.get(at as usize).copied().flatten().filter(|from| *from != at) {

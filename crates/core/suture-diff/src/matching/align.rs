@@ -19,7 +19,7 @@ use crate::side::{EntityId, EntityKind, Side};
 const SCOPES_MAX: usize = 256;
 
 /// Two builds, with what is paired so far.
-pub(super) struct Around<'a, 'b, 'd, 'p> {
+pub(super) struct Context<'a, 'b, 'd, 'p> {
     pub(super) old: &'a Side<'b, 'd>,
     pub(super) new: &'a Side<'b, 'd>,
     pub(super) debug: Debug<'a, 'd>,
@@ -83,7 +83,7 @@ pub(super) struct Aligned {
 
 /// Pairs the scopes of one parent by their numbers.
 pub(super) fn align(
-    around: &mut Around<'_, '_, '_, '_>,
+    around: &mut Context<'_, '_, '_, '_>,
     olds: &BTreeMap<i64, Scope>,
     news: &BTreeMap<i64, Scope>,
 ) -> Aligned {
@@ -118,7 +118,7 @@ struct Gap {
 }
 
 struct Row<'r, 'a, 'b, 'd, 'p> {
-    around: &'r mut Around<'a, 'b, 'd, 'p>,
+    around: &'r mut Context<'a, 'b, 'd, 'p>,
     olds: Vec<(&'r i64, &'r Scope)>,
     news: Vec<(&'r i64, &'r Scope)>,
     /// Matches, from old index to new index.
@@ -191,10 +191,10 @@ impl Row<'_, '_, '_, '_, '_> {
             return false;
         }
         let Some(members) = x.zip(y) else { return false };
-        let Around { old, new, debug, pairs } = &mut *self.around;
+        let Context { old, new, debug, pairs } = &mut *self.around;
         let joined: Vec<_> = members.iter().map(|(_, old, new)| (*old, *new)).collect();
         let functions = members.iter().filter(|(kind, ..)| *kind == EntityKind::Function);
-        pairs.supposing(&joined, |pairs| {
+        pairs.with_assumed_pairs(&joined, |pairs| {
             let same = Same::new((*old, *new), pairs, *debug, &|_| false);
             functions.into_iter().all(|(_, old, new)| same.code_difference(*old, *new).is_none())
         })
@@ -203,7 +203,7 @@ impl Row<'_, '_, '_, '_, '_> {
     /// Whether two closures capture variables of the same names and types.
     fn holds_the_same(&self, old: usize, new: usize) -> bool {
         let (x, y) = (self.olds[old].1, self.news[new].1);
-        let Around { old, new, debug, .. } = &*self.around;
+        let Context { old, new, debug, .. } = &*self.around;
         let (Some(a), Some(b)) = (debug.old, debug.new) else { return true };
         let held = |debug: &DebugInfo<'_>, side: &Side<'_, '_>, id: EntityId| {
             let captures = debug.captures_at(side.entity(id).address).ok()?.unwrap_or_default();

@@ -120,7 +120,7 @@ pub(super) fn is_numbered(side: &Side<'_, '_>, ids: &[EntityId]) -> bool {
 }
 
 /// Whether equal names are insufficient, so that the declarations must be compared.
-pub(super) fn is_worth_asking(old: &Entity<'_>, new: &Entity<'_>) -> bool {
+pub(super) fn needs_declaration_check(old: &Entity<'_>, new: &Entity<'_>) -> bool {
     // C++ names include their scopes, and Rust names are fully qualified.
     let is_bare = !new.name.starts_with("_Z");
     let is_moved = new.writable && old.file.is_some() && old.file != new.file;

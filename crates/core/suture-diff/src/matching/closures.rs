@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::align::{self, Around, Scope};
+use super::align::{self, Context, Scope};
 use crate::closure_names::{self, Token};
 use crate::debug_pair::Debug;
 use crate::equivalence::Same;
@@ -58,7 +58,7 @@ impl Numbered<'_, '_, '_> {
         let mut numbers = BTreeMap::new();
         for (class, before) in &olds {
             let Some(after) = news.get(class) else { continue };
-            let mut around = Around { old: self.old, new: self.new, debug: self.debug, pairs };
+            let mut around = Context { old: self.old, new: self.new, debug: self.debug, pairs };
             let aligned = align::align(&mut around, before, after);
             for (left, beside) in aligned.left {
                 let beside = after.get(&beside).and_then(|scope| scope.entities().next());

@@ -69,7 +69,7 @@ pub(super) fn join(
     let mut olds = variables(old, debug.old, |id| !is_ambiguous(pairs, id, true));
     olds.retain(|old| news.iter().any(|new| old.may_be(new)) && users.have_left(old.id, pairs));
     for (o, n) in shown((&olds, &news), &users, pairs) {
-        pairs.join_anew(o, n);
+        pairs.replace_pair(o, n);
         olds.retain(|variable| variable.id != o);
     }
     news.retain(|variable| pairs.old_of(variable.id).is_none() && !begins_anew(new, variable.id, options));
@@ -79,11 +79,11 @@ pub(super) fn join(
         match (decision(options, new.entity(variable.id)), all.as_slice()) {
             (Some(DataAction::Keep), [one]) => {
                 let one = one.id;
-                pairs.join_anew(one, variable.id);
+                pairs.replace_pair(one, variable.id);
                 olds.retain(|old| old.id != one);
             }
             (_, [first, ..]) => {
-                pairs.ambiguities.push(Ambiguity::Variable { old: first.id, new: variable.id })
+                pairs.ambiguities.push(Ambiguity::Variable { old: first.id, new: variable.id });
             }
             (_, []) => {}
         }

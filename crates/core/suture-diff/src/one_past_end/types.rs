@@ -23,7 +23,7 @@ pub(crate) struct Types<'a, 'd>(pub(crate) Option<&'a DebugInfo<'d>>);
 impl Types<'_, '_> {
     /// Whether code may use the object's end address without its start: it ends in an array, or its
     /// type is unknown.
-    pub(crate) fn may_end_alone(self, object: u64) -> bool {
+    pub(crate) fn may_use_end_without_start(self, object: u64) -> bool {
         self.of(object, |debug, id| has_elements(debug, id, TYPE_DEPTH_MAX)).unwrap_or(true)
     }
 

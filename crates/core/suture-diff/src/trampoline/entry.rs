@@ -21,7 +21,7 @@ use crate::dataflow;
 use crate::emit::Emitter;
 use crate::equivalence::Same;
 use crate::fields::{self, is_near_branch};
-use crate::frames::Aside;
+use crate::frames::OutOfLine;
 use crate::side::{EntityId, Side};
 use suture_delta::model::{Entered, Range, SectionKind, SymbolKind, Target};
 use suture_delta::refusal::{Refusal, RefusalCode};
@@ -63,7 +63,7 @@ impl JumpPosition {
                 same.old,
                 old,
                 RefusalCode::StackMismatch,
-                "the patch below enters it behind its first instruction, and the new code begins with another".to_owned(),
+                "the base patch redirects it after its first instruction, and the new code begins with another".to_owned(),
                 "revert that patch, and make one delta that has both fixes",
             )),
         }
@@ -137,7 +137,7 @@ fn raise_stack(emitter: &mut Emitter<'_, '_, '_, '_>, old: EntityId, code: u32, 
     emitter.entered.push((
         new,
         symbol,
-        Aside { from, range: Range { start: 0, end: len }, depths, is_called: false },
+        OutOfLine { from, range: Range { start: 0, end: len }, depths, is_called: false },
     ));
     Some(symbol)
 }

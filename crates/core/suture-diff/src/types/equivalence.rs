@@ -37,7 +37,7 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
     }
 
     /// Pairs that were assumed equal because of their names, since the last call.
-    pub(super) fn take_relied_on(&mut self) -> Vec<(EntryId, EntryId)> {
+    pub(super) fn take_assumed_pairs(&mut self) -> Vec<(EntryId, EntryId)> {
         std::mem::take(&mut self.relied_on)
     }
 

@@ -18,7 +18,7 @@ use crate::side::{EntityId, Side};
 
 /// An instruction that refers to an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Spot {
+pub(super) struct ReferenceSite {
     /// Offset of its end in the function.
     pub(super) end: u32,
     /// The address that it names.
@@ -106,11 +106,11 @@ struct Step {
 pub(super) fn escapes(
     side: &Side<'_, '_>,
     function: EntityId,
-    spots: &[(Spot, bool)],
+    spots: &[(ReferenceSite, bool)],
     way: EscapeRoute,
 ) -> bool {
     let start = side.entity(function).address;
-    let mut at_end: HashMap<u64, Vec<(Spot, bool)>> = HashMap::new();
+    let mut at_end: HashMap<u64, Vec<(ReferenceSite, bool)>> = HashMap::new();
     for (spot, is_link) in spots {
         at_end.entry(start + u64::from(spot.end)).or_default().push((*spot, *is_link));
     }
@@ -166,7 +166,7 @@ fn step(
     info: &mut InstructionInfoFactory,
     instruction: &Instruction,
     held: Held,
-    spots: &[(Spot, bool)],
+    spots: &[(ReferenceSite, bool)],
 ) -> Step {
     let used = info.info(instruction);
     if matches!(instruction.flow_control(), FlowControl::Call | FlowControl::IndirectCall) {
@@ -227,7 +227,7 @@ fn step(
 }
 
 /// Where a function takes the address of a place in the middle of itself.
-pub(super) fn labels(side: &Side<'_, '_>, function: EntityId) -> Vec<Spot> {
+pub(super) fn labels(side: &Side<'_, '_>, function: EntityId) -> Vec<ReferenceSite> {
     let entity = side.entity(function);
     let middle = entity.address + 1..entity.address + entity.size;
     let bytes = side.bytes(function).unwrap_or_default();
@@ -240,7 +240,7 @@ pub(super) fn labels(side: &Side<'_, '_>, function: EntityId) -> Vec<Spot> {
         let address =
             if distance { Some(one.ip_rel_memory_address()) } else { immediate().filter(|_| is_fixed) };
         let end = (one.next_ip() - entity.address) as u32;
-        Some(Spot { end, address: address.filter(|at| middle.contains(at))?, is_slot: false })
+        Some(ReferenceSite { end, address: address.filter(|at| middle.contains(at))?, is_slot: false })
     };
     code.filter_map(spot).collect()
 }

@@ -1,6 +1,6 @@
 //! Changes that reach marked functions through data, inlined copies, clones and hooks.
 
-use suture_delta::report::{CriticalPath, Report, Way};
+use suture_delta::report::{CriticalPath, EdgeKind, Report};
 use suture_diff::critical::Marks;
 use suture_diff::{Comparison, DataAction, Debug, Options, compare};
 use suture_elf::Build;
@@ -74,7 +74,7 @@ fn users_of_changed_data_count_as_changed() {
             let users = if before.contains("const") { "validate" } else { "set validate" };
             assert_eq!(readers(&report), [("limits", users.to_owned(), true)], "{before}");
             assert_eq!(paths(&report), [("validate", "validate", "validate".to_owned(), Some("limits"))]);
-            assert_eq!(report.followed, [Way::Calls, Way::New, Way::Data, Way::Inlined]);
+            assert_eq!(report.followed, [EdgeKind::Calls, EdgeKind::New, EdgeKind::Data, EdgeKind::Inlined]);
             assert_eq!((report.schema(), report.unseen()), (4, Vec::<String>::new()));
         }
     }
@@ -340,7 +340,7 @@ fn inlining_is_unknown_without_debug_information() {
     let before = "const int limits[4] = {1, 2, 3, 4};\n";
     let rest = format!("{VALIDATE}{MAIN}");
     let found = report(&options, before, &before.replace("3, 4}", "3, 9}"), &rest);
-    assert_eq!(found.followed, [Way::Calls, Way::New, Way::Data]);
+    assert_eq!(found.followed, [EdgeKind::Calls, EdgeKind::New, EdgeKind::Data]);
     assert_eq!(found.unseen().len(), 1);
     assert!(found.unseen()[0].starts_with("debug information is missing"), "{:?}", found.unseen());
 }

@@ -175,7 +175,7 @@ impl Reach {
             let next = link_at.checked_add_signed(isize::try_from(link).unwrap_or(isize::MAX));
             at = next.ok_or(Flaw::Other("an action outside the table"))?;
         }
-        Err(Flaw::Other("actions that follow one another without end"))
+        Err(Flaw::Other("an action chain that never ends"))
     }
 }
 

@@ -20,15 +20,21 @@ pub(super) fn check(record: &Record, base: u64) -> Result<(), &'static str> {
     // Before the code there is nothing but the record.
     let text_at_most = base.saturating_add(HEAD_LEN + BODY_LEN_MAX + PAGE);
     let checks = [
-        (image.start == base && is_within(*image, base, IMAGE_LEN_MAX), "it says that it is elsewhere"),
+        (
+            image.start == base && is_within(*image, base, IMAGE_LEN_MAX),
+            "its recorded address range lies elsewhere",
+        ),
         (is_in(*text, *image) && text.start <= text_at_most, "its code is outside it"),
         (is_in(*call_stack, *image), "its stack is outside it"),
-        (record.on.len() <= STACK_MAX, "it stands on too many patches"),
+        (record.on.len() <= STACK_MAX, "it has too many base patches"),
         (record.uses.len() <= USES_MAX, "it uses too many patches"),
         (record.exports.len() <= EXPORTS_MAX, "it exports too many symbols"),
         (record.symbols.len() <= SYMBOLS_MAX, "it has too many symbols"),
-        (ids().all(|id| is_id(id)), "the id of a patch is none"),
-        (record.sites.iter().all(|site| is_site(site, *text)), "a replaced function is not as one can be"),
+        (ids().all(|id| is_id(id)), "the id of a patch is invalid"),
+        (
+            record.sites.iter().all(|site| is_site(site, *text)),
+            "the entry for a replaced function is invalid",
+        ),
         (
             record.overwrites.iter().all(|object| is_overwrite(object, *image)),
             "an object's content is outside it",

@@ -22,7 +22,7 @@ pub enum Fault {
     CallPending { function: String, waited: Duration, thread: i32 },
     #[error("a function of the process raised signal {signal}")]
     CallCrashed { signal: i32 },
-    #[error("{first} and taking that back was refused: {rollback}")]
+    #[error("{first} and the rollback was refused: {rollback}")]
     RollbackRefused { first: Box<Refusal>, rollback: Box<Refusal> },
     /// One of several patches was refused, and another could not be rolled back.
     #[error(

@@ -28,7 +28,7 @@ type Objects = Vec<(u64, u64)>;
 
 impl Scope {
     /// Whether this is the main program's namespace.
-    pub fn is_programs(&self) -> bool {
+    pub fn is_main_namespace(&self) -> bool {
         self.maps.first().copied() == self.program
     }
 

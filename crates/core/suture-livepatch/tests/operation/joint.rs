@@ -2,7 +2,7 @@
 
 use suture_delta::model::Range;
 use suture_livepatch::image::{ImageState, PatchImage, Record};
-use suture_livepatch::joint::Joint;
+use suture_livepatch::joint::JointOperation;
 use suture_livepatch::operation::{Effect, Goal, Input, Now, Operation};
 use suture_livepatch::outcome::{End, Outcome, Refusal};
 use suture_livepatch::switch::{Direction, Write};
@@ -40,7 +40,7 @@ fn model(images: &[PatchImage]) -> Model {
 fn run(model: &mut Model, images: &[PatchImage], goal: Goal) -> Result<(Vec<Outcome>, usize), Killed> {
     let operation =
         |image: &PatchImage| Operation::new(goal, image.clone(), true, None, Vec::new(), DEADLINE_MS);
-    let mut joint = Joint::new(images.iter().map(operation).collect());
+    let mut joint = JointOperation::new(images.iter().map(operation).collect());
     let (mut input, mut stops) = (Input::Start, 0);
     for steady_ms in 0.. {
         let effect = joint.step(&input, Now { steady_ms, unix_s: 1_700_000_000 });
@@ -104,7 +104,7 @@ fn one_takes_the_place_of_the_other() {
     running.head.switch = true;
     let operation =
         |goal, image: PatchImage| Operation::new(goal, image, true, None, Vec::new(), DEADLINE_MS);
-    let mut joint = Joint::new(vec![operation(Goal::Revert, running), operation(ON, new.clone())]);
+    let mut joint = JointOperation::new(vec![operation(Goal::Revert, running), operation(ON, new.clone())]);
     let (mut input, mut writes) = (Input::Start, Vec::new());
     for steady_ms in 0.. {
         let effect = joint.step(&input, Now { steady_ms, unix_s: 1_700_000_000 });

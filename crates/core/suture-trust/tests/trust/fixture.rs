@@ -3,8 +3,8 @@
 use ed25519_dalek::{Signer as _, SigningKey};
 use jiff::Timestamp;
 use suture_trust::{
-    Accepted, Digest, Envelope, IN_TOTO, Predicate, PublicKey, Received, Refusal, Role, Said, SignError,
-    Signer, Statement, Subject, TrustRoot, Verified, Withdrawal,
+    Accepted, BasicPredicate, Digest, Envelope, IN_TOTO, Predicate, PublicKey, Received, Refusal, Role,
+    SignError, Signer, Statement, Subject, TrustRoot, Verified, Withdrawal,
 };
 
 /// A key in memory: the same for the same number.
@@ -98,8 +98,8 @@ pub(crate) fn sign(statement: &Statement, key: u8) -> Envelope {
     Envelope::sign(IN_TOTO, statement.to_json(), &MemoryKey::new(key)).unwrap()
 }
 
-pub(crate) fn said(role: Role, signed_on: &str) -> Said {
-    Said { signed_on: time(signed_on), role, comment: String::new() }
+pub(crate) fn said(role: Role, signed_on: &str) -> BasicPredicate {
+    BasicPredicate { signed_on: time(signed_on), role, comment: String::new() }
 }
 
 pub(crate) fn approved(role: Role, signed_on: &str) -> Statement {

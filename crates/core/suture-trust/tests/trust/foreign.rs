@@ -91,7 +91,7 @@ fn a_reproduction_names_what_came_out_the_same() {
     };
     let product = json!({ "name": "fix.delta", "digest": { "sha256": bundle() } });
     accepted(&verify(&[sign(&reproduced(json!([product])).unwrap(), CI)]));
-    assert!(reproduced(json!([])).unwrap_err().to_string().contains("nothing came out the same"));
+    assert!(reproduced(json!([])).unwrap_err().to_string().contains("no reproduced file is listed"));
 }
 
 /// The summary of an embargoed bundle reveals only digests and the verdict.

@@ -3,8 +3,8 @@
 
 use proptest::prelude::*;
 use suture_trust::{
-    ENVELOPES_MAX, Envelope, FILE_LEN_MAX, IN_TOTO, PublicKey, Reason, Role, Signer as _, Statement, TooMuch,
-    TrustRoot, is_untrusted, read_lines, read_lines_for,
+    ENVELOPES_MAX, Envelope, FILE_LEN_MAX, IN_TOTO, LimitExceeded, PublicKey, Reason, Role, Signer as _,
+    Statement, TrustRoot, is_untrusted, read_lines, read_lines_for,
 };
 
 use crate::fixture::{BOB, CAROL, MemoryKey, STRANGER, approved, refused, root, root_text, sign, verify};
@@ -114,8 +114,8 @@ fn errors_can_be_shown() {
 
 #[test]
 fn too_much() {
-    assert_eq!(read_lines(&vec![b'\n'; FILE_LEN_MAX + 1]), Err(TooMuch::Bytes(FILE_LEN_MAX + 1)));
-    assert_eq!(read_lines("x\n".repeat(ENVELOPES_MAX + 1).as_bytes()), Err(TooMuch::Statements));
+    assert_eq!(read_lines(&vec![b'\n'; FILE_LEN_MAX + 1]), Err(LimitExceeded::Bytes(FILE_LEN_MAX + 1)));
+    assert_eq!(read_lines("x\n".repeat(ENVELOPES_MAX + 1).as_bytes()), Err(LimitExceeded::Statements));
     assert_eq!(read_lines(&vec![b'\n'; FILE_LEN_MAX]).unwrap().envelopes, []);
     let deep = format!("{{\"payload\":{}", "[".repeat(100_000));
     assert_eq!(read_lines(deep.as_bytes()).unwrap().unread.len(), 1);
@@ -146,10 +146,13 @@ fn untrusted_lines_do_not_crowd_out_a_refusal() {
     let mut unnamed = strangers[0].clone();
     unnamed.signatures[0].key = String::new().into();
     let unnamed = text(&vec![unnamed; ENVELOPES_MAX + 1]);
-    assert_eq!(read_lines_for(unnamed.as_bytes(), &root), Err(TooMuch::Statements));
-    assert_eq!(read_lines_for("x\n".repeat(ENVELOPES_MAX + 1).as_bytes(), &root), Err(TooMuch::Statements));
+    assert_eq!(read_lines_for(unnamed.as_bytes(), &root), Err(LimitExceeded::Statements));
+    assert_eq!(
+        read_lines_for("x\n".repeat(ENVELOPES_MAX + 1).as_bytes(), &root),
+        Err(LimitExceeded::Statements)
+    );
     let own = text(&vec![refusal; ENVELOPES_MAX + 1]);
-    assert_eq!(read_lines_for(own.as_bytes(), &root), Err(TooMuch::Statements));
+    assert_eq!(read_lines_for(own.as_bytes(), &root), Err(LimitExceeded::Statements));
 }
 
 /// Long lines that name no key, with as many signatures as there can be: more than a second's work.

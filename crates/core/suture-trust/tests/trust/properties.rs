@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
-use suture_trust::{Envelope, Predicate, Role, Said, Statement, Verified, read_lines};
+use suture_trust::{BasicPredicate, Envelope, Predicate, Role, Statement, Verified, read_lines};
 
 use crate::fixture::{about, approved, bundle, now, refused, said, sign, time, verify, verify_at, withdrawn};
 
@@ -73,7 +73,7 @@ proptest! {
         comment in "[ -~äöü\n]{0,80}", name in "[ -~äöü]{0,40}", seconds in 0_i64..4_000_000_000,
     ) {
         let signed_on = jiff::Timestamp::from_second(seconds).unwrap();
-        let mut statement = about(bundle(), Predicate::Approved(Said { signed_on, role: Role::Operator, comment }));
+        let mut statement = about(bundle(), Predicate::Approved(BasicPredicate { signed_on, role: Role::Operator, comment }));
         statement.subjects[0].name = name;
         prop_assert_eq!(Statement::parse(&statement.to_json()), Ok(statement.clone()));
         let envelope = sign(&statement, 1);

@@ -8,10 +8,10 @@ use suture_audit_log::{Draft, Signer, Time};
 use super::{Appended, Log};
 use crate::batch::{self, BATCH_ENTRIES_MAX};
 use crate::error::Error;
-use crate::fit::split_to_fit;
 use crate::orphaned::{self, Found, LockedRecord, Unusable};
 use crate::pending::Pending;
 use crate::pending_record::RecordId;
+use crate::split_entries::split_to_fit;
 
 /// The result of recovering the pending records of exited processes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

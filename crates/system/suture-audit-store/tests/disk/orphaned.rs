@@ -89,7 +89,7 @@ fn invalid_files_are_kept_and_reported() {
     };
     assert_eq!(edited("\"v\":2", "\"v\":3"), "it is of version 3, and this program knows 2");
     assert!(edited("\"begun\":", "\"begin\":").starts_with("it is damaged: missing field `begun`"));
-    assert!(edited("process.apply", "Process.apply").starts_with("it says what can be no entry: `act`"));
+    assert!(edited("process.apply", "Process.apply").starts_with("its content is not a valid entry: `act`"));
     assert_eq!(
         edited("\"log\":\"example.com/audit\"", "\"log\":\"example.com/other\""),
         "it was made as note `2` of the log `example.com/other`"

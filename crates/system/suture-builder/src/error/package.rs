@@ -67,6 +67,8 @@ pub struct TwinDifference {
     pub sections: Vec<String>,
     /// The functions, objects and strings that differ, if they account for all differences.
     pub parts: Vec<String>,
+    /// Functions whose length differs. They move all code behind them, so they can't be accepted.
+    pub resized: Vec<String>,
     /// Recorded build dependencies that were not available. `None` without a record.
     pub substitutes: Option<Vec<String>>,
 }
@@ -80,6 +82,9 @@ impl Display for TwinDifference {
         f.write_str(&self.sections.join(", "))?;
         for (index, part) in self.parts.iter().enumerate() {
             write!(f, "{} `{}`", if index == 0 { ':' } else { ',' }, part.escape_debug())?;
+        }
+        if !self.resized.is_empty() {
+            write!(f, "; functions of another length: {}", list(&self.resized))?;
         }
         Ok(())
     }

@@ -50,6 +50,7 @@ pub(super) fn proven(
             version,
             sections,
             parts,
+            resized: twin::resized(shipped, build),
             substitutes,
         }))
         .into()

@@ -26,9 +26,12 @@ impl Roots<'_> {
         let mut root = older.clone();
         let found = newer.signed.version.get() - root.signed.version.get();
         if found > ROOT_UPDATES_MAX {
-            return Err(
-                Rejection::TooMuch { what: "versions of root", found, limit: ROOT_UPDATES_MAX }.into()
-            );
+            return Err(Rejection::LimitExceeded {
+                what: "versions of root",
+                found,
+                limit: ROOT_UPDATES_MAX,
+            }
+            .into());
         }
         while root.signed.version < newer.signed.version {
             let Some(next) = self.get(root.signed.version.get() + 1).await? else { return Ok(false) };

@@ -39,7 +39,7 @@ pub struct Delivery {
     /// The files.
     pub files: Vec<Delivered>,
     /// Bundles under embargo that are for others.
-    pub not_for_us: Vec<NotForUs>,
+    pub not_for_us: Vec<UndecryptableBundle>,
 }
 
 /// A file that was fetched.
@@ -57,7 +57,7 @@ pub struct Delivered {
 
 /// A bundle under embargo that is for others.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct NotForUs {
+pub struct UndecryptableBundle {
     /// Its opaque name.
     pub name: String,
     /// Its size class.
@@ -109,7 +109,7 @@ pub(super) struct Directory {
     /// A temporary directory that holds `new`. It is next to `out`, so that a rename works.
     staging: TempDir,
     files: Vec<Delivered>,
-    not_for_us: Vec<NotForUs>,
+    not_for_us: Vec<UndecryptableBundle>,
 }
 
 const SUMMARY: &str = "channel.json";
@@ -181,8 +181,10 @@ impl Directory {
     }
 
     pub(super) fn not_for_us(&mut self, opaque: &str, length: u64) {
-        self.not_for_us
-            .push(NotForUs { name: opaque.to_owned(), size_class: embargo::class_of_sealed(length) });
+        self.not_for_us.push(UndecryptableBundle {
+            name: opaque.to_owned(),
+            size_class: embargo::class_of_sealed(length),
+        });
     }
 
     /// Writes the summary and puts the directory in its place, in one rename.

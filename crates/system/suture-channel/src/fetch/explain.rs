@@ -40,9 +40,11 @@ pub(super) fn load(error: Error, scratch: &Path) -> ChannelError {
         Error::InvalidPath { source: schema::Error::TargetNotFound { name }, .. } => {
             Rejection::OutsidePaths { name: name.raw().to_owned() }
         }
-        Error::MaxUpdatesExceeded { max_root_updates, .. } => {
-            Rejection::TooMuch { what: "versions of root", found: max_root_updates, limit: max_root_updates }
-        }
+        Error::MaxUpdatesExceeded { max_root_updates, .. } => Rejection::LimitExceeded {
+            what: "versions of root",
+            found: max_root_updates,
+            limit: max_root_updates,
+        },
         Error::Transport { source, .. } => return transport(&source, true),
         Error::DatastoreCreate { path, source, .. }
         | Error::DatastoreOpen { path, source, .. }

@@ -8,8 +8,8 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 use suture_channel::limits::Limits;
 use suture_channel::{
-    ChannelDir, ChannelError, Delivery, Fetch, Founding, Identities, Keys, Lifetimes, PublicKey, Publication,
-    Rejection, Role, RoleSigner, Scope, add_bundle, add_policy, fetch, init, publish,
+    ChannelDir, ChannelError, Delivery, Fetch, Identities, InitialSettings, Keys, Lifetimes, PublicKey,
+    Publication, Rejection, Role, RoleSigner, Scope, add_bundle, add_policy, fetch, init, publish,
 };
 use tempfile::TempDir;
 use url::Url;
@@ -101,7 +101,7 @@ impl Fixture {
             .keys
             .iter()
             .map(|(role, keys)| (*role, public(*role, keys, if *role == Role::Root { 2 } else { 1 })));
-        let founding = Founding { lifetimes, keys: public.collect() };
+        let founding = InitialSettings { lifetimes, keys: public.collect() };
         let state = init(&fixture.dir, &founding, &fixture.signers(&Role::ALL), fixture.now).unwrap();
         assert!(state.is_complete());
         add_policy(&fixture.dir, &fixture.policy(RULES)).unwrap();

@@ -114,7 +114,7 @@ fn stolen_patches(name: &str, length: u64) -> Rejection {
 fn the_key_of_the_patch_team_is_good_for_bundles_and_nothing_else() {
     let refusal = stolen_patches("policy.extra.cedar", 14);
     assert_eq!(refusal, Rejection::OutsidePaths { name: "policy.extra.cedar".into() });
-    assert!(refusal.to_string().contains("was not given for"), "{refusal}");
+    assert!(refusal.to_string().contains("outside its delegation"), "{refusal}");
 }
 
 #[test]
@@ -142,6 +142,6 @@ fn names_that_lead_out_of_the_directory() {
 fn oversized_files_are_refused() {
     for length in [(1 << 30) + 1, 10 << 30, u64::MAX / 2] {
         let refusal = stolen_patches("bundle.big", length);
-        assert!(matches!(refusal, Rejection::TooMuch { .. }), "{refusal}");
+        assert!(matches!(refusal, Rejection::LimitExceeded { .. }), "{refusal}");
     }
 }

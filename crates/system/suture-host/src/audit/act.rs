@@ -56,7 +56,7 @@ impl Act {
         let act = Self::new(name);
         let known = act.entries(&Outcome::failed(INTERRUPTED));
         let record =
-            if is_rollback { Record::begin_the_way_back(&known, note) } else { Record::begin(&known, note)? };
+            if is_rollback { Record::begin_rollback(&known, note) } else { Record::begin(&known, note)? };
         if let Some(record) = record {
             *act.recording() = Recording::Open(record);
             act.watch()?;
@@ -141,7 +141,7 @@ impl Act {
     }
 
     /// Logs `entries`, one per affected object, instead of the default entry.
-    pub fn told_by(&self, entries: Vec<Draft>) {
+    pub fn set_entries(&self, entries: Vec<Draft>) {
         self.facts().each = entries;
     }
 

@@ -2,7 +2,7 @@
 //!
 //! If this process is killed, the next operation logs its pending record. A thread waits for
 //! Ctrl-C, SIGTERM and SIGHUP, logs the interruption and ends the process.
-//! [`Act::outlast_interruptions`] protects steps that must not be left half done.
+//! [`Act::ignore_interruptions`] protects steps that must not be left half done.
 
 use std::mem;
 use std::sync::atomic::AtomicBool;
@@ -87,17 +87,17 @@ impl Act {
 
     /// Ignores interruptions from here on, so that the command can finish a short write and report
     /// it.
-    pub fn outlast_interruptions(&self) {
+    pub fn ignore_interruptions(&self) {
         let caught = Arc::new(AtomicBool::new(false));
         for signal in TERMINATION_SIGNALS {
             // Writes are atomic even if this fails. At worst a temporary file stays.
             let _ = flag::register(signal, Arc::clone(&caught));
         }
-        self.sees_to_interruptions();
+        self.delegate_interruptions();
     }
 
     /// Leaves interruptions to the command, which must stop, clean up and report them.
-    pub fn sees_to_interruptions(&self) {
+    pub fn delegate_interruptions(&self) {
         let mut recording = self.recording();
         *recording = match mem::replace(&mut *recording, Recording::Closed) {
             Recording::Open(record) => Recording::Uninterruptible(record),
@@ -107,7 +107,7 @@ impl Act {
 
     /// Makes the first interruption call `end`. The command then finishes soon, and its actual
     /// outcome is logged. A second interruption ends the process at once.
-    pub fn ends_early_by(&self, end: fn()) -> Result<(), Failure> {
+    pub fn on_first_interruption(&self, end: fn()) -> Result<(), Failure> {
         if !matches!(&*self.recording(), Recording::Closed) {
             self.early_end().end = Some(end);
             return Ok(());
@@ -144,7 +144,7 @@ impl Act {
     }
 
     /// Logs the interruption and ends the process as `signal` would, if the operation is
-    /// interruptible. The lock keeps it from passing [`Self::outlast_interruptions`] meanwhile.
+    /// interruptible. The lock keeps it from passing [`Self::ignore_interruptions`] meanwhile.
     fn interrupt(&self, signal: i32) {
         if self.early_end().takes_interruption() {
             return;

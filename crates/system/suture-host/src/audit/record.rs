@@ -2,7 +2,7 @@
 //!
 //! [`Record::begin`] runs *before* the operation, which doesn't start if the log is unusable. It
 //! writes a pending record, which survives if this process is killed. [`Record::end`] logs the
-//! outcome. Only a rollback proceeds despite a broken log ([`Record::begin_the_way_back`]). An
+//! outcome. Only a rollback proceeds despite a broken log ([`Record::begin_rollback`]). An
 //! [`Act`](super::Act) makes these calls.
 
 use std::path::{Path, PathBuf};
@@ -51,7 +51,7 @@ impl Record {
     }
 
     /// Like [`Self::begin`], for a rollback. It doesn't check the log, and only warns on failure.
-    pub fn begin_the_way_back(acts: &[Draft], note: Note<'_>) -> Option<Self> {
+    pub fn begin_rollback(acts: &[Draft], note: Note<'_>) -> Option<Self> {
         let directory = directory_of_environment()?;
         let noted = now().and_then(|now| Pending::begin(&directory, now, acts));
         let pending = noted.map_err(|error| go_on_without(&unusable(&directory, &error), note)).ok();
@@ -85,14 +85,16 @@ impl Record {
         };
         recorded.map_err(|(why, help)| {
             let ended = match outcome.result {
-                OutcomeResult::Done => "the act was done",
+                OutcomeResult::Done => "the operation was carried out",
                 OutcomeResult::Refused => "the act was refused",
                 OutcomeResult::Failed => "the act has failed",
             };
             let what = format!("{ended}, and is not in the audit log `{}`", self.directory.display());
             let (what, then) = match &self.pending {
-                Some(_) => (format!("{what} yet"), "it is noted beside the log, and the next act adds it"),
-                None => (what, "nothing else tells of it: keep this answer for whoever audits"),
+                Some(_) => {
+                    (format!("{what} yet"), "it is saved as a pending record, and the next act adds it")
+                }
+                None => (what, "there is no other record of it: keep this answer for whoever audits"),
             };
             Failure::unexpected(what).why(&why).help(format!("{help}; {then}"))
         })
@@ -112,7 +114,7 @@ impl Record {
     /// and the remedy.
     fn catch_up(&self, acts: &[Draft]) -> Result<(), (String, &'static str)> {
         let key = signing_key(&self.directory);
-        let key = key.map_err(|failure| (failure.in_one_line(), "see to the log and its key"))?;
+        let key = key.map_err(|failure| (failure.in_one_line(), "check the log and its key"))?;
         let recorded = Log::open_within(&self.directory, &key, SHORT_WAIT_MAX).and_then(|mut log| {
             for unusable in log.settle(now()?, &key)?.unusable {
                 tracing::warn!("{unusable}; {UNUSABLE_HELP}");

@@ -17,14 +17,14 @@ use crate::audit::Act;
 
 /// The requested operation.
 #[derive(Debug, Clone, Copy)]
-pub struct Wish {
+pub struct OperationRequest {
     /// The state to reach.
     pub goal: Goal,
     /// Whether this patch replaces the other patches of the build.
     pub replace: bool,
 }
 
-impl From<Goal> for Wish {
+impl From<Goal> for OperationRequest {
     fn from(goal: Goal) -> Self {
         Self { goal, replace: false }
     }
@@ -41,7 +41,7 @@ pub enum Targets {
 
 /// The timeout and the stop mode of an operation.
 #[derive(Debug, Clone, Copy)]
-pub struct Patience {
+pub struct StopOptions {
     /// How long to retry while a thread is busy.
     pub deadline: Duration,
     /// Whether every thread is stopped, even where blocked ones could be left alone.
@@ -59,10 +59,10 @@ pub struct Operated {
 
 /// Carries out `wish` on every chosen process in parallel, and records each in `act`.
 pub fn run(
-    wish: Wish,
+    wish: OperationRequest,
     patch: &PatchName,
     targets: &Targets,
-    patience: Patience,
+    patience: StopOptions,
     act: &Act,
 ) -> Result<Operated, Failure> {
     let goal = wish.goal;
@@ -70,7 +70,7 @@ pub fn run(
     let (pids, mut unexamined) =
         choose(targets, &[], &|target| parts.iter().any(|part| concerns(part, target)))?;
     act.on_each(concerned(&parts, &pids));
-    act.ends_early_by(suture_process::interrupt)?;
+    act.on_first_interruption(suture_process::interrupt)?;
     let mut rows = operate_on_all(wish, &parts, &pids, patience);
     if matches!(targets, Targets::All) && !rows.is_empty() {
         let again = |pids: &[i32]| {
@@ -80,7 +80,7 @@ pub fn run(
         let choose = |known: &[Row], wanted: &dyn Fn(&TargetProcess) -> bool| choose(targets, known, wanted);
         unexamined = new_processes::catch_up((goal, &parts), &mut rows, &choose, &again);
     }
-    act.told_by(entries(goal, patch, &rows));
+    act.set_entries(entries(goal, patch, &rows));
     Ok(Operated { rows, unexamined })
 }
 
@@ -93,7 +93,12 @@ pub fn ordered(patch: &PatchName, goal: Goal) -> Vec<Part<'_>> {
     parts
 }
 
-fn operate_on_all(wish: Wish, parts: &[Part<'_>], pids: &[i32], patience: Patience) -> Vec<Row> {
+fn operate_on_all(
+    wish: OperationRequest,
+    parts: &[Part<'_>],
+    pids: &[i32],
+    patience: StopOptions,
+) -> Vec<Row> {
     std::thread::scope(|scope| {
         let one = |pid| scope.spawn(move || operate(wish, parts, pid, patience));
         let running: Vec<_> = pids.iter().copied().map(one).collect();
@@ -107,15 +112,15 @@ fn operate_on_all(wish: Wish, parts: &[Part<'_>], pids: &[i32], patience: Patien
 /// Operates on one process with all parts that concern it, in one stop, and returns a row for each.
 /// If a part is refused, nothing changes and only its row is returned. If no part concerns the
 /// process, the first is tried so that its refusal explains why.
-fn operate(wish: Wish, parts: &[Part<'_>], pid: i32, patience: Patience) -> Vec<Row> {
+fn operate(wish: OperationRequest, parts: &[Part<'_>], pid: i32, patience: StopOptions) -> Vec<Row> {
     let target = if parts.len() > 1 { TargetProcess::examine(pid).ok() } else { None };
     let concerned = parts.iter().filter(|part| target.as_ref().is_some_and(|target| concerns(part, target)));
     let mut chosen: Vec<&Part<'_>> = concerned.collect();
     if chosen.is_empty() {
         chosen.extend(parts.first());
     }
-    let Patience { deadline, stop_all } = patience;
-    let Wish { goal, replace } = wish;
+    let StopOptions { deadline, stop_all } = patience;
+    let OperationRequest { goal, replace } = wish;
     let name = suture_process::process_name(pid);
     let row = |patch: &str, outcome: Outcome| {
         let part = chosen.iter().find(|part| part.id() == Some(patch));

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use suture_audit_store::lock_within;
 use suture_trust::{
-    Digest, Envelope, FILE_LEN_MAX, Lines, TooMuch, TrustRoot, WRITTEN_LEN_MAX, is_untrusted, lines,
+    Digest, Envelope, FILE_LEN_MAX, LimitExceeded, Lines, TrustRoot, WRITTEN_LEN_MAX, is_untrusted, lines,
     read_lines, read_lines_for,
 };
 
@@ -61,12 +61,12 @@ impl StatementFile {
     /// Reads the statements to verify against `root`. An oversized file is refused, as its content
     /// is unknown.
     pub fn read_for(&self, root: &TrustRoot) -> Result<Lines, Failure> {
-        let too_much = |error: TooMuch| {
+        let too_much = |error: LimitExceeded| {
             Failure::refused(self.unusable()).with_code("statements-too-long").why(&error).help(PRUNE)
         };
         let length = fs::metadata(&self.path).map_or(0, |metadata| metadata.len());
         if length > FILE_LEN_MAX as u64 {
-            return Err(too_much(TooMuch::Bytes(usize::try_from(length).unwrap_or(usize::MAX))));
+            return Err(too_much(LimitExceeded::Bytes(usize::try_from(length).unwrap_or(usize::MAX))));
         }
         read_lines_for(&self.content(FILE_LEN_MAX)?, root).map_err(too_much)
     }
@@ -85,7 +85,7 @@ impl StatementFile {
     }
 
     /// Fails if the user named a file that doesn't exist, even if it won't be read.
-    pub fn must_be_there(&self) -> Result<(), Failure> {
+    pub fn require_exists(&self) -> Result<(), Failure> {
         match self.absent().filter(|_| self.is_named) {
             None => Ok(()),
             Some(absent) => {
@@ -99,7 +99,7 @@ impl StatementFile {
     }
 
     fn content(&self, limit: usize) -> Result<Vec<u8>, Failure> {
-        self.must_be_there()?;
+        self.require_exists()?;
         if self.is_absent() {
             return Ok(Vec::new());
         }
@@ -227,7 +227,8 @@ fn rewrite(
     let before = match fs::metadata(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         Ok(metadata) if metadata.len() > limit => {
-            let help = if limit < PRUNED_LEN_MAX { PRUNE } else { "take out by hand what nobody knows" };
+            let help =
+                if limit < PRUNED_LEN_MAX { PRUNE } else { "remove the lines of unknown signers by hand" };
             return Err(Failure::usage(format!("the statements file `{}` can't be used", path.display()))
                 .why(&format!("it is longer than {} MiB", limit >> 20))
                 .help(help));

@@ -25,9 +25,7 @@ pub const SYSTEM_NODE: &str = "/etc/suture/node.toml";
 /// Finds the trust directory: `given`, then `SUTURE_TRUST_DIR`, then the system's if it exists.
 pub fn find(given: Option<&Path>) -> Option<PathBuf> {
     let environment = || std::env::var_os(VARIABLE).filter(|value| !value.is_empty()).map(PathBuf::from);
-    // An unreadable directory or a dangling link counts as configured. Reading it reports the
-    // problem.
-    let system = || Some(PathBuf::from(SYSTEM)).filter(|path| path.symlink_metadata().is_ok());
+    let system = || Some(PathBuf::from(SYSTEM)).filter(|path| files::may_exist(path));
     given.map(Path::to_owned).or_else(environment).or_else(system)
 }
 
@@ -66,7 +64,7 @@ pub fn read(directory: &Path) -> Result<Authority, Failure> {
     let sources: Vec<Source<'_>> =
         rules.iter().map(|rule| Source { name: &rule.name, text: &rule.text }).collect();
     let nodes = [directory.join("node.toml"), PathBuf::from(SYSTEM_NODE)];
-    let node = nodes.iter().find(|path| path.symlink_metadata().is_ok());
+    let node = nodes.iter().find(|path| files::may_exist(path));
     let node =
         node.map(|path| files::read_text_up_to(path, "the node", NODE_BYTES_MAX as u64)).transpose()?;
     let host = nix::unistd::gethostname().map(|name| name.to_string_lossy().into_owned());
@@ -109,7 +107,7 @@ fn refuse_strays(directory: &Path) -> Result<(), Failure> {
 
 /// Every rule file, in the order of names.
 fn rules(directory: &Path) -> Result<Vec<Rule>, Failure> {
-    if directory.symlink_metadata().is_err() {
+    if !files::may_exist(directory) {
         return Ok(Vec::new());
     }
     let failed = |error: std::io::Error| {

@@ -109,11 +109,7 @@ impl<'a> Reader<'a> {
     }
 
     fn end(&self) -> Result<(), AgentError> {
-        if self.0.is_empty() {
-            Ok(())
-        } else {
-            Err(AgentError::Nonsense("an answer with more than belongs in it"))
-        }
+        if self.0.is_empty() { Ok(()) } else { Err(AgentError::Nonsense("an answer with trailing data")) }
     }
 }
 

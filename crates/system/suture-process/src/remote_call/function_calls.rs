@@ -1,9 +1,10 @@
-//! System calls that an injected function makes, and what they would change of the thread that is borrowed for it.
+//! Intercepts system calls of a remote function that depend on or change the borrowed thread's
+//! state.
 //!
-//! - A sleep (`nanosleep`, `clock_nanosleep`) makes the kernel forget how to continue the wait that the thread was taken out of, which
-//!   would end with `EINTR`. So the thread sleeps stopped, and the kernel is asked for nothing.
-//! - A thread that the function starts gets its blocked signals from the function's, which are nearly all. So the function sees the
-//!   thread's own, and changes those.
+//! - `nanosleep` and `clock_nanosleep` overwrite the restart block, so the interrupted call would
+//!   fail with `EINTR`. The patcher emulates the sleep by keeping the thread stopped.
+//! - A new thread would inherit the function's signal mask, which blocks nearly everything. The
+//!   function therefore sees and changes the thread's original mask.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -17,14 +18,14 @@ use crate::sys;
 const SYS_RT_SIGPROCMASK: u64 = 14;
 const SYS_RT_SIGRETURN: u64 = 15;
 const SYS_NANOSLEEP: u64 = 35;
-/// Changes nothing, and every filter is asked about it before a function is run.
+/// A harmless call, checked against every seccomp filter before a function runs.
 const SYS_GETPID: u64 = 39;
 const SYS_CLOCK_NANOSLEEP: u64 = 230;
 const TIMER_ABSTIME: u64 = 1;
-/// Clocks that go on for everybody alike.
+/// Clocks that advance equally for all processes.
 const COMMON_CLOCKS: [i32; 4] =
     [libc::CLOCK_REALTIME, libc::CLOCK_MONOTONIC, libc::CLOCK_BOOTTIME, libc::CLOCK_TAI];
-/// How often a thread that sleeps stopped is looked after: it may be killed.
+/// Interval for checking whether the thread was killed during an emulated sleep.
 const SLEEP_TICK: Duration = Duration::from_millis(10);
 
 /// The calls of one function.
@@ -33,7 +34,7 @@ pub(super) struct FunctionCalls<'m> {
     tid: i32,
     /// The signals that are blocked while it runs.
     blocked: u64,
-    /// Those that it sees.
+    /// The signal mask that the function sees.
     seen: u64,
     /// The call that it is in.
     inside: Option<Call>,
@@ -53,14 +54,14 @@ impl<'m> FunctionCalls<'m> {
         Self { memory, tid, blocked, seen, inside: None, is_wait_forgotten: false }
     }
 
-    /// Lets a signal that somebody has sent wait until the thread is its own again: the kernel keeps one that is blocked when it is
-    /// about to be delivered (kernel/signal.c, `ptrace_signal`).
-    pub(super) fn put_off(&mut self, signal: i32) -> io::Result<()> {
+    /// Defers a signal sent by a process until the thread is restored. The kernel requeues a signal
+    /// that is blocked at delivery (kernel/signal.c, `ptrace_signal`).
+    pub(super) fn defer_signal(&mut self, signal: i32) -> io::Result<()> {
         self.blocked |= 1 << (signal - 1);
         sys::set_signal_mask(self.tid, self.blocked)
     }
 
-    /// The thread stands where it enters or leaves a call; it must have left by `until`.
+    /// Handles a system call entry or exit stop. The call must finish by `until`.
     pub(super) fn see(&mut self, registers: &Registers, until: Instant) -> io::Result<()> {
         match self.inside.take() {
             None => self.inside = Some(self.enter(registers, until)?),

@@ -1,7 +1,7 @@
-//! Where the hands of a patcher wait for each other.
+//! A barrier for tracer threads that tolerates a panic.
 //!
-//! The barrier of the standard library waits for ever for one that has panicked, while the target process stands. This
-//! one goes on without it, and says that it is lost: the kernel has let go what that one held.
+//! The standard barrier would wait forever, with the target process stopped. This one continues and
+//! reports the lost member, whose tracees the kernel has detached.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 
@@ -36,8 +36,8 @@ impl Barrier {
         Member(self)
     }
 
-    /// One of the members will never come.
-    pub(super) fn miss_one(&self) {
+    /// Records that one member will never join.
+    pub(super) fn mark_member_absent(&self) {
         self.leave(true);
     }
 
@@ -53,7 +53,7 @@ impl Barrier {
 }
 
 impl Member<'_> {
-    /// Waits for all others. Whether none has been lost so far.
+    /// Waits for all other members. Returns whether none has been lost so far.
     pub(super) fn meet(&self) -> bool {
         let mut meeting = self.0.meeting.lock().unwrap_or_else(PoisonError::into_inner);
         meeting.waiting += 1;

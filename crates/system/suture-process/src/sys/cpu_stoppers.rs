@@ -1,13 +1,13 @@
-//! Threads that hold processors: while they do, no thread of ordinary priority runs anywhere.
+//! CPU stoppers: tasks that occupy all CPUs, so that no normal-priority thread runs.
 //!
-//! For each processor there is one that is bound to it. Until the moment comes it is scheduled as idle, so that it runs only while
-//! nobody else wants the processor; when all of them run at the same time nobody wants any, and they raise themselves to
-//! real-time priority (`SCHED_FIFO`, `sched(7)`). From then on whoever wakes waits for a processor, and what sleeps sleeps on.
+//! One stopper is pinned to each CPU, at first with idle priority. When all run at once, all CPUs
+//! are idle, and they switch to `SCHED_FIFO` (`sched(7)`). Waking threads then wait for a CPU, and
+//! blocked threads stay blocked.
 //!
-//! They are processes of their own that share the patcher's memory (`clone(2)`, `CLONE_VM`): a `SIGKILL` of the patcher does not
-//! end them, so that what it had begun to write is written to its end before anybody runs again. They end when the patcher is
-//! gone, when they are told to, and when it takes so long that something must have gone wrong: a patcher that has to wait for
-//! somebody who waits for a processor would wait for ever.
+//! Stoppers are separate processes that share the patcher's memory (`clone(2)`, `CLONE_VM`). They
+//! survive a `SIGKILL` of the patcher, so a write in progress completes before any thread runs.
+//! They exit when the patcher is gone, on request, or on a timeout. The timeout prevents a deadlock
+//! if the patcher waits for a task that needs a CPU.
 
 use std::arch::asm;
 use std::arch::x86_64::_rdtsc;
@@ -19,45 +19,45 @@ use std::time::{Duration, Instant};
 use super::sched::{none, set_attributes};
 use super::{call, check};
 
-/// What the holders of one patcher are at ([`Shared::stage`]).
+/// The values of [`Shared::stage`].
 mod stage {
-    /// Wait until they are wanted.
+    /// Waiting to be needed.
     pub(super) const MADE: u32 = 0;
-    /// Wait for a moment at which nobody wants any processor.
+    /// Waiting until all CPUs are idle.
     pub(super) const READY: u32 = 1;
-    /// Take the processors.
+    /// Taking the CPUs.
     pub(super) const TAKING: u32 = 2;
-    /// Have them all.
+    /// Holding all CPUs.
     pub(super) const HELD: u32 = 3;
-    /// Have them and must keep them: the patcher writes.
+    /// Holding all CPUs while the patcher writes. They must not be released.
     pub(super) const WRITING: u32 = 4;
-    /// Let go.
+    /// Released.
     pub(super) const OVER: u32 = 5;
 }
 
-/// A holder that has shown itself so many ticks of the processor's clock ago still runs: a few microseconds.
+/// A stopper counts as running if its heartbeat is this recent, in TSC ticks: a few microseconds.
 const RECENT_TICKS: u64 = 8192;
-/// How often a holder goes round before it looks whether the patcher is still there: every few microseconds.
+/// Spins between checks that the patcher is alive: a few microseconds.
 const SPINS_PER_CHECK: u32 = 64;
-/// After so many looks it lets go by itself if the others have not come: some hundred microseconds.
+/// Checks before a stopper gives up waiting for the others: a few hundred microseconds.
 const CHECKS_TAKING_MAX: u32 = 50;
-/// The same when all have: some milliseconds. The patcher needs less than one.
+/// The limit once all CPUs are held: a few milliseconds. The patcher needs less than one.
 const CHECKS_MAX: u32 = 600;
-/// The same for one whose patcher writes, which takes microseconds; some hundred milliseconds.
+/// The limit during the write, which takes microseconds: a few hundred milliseconds.
 const CHECKS_WRITING_MAX: u32 = 100 * CHECKS_MAX;
-/// How long those that have been told to take their processors may need for it.
+/// Time allowed for the stoppers to take their CPUs.
 const TAKING_MAX: Duration = Duration::from_millis(2);
-/// How long a holder that has its processor may need to show it, on a virtual machine whose processors are not always there.
+/// Time allowed for a heartbeat, since the host may deschedule a virtual CPU.
 const HEARTBEAT_WAIT_MAX: Duration = Duration::from_millis(2);
 const STACK_LEN: usize = 32 << 10;
-/// Of the holders; the patcher's hands must have more.
+/// The stoppers' priority. Tracer threads need a higher one.
 const PRIORITY: i32 = 1;
 const FUTEX_WAIT: i32 = libc::FUTEX_WAIT | libc::FUTEX_PRIVATE_FLAG;
 const FUTEX_WAKE: i32 = libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG;
-/// Bits of a processor set that the kernel is given.
+/// Size of the affinity mask in bits.
 const CPUS_MAX: usize = 1024;
 
-/// One holder for each of some processors.
+/// One stopper per CPU.
 pub(crate) struct CpuStoppers {
     shared: Box<Shared>,
     each: Vec<CpuStopper>,
@@ -65,12 +65,12 @@ pub(crate) struct CpuStoppers {
     started: (Instant, u64),
 }
 
-/// What the patcher and its holders share.
+/// State shared by the patcher and its stoppers.
 struct Shared {
     stage: AtomicU32,
-    /// How many have raised themselves.
+    /// Number of stoppers at real-time priority.
     raised: AtomicU32,
-    /// When the first of them did, in ticks; 0 before.
+    /// When the first stopper reached it, in ticks, or 0.
     first: AtomicU64,
     /// Process of the patcher.
     patcher: i32,
@@ -85,12 +85,12 @@ struct Heartbeat(AtomicU64);
 
 struct CpuStopper {
     pid: i32,
-    /// Where it stands, for as long as it runs.
+    /// Its stack, kept while it runs.
     _stack: Box<[u8]>,
     _task: Box<Task>,
 }
 
-/// What one holder is given.
+/// The arguments of one stopper.
 struct Task {
     shared: *const Shared,
     index: usize,
@@ -98,7 +98,8 @@ struct Task {
 }
 
 impl CpuStoppers {
-    /// Starts a holder for each of the processors, all scheduled as idle. An error if the kernel starts none.
+    /// Starts a stopper for each of the CPUs, all scheduled as idle. Fails if the kernel starts
+    /// none.
     pub(crate) fn start(cpus: &[usize]) -> io::Result<Self> {
         let shared = Box::new(Shared {
             stage: AtomicU32::new(stage::MADE),
@@ -120,17 +121,18 @@ impl CpuStoppers {
         Ok(stoppers)
     }
 
-    /// Waits for a moment at which nobody wants any of the processors, but no longer than `timeout`: then they are taken from
-    /// whoever has them. Whether all are held. They are given back by [`release`](Self::let_go), once and for all.
+    /// Takes the CPUs when all are idle, or preempts them after `timeout`. Returns whether all are
+    /// held. [`Self::release`] ends the hold for good.
     ///
-    /// Threads that have something to do while they are held must be [`RealtimePriority`](super::Urgent) by now.
+    /// Threads that work during the hold must already have
+    /// [`RealtimePriority`](super::RealtimePriority).
     pub(crate) fn take(&self, timeout: Duration) -> bool {
         if self.shared.advance(stage::MADE, stage::READY) {
             self.shared.wake();
         }
         self.wait_while(stage::READY, timeout);
         if self.shared.advance(stage::READY, stage::TAKING) {
-            // Whoever has not had a turn as idle yet can't raise itself.
+            // A stopper that has not been scheduled yet cannot raise its own priority.
             for stopper in &self.each {
                 if set_attributes(stopper.pid, &realtime()).is_err() {
                     self.release();
@@ -145,19 +147,21 @@ impl CpuStoppers {
         is_held
     }
 
-    /// Keeps the processors until they are given back, however long that takes (within reason). Whether they were still held.
+    /// Extends the hold until release, subject to the long timeout. Returns whether the CPUs were
+    /// still held.
     pub(crate) fn keep(&self) -> bool {
         self.shared.advance(stage::HELD, stage::WRITING)
     }
 
-    /// Whether all processors are held.
+    /// Whether all CPUs are held.
     pub(crate) fn are_held(&self) -> bool {
         matches!(self.shared.stage(), stage::HELD | stage::WRITING)
     }
 
-    /// Whether every processor is held at one moment from now on. All but the caller's own have to show it: an idle look at the stage would
-    /// not see a holder whose processor has been taken from it. Whoever was there in between has left it by then.
-    pub(crate) fn are_all_there(&self) -> bool {
+    /// Whether all CPUs are held at some moment from now on. All but the caller's need a fresh
+    /// heartbeat, because the stage does not reveal a preempted stopper. Any preempting thread is
+    /// off CPU by then.
+    pub(crate) fn are_all_cpus_held(&self) -> bool {
         let (since, begun) = (ticks(), Instant::now());
         let is_absent = |beat: &&Heartbeat| beat.0.load(Ordering::Relaxed) < since;
         while self.are_held() && begun.elapsed() < HEARTBEAT_WAIT_MAX {
@@ -169,7 +173,7 @@ impl CpuStoppers {
         false
     }
 
-    /// For how long the first of the processors has been held.
+    /// For how long the first of the CPUs has been held.
     pub(crate) fn held_for(&self) -> Duration {
         let (start, start_ticks) = self.started;
         let (time, now) = (start.elapsed(), ticks());
@@ -182,7 +186,7 @@ impl CpuStoppers {
         Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
     }
 
-    /// Gives the processors back.
+    /// Gives the CPUs back.
     pub(crate) fn release(&self) {
         self.shared.end();
     }
@@ -197,7 +201,8 @@ impl CpuStoppers {
             }
             let timeout =
                 libc::timespec { tv_sec: left.as_secs() as i64, tv_nsec: i64::from(left.subsec_nanos()) };
-            // SAFETY: the word and the time outlive the call; whatever the answer is, the stage is looked at again.
+            // SAFETY: the word and the time outlive the call; whatever the answer is, the stage is
+            // looked at again.
             unsafe {
                 libc::syscall(
                     libc::SYS_futex,
@@ -215,10 +220,10 @@ impl Drop for CpuStoppers {
     fn drop(&mut self) {
         self.release();
         for stopper in &self.each {
-            // As idle it may not get to its end for long.
+            // At idle priority it could take long to exit.
             let _ = set_attributes(stopper.pid, &none());
             let mut status = 0;
-            // A signal may end the wait early; the memory that the holder uses must stay until it is gone.
+            // Retry after a signal: the stopper's memory must outlive it.
             // SAFETY: `status` is a live integer.
             while unsafe { libc::waitpid(stopper.pid, &raw mut status, libc::__WALL) } < 0
                 && io::Error::last_os_error().raw_os_error() == Some(libc::EINTR)
@@ -231,9 +236,10 @@ impl CpuStopper {
     fn start(task: Box<Task>) -> io::Result<Self> {
         let mut stack = vec![0_u8; STACK_LEN].into_boxed_slice();
         let pid = call(|| {
-            // SAFETY: the new process runs `hold` alone, on a stack and with a task that live until it has ended (`CpuStoppers::drop`
-            // waits for it). It has this thread's thread-local memory, which `hold` does not touch. No signal can make it run a
-            // handler, which would: all are blocked while it is made, and it inherits that.
+            // SAFETY: the child runs only `hold`, and its stack and task outlive it
+            // (`CpuStoppers::drop` waits for it). It shares this thread's TLS, which `hold` does
+            // not touch. A signal handler would, but the child inherits a mask that blocks all
+            // signals.
             unsafe {
                 let mut all: libc::sigset_t = std::mem::zeroed();
                 let mut before: libc::sigset_t = std::mem::zeroed();
@@ -259,12 +265,13 @@ impl Shared {
         self.stage.compare_exchange(from, to, Ordering::SeqCst, Ordering::SeqCst).is_ok()
     }
 
-    /// Whether every holder has been running within the last microseconds: nobody else wants their processors.
+    /// Whether every stopper ran within the last microseconds, which means that the CPUs are
+    /// otherwise idle.
     fn all_run(&self) -> bool {
         let now = ticks();
         self.beats.iter().all(|beat| {
             let seen = beat.0.load(Ordering::Relaxed);
-            // The clocks of two processors may differ by a little.
+            // The clocks of two CPUs may differ by a little.
             seen != 0 && now.abs_diff(seen) < RECENT_TICKS
         })
     }
@@ -274,9 +281,9 @@ impl Shared {
     }
 }
 
-/// The life of a holder. It calls nothing that could touch thread-local memory (`errno`), allocate or panic.
+/// A stopper's main function. It must not touch thread-local storage (`errno`), allocate or panic.
 extern "C" fn hold(argument: *mut libc::c_void) -> libc::c_int {
-    // SAFETY: the `Task` that `CpuStopper::start` gave, which lives until this process has ended.
+    // SAFETY: the `Task` that `CpuStopper::start` gave, which lives until this process has exited.
     let task = unsafe { &*argument.cast::<Task>() };
     // SAFETY: the same.
     let shared = unsafe { &*task.shared };
@@ -284,7 +291,7 @@ extern "C" fn hold(argument: *mut libc::c_void) -> libc::c_int {
     bare_call(libc::SYS_close_range, [0, u32::MAX as usize, 0, 0]);
     let set = [0, size_of_val(&task.processor), task.processor.as_ptr().addr(), 0];
     let is_bound = bare_call(libc::SYS_sched_setaffinity, set) == 0;
-    // Where it has had no turn so far it may have been raised already.
+    // The patcher may have raised its priority before it first ran.
     let is_ready =
         is_bound && (!matches!(shared.stage(), stage::MADE | stage::READY) || schedule(libc::SCHED_IDLE, 0));
     if is_ready {
@@ -292,8 +299,8 @@ extern "C" fn hold(argument: *mut libc::c_void) -> libc::c_int {
     } else {
         shared.end();
     }
-    // The rest of its life is nobody's business, and takes longer than all before. Without its patcher it has the patcher's memory to give
-    // back, which somebody may be waiting for.
+    // Exiting takes longer than the hold and should delay no one. But without the patcher, the
+    // stopper must free the shared memory, which others may wait for.
     let policy = if shared.is_patcher_there() { libc::SCHED_IDLE } else { libc::SCHED_OTHER };
     schedule(policy, 0);
     0
@@ -354,7 +361,7 @@ impl Task {
 }
 
 impl Shared {
-    /// Ends it for all.
+    /// Ends the hold for all stoppers.
     fn end(&self) {
         self.stage.store(stage::OVER, Ordering::SeqCst);
         self.wake();
@@ -366,7 +373,8 @@ impl Shared {
         bare_call(libc::SYS_futex, [word, FUTEX_WAKE as usize, i32::MAX as usize, 0]);
     }
 
-    /// Sleeps as long as the stage is `now`, but not for long: a patcher that is killed wakes nobody.
+    /// Sleeps as long as the stage is `now`, but not for long: a patcher that is killed wakes
+    /// nobody.
     fn wait(&self, now: u32) {
         let time = libc::timespec { tv_sec: 0, tv_nsec: 20_000_000 };
         let word = self.stage.as_ptr().addr();
@@ -374,13 +382,13 @@ impl Shared {
     }
 }
 
-/// The processor's clock; never 0.
+/// Reads the TSC. Never 0.
 fn ticks() -> u64 {
-    // SAFETY: reads a counter that every x86-64 processor has.
+    // SAFETY: reads a counter that every x86-64 CPU has.
     unsafe { _rdtsc() }.max(1)
 }
 
-/// Schedules the calling process.
+/// Sets the scheduling policy of the calling process.
 fn schedule(policy: i32, priority: i32) -> bool {
     let parameters = libc::sched_param { sched_priority: priority };
     bare_call(libc::SYS_sched_setscheduler, [0, policy as usize, (&raw const parameters).addr(), 0]) == 0
@@ -390,11 +398,13 @@ fn realtime() -> libc::sched_attr {
     libc::sched_attr { sched_policy: libc::SCHED_FIFO as u32, sched_priority: PRIORITY as u32, ..none() }
 }
 
-/// A system call that leaves `errno` alone: the result, or the negative error. The caller passes what the call takes.
+/// A system call that leaves `errno` alone: the result, or the negative error. The caller passes
+/// what the call takes.
 fn bare_call(number: i64, arguments: [usize; 4]) -> isize {
     let result: isize;
-    // SAFETY: the calls made through here change scheduling, wake a futex of ours or read a number; of memory the kernel reads
-    // live values alone. The registers are those that the kernel's convention uses and destroys.
+    // SAFETY: the calls made through here change scheduling, wake a futex of ours, read a number or
+    // close the child's copies of descriptors. The kernel reads only live values. The registers are
+    // those that the kernel's convention uses and destroys.
     unsafe {
         asm!(
             "syscall",
@@ -417,7 +427,8 @@ mod tests {
     use crate::cpus::Cpus;
     use crate::sys::RealtimePriority;
 
-    /// With all processors held; `None` without the permission, or where somebody else has them all the time.
+    /// Runs `action` with all CPUs held. `None` without permission or if the CPUs are never
+    /// available.
     fn with_all_held<T>(action: impl Fn(&CpuStoppers) -> T) -> Option<T> {
         let cpus = Cpus::online().filter(|online| online.lock(Duration::from_mins(1)))?;
         if !RealtimePriority::is_granted() {
@@ -452,7 +463,7 @@ mod tests {
                 let before = count.load(Ordering::SeqCst);
                 spin(Duration::from_micros(200));
                 let after = count.load(Ordering::SeqCst);
-                // On a machine with a slow moment they may have been given up meanwhile.
+                // On a slow machine the hold may have timed out.
                 let were_held = stoppers.are_held();
                 assert!(stoppers.held_for() >= Duration::from_micros(200));
                 were_held.then_some((before, after))

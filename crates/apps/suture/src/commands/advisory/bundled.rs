@@ -89,7 +89,7 @@ pub(super) fn complete(
         patch.deltas.iter().map(|(_, facts)| delta(facts)).collect::<Result<_, Failure>>()?;
     advisory.offer_bundle(&id(&patch.digest.to_string())?, deltas).map_err(|error| too_many(&error))?;
     if !args.bundle.no_credits {
-        thank(advisory, patch, bundle, args.bundle.trust.as_deref(), console)?;
+        add_credit(advisory, patch, bundle, args.bundle.trust.as_deref(), console)?;
     }
     if let (Stage::Published, true, Some(last)) =
         (advisory.stage, advisory.is_edited(), advisory.revision.last())
@@ -102,7 +102,7 @@ pub(super) fn complete(
     Ok(())
 }
 
-fn thank(
+fn add_credit(
     advisory: &mut Advisory,
     patch: &Patch,
     bundle: &Path,
@@ -127,5 +127,5 @@ fn thank(
             trust.display()
         ));
     }
-    advisory.thank_signers(&verified).map_err(|error| too_many(&error))
+    advisory.credit_signers(&verified).map_err(|error| too_many(&error))
 }

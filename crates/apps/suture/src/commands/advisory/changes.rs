@@ -29,7 +29,7 @@ pub(super) fn apply(args: &ChangeArgs, advisory: &mut Advisory) -> Result<(), Fa
     }
     for choice in &args.credits {
         let (name, organization) = (choice.name.clone(), choice.organization.clone());
-        advisory.thank(Credit { role: choice.role, name, organization }).map_err(full)?;
+        advisory.add_credit(Credit { role: choice.role, name, organization }).map_err(full)?;
     }
     let mut references = advisory.reference.to_vec();
     for choice in &args.references {

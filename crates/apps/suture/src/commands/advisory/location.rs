@@ -62,7 +62,7 @@ impl AdvisoryLocation {
         match self {
             Self::Case { cases, id } => Store::at(cases).open_to_change(id),
             Self::File(path) => Err(Failure::usage(format!("`{}` is no case", path.display()))
-                .help("versions are made where the case is: name the case or its directory")),
+                .help("versions can only be created in a case directory: name the case or its directory")),
         }
     }
 }

@@ -48,7 +48,7 @@ pub(super) fn run(args: &ConsistencyArgs, console: &Console) -> Result<Exit, Fai
     let hashes = tree::consistency(old.0, new.0, &mut reader.nodes()).map_err(failed)?;
     verify::consistency(old, new, &hashes).map_err(|error| {
         Failure::refused(format!(
-            "the log did not go on from {} to {} entries",
+            "the log is not consistent from {} to {} entries",
             grouped(old.0),
             grouped(new.0)
         ))

@@ -55,7 +55,10 @@ pub(super) fn run(args: &InitArgs, console: &Console) -> Result<Exit, Failure> {
         if carried > 0 {
             page.line(&format!("{} that the old log did not get is in it", counted(carried, "act")));
         }
-        page.line(&format!("acts are recorded where SUTURE_AUDIT_DIR={} is set", args.directory.display()));
+        page.line(&format!(
+            "operations are recorded where SUTURE_AUDIT_DIR={} is set",
+            args.directory.display()
+        ));
         page.finish()
     })?;
     Ok(Exit::Done)
@@ -112,7 +115,7 @@ fn predecessor(directory: &Path, args: &InitArgs) -> Result<Predecessor, Failure
     let settings = Settings::read(directory).map_err(|error| unusable(directory, &error))?;
     if settings.vkey.name() == args.origin {
         return Err(wrong(
-            "it has the same name, and two logs of one name are a log that tells two stories",
+            "it has the same name, and two logs with one name look like a forked log",
             "give the new one a name of its own with --origin",
         ));
     }
@@ -120,14 +123,14 @@ fn predecessor(directory: &Path, args: &InitArgs) -> Result<Predecessor, Failure
         directory.canonicalize().ok().is_some_and(|old| args.directory.canonicalize().ok() == Some(old));
     if same {
         return Err(wrong(
-            "the new one would be in its place",
-            "name another directory; a log is never made anew",
+            "the new log would overwrite it",
+            "name another directory; a log is never overwritten",
         ));
     }
     if let Some(successor) = settings.successor.filter(|successor| *successor != args.origin) {
         return Err(wrong(
             &format!("the log {successor} follows it already"),
-            "let the new one follow that; if making that one was cut short, make it again under its name",
+            "continue that log instead; if its creation was interrupted, create it again with the same name",
         ));
     }
     Predecessor::hold(directory).map_err(|error| unusable(directory, &error))

@@ -55,7 +55,7 @@ pub(super) fn of(directory: &Path, console: &Console) -> Waiting {
             successor,
         },
         Err(error) => {
-            console.note(&format!("whether acts are waiting to be recorded can't be seen: {error}"));
+            console.note(&format!("can't check for operations that are not recorded yet: {error}"));
             Waiting { successor, ..Waiting::default() }
         }
     }

@@ -76,7 +76,7 @@ fn check_consistency(
     newest: &SignedCheckpoint,
     reader: &Reader,
 ) -> Result<u64, Failure> {
-    if !args.state.exists() {
+    if !files::may_exist(&args.state) {
         return Ok(0);
     }
     let state = checkpoint(&args.state)?;
@@ -91,7 +91,7 @@ fn check_consistency(
     }
     let refused = |why: &dyn std::fmt::Display| {
         let what =
-            format!("the log does not go on from the {} entries that were witnessed", grouped(old.size));
+            format!("the log is not consistent with the {} entries that were witnessed", grouped(old.size));
         Failure::refused(what)
             .why(&why)
             .help("keep the state file and a copy of the log: together they prove it")

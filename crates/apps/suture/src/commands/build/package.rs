@@ -140,7 +140,7 @@ fn of_process(pid: i32, library: Option<&Path>) -> Result<Program, Failure> {
 }
 
 /// The link to the file that is mapped at an address.
-fn mapped(pid: i32, address: u64) -> Option<PathBuf> {
+pub(super) fn mapped(pid: i32, address: u64) -> Option<PathBuf> {
     let begin = format!("{address:x}-");
     let mut links = std::fs::read_dir(format!("/proc/{pid}/map_files")).ok()?.flatten();
     links.find(|link| link.file_name().to_string_lossy().starts_with(&begin)).map(|link| link.path())
@@ -153,6 +153,6 @@ fn cache(args: &PackageArgs) -> Result<PathBuf, Failure> {
     };
     let directory = args.cache.clone().or_else(of_user);
     directory.ok_or_else(|| {
-        Failure::usage("there is no place to keep what is built").help("name a directory with --cache")
+        Failure::usage("there is no directory for the build cache").help("name a directory with --cache")
     })
 }

@@ -111,7 +111,7 @@ fn protect_signed_output(output: &Path, bytes: &[u8]) -> Result<(), Failure> {
             let statements = StatementFile::perhaps(beside);
             statements.each(|envelope| is_kept &= envelope.is_some_and(is_about))?;
             if !is_kept {
-                let why = "not all in it is about the bundle that would be written, and what is about another would be about none \
+                let why = "some of its contents are not about the new bundle, and would refer to no bundle \
                            that is left";
                 let help = "name another file with -o, or move bundle and statements away together";
                 return taken(statements.path(), why, help);
@@ -138,7 +138,7 @@ pub(in crate::commands) fn read_deltas(paths: &[PathBuf]) -> Result<Vec<DeltaFil
 fn unusable(path: &Path, error: &FormatError) -> Failure {
     let failure = match error {
         FormatError::Invalid(Invalid { rule: Rule::NotHot, .. }) => {
-            Failure::not_hot(format!("`{}` is no hot patch", path.display()))
+            Failure::not_live_patchable(format!("`{}` is no hot patch", path.display()))
         }
         _ => Failure::usage(format!("`{}` is no delta that can be used", path.display())),
     };

@@ -54,7 +54,7 @@ fn delta(delta: &DeltaDifference, page: &mut Page) {
     let (word, _) = word(delta.change);
     page.heading(&format!("delta for {}, build {}: {word}", clean(&delta.program), clean(&delta.build_id)));
     if delta.parts.is_empty() {
-        page.prose(2, "", Tone::Plain, "the same code and data; only what it says of itself differs");
+        page.prose(2, "", Tone::Plain, "the same code and data; only its metadata differs");
     }
     let columns =
         [Column::Left, Column::Left, Column::Name, Column::Right, Column::Unit, Column::After, Column::Unit];

@@ -55,7 +55,7 @@ pub(super) fn run(args: &BundleVerifyArgs, console: &Console) -> Result<Exit, Fa
     let pass = |check, what| Check::new(check, CheckState::Pass, what);
     let members = bundle.members().len();
     let mut checks = vec![
-        pass("container", "in its one spelling, nothing hidden".to_owned()),
+        pass("container", "canonical encoding, no hidden data".to_owned()),
         pass("digests", format!("{} as manifest.json lists them", counted(members, "member"))),
         pass("deltas", format!("{} can be used", counted(contents.deltas.len(), "delta"))),
         dossier(&contents),

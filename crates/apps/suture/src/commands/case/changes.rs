@@ -56,7 +56,7 @@ impl Changes {
         refuse_contradictions(args)?;
         if let Some(detected) = args.detected {
             reject_future(detected, now).map_err(|why| {
-                Failure::usage("a time of detection can't be taken")
+                Failure::usage("the detection time is invalid")
                     .why(&why)
                     .help("set the time, or the clock, right")
             })?;
@@ -78,7 +78,7 @@ impl Changes {
         for choice in &args.answers {
             if case.inputs.get(choice.input) != Some(choice.answer) {
                 let set = case.inputs.set(choice.input, choice.answer);
-                set.map_err(|why| Failure::usage("an answer can't be taken").why(&why))?;
+                set.map_err(|why| Failure::usage("an answer is invalid").why(&why))?;
                 self.note(format!("answered {}: {}", choice.input, choice.answer));
             }
         }
@@ -110,7 +110,7 @@ impl Changes {
         if what.len() > PROSE_BYTES_MAX {
             what = format!("{} changes", self.phrases.len());
         }
-        let odd = |why: String| Failure::unexpected("the act can't be written down").why(&why);
+        let odd = |why: String| Failure::unexpected("the timeline entry can't be recorded").why(&why);
         Ok(TimelineEntry {
             at,
             by,

@@ -30,7 +30,9 @@ pub(super) fn refusal(path: &Path) -> Result<FullUpdate, Failure> {
         failure().why(&error).help("`suture diff --json` and `suture build --json` print one")
     })?;
     if analysis.verdict == Verdict::Hot {
-        return Err(failure().why(&"it says that the change can be hot").help("give its delta with --delta"));
+        return Err(failure()
+            .why(&"it says that the change can be applied as a live patch")
+            .help("give its delta with --delta"));
     }
     Ok(FullUpdate { reasons: List::first_of(analysis.reasons.iter().map(|reason| Line::fitting(reason))) })
 }

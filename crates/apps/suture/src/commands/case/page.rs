@@ -49,7 +49,7 @@ pub(super) fn case(stored: &Stored, found: &Classification, routed: &Routed, loo
             page.prose(2, "-", Tone::Plain, note);
         }
         if stored.is_edited_by_hand() {
-            page.prose(2, "-", Tone::Warn, "case.toml was edited by hand since the last act in the timeline");
+            page.prose(2, "-", Tone::Warn, "case.toml was edited by hand since the last timeline entry");
         }
     }
     page.heading("timeline");

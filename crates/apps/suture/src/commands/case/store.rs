@@ -69,7 +69,7 @@ impl Stored {
         let digest = Digest::of(text.as_bytes());
         let entry = TimelineEntry { case: digest.clone(), ..entry };
         timeline.append(entry).map_err(|error| unusable(&timeline_path, &error))?;
-        act.outlast_interruptions();
+        act.ignore_interruptions();
         files::write(&case_path, text.as_bytes())?;
         files::write(&timeline_path, timeline.text().as_bytes())?;
         sync(&self.directory);
@@ -167,7 +167,7 @@ impl<'a> Store<'a> {
         let digest = Digest::of(text.as_bytes());
         let entry = TimelineEntry { case: digest.clone(), ..entry };
         timeline.append(entry).map_err(|error| unusable(&target.join(TIMELINE), &error))?;
-        act.outlast_interruptions();
+        act.ignore_interruptions();
         fs::create_dir_all(self.directory).map_err(|error| unwritable(&error))?;
         let unfinished = tempfile::Builder::new()
             .prefix(UNFINISHED)

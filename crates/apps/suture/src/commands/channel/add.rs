@@ -61,7 +61,7 @@ fn add_bundle(args: &AddArgs, channel_dir: &ChannelDir, bundle: &Path, act: &Act
     let patch = Patch::read(&content).map_err(|error| permission::unusable(bundle, &error))?;
     permission::require_complete(&patch, bundle)?;
     let beside = suture_host::trust::statement_file::beside(bundle);
-    let statements = args.statements.as_deref().or_else(|| beside.exists().then_some(&beside));
+    let statements = args.statements.as_deref().or_else(|| files::may_exist(&beside).then_some(&beside));
     let statements = statements
         .map(|path| files::read_lines_up_to(path, "the statements file", files::FILE_BYTES_MAX))
         .transpose()?;
@@ -69,7 +69,7 @@ fn add_bundle(args: &AddArgs, channel_dir: &ChannelDir, bundle: &Path, act: &Act
     let embargo = args.embargo_until.zip(recipients.as_ref());
     let embargo = embargo.map(|(until, recipients)| Embargo { until, recipients, early: args.early });
     let trust = trust_dir::find(args.trust.as_deref()).map(|found| trust_dir::read(&found)).transpose()?;
-    let channel_dir = &channel_dir.clone().believing(trust.map(|authority| authority.root));
+    let channel_dir = &channel_dir.clone().with_trust_root(trust.map(|authority| authority.root));
     if args.forget_unverifiable {
         let dropped = suture_channel::forget_unverifiable(channel_dir, &content).map_err(|error| {
             failure(format!("nothing about `{}` was forgotten", bundle.display()), &error)

@@ -7,7 +7,7 @@
 use suture_advisory::leak::{Closed, Finding, Findings, Secrets, Watch};
 use suture_authorization::Patch;
 use suture_channel::name::{Kind, STATEMENTS};
-use suture_channel::{Bundle, ChannelError, News};
+use suture_channel::{Bundle, ChannelError, PendingPublication};
 use suture_host::Failure;
 
 use super::failure;
@@ -20,7 +20,7 @@ const FINDINGS_SHOWN_MAX: usize = 5;
 
 impl PublishChecks<'_> {
     /// Searches all new files for all secrets.
-    pub(super) fn refuse_leaks(&self, pending: &News<'_>) -> Result<(), Failure> {
+    pub(super) fn refuse_leaks(&self, pending: &PendingPublication<'_>) -> Result<(), Failure> {
         let unread = |error: ChannelError| failure("nothing was published", &error);
         let mut secrets = self.secrets()?;
         for bundle in pending.embargoes().map_err(unread)? {
@@ -80,7 +80,7 @@ fn unsearchable(closed: &Closed) -> Failure {
         .help("take it out and add it again unpacked or as text, or wait for the end of the embargo; nothing was published")
 }
 
-fn leaking(found: &Findings, pending: &News<'_>) -> Failure {
+fn leaking(found: &Findings, pending: &PendingPublication<'_>) -> Failure {
     let location = |finding: &Finding| match finding.line {
         0 => format!("{} (its name)", finding.file),
         line => format!("{}:{line}", finding.file),
@@ -93,7 +93,7 @@ fn leaking(found: &Findings, pending: &News<'_>) -> Failure {
         lines.push(format!("and {} more", found.count - lines.len()));
     }
     lines.extend(held_back(found, pending).map(|bundle| {
-        format!("`{bundle}` is public, and until this is settled nodes are not told what was said about it, such as a refusal")
+        format!("`{bundle}` is public, and until this is settled nodes are not told of new statements about it, such as a refusal")
     }));
     Failure::refused("the new files in the channel reveal a bundle under embargo")
         .with_code("leaks")
@@ -104,7 +104,7 @@ fn leaking(found: &Findings, pending: &News<'_>) -> Failure {
 }
 
 /// Finds a public bundle whose new statements are blocked by a finding.
-fn held_back<'a>(found: &'a Findings, pending: &News<'_>) -> Option<&'a str> {
+fn held_back<'a>(found: &'a Findings, pending: &PendingPublication<'_>) -> Option<&'a str> {
     let targets = found.findings.iter().filter_map(|finding| finding.file.strip_suffix(STATEMENTS));
     targets
         .filter(|target| !pending.names.iter().any(|name| name == target))

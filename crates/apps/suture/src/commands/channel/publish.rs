@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use serde::Serialize;
-use suture_channel::{ChannelDir, ChannelError, News, Role, Scope};
+use suture_channel::{ChannelDir, ChannelError, PendingPublication, Role, Scope};
 use suture_host::Failure;
 use suture_host::audit::Act;
 
@@ -58,8 +58,8 @@ impl Stop {
 pub(super) fn publish(args: &PublishArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let signers = Signers::read(&args.signing)?;
     let publish_checks = PublishChecks::open(&args.gate, &signers.as_dyn(), console)?;
-    let check = |pending: &News<'_>| publish_checks.check(pending).map_err(Stop::PublishChecks);
-    let channel_dir = ChannelDir::new(&args.directory).believing(publish_checks.root());
+    let check = |pending: &PendingPublication<'_>| publish_checks.check(pending).map_err(Stop::PublishChecks);
+    let channel_dir = ChannelDir::new(&args.directory).with_trust_root(publish_checks.root());
     run(&channel_dir, Scope::Content, &signers, keys::time(&args.signing), check, act, console)
 }
 
@@ -82,7 +82,7 @@ fn run(
     scope: Scope,
     signers: &Signers,
     now: Timestamp,
-    check: impl FnOnce(&News<'_>) -> Result<(), Stop>,
+    check: impl FnOnce(&PendingPublication<'_>) -> Result<(), Stop>,
     act: &Act,
     console: &Console,
 ) -> Result<Exit, Failure> {

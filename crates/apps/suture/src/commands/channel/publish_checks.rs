@@ -13,7 +13,7 @@ use std::path::Path;
 use jiff::Timestamp;
 use suture_authorization::{Authority, Authorization, Patch, Use, authorize};
 use suture_case::names::CaseId;
-use suture_channel::{Bundle, ChannelError, News, PublicKey, RoleSigner, name};
+use suture_channel::{Bundle, ChannelError, PendingPublication, PublicKey, RoleSigner, name};
 use suture_host::Failure;
 use suture_host::trust::permission;
 use suture_host::trust::statement_file;
@@ -64,7 +64,7 @@ impl<'a> PublishChecks<'a> {
     }
 
     /// Runs all checks on a pending publication.
-    pub(super) fn check(&self, pending: &News<'_>) -> Result<(), Failure> {
+    pub(super) fn check(&self, pending: &PendingPublication<'_>) -> Result<(), Failure> {
         self.refuse_unknown(pending)?;
         if self.authority.is_none() {
             self.console
@@ -80,7 +80,7 @@ impl<'a> PublishChecks<'a> {
     /// Refuses to publish while an embargo record is unusable, because leaks can't be detected
     /// then. Refusals of public bundles still pass, since nodes need them. So do removals, which
     /// reveal nothing.
-    fn refuse_unknown(&self, pending: &News<'_>) -> Result<(), Failure> {
+    fn refuse_unknown(&self, pending: &PendingPublication<'_>) -> Result<(), Failure> {
         let unread = |error: ChannelError| failure("nothing was published", &error);
         let Some(unknown) = pending.unknown().map_err(unread)? else { return Ok(()) };
         let is_statements =
@@ -98,7 +98,7 @@ impl<'a> PublishChecks<'a> {
     }
 
     /// Checks a new bundle, or new statements about a public one.
-    fn check_bundle(&self, pending: &News<'_>, bundle: &Bundle) -> Result<(), Failure> {
+    fn check_bundle(&self, pending: &PendingPublication<'_>, bundle: &Bundle) -> Result<(), Failure> {
         let patch = read(bundle)?;
         let lines = match &self.authority {
             Some(authority) => lines(bundle, &authority.root)?,
@@ -129,7 +129,12 @@ impl<'a> PublishChecks<'a> {
 
     /// Whether a refusal is in force under this machine's trust root or the published one. An
     /// unverifiable statement by a known principal counts too, because it also stops nodes.
-    fn is_refused(&self, pending: &News<'_>, patch: &Patch, bundle: &Bundle) -> Result<bool, Failure> {
+    fn is_refused(
+        &self,
+        pending: &PendingPublication<'_>,
+        patch: &Patch,
+        bundle: &Bundle,
+    ) -> Result<bool, Failure> {
         let public = pending.public_root().map_err(|error| failure("nothing was published", &error))?;
         for root in self.root().into_iter().chain(public) {
             let lines = lines(bundle, &root)?;
@@ -189,7 +194,7 @@ impl<'a> PublishChecks<'a> {
                 "add it with --embargo-until and --to, wait, or end the embargo with `suture case classify CASE --embargo-until TIME`",
             )
         };
-        Err(Failure::refused(format!("`{}` would be public before its time", bundle.name))
+        Err(Failure::refused(format!("`{}` would be published before its embargo ends", bundle.name))
             .with_code("embargo")
             .why(&format!("{what} until {until}, and the bundle in the channel is not encrypted"))
             .help(format!("{help}; nothing was published")))

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::Serialize;
 use suture_channel::name::Kind;
-use suture_channel::{ChannelDir, Held, Removed, Taken};
+use suture_channel::{ChannelDir, Held, RemovalResult, Removed};
 use suture_host::Failure;
 use suture_host::audit::Act;
 
@@ -42,7 +42,7 @@ pub(super) fn run(args: &RemoveArgs, act: &Act, console: &Console) -> Result<Exi
         Some(name) => suture_channel::remove(&channel_dir, name, args.early)
             .map_err(|error| failure(format!("`{}` was not taken out", name.escape_debug()), &error))?,
         None => suture_channel::remove_policy(&channel_dir)
-            .map(|files| Taken { files, ..Taken::default() })
+            .map(|files| RemovalResult { files, ..RemovalResult::default() })
             .map_err(|error| failure("the trust policy was not taken out", &error))?,
     };
     record::taken_out(act, &taken.files);
@@ -74,10 +74,10 @@ fn text(removed: &[Removed], document: &Document, is_policy: bool) -> String {
         }
         (true, true) => format!("taken out  {}, which is public as it was before\n", file.name),
     };
-    let again = is_policy.then(|| "what nodes have of a trust policy is in the channel again\n".to_owned());
+    let again = is_policy.then(|| "the trust policy is reset to its published state\n".to_owned());
     let held = document.held.iter().map(|held| {
         let HeldDocument { name, until } = held;
-        format!("held       {name}: its embargo holds until {until}, and ends before with --early alone\n")
+        format!("held       {name}: its embargo holds until {until}, and only --early ends it sooner\n")
     });
     let ended = document.ended.iter().map(|name| format!("ended      {name}: it is under embargo no more\n"));
     removed.iter().map(line).chain(again).chain(held).chain(ended).collect()

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use suture_channel::{ChannelDir, Founding, Lifetimes, RootState, Rotation};
+use suture_channel::{ChannelDir, InitialSettings, Lifetimes, RootState, Rotation};
 use suture_host::Failure;
 use suture_host::audit::Act;
 
@@ -36,7 +36,7 @@ pub(super) fn init(args: &InitArgs, act: &Act, console: &Console) -> Result<Exit
     for (role, lifetime) in &args.expires {
         lifetimes.set(*role, *lifetime);
     }
-    let founding = Founding { lifetimes, keys: keys::roles(&args.roles)?.into_iter().collect() };
+    let founding = InitialSettings { lifetimes, keys: keys::roles(&args.roles)?.into_iter().collect() };
     let signers = Signers::with_root(&args.roles, &args.signing)?;
     let channel_dir = ChannelDir::new(&args.directory);
     let state = suture_channel::init(&channel_dir, &founding, &signers.as_dyn(), keys::time(&args.signing));

@@ -27,7 +27,7 @@ struct Document {
 pub(super) fn run(args: &DossierNewArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     if args.output.exists() && !is_same(args.from.as_deref(), &args.output) {
         return Err(Failure::usage(format!("`{}` is there already", args.output.display()))
-            .why("what people have answered in it would be lost")
+            .why("the answers in it would be lost")
             .help("name another file with -o, or take its answers over with --from"));
     }
     let deltas = bundle::read_deltas(&args.deltas)?;

@@ -7,7 +7,7 @@ use suture_dossier::{Dossier, Format, Paper, Rendering, render};
 use suture_host::Failure;
 
 use super::Source;
-use crate::args::{DossierRenderArgs, FormatName, PaperName};
+use crate::args::{DocumentChoice, DossierRenderArgs, FormatName};
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
@@ -29,11 +29,11 @@ pub(super) fn run(args: &DossierRenderArgs, console: &Console) -> Result<Exit, F
     let rendering = Rendering { dossier: &dossier, source: &source, bundle: &bundle };
     let text = |paper, format| {
         render(&rendering, paper, format)
-            .map_err(|error| Failure::unexpected("the paper can't be rendered").why(&error))
+            .map_err(|error| Failure::unexpected("the document can't be rendered").why(&error))
     };
     let papers = match args.paper {
-        Some(PaperName::Dossier) => vec![Paper::Dossier],
-        Some(PaperName::Runbook) => vec![Paper::Runbook],
+        Some(DocumentChoice::Dossier) => vec![Paper::Dossier],
+        Some(DocumentChoice::Runbook) => vec![Paper::Runbook],
         None => vec![Paper::Dossier, Paper::Runbook],
     };
     let formats = match args.format {

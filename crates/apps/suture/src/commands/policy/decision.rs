@@ -5,11 +5,11 @@
 use std::str::FromStr as _;
 
 use serde::Serialize;
-use suture_authorization::Standing;
+use suture_authorization::ActiveRefusal;
 use suture_host::Failure;
 use suture_policy::{
-    Class, Decision, Kind, Principal, RequestKind, Requirement, RequirementState, SetAside, Spoken, Switch,
-    UnknownName,
+    Class, Decision, IgnoredStatement, Kind, MatchedRule, Principal, RequestKind, Requirement,
+    RequirementState, Switch, UnknownName,
 };
 use suture_text::page::{Column, Look, Page, Tone, clean, counted, listed};
 
@@ -42,7 +42,7 @@ pub(super) struct About<'a> {
     /// A note if the statements file is missing.
     absent: Option<String>,
     /// The refusals in force.
-    refusals: &'a [Standing],
+    refusals: &'a [ActiveRefusal],
     /// The signed verification summary.
     summary: Option<Signed>,
 }
@@ -60,9 +60,9 @@ struct Document<'a> {
     /// One requirement for each rule, blocking ones first.
     requirements: Vec<Line<'a>>,
     /// Every rule that matched, forbidding ones first.
-    rules: &'a [Spoken],
+    rules: &'a [MatchedRule],
     /// The refusals in force, and whether their signers can withdraw them.
-    refusals: &'a [Standing],
+    refusals: &'a [ActiveRefusal],
     /// The signers of those refusals.
     refused_by: Vec<&'a str>,
     /// Statements that do not count by the rules.
@@ -154,7 +154,7 @@ impl<'a> About<'a> {
     }
 
     /// Adds the refusals in force.
-    pub(super) fn with_refusals(self, refusals: &'a [Standing]) -> Self {
+    pub(super) fn with_refusals(self, refusals: &'a [ActiveRefusal]) -> Self {
         Self { refusals, ..self }
     }
 
@@ -215,7 +215,7 @@ fn names(people: &[Principal]) -> Vec<&str> {
     people.iter().map(|person| person.name.as_str()).collect()
 }
 
-fn aside(aside: &SetAside) -> Aside<'_> {
+fn aside(aside: &IgnoredStatement) -> Aside<'_> {
     Aside { by: &aside.by, kind: aside.kind, at: aside.at.to_string(), why: aside.why.to_string() }
 }
 
@@ -241,8 +241,9 @@ fn text(about: &About<'_>, decision: &Decision, unknown_names: &[UnknownName], l
     }
     if let Some(until) = decision.requirements.iter().filter_map(|requirement| requirement.until).min() {
         page.gap();
-        let words =
-            format!("what is owed has to be there by {until}; after that the patch may not any longer");
+        let words = format!(
+            "the outstanding requirements must be met by {until}; after that the patch is no longer permitted"
+        );
         page.prose(2, "", Tone::Plain, &words);
     }
     if !about.because.is_empty() && decision.class != Class::Local {
@@ -349,7 +350,7 @@ fn reasons(page: &mut Page, decision: &Decision) {
             2,
             "-",
             Tone::Bad,
-            &format!("a rule can't be evaluated, and what can't be evaluated denies: {failed}"),
+            &format!("a rule can't be evaluated, which counts as a denial: {failed}"),
         );
     }
 }

@@ -68,7 +68,7 @@ fn text(facts: &Facts, assumed: &[String], decision: &RouteDecision, look: &Look
 fn one_route(page: &mut Page, verdict: &RouteVerdict) {
     page.heading(&format!("{}: {}", verdict.route.word(), if verdict.open { "open" } else { "closed" }));
     if verdict.rules.is_empty() {
-        page.prose(2, "", Tone::Faint, "No rule speaks for it.");
+        page.prose(2, "", Tone::Faint, "No rule permits it.");
     }
     for rule in &verdict.rules {
         let (mark, tone) = if rule.forbids { ("against", Tone::Bad) } else { ("for", Tone::Good) };

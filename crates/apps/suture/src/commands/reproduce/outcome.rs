@@ -158,7 +158,7 @@ fn reports(recorded: &Report, here: &Report) -> Vec<Difference> {
         difference("why nothing is critical", &none(recorded), &none(here)),
         row("critical call paths", &paths(recorded), &paths(here)),
         row("who refers to data that changes", &readers(recorded), &readers(here)),
-        row("what was not followed to the marks", &recorded.unseen(), &here.unseen()),
+        row("gaps in the analysis of critical code", &recorded.unseen(), &here.unseen()),
     ];
     rows.into_iter().flatten().collect()
 }
@@ -173,11 +173,11 @@ fn conclude(recorded: &Origin, here: &Origin) -> &'static str {
         "both builds are the same, so that the delta was not made of them by this version of suture with the choices \
          that are recorded, or was changed afterwards"
     } else if recorded.tools != here.tools {
-        "the tools are others: run it where their versions are those that are recorded"
+        "the build tools differ: use the recorded versions"
     } else if recorded.old_sha256 == here.old_sha256 {
         "the builds without the fix are the same, those with it are not: the author's was not made with this fix alone, \
-         or the build does not give the same twice"
+         or the build is not reproducible"
     } else {
-        "source, fix and tools are the same, so that the build does not give the same twice: compare both programs"
+        "source, fix and tools are the same, so that the build is not reproducible: compare both programs"
     }
 }

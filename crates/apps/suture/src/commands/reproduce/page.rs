@@ -67,7 +67,12 @@ fn part(part: &PartDifference) -> String {
 
 fn conclude(document: &Document, page: &mut Page) {
     if !document.same {
-        page.prose(0, "DIFFERENT:", Tone::Bad, "not what the bundle has came out; nothing was signed");
+        page.prose(
+            0,
+            "DIFFERENT:",
+            Tone::Bad,
+            "the rebuilt result differs from the bundle; nothing was signed",
+        );
         return;
     }
     page.prose(0, "REPRODUCED:", Tone::Good, "what was built here is what is in the bundle");

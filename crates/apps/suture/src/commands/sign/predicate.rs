@@ -10,8 +10,8 @@ use serde_json::{Map, Value};
 use suture_host::Failure;
 use suture_host::files;
 use suture_trust::{
-    Acceptance, Commitment, Digest, Emergency, Kind, Predicate, PublicKey, Refusal, Role, Said, Statement,
-    Subject, Withdrawal, commit,
+    Acceptance, BasicPredicate, Commitment, Digest, Emergency, Kind, Predicate, PublicKey, Refusal, Role,
+    Statement, Subject, Withdrawal, commit,
 };
 
 use super::Target;
@@ -74,7 +74,7 @@ impl<'a> PredicateBuilder<'a> {
         let (signed_on, role) = (self.now, self.args.role);
         let comment = self.args.comment.clone().unwrap_or_default();
         let reason = || self.args.reason.clone().unwrap_or_default();
-        let said = || Said { signed_on, role, comment: comment.clone() };
+        let said = || BasicPredicate { signed_on, role, comment: comment.clone() };
         let predicates = match self.kind {
             Kind::Authored => vec![Predicate::Authored(said())],
             Kind::Reviewed => vec![Predicate::Reviewed(said())],

@@ -13,7 +13,7 @@ use crate::commands::{bundle, dossier};
 pub(super) fn of_bundle(path: &Path, bytes: &[u8]) -> Result<Vec<Map<String, Value>>, Failure> {
     if !begins_like_a_bundle(bytes) {
         return Err(Failure::usage("`built` needs --predicate")
-            .why(&format!("`{}` is no bundle, which says itself how it was built", path.display()))
+            .why(&format!("`{}` is not a bundle, so it has no build provenance", path.display()))
             .help("`suture help statement-format` has an example"));
     }
     let (_, contents) = bundle::open(path, bytes)?;

@@ -42,7 +42,9 @@ fn misaligned(same: &Same<'_, '_, '_>, piece: EntityId) -> Vec<(EntityId, u64)> 
     let anywhere = code.iter().filter(is_open).filter_map(needs).max();
     let mut found = Vec::new();
     for field in same.new.code_fields(piece) {
-        let Some(Meaning::Entity(id, distance)) = referent::led_to(same.new, &field) else { continue };
+        let Some(Meaning::Entity(id, distance)) = referent::referent_through_got(same.new, &field) else {
+            continue;
+        };
         let Some(old) = same.pairs.old_of(id).filter(|_| same.new.entity(id).writable) else { continue };
         let end = start + u64::from(field.end);
         let here = code.iter().find(|one| one.next_ip() == end).and_then(needs);

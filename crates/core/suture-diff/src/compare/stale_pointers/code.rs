@@ -21,7 +21,7 @@ pub(super) fn labels<'a>(
     let keeps = |old: &EntityId| same.old.with_fragments(*old).any(|piece| keeps_labels(same.old, piece));
     changed.iter().filter(move |(old, ..)| keeps(old)).map(|(_, new, _)| {
         let message =
-            "the old one keeps addresses of places in its middle, and goes on there when it is called again";
+            "the old one stores addresses of its own labels, and resumes there when it is called again";
         let help = "keep a number in place of the address, or restart with the new build";
         refusal(RefusalCode::UnresolvedReference, same.new, *new, message, help)
     })
@@ -95,7 +95,7 @@ pub(super) fn renamed(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
     let refused = pairs.map(|(old, new)| {
         let was = names::demangle(same.old.entity(old).name);
         let message = format!(
-            "it may be what `{was}` is called now: pointers to that may live, and lead to the old code"
+            "it may be what `{was}` is called now: the process may still hold pointers to the old code"
         );
         let help =
             format!("keep the old name, or say --ignore-symbol '{was}' if nothing keeps such a pointer");

@@ -23,13 +23,13 @@ pub(super) fn compare(same: &Same<'_, '_, '_>, objects: &Objects) -> Vec<Refusal
     let (references, types) = (References::new(same.old), Types(same.debug.old));
     let grown = grown.into_iter().filter(|(old, _)| references.is_kept(*old, types)).map(|(_, new)| {
         let message =
-            "it does not fit where it stood, and the process may keep pointers to what stands there";
+            "it does not fit at its old address, and the process may hold pointers to the old content";
         let help = "put what is new into another constant, or restart with the new build";
         refusal(RefusalCode::ConstantGrown, same.new, *new, message, help)
     });
     let reordered =
         reordered.into_iter().filter(|(old, _)| references.is_kept(*old, types)).map(|(_, new)| {
-            let message = "its elements stand at other places, and the process may keep pointers to them";
+            let message = "its elements have moved, and the process may keep pointers to them";
             let help = "leave the elements where they are, or restart with the new build";
             refusal(RefusalCode::InitialiserChanged, same.new, new, message, help)
         });

@@ -1,21 +1,21 @@
 //! A stop that wakes no blocked thread.
 //!
-//! Most threads of most servers sleep most of the time. To stop one that sleeps it has to be woken, and afterwards has to begin its
-//! system call anew: with hundreds of threads that takes milliseconds, for nothing, since it would have slept on. Here all
-//! processors are held for the moment of the write ([`CpuStoppers`]), so that nobody of the process can run. Where each thread stands the
-//! kernel has recorded when it last left a processor ([`ThreadTracker`]).
+//! Most server threads are blocked most of the time. A ptrace stop wakes each and restarts its
+//! system call, which wastes milliseconds with hundreds of threads. Instead, [`CpuStoppers`] occupy
+//! all CPUs during the write, so that no target thread can run. [`ThreadTracker`] knows each
+//! thread's position from its last context switch.
 //!
-//! ```text
-//!  watch     and judge where each stands, again and again for those that have run since      (all run)
-//!  take      the processors, when nobody wants any
-//!  look      at those that have run since; all must be clear                                 (nobody runs)
-//!  write
-//!  check     that nobody has run
-//!  let go
-//! ```
+//! 1. While the process runs, check all threads, then repeatedly those that have run since.
+//! 2. Take the CPUs when all are idle.
+//! 3. Check the threads that have run since. All must be quiescent.
+//! 4. Write.
+//! 5. Verify that no thread has run, and release the CPUs.
 //!
-//! All that is needed must be plain: where it is not (a thread that is in forbidden code, a stack that takes more than a search to
-//! judge, a real-time thread, no permission, too many processors) nothing has happened, and the threads are stopped one by one.
+//! In these cases nothing is changed, and the threads are stopped one by one:
+//!
+//! - a thread is in forbidden code or has real-time priority
+//! - a simple scan cannot verify a stack
+//! - a permission is missing, or there are too many CPUs
 
 use std::cell::Cell;
 use std::io;
@@ -29,35 +29,36 @@ use crate::stop_the_world::{CriticalSection, Prefault, StopError};
 use crate::sys::{CpuStoppers, IdlePriority, RealtimePriority};
 use crate::writer::Writer;
 
-/// Fewer threads are stopped as fast one by one.
+/// With fewer threads, a ptrace stop is just as fast.
 const THREADS_MIN: usize = 8;
-/// To hold the processors of a large machine is much to ask of those who use it, and there threads are stopped side by side.
+/// On larger machines a CPU hold disturbs too much other work, and threads are stopped in parallel
+/// anyway.
 const CPUS_MAX: usize = 16;
-/// How often those that have run are looked at again, at most, before the processors are taken.
+/// Maximum rechecks of threads that have run, before the CPUs are taken.
 const LOOKS_MAX: usize = 8;
-/// The processors are taken when at most one in so many threads has run during the last look.
+/// The CPUs are taken when at most 1/N of the threads ran during the last check.
 const MOVED_SHARE: usize = 8;
-/// With more than one in so many unclear it is not worth going on.
+/// The hold is abandoned if more than 1/N of the threads may be busy.
 const UNCLEAR_SHARE: usize = 4;
-/// How long to wait for a moment at which nobody wants a processor.
+/// How long to wait for all CPUs to be idle.
 const IDLE_WAIT_MAX: Duration = Duration::from_millis(5);
-/// How often the processors are taken before the threads are stopped one by one.
+/// How often the CPUs are taken before the threads are stopped one by one.
 const ATTEMPTS_MAX: usize = 4;
-/// How long to wait for another patcher that has them.
+/// How long to wait for another patcher's CPU hold.
 const OTHERS_MAX: Duration = Duration::from_millis(20);
 
-/// What came of it.
+/// The result of a CPU hold.
 #[derive(Debug, Default)]
 pub(crate) struct Held {
-    /// What became of the act; `None` if it has to be done with all threads stopped.
+    /// The result of the action, or `None` if a ptrace stop is required.
     pub(crate) result: Option<Result<(), StopError>>,
-    /// Whether the act was done and somebody may have run meanwhile.
+    /// Whether the action ran and a thread may have run concurrently.
     pub(crate) is_doubtful: bool,
-    /// For how long the processors were held, all in all.
+    /// For how long the CPUs were held, all in all.
     pub(crate) took: Duration,
 }
 
-/// Acts while nobody runs, without stopping anybody, if that can be done.
+/// Runs the action under a CPU hold, if possible.
 pub(crate) fn stop(pid: i32, section: &CriticalSection<'_>) -> Held {
     let mut held = Held::default();
     let Some(prefault) = section.prefault else { return held };
@@ -74,15 +75,15 @@ pub(crate) fn stop(pid: i32, section: &CriticalSection<'_>) -> Held {
 
 /// How an attempt ended.
 enum Attempt {
-    /// Nothing was done: the processors could not be taken, or somebody is not clear.
+    /// Nothing was done: the CPUs could not be taken, or a thread may be busy.
     NotStarted,
-    /// The act was done, and nobody ran.
+    /// The action ran, and no thread did.
     Acted(Result<(), StopError>),
-    /// The act was done or begun, and somebody may have run.
+    /// The action ran at least in part, and a thread may have run concurrently.
     Unverified,
 }
 
-/// An error means that it can't be done this way, and nothing else.
+/// Attempts the CPU hold. An error only means that this method is unavailable.
 fn try_to(
     held: &mut Held,
     pid: i32,
@@ -96,7 +97,8 @@ fn try_to(
     let Some(mut tracker) = ThreadTracker::begin(pid, threads, cpus)? else { return Ok(()) };
     let writer = Writer::beside(section.memory, threads)?;
     prefault(&writer)?;
-    // What is born from now on is told of; a child that is in its parent's memory already is none of its threads.
+    // New children are reported from now on. An existing child that shares the memory is not in the
+    // thread list.
     if proc::memory_sharer(pid).is_some() {
         return Ok(());
     }
@@ -127,10 +129,10 @@ fn try_to(
     Ok(())
 }
 
-/// The act, with all that it needs but what tells whether nobody runs.
+/// The action, still to be given the check that no thread runs.
 type Writes<'w> = dyn Fn(&dyn Fn() -> bool) -> Result<(), StopError> + 'w;
 
-/// Takes the processors, looks and acts. They are still held when this ends, if they were.
+/// Takes the CPUs, checks the threads and runs the action. Does not release the CPUs.
 fn attempt(
     stoppers: &CpuStoppers,
     cpus: &Cpus,
@@ -142,13 +144,13 @@ fn attempt(
         return Ok(Attempt::NotStarted);
     }
     let before = tracker.run_time()?;
-    // Nobody can have been born, or have died, while nobody runs.
+    // No thread can be created or exit while none runs.
     let is_alone = tracker.check(checker)?.unclear == 0 && tracker.is_complete() && !tracker.has_child();
     if !is_alone || !cpus.are_the_same() {
         return Ok(Attempt::NotStarted);
     }
-    // The act asks for the first time when it has read the memory, which others may keep locked for long: until then the holders give up
-    // early.
+    // The action's first check follows its memory reads, which may block on a lock for long. Until
+    // then the CPU stoppers use their short timeout.
     let has_begun = Cell::new(false);
     let all_stopped = || {
         if !has_begun.get() {
@@ -158,7 +160,8 @@ fn attempt(
         stoppers.are_held()
     };
     let result = action(&all_stopped);
-    let has_nobody_run = stoppers.are_all_there() && tracker.run_time().is_ok_and(|after| after == before);
+    let has_nobody_run =
+        stoppers.are_all_cpus_held() && tracker.run_time().is_ok_and(|after| after == before);
     Ok(match (has_nobody_run, has_begun.get()) {
         (true, _) => Attempt::Acted(result),
         (false, true) => Attempt::Unverified,
@@ -166,7 +169,7 @@ fn attempt(
     })
 }
 
-/// Looks until few have run since the last look. Whether it is worth going on.
+/// Rechecks until few threads have run since the last check. Returns whether to continue.
 fn catch_up(tracker: &mut ThreadTracker, checker: &mut dyn StackCheck) -> io::Result<bool> {
     for _ in 0..LOOKS_MAX {
         let seen = tracker.check(checker)?;

@@ -160,7 +160,7 @@ impl ThreadTracker {
                 }
                 // A real-time thread would run despite the CPU stopper.
                 ThreadState::At(_) | ThreadState::Unknown | ThreadState::MaybeBusy | ThreadState::Ending => {
-                    seen.unclear += 1
+                    seen.unclear += 1;
                 }
             }
         }

@@ -1,8 +1,8 @@
-//! Busy threads that run step out of the replaced functions, while all others stand.
+//! Steps busy threads out of the replaced functions while all others stay stopped.
 //!
-//! In a program whose threads never sleep there is no moment at which all of them are elsewhere; this makes one.
-//! All that are busy run on together, each to a breakpoint behind the function that it is in. Where the kernel grants
-//! no breakpoints each alone is let run for a moment and stopped again, until it happens to stand elsewhere.
+//! Threads that never block may never be quiescent at the same time. All busy threads therefore run
+//! together, each to a breakpoint after its function returns. Without breakpoints, each in turn is
+//! resumed briefly and stopped again until it is outside.
 
 use std::time::{Duration, Instant};
 
@@ -15,23 +15,23 @@ use crate::stop_the_world::{Busy, StepOutBudget, TracerThread, lock};
 use crate::sys::{self, Breakpoint};
 use crate::tracee::{Stop, Tracee};
 
-/// How long a thread that is followed is let run at a time, at first and at most: to stop it costs ten times as much. It
-/// may be more if it then has not moved.
+/// Run time between polls: initial and maximum. Stopping the thread costs ten times as much. The
+/// time grows if the thread has not moved.
 const POLL_RUN: Duration = Duration::from_micros(4);
 const POLL_RUN_MAX: Duration = Duration::from_micros(32);
-/// How often a hand that waits for threads to come to their breakpoints looks at the clock.
+/// Interval of timeout checks while waiting for breakpoints.
 const BREAKPOINT_TICK: Duration = Duration::from_millis(1);
 
-/// One that is being led.
+/// A thread that is being stepped out.
 struct Stepping {
     busy: Busy,
     breakpoint: Breakpoint,
-    /// Whether it has come to the breakpoint.
+    /// Whether it has hit the breakpoint.
     has_hit: bool,
 }
 
 impl Stepping {
-    /// Sees whether it is the breakpoint that the thread has stopped for, and takes its signal away if so.
+    /// Checks whether the breakpoint caused the stop, and suppresses its signal if so.
     fn see_stop(&mut self, thread: &mut Tracee) {
         if let Some(Stop::Signal(_)) = thread.stop
             && self.breakpoint.has_stopped(thread.tid).unwrap_or(false)
@@ -43,7 +43,7 @@ impl Stepping {
 }
 
 impl TracerThread<'_> {
-    /// Leads busy threads out, as long as there is no reason against it all.
+    /// Steps out busy threads, unless the stop has been refused.
     pub(crate) fn step_out_all(
         &mut self,
         busy: Vec<Busy>,
@@ -55,10 +55,10 @@ impl TracerThread<'_> {
         }
         let threads = lock(&self.shared.claimed).len() as u32;
         let end = Instant::now() + budget.all.min(budget.per_thread * threads);
-        // Led together, they share what each alone could have.
+        // Threads that step out together pool their budgets.
         let time = budget.each.max(budget.per_thread * busy.len() as u32);
         let mut busy = self.step_out_by_breakpoints(busy, end.min(Instant::now() + time), checker);
-        // The one that would not leave the last time comes first: then nobody else waits for it.
+        // Handle the thread that stayed busy last time first, so that no other thread waits for it.
         busy.sort_by_key(|busy| Some(self.threads[busy.thread].tid) == budget.last_busy);
         while let (false, Some(busy)) = (self.shared.reason.is_there(), busy.pop()) {
             let until = end.min(Instant::now() + budget.each);
@@ -68,7 +68,7 @@ impl TracerThread<'_> {
         }
     }
 
-    /// Leads threads to breakpoints, all together. Gives those for which the kernel grants none.
+    /// Runs the threads to breakpoints concurrently. Returns those that got no breakpoint.
     fn step_out_by_breakpoints(
         &mut self,
         busy: Vec<Busy>,
@@ -76,14 +76,14 @@ impl TracerThread<'_> {
         checker: &mut dyn StackCheck,
     ) -> Vec<Busy> {
         if let Some(alarm) = &self.alarm {
-            // Without it the clock is looked at less often; nothing else depends on it.
-            let _ = alarm.ring_every(BREAKPOINT_TICK);
+            // A failure only makes timeout checks less frequent.
+            let _ = alarm.set_period(BREAKPOINT_TICK);
         }
         let mut without = Vec::new();
         let mut busy = busy;
         let mut has_any_hit = false;
         while !busy.is_empty() && !self.shared.reason.is_there() {
-            // What a thread has used up would be one of its few.
+            // A used breakpoint would occupy one of the thread's few debug registers.
             self.spent.clear();
             let mut stepping = Vec::new();
             for busy in busy {
@@ -106,7 +106,7 @@ impl TracerThread<'_> {
         if has_any_hit && let Some(late) = busy.pop() {
             self.shared.reason.refuse(checker.refusal(&self.threads[late.thread], late.obstacle));
         }
-        // Where none came breakpoints may not work at all.
+        // If none was hit, breakpoints may not work at all.
         without.append(&mut busy);
         without
     }
@@ -119,8 +119,9 @@ impl TracerThread<'_> {
         set.inspect_err(|error| tracing::debug!(tid, %error, "no breakpoint")).ok()
     }
 
-    /// Lets threads run to their breakpoints, and stops those that have not come there in time. All stand afterwards, whatever
-    /// happens: one that was let go unseen could take patch image that it was interrupted.
+    /// Runs threads to their breakpoints and interrupts those that time out. All are stopped
+    /// afterwards, even on errors. A thread detached without inspection could see a spurious
+    /// `EINTR`.
     fn run_to_breakpoints(&mut self, stepping: &mut [Stepping], until: Instant) {
         let queue = ResumeOrder::new(self.shared.pid, stepping.len(), stepping.len());
         stepping.sort_by_cached_key(|stepping| queue.place(&self.threads[stepping.busy.thread]));
@@ -150,7 +151,7 @@ impl TracerThread<'_> {
         for index in late {
             self.wait(index);
         }
-        // One that has not come to its breakpoint would yet, when all run again.
+        // A breakpoint that was not hit could still fire after the release.
         for stepping in stepping.iter_mut().filter(|stepping| !stepping.has_hit) {
             if let Err(error) = stepping.breakpoint.disarm() {
                 self.refuse(&error);
@@ -161,12 +162,12 @@ impl TracerThread<'_> {
         }
     }
 
-    /// Takes the breakpoint's signal from a thread that has come to it just when it stopped for something else: the program
-    /// may have a handler for it by the time the thread runs again.
+    /// Consumes the signal of a breakpoint that was hit just as the thread stopped for another
+    /// reason. The target might install a handler before the thread runs again.
     fn take_signal(&mut self, stepping: &mut Stepping) -> Result<(), Refusal> {
         let index = stepping.busy.thread;
-        while !stepping.has_hit && self.threads[index].is_about_to_get(stepping.breakpoint.signal) {
-            // It stops for the next signal that waits before it executes anything.
+        while !stepping.has_hit && self.threads[index].has_deliverable_signal(stepping.breakpoint.signal) {
+            // It stops for the next pending signal before it executes anything.
             self.threads[index].resume().map_err(|error| refused(self.shared.pid, &error))?;
             self.wait_stopped(index)?;
             stepping.see_stop(&mut self.threads[index]);
@@ -174,7 +175,8 @@ impl TracerThread<'_> {
         Ok(())
     }
 
-    /// Those of the led that are busy still, wherever they stand now. Gives the reason for one that waits in the kernel.
+    /// Returns the stepped threads that are still busy. Records a refusal if one is blocked in the
+    /// kernel.
     fn still_busy(&mut self, stepping: Vec<Stepping>, checker: &mut dyn StackCheck) -> Vec<Busy> {
         let (threads, spent): (Vec<_>, Vec<_>) =
             stepping.into_iter().map(|stepping| (stepping.busy.thread, stepping.breakpoint)).unzip();
@@ -182,8 +184,8 @@ impl TracerThread<'_> {
         self.check_stacks(threads, checker)
     }
 
-    /// Lets a busy thread run, and looks again and again until it is clear or time is up; then the last
-    /// obstacle counts. Threads that it starts meanwhile are stopped and looked at too.
+    /// Runs and rechecks a busy thread until it is quiescent. On timeout, reports the last
+    /// obstacle. Threads that it creates are stopped and checked too.
     fn step_out_by_polling(
         &mut self,
         busy: Busy,
@@ -197,7 +199,7 @@ impl TracerThread<'_> {
             let known = self.threads.len();
             self.threads[index].let_run(run).map_err(|error| refused(self.shared.pid, &error))?;
             self.wait_stopped(index)?;
-            // If it stands where it stood, it was asked to stop before it had a processor.
+            // Unchanged registers mean that it was interrupted before it was scheduled.
             let has_moved = self.threads[index].registers != before;
             run *= if has_moved && run >= POLL_RUN_MAX { 1 } else { 2 };
             self.check_new_threads(known, checker)?;
@@ -213,7 +215,8 @@ impl TracerThread<'_> {
         Err(checker.refusal(&self.threads[index], obstacle))
     }
 
-    /// Waits for the threads from `known` on, which others have started, and for what these start. None may be in the way.
+    /// Waits for the new threads from index `known` on, and for their children. All must be
+    /// quiescent.
     fn check_new_threads(&mut self, known: usize, checker: &mut dyn StackCheck) -> Result<(), Refusal> {
         let mut created = known;
         while created < self.threads.len() {

@@ -21,7 +21,7 @@ use crate::commands::terms;
 pub(super) fn checks(args: &BundleVerifyArgs, bytes: &[u8]) -> Result<Vec<Check>, Failure> {
     let not_checked = |check, what: &str| Check::new(check, CheckState::NotChecked, what);
     let file = StatementFile::of(&args.file, args.statements.as_deref());
-    file.must_be_there()?;
+    file.require_exists()?;
     let Some(directory) = trust_dir::find(args.trust.trust.as_deref()) else {
         let none = "there is no trust root to ask (--trust, SUTURE_TRUST_DIR)";
         return Ok(vec![not_checked("statements", none), not_checked("policy", none)]);
@@ -72,7 +72,7 @@ fn statements(file: &StatementFile, verified: &Verified, lines: &Lines, stops: b
     let (count, others) = (verified.accepted.len(), verified.rejected.len() + lines.unread.len());
     if count + others + lines.left_out == 0 {
         let absent = file.absent().map(|absent| format!(": {}", clean(&absent))).unwrap_or_default();
-        let what = format!("nobody has said anything about it{absent}");
+        let what = format!("there are no statements about it{absent}");
         return Check::new("statements", CheckState::NotChecked, what);
     }
     let mut what = vec![format!("{count} {}", if count == 1 { "counts" } else { "count" })];
@@ -80,7 +80,7 @@ fn statements(file: &StatementFile, verified: &Verified, lines: &Lines, stops: b
         what.push(format!("{others} {} not", if others == 1 { "does" } else { "do" }));
     }
     if lines.left_out > 0 {
-        what.push(format!("{} of strangers are left out", counted(lines.left_out, "line")));
+        what.push(format!("{} by untrusted signers are ignored", counted(lines.left_out, "line")));
     }
     if verified.refusals().next().is_some() {
         what.push(format!("it is refused by {}", refused_by(verified)));
