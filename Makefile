@@ -18,7 +18,7 @@ test-programs:
 check: style test-programs ## format, lints, tidiness and the fast tests (needs cargo-nextest)
 	$(CARGO) nextest run --release --workspace --profile fast
 
-test: setup test-programs ## all tests; after a change of the code that patches, patchers are killed behind each of their system calls
+test: setup test-programs ## all tests; after a change of the code that patches, patchers are killed after each of their system calls
 	@if scripts/every-call due; then export SUTURE_TEST_EVERY_CALL=1; fi; \
 	if $(CARGO) nextest --version >/dev/null 2>&1; then \
 	  $(CARGO) nextest run --release --workspace --no-fail-fast && $(CARGO) test --release --workspace --doc --quiet; \
@@ -27,7 +27,7 @@ test: setup test-programs ## all tests; after a change of the code that patches,
 	fi
 	@demo/run --short
 
-every-call: setup test-programs ## kills patchers behind each of their system calls, and notes that this code has been tried so (ten minutes)
+every-call: setup test-programs ## kills patchers after each of their system calls, and notes that this code has been tried so (ten minutes)
 	SUTURE_TEST_EVERY_CALL=1 $(CARGO) test --release --package suture --test livepatch -- killed interruption
 	@scripts/every-call done
 

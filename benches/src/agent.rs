@@ -13,6 +13,8 @@ use crate::stats::Version;
 const WATCHED: usize = 500;
 const REST: Duration = Duration::from_mins(1);
 const RESTARTS: usize = 300;
+/// How long systemd waits before it restarts a service (`RestartSec`).
+const RESTART_DELAY: Duration = Duration::from_millis(100);
 /// Programs that start each second during the restarts.
 const OTHERS_PER_SECOND: u32 = 1000;
 /// Number of starters. Each waits for the program that it started to exit.
@@ -36,8 +38,8 @@ impl Drop for Agent {
 pub(crate) fn measure(suture: &Path) -> Result<(), Failure> {
     let pair = Pair::build(suture)?;
     let agent = start(suture, &pair, "")?;
-    at_rest(&agent)?;
     restarts(&pair)?;
+    at_rest(&agent)?;
     drop(agent);
     taken_back(suture, &pair)
 }
@@ -52,7 +54,7 @@ fn start(suture: &Path, pair: &Pair, more: &str) -> Result<Agent, Failure> {
     std::fs::write(&settings, text)?;
     let mut command = Command::new(suture);
     command.arg("agent").arg("--settings").arg(settings).arg("--state").arg(&state);
-    // Use the default journal directory, which is in memory.
+    // Use the default journal directory.
     command.env_remove("SUTURE_STATE_DIR").env("SUTURE_TRUST_DIR", "");
     let agent = Agent(command.stderr(Stdio::null()).spawn()?);
     // A patched process shows that the agent is up.
@@ -134,12 +136,12 @@ fn restarts(pair: &Pair) -> Result<(), Failure> {
         }
         f64::from(started) / begun.elapsed().as_secs_f64()
     };
-    for with_others in [false, true] {
+    for (with_others, delay) in [(false, RESTART_DELAY), (true, RESTART_DELAY), (true, Duration::ZERO)] {
         let running = AtomicBool::new(with_others);
         let (delays, others) = std::thread::scope(|scope| {
             let starters: Vec<_> =
                 (0..STARTERS).map(|_| scope.spawn(|| others_per_second(&running))).collect();
-            let delays: Result<Vec<u64>, Failure> = (0..RESTARTS).map(|_| restart(pair)).collect();
+            let delays: Result<Vec<u64>, Failure> = (0..RESTARTS).map(|_| restart(pair, delay)).collect();
             running.store(false, Ordering::Relaxed);
             (delays, starters.into_iter().filter_map(|starter| starter.join().ok()).sum::<f64>())
         });
@@ -147,7 +149,7 @@ fn restarts(pair: &Pair) -> Result<(), Failure> {
         delays.sort_unstable();
         let ms = |ns: u64| ns as f64 / 1e6;
         println!(
-            "restarted and patched again, {others:.0} other programs a second: median {:.1} ms, 99th percentile {:.1} ms",
+            "restarted after {delay:?} and patched again, {others:.0} other programs a second: median {:.1} ms, 99th percentile {:.1} ms",
             ms(median(delays.clone())),
             ms(delays[delays.len() * 99 / 100])
         );
@@ -156,7 +158,8 @@ fn restarts(pair: &Pair) -> Result<(), Failure> {
 }
 
 /// How long after its start a program answers with the new code.
-fn restart(pair: &Pair) -> Result<u64, Failure> {
+fn restart(pair: &Pair, delay: Duration) -> Result<u64, Failure> {
+    std::thread::sleep(delay);
     let (_running, version, started_ns) = launch(pair)?;
     Ok(version_becomes(&version, 2)?.saturating_sub(started_ns))
 }

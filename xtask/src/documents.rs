@@ -6,7 +6,7 @@ use std::path::{Component, Path, PathBuf};
 use crate::source::Source;
 
 /// Project jargon, each word with its standard replacement.
-const PRIVATE_WORDS: [(&str, &str); 27] = [
+const PRIVATE_WORDS: [(&str, &str); 26] = [
     ("surgeon", "patcher"),
     ("surgeons", "patchers"),
     ("surgery", "operation"),
@@ -32,7 +32,6 @@ const PRIVATE_WORDS: [(&str, &str); 27] = [
     ("underway", "pending"),
     ("stranger", "untrusted signer"),
     ("strangers", "untrusted signers"),
-    ("parcel", "padded archive"),
     ("glimpse", "refusal probe"),
 ];
 

@@ -33,7 +33,8 @@ fn main() -> ExitCode {
         // Lower the priority first: parsing the arguments alone takes longer than the target's
         // pause.
         suture_process::use_idle_priority();
-    } else {
+    } else if !std::env::args_os().any(|word| word == "agent") {
+        // The agent keeps the short time slices of the start, so that it wakes at once on busy CPUs.
         suture_process::use_normal_priority();
     }
     if cfg!(linked_statically) {

@@ -56,7 +56,7 @@ impl FromStr for Ecosystem {
             return Ok(Self(text.to_owned()));
         }
         let shown: String = text.chars().take(40).collect();
-        Err(format!("{shown:?} is no ecosystem that is known here; these are {}", ECOSYSTEMS.join(", ")))
+        Err(format!("{shown:?} is not an ecosystem that is known here; these are {}", ECOSYSTEMS.join(", ")))
     }
 }
 

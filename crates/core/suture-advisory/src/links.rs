@@ -38,7 +38,7 @@ impl FromStr for Url {
     fn from_str(text: &str) -> Result<Self, String> {
         let wrong = || {
             let shown: String = text.chars().take(60).collect();
-            format!("{shown:?} is no web address; write it as https://example.org/path")
+            format!("{shown:?} is not a web address; write it as https://example.org/path")
         };
         let rest =
             text.strip_prefix("https://").or_else(|| text.strip_prefix("http://")).ok_or_else(wrong)?;
@@ -116,7 +116,7 @@ impl FromStr for Purl {
         let wrong = || {
             let shown: String = text.chars().take(60).collect();
             format!(
-                "{shown:?} is no package URL without a version, such as pkg:deb/debian/redis; the types are {}",
+                "{shown:?} is not a package URL without a version, such as pkg:deb/debian/redis; the types are {}",
                 PURL_TYPES.join(", ")
             )
         };

@@ -41,7 +41,7 @@ impl FromStr for Version {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let wrong =
-            || format!("{:?} is no version; write it as 1.0.0", text.chars().take(30).collect::<String>());
+            || format!("{:?} is not a version; write it as 1.0.0", text.chars().take(30).collect::<String>());
         let mut parts = text.split('.').map(|part| {
             let is_plain =
                 part == "0" || (!part.starts_with('0') && part.bytes().all(|b| b.is_ascii_digit()));

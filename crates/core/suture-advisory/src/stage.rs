@@ -52,7 +52,7 @@ pub enum StageError {
     #[error("nothing has changed since version {0}")]
     NothingChanged(Version),
     /// The update is declared editorial, but products have changed.
-    #[error("products have changed since version {0}, and that is no editorial change")]
+    #[error("products have changed since version {0}, and that is not an editorial change")]
     NotEditorial(Version),
     /// A stage before the one that it has.
     #[error("it is {from}, and can't become {to} again: others have copies")]

@@ -45,7 +45,7 @@ impl FromStr for WeaknessId {
             return Ok(Self(text.to_owned()));
         }
         let shown: String = text.chars().take(30).collect();
-        Err(format!("{shown:?} is no weakness; write it as CWE-122"))
+        Err(format!("{shown:?} is not a weakness; write it as CWE-122"))
     }
 }
 

@@ -281,7 +281,7 @@ fn probe(table: &CheckTable) -> Result<Probe, &'static str> {
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("`{text}` is no time; write for example 500ms, 10s, 5m or 1h30m");
+    let wrong = || format!("`{text}` is not a time; write for example 500ms, 10s, 5m or 1h30m");
     let parsed: SignedDuration = text.parse().map_err(|_| wrong())?;
     let parsed = Duration::try_from(parsed).map_err(|_| wrong())?;
     if parsed.is_zero() || parsed > SPAN_MAX { Err(wrong()) } else { Ok(parsed) }
@@ -349,7 +349,7 @@ state = "removed"
             ("version = 1\nfolder = \"x\"\nflavour = 1\n", "line 3, column 1: unknown field `flavour`"),
             (
                 "version = 1\nfolder = \"x\"\n[[patch]]\nbundle = \"a\"\nprobation = \"10\"\n",
-                "`10` is no time",
+                "`10` is not a time",
             ),
             (
                 "version = 1\nfolder = \"x\"\n[[patch]]\nbundle = \"a\"\n[[patch.check]]\nevery = \"1s\"\n",

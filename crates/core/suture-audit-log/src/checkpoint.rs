@@ -45,10 +45,10 @@ impl Checkpoint {
             return Err(wrong(1, format!("the origin is longer than {ORIGIN_BYTES_MAX} bytes")));
         }
         let size = decimal(size).ok_or_else(|| {
-            wrong(2, format!("`{}` is no number of entries in decimal digits", shown(size)))
+            wrong(2, format!("`{}` is not a number of entries in decimal digits", shown(size)))
         })?;
         let root = Hash::from_base64(root)
-            .ok_or_else(|| wrong(3, format!("`{}` is no SHA-256 in base64", shown(root))))?;
+            .ok_or_else(|| wrong(3, format!("`{}` is not a SHA-256 in base64", shown(root))))?;
         if let Some(number) = lines.position(str::is_empty) {
             return Err(wrong(number + 4, "a line of a checkpoint is not empty".to_owned()));
         }

@@ -219,8 +219,10 @@ fn words(field: &'static str, text: &str, joined: bool) -> Result<(), EntryError
     if fits && if joined { text.split('.').all(is_word) } else { is_word(text) } {
         return Ok(());
     }
-    let what =
-        format!("`{}` is no word of at most {WORD_BYTES_MAX} small letters, digits and hyphens", shown(text));
+    let what = format!(
+        "`{}` is not a word of at most {WORD_BYTES_MAX} small letters, digits and hyphens",
+        shown(text)
+    );
     wrong(field, what)
 }
 
@@ -243,7 +245,7 @@ fn fingerprint(text: &str) -> Result<(), EntryError> {
     if encoded.len() == LEN && encoded.bytes().all(is_base64) {
         return Ok(());
     }
-    wrong("actor.key", format!("`{}` is no fingerprint such as `ssh-keygen -l` shows", shown(text)))
+    wrong("actor.key", format!("`{}` is not a fingerprint such as `ssh-keygen -l` shows", shown(text)))
 }
 
 fn at_most(field: &'static str, count: usize, limit: usize) -> Result<(), EntryError> {

@@ -280,7 +280,7 @@ impl Parser {
     fn key(&mut self, text: &[u8], kind: KeyKind) -> Result<VerifierKey, String> {
         let text = str::from_utf8(text).map_err(|_| "the key is not UTF-8".to_owned())?;
         let key: VerifierKey =
-            text.parse().map_err(|error| format!("`{}` is no key: {error}", shown(text)))?;
+            text.parse().map_err(|error| format!("`{}` is not a key: {error}", shown(text)))?;
         if key.kind() != kind {
             let (is, wanted) = (key.kind() as u8, kind as u8);
             return Err(format!(

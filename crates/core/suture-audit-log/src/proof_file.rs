@@ -172,8 +172,9 @@ impl<'a> Lines<'a> {
                 return Err(self.wrong(format!("there are more than {PROOF_HASHES_MAX} hashes")));
             }
             let hash = Hash::from_base64(line);
-            hashes
-                .push(hash.ok_or_else(|| self.wrong(format!("`{}` is no SHA-256 in base64", shown(line))))?);
+            hashes.push(
+                hash.ok_or_else(|| self.wrong(format!("`{}` is not a SHA-256 in base64", shown(line))))?,
+            );
         }
         let checkpoint = SignedCheckpoint::parse(self.rest.as_bytes());
         Ok((hashes, checkpoint.map_err(|error| error.within(DOCUMENT, self.number))?))

@@ -116,7 +116,7 @@ fn declared(class: &str) -> Result<Class, PatchError> {
     let known = suture_case::consensus::Class::from_str(class);
     known.map(policy_class).map_err(|_| {
         PatchError::Dossier(format!(
-            "`{class}` is no consensus class; it is one of `local`, `wire` and `replicated`"
+            "`{class}` is not a consensus class; it is one of `local`, `wire` and `replicated`"
         ))
     })
 }

@@ -29,7 +29,7 @@ struct UnverifiableLine {
 pub(crate) fn unverifiable_lines(verified: &Verified, lines: &Lines) -> Option<UnverifiableLines> {
     let unread = lines.unread.iter().map(|unread| UnverifiableLine {
         line: unread.line,
-        why: format!("it is no DSSE envelope: {}", unread.why),
+        why: format!("it is not a DSSE envelope: {}", unread.why),
     });
     let line = |index: usize| lines.envelopes.get(index).map_or(0, |(line, _)| *line);
     let rejections = verified.unverifiable();

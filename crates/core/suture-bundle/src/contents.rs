@@ -51,7 +51,7 @@ pub enum ContentsError {
     #[error("there is no {DOSSIER} in it")]
     NoDossier,
     /// Not UTF-8.
-    #[error("{DOSSIER} is no UTF-8 text from byte {offset} on")]
+    #[error("{DOSSIER} is not UTF-8 text from byte {offset} on")]
     DossierNotText {
         /// Offset of the first invalid byte.
         offset: usize,

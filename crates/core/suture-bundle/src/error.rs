@@ -12,7 +12,7 @@ use crate::{FILE_BYTES_MAX, NameRule, SCHEMA};
 #[non_exhaustive]
 pub enum BundleError {
     /// A file of another kind.
-    #[error("this is no bundle: {0}")]
+    #[error("this is not a bundle: {0}")]
     NotABundle(&'static str),
     /// The file exceeds the size limit.
     #[error("the bundle has {0} bytes, more than the {FILE_BYTES_MAX} allowed")]
@@ -217,7 +217,7 @@ impl fmt::Display for HeaderField {
     }
 }
 
-/// An entry of a tar archive that is no plain file.
+/// An entry of a tar archive that is not a plain file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(missing_docs, reason = "they are the kinds of entries, by name")]
 pub enum EntryKind {

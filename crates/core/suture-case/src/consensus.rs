@@ -66,7 +66,8 @@ impl std::str::FromStr for Class {
     fn from_str(text: &str) -> Result<Self, String> {
         let found =
             [Self::Local, Self::Wire, Self::Replicated].into_iter().find(|class| class.name() == text);
-        found.ok_or_else(|| format!("{text:?} is no consensus class; these are {}", Self::NAMES.join(", ")))
+        found
+            .ok_or_else(|| format!("{text:?} is not a consensus class; these are {}", Self::NAMES.join(", ")))
     }
 }
 

@@ -114,7 +114,7 @@ fn row(cells: &[&str], cves: &[VulnerabilityId]) -> Result<Option<Score>, String
         return Err(format!("the line has not the three columns {COLUMNS}"));
     };
     if !is_cve(cve) {
-        return Err("the first column is no CVE id".to_owned());
+        return Err("the first column is not a CVE id".to_owned());
     }
     let (epss, percentile) = (epss.parse::<Fraction>()?, percentile.parse::<Fraction>()?);
     let asked = cves.iter().find(|other| other.as_str() == cve);

@@ -245,7 +245,7 @@ impl Inputs {
     /// Records the answer to `input`.
     ///
     /// # Errors
-    /// If it is no answer to that question.
+    /// If it is not an answer to that question.
     pub fn set(&mut self, input: Input, answer: &str) -> Result<(), String> {
         match input {
             Input::InKev => return Err("whether it is in KEV is looked up, not answered".to_owned()),

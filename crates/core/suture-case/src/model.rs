@@ -211,7 +211,7 @@ impl std::str::FromStr for Tlp {
         let label = text.trim().to_ascii_lowercase();
         let label = label.strip_prefix("tlp:").unwrap_or(&label);
         let found = all.into_iter().find(|tlp| tlp.name() == label);
-        found.ok_or_else(|| format!("{text:?} is no TLP label; these are {}", Self::NAMES.join(", ")))
+        found.ok_or_else(|| format!("{text:?} is not a TLP label; these are {}", Self::NAMES.join(", ")))
     }
 }
 

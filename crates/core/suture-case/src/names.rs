@@ -38,7 +38,7 @@ impl FromStr for CaseId {
         }
         if !text.chars().all(is_known) || !text.starts_with(is_plain) || text.contains("..") {
             return Err(format!(
-                "{text:?} is no id of a case; lower-case letters, digits, '-', '_' and single '.' make one, such as redis-2026-01"
+                "{text:?} is not an id of a case; lower-case letters, digits, '-', '_' and single '.' make one, such as redis-2026-01"
             ));
         }
         Ok(Self(text.to_owned()))
@@ -78,7 +78,7 @@ impl FromStr for VulnerabilityId {
         }
         let shown: String = text.chars().take(40).collect();
         Err(format!(
-            "{shown:?} is no id of a vulnerability; write it as CVE-2026-12345 or GHSA-2x3f-4h5j-6m7p"
+            "{shown:?} is not an id of a vulnerability; write it as CVE-2026-12345 or GHSA-2x3f-4h5j-6m7p"
         ))
     }
 }

@@ -187,7 +187,7 @@ impl Table {
                 self.points.len() + 1
             ));
         };
-        let no_key = |key: &str, of: &str| format!("{key:?} is no key of {of}");
+        let no_key = |key: &str, of: &str| format!("{key:?} is not a key of {of}");
         let index = |(point, key): (&Point, &String)| {
             let found = point.values.iter().position(|(known, _)| known == key);
             found.ok_or_else(|| no_key(key, &point.name))

@@ -219,7 +219,7 @@ impl FromStr for Moment {
     fn from_str(text: &str) -> Result<Self, String> {
         let time: Timestamp = text.parse().map_err(|_| {
             let shown: String = text.chars().take(40).collect();
-            format!("{shown:?} is no time; write it as 2026-10-30T17:00:00Z")
+            format!("{shown:?} is not a time; write it as 2026-10-30T17:00:00Z")
         })?;
         Self::from_unix_s(time.as_second())
     }
@@ -233,7 +233,7 @@ impl FromStr for Day {
         let day = is_plain.then(|| text.parse().ok()).flatten();
         day.map(Self).ok_or_else(|| {
             let shown: String = text.chars().take(40).collect();
-            format!("{shown:?} is no date; write it as 2026-10-30")
+            format!("{shown:?} is not a date; write it as 2026-10-30")
         })
     }
 }
@@ -251,7 +251,7 @@ impl FromStr for Fraction {
             Some(value) if (0.0..=1.0).contains(&value) => Ok(Self(text.to_owned())),
             _ => {
                 let shown: String = text.chars().take(CHARS_MAX).collect();
-                Err(format!("{shown:?} is no number from 0 to 1"))
+                Err(format!("{shown:?} is not a number from 0 to 1"))
             }
         }
     }

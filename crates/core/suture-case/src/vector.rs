@@ -111,7 +111,11 @@ impl Metrics {
             return Err(self.other_version(text.trim(), begin));
         };
         let wrong = |what: String| {
-            format!("{:?} is no CVSS {version} vector: {what}; an example is {}", text.trim(), self.example)
+            format!(
+                "{:?} is not a CVSS {version} vector: {what}; an example is {}",
+                text.trim(),
+                self.example
+            )
         };
         let mut values = vec![None; self.base.len() + self.optional.len()];
         for part in parts {
@@ -137,11 +141,11 @@ impl Metrics {
     /// Parses one `NAME:VALUE` part into the metric's index and value.
     fn metric(&self, part: &str, version: &str) -> Result<(usize, &'static str), String> {
         let Some((name, value)) = part.split_once(':') else {
-            return Err(format!("{part:?} is no metric with its value"));
+            return Err(format!("{part:?} is not a metric with its value"));
         };
         let (name, value) = (name.trim(), value.trim());
         let Some(index) = self.all().position(|(known, _)| is_same(name, known)) else {
-            return Err(format!("{name:?} is no metric of {version}"));
+            return Err(format!("{name:?} is not a metric of {version}"));
         };
         let is_optional = index >= self.base.len();
         let values = self.all().nth(index).map_or(&[][..], |(_, values)| values);
@@ -171,7 +175,7 @@ impl Metrics {
         if is_v2(text) {
             return format!("{text:?} is a CVSS v2 vector, which is not used any more; {advice}");
         }
-        format!("{text:?} is no CVSS {name} vector; {advice}")
+        format!("{text:?} is not a CVSS {name} vector; {advice}")
     }
 }
 

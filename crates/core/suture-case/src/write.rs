@@ -27,7 +27,7 @@ impl Case {
     /// Edits the `case.toml` text `old` to match this case.
     ///
     /// # Errors
-    /// If `old` is no TOML.
+    /// If `old` is not TOML.
     pub fn edit(&self, old: &str) -> Result<String, CaseError> {
         edited(old, &self.to_text()?)
     }
@@ -37,7 +37,7 @@ impl Case {
 /// formatting and comments.
 ///
 /// # Errors
-/// If one of them is no TOML.
+/// If one of them is not TOML.
 pub fn edited(old: &str, fresh: &str) -> Result<String, CaseError> {
     let parse = |text: &str| {
         text.parse::<DocumentMut>().map_err(|error| {

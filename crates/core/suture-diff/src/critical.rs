@@ -88,7 +88,7 @@ impl Marks {
         }
         let Some(critical) = document.get_ref().get(CRITICAL) else { return Ok(marks) };
         let Some(table) = critical.get_ref().as_table() else {
-            return Err(fault(text, critical.span().start, "'critical' is no table".to_owned()));
+            return Err(fault(text, critical.span().start, "'critical' is not a table".to_owned()));
         };
         marks.group(text, CONSENSUS, (critical.span().start, table), true)?;
         if marks.none.is_some() && !marks.is_empty() {
@@ -145,7 +145,7 @@ impl Marks {
                     }
                 }
                 (name @ ("functions" | "files"), _) => {
-                    return Err(fault(text, at, format!("'{name}' is no list of patterns")));
+                    return Err(fault(text, at, format!("'{name}' is not a list of patterns")));
                 }
                 ("none", value) if is_top => self.none = Some(reason(text, at, value)?),
                 (name, DeValue::Table(group)) if is_top => self.group(text, name, (at, group), false)?,
@@ -190,10 +190,10 @@ impl Marks {
 fn reason(text: &str, at: usize, value: &DeValue<'_>) -> Result<String, MarksError> {
     let reason = value.as_str().map(str::trim).filter(|reason| !reason.is_empty());
     let reason = reason.ok_or_else(|| {
-        fault(text, at, "'none' is no reason: say in a string why nothing is critical".to_owned())
+        fault(text, at, "'none' is not a reason: say in a string why nothing is critical".to_owned())
     })?;
     if reason.len() > NONE_BYTES_MAX || reason.contains(char::is_control) {
-        return Err(fault(text, at, format!("'none' is no line of at most {NONE_BYTES_MAX} bytes")));
+        return Err(fault(text, at, format!("'none' is not a line of at most {NONE_BYTES_MAX} bytes")));
     }
     Ok(reason.to_owned())
 }

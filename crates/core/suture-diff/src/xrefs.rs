@@ -198,7 +198,7 @@ impl<'s, 'b, 'd> References<'s, 'b, 'd> {
         if address == area.end {
             return is_taken && !begins(address) && !self.is_text(address..u64::MAX);
         }
-        // Nothing that has a name begins there or between the two, and it is no text.
+        // Nothing that has a name begins there or between the two, and it is not text.
         is_taken && address < area.start && begins(area.start) && !self.is_text(address..area.start)
     }
 

@@ -26,7 +26,7 @@ impl<'d> FunctionNames<'d> {
     /// Reads the symbol table of an ELF file, or the dynamic one if it has no other.
     ///
     /// # Errors
-    /// It is no 64-bit ELF file, or its headers contradict its length.
+    /// It is not a 64-bit ELF file, or its headers contradict its length.
     pub fn read(data: &'d [u8]) -> Result<Self, ElfError> {
         let file = ElfFile64::<object::LittleEndian>::parse(data)?;
         let mut functions: Vec<Function<'d>> = file

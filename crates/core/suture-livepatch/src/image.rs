@@ -300,7 +300,7 @@ impl Record {
 /// Why a patch image can't be read or written.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ImageError {
-    /// The memory is no patch image: leftover of a patcher that was killed before it finished
+    /// The memory is not a patch image: leftover of a patcher that was killed before it finished
     /// mapping.
     #[error("the memory at {0:#x} is named like a patch image but holds none")]
     NoImage(u64),

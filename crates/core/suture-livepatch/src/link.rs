@@ -294,7 +294,7 @@ fn values(
             .transpose()?
         {
             Some(Value::Known(address)) => Ok(address),
-            _ => Err(LinkError::Malformed(format!("reference {index} is no place of a resolver"))),
+            _ => Err(LinkError::Malformed(format!("reference {index} is not a place of a resolver"))),
         },
     };
     let value = |(index, reference): (usize, &Reference)| match reference.resolution {

@@ -124,9 +124,9 @@ pub enum Refusal {
     /// The cgroup of the process is frozen.
     #[error("its control group is frozen, as that of a paused container")]
     Frozen,
-    /// Another process runs in the same memory, and is no thread of this one: it would not be
+    /// Another process runs in the same memory, and is not a thread of this one: it would not be
     /// stopped.
-    #[error("process {pid} ({name}) shares its memory and is no thread of it")]
+    #[error("process {pid} ({name}) shares its memory and is not a thread of it")]
     SharedMemory {
         /// The other process.
         pid: i32,

@@ -76,7 +76,7 @@ impl Registers {
     /// whether it changed anything.
     ///
     /// The number of a call that has been continued before is lost. It ends as if its time were
-    /// over: that is no error for any of these calls.
+    /// over: that is not an error for any of these calls.
     pub fn begin_anew(&mut self) -> bool {
         let uses_restart_syscall = self.uses_restart_syscall();
         if uses_restart_syscall {

@@ -240,7 +240,7 @@ impl TryFrom<f64> for Score {
         if (0.0..=10.0).contains(&score) {
             Ok(Self((score * 10.0).round() as u8))
         } else {
-            Err(format!("{score} is no score: it must be between 0.0 and 10.0"))
+            Err(format!("{score} is not a score: it must be between 0.0 and 10.0"))
         }
     }
 }

@@ -154,7 +154,7 @@ fn cure(annotations: &Written<'_>, id: &str) -> Result<Option<Kind>, Fault> {
     }
     let Some(kind) = Kind::of_action(written) else {
         let known: Vec<_> = Kind::ALL.iter().map(|kind| kind.action()).collect();
-        let what = format!("`@cure` of rule `{id}` is no statement: `{}`", written.escape_debug());
+        let what = format!("`@cure` of rule `{id}` is not a statement: `{}`", written.escape_debug());
         return fault(what, format!("statements are {}", known.join(", ")));
     };
     Ok(Some(kind))
@@ -164,7 +164,7 @@ fn within(annotations: &Written<'_>, id: &str, effect: Effect) -> Result<Option<
     let Some(written) = annotations.get("within") else { return Ok(None) };
     only_on_permits(effect, id, "within")?;
     let Some(seconds) = duration_s(written) else {
-        let what = format!("`@within` of rule `{id}` is no duration: `{}`", written.escape_debug());
+        let what = format!("`@within` of rule `{id}` is not a duration: `{}`", written.escape_debug());
         return fault(what, "write days, hours, minutes or seconds, such as 3d or 1d12h");
     };
     Ok(Some(seconds))
@@ -175,7 +175,7 @@ fn roles(annotations: &Written<'_>, id: &str, effect: Effect) -> Result<Vec<Stri
     only_on_permits(effect, id, "roles")?;
     let roles: Vec<String> = written.split(',').map(|role| role.trim().to_owned()).collect();
     if roles.len() > ROLES_MAX || roles.iter().any(String::is_empty) {
-        let what = format!("`@roles` of rule `{id}` is no list of at most {ROLES_MAX} roles");
+        let what = format!("`@roles` of rule `{id}` is not a list of at most {ROLES_MAX} roles");
         return fault(what, "separate them by commas: @roles(\"commander, author\")");
     }
     Ok(roles)

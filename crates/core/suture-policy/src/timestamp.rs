@@ -60,7 +60,7 @@ impl<'de> Deserialize<'de> for Moment {
         let written: String = written.chars().take(TEXT_CHARS_MAX).collect();
         let timestamp: jiff::Timestamp = written.parse().map_err(|_| {
             D::Error::custom(format!(
-                "`{written}` is no point in time: write date, time and offset, as in 2026-03-01T12:00:00Z"
+                "`{written}` is not a point in time: write date, time and offset, as in 2026-03-01T12:00:00Z"
             ))
         })?;
         let out_of_range = || D::Error::custom(format!("`{written}` is not between 1970 and 9999"));

@@ -22,7 +22,7 @@ const MARK: &[u8] = b"\xef\xbb\xbf";
 #[non_exhaustive]
 pub enum TextError {
     /// Neither UTF-8 nor marked as anything else.
-    #[error("it is no UTF-8 text from byte {at} on, in line {line}")]
+    #[error("it is not UTF-8 text from byte {at} on, in line {line}")]
     NotUtf8 {
         /// Offset of the first invalid byte, from 0.
         at: usize,

@@ -14,7 +14,7 @@ pub struct Digest([u8; 32]);
 
 /// A text that is not a valid digest.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("`{0}` is no SHA-256 digest: 64 lower-case hex digits are expected")]
+#[error("`{0}` is not a SHA-256 digest: 64 lower-case hex digits are expected")]
 pub struct DigestError(String);
 
 impl Digest {

@@ -39,7 +39,7 @@ pub struct EnvelopeSignature {
 
 /// Why a line is not a valid envelope.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("line {line} is no DSSE envelope: {why}")]
+#[error("line {line} is not a DSSE envelope: {why}")]
 pub struct EnvelopeError {
     /// Line number, from 1.
     pub line: usize,
@@ -135,7 +135,7 @@ fn read(json: &[u8]) -> Result<Envelope, String> {
 /// DSSE: "either standard or URL-safe".
 fn decode(field: &str, text: &str) -> Result<Vec<u8>, String> {
     let decoded = STANDARD.decode(text).or_else(|_| URL_SAFE.decode(text));
-    decoded.map_err(|error| format!("`{field}` is no base64: {error}"))
+    decoded.map_err(|error| format!("`{field}` is not base64: {error}"))
 }
 
 fn pae(payload_type: &str, payload: &[u8]) -> Vec<u8> {

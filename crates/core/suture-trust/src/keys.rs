@@ -41,13 +41,13 @@ pub struct KeyId(String);
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeyError {
     /// The format is unknown.
-    #[error("it is no OpenSSH public key (`ssh-ed25519 AAAA… name`): {0}")]
+    #[error("it is not an OpenSSH public key (`ssh-ed25519 AAAA… name`): {0}")]
     Malformed(String),
     /// The algorithm is not Ed25519.
     #[error("it is a key of type {0}; only ssh-ed25519 is accepted")]
     WrongType(String),
     /// A point of small order or none at all: anything could be made to verify.
-    #[error("it is no valid Ed25519 point")]
+    #[error("it is not a valid Ed25519 point")]
     Weak,
 }
 

@@ -211,7 +211,7 @@ impl FromStr for Role {
     fn from_str(text: &str) -> Result<Self, String> {
         let found = Self::ALL.into_iter().find(|role| role.as_str() == text);
         let names = || Self::ALL.map(Self::as_str).join(", ");
-        found.ok_or_else(|| format!("`{}` is no role; roles are {}", text.escape_debug(), names()))
+        found.ok_or_else(|| format!("`{}` is not a role; roles are {}", text.escape_debug(), names()))
     }
 }
 

@@ -41,7 +41,7 @@ pub struct Subject {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum StatementError {
     /// No JSON, or not of the form of a statement.
-    #[error("it is no in-toto Statement v1: {0}")]
+    #[error("it is not an in-toto Statement v1: {0}")]
     Malformed(String),
     /// Another version of the statement or of a known predicate.
     #[error("`{found}` is a version that is not known; `{known}` is")]

@@ -136,9 +136,9 @@ mod tests {
     fn an_invalid_envelope_is_reported_with_its_line() {
         let cases = [
             ("{}", "payloadType"),
-            (r#"{"payloadType":"t","payload":"*","signatures":[{"sig":""}]}"#, "`payload` is no base64"),
+            (r#"{"payloadType":"t","payload":"*","signatures":[{"sig":""}]}"#, "`payload` is not base64"),
             (r#"{"payloadType":"t","payload":"","signatures":[]}"#, "nobody has signed it"),
-            (r#"{"payloadType":"t","payload":"","signatures":[{"sig":"*"}]}"#, "`sig` is no base64"),
+            (r#"{"payloadType":"t","payload":"","signatures":[{"sig":"*"}]}"#, "`sig` is not base64"),
         ];
         for (json, why) in cases {
             let error_line = read_lines(format!("\n{json}\n").as_bytes()).unwrap().unread[0].to_string();

@@ -20,7 +20,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The directory has no log.
-    #[error("`{}` is no log: it has no `{missing}`", directory.display())]
+    #[error("`{}` is not a log: it has no `{missing}`", directory.display())]
     NotALog {
         /// The log directory.
         directory: PathBuf,

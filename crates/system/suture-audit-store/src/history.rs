@@ -114,7 +114,7 @@ impl History {
         let checkpoint = parse(&record);
         let damaged = || Error::Damaged {
             path: self.path.clone(),
-            what: "has a record that is no checkpoint".to_owned(),
+            what: "has a record that is not a checkpoint".to_owned(),
         };
         checkpoint.map(Some).ok_or_else(damaged)
     }

@@ -55,7 +55,7 @@ pub(crate) enum Found {
 
 impl fmt::Display for Unusable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "`{}` is no note that can be added to the log: {}", self.path.display(), self.why)
+        write!(f, "`{}` is not a note that can be added to the log: {}", self.path.display(), self.why)
     }
 }
 
@@ -145,7 +145,7 @@ fn classify(path: &Path, origin: &str) -> Result<Option<Found>, Unusable> {
     let unusable = |why: &dyn fmt::Display| Unusable { path: path.to_owned(), why: why.to_string() };
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(unusable(&"its name is no number"));
+        return Err(unusable(&"its name is not a number"));
     }
     let opened = open(path, File::options().read(true)).map_err(|error| unusable(&error))?;
     let Some(file) = opened else { return Ok(None) };
@@ -174,7 +174,11 @@ fn open(path: &Path, options: &mut fs::OpenOptions) -> io::Result<Option<File>> 
         }
         Err(error) => return Err(error),
     };
-    if file.metadata()?.is_file() { Ok(Some(file)) } else { Err(io::Error::other("it is no regular file")) }
+    if file.metadata()?.is_file() {
+        Ok(Some(file))
+    } else {
+        Err(io::Error::other("it is not a regular file"))
+    }
 }
 
 fn read(file: &File, origin: &str, name: &str) -> io::Result<Content> {

@@ -37,7 +37,7 @@ pub enum BuildError {
         directory: PathBuf,
     },
     /// An environment variable that builds may not be given.
-    #[error("`{}` is no variable that a build is given", name.escape_debug())]
+    #[error("`{}` is not a variable that a build is given", name.escape_debug())]
     ForeignVariable {
         /// Its name.
         name: String,

@@ -10,7 +10,7 @@ pub(crate) fn difference(made: &[u8], running: &[u8]) -> Option<String> {
     if made == running {
         return None;
     }
-    let Ok(running) = Build::parse(running) else { return Some("it is no linked program".to_owned()) };
+    let Ok(running) = Build::parse(running) else { return Some("it is not a linked program".to_owned()) };
     let made = Build::parse(made).ok()?;
     let id = |build: &Build<'_>| build.build_id().map(hex::encode);
     let (own, its) = (id(&made), id(&running));

@@ -100,7 +100,7 @@ fn policy_files(directory: &Path) -> Result<policy::Files, ChannelError> {
             POLICY_NODE if path.is_file() => {}
             POLICY_RULES if path.is_dir() => {}
             other => {
-                return Err(no_policy(directory, format!("`{}` is no part of one", other.escape_debug())));
+                return Err(no_policy(directory, format!("`{}` is not part of one", other.escape_debug())));
             }
         }
     }
@@ -115,7 +115,7 @@ fn policy_files(directory: &Path) -> Result<policy::Files, ChannelError> {
         let stays_behind = path.is_dir() && name == POLICY_TESTS;
         if !is_rule && !stays_behind {
             let name = name.escape_debug();
-            return Err(no_policy(directory, format!("`{POLICY_RULES}/{name}` is no file of rules")));
+            return Err(no_policy(directory, format!("`{POLICY_RULES}/{name}` is not a file of rules")));
         }
         if is_rule {
             files.extend([policy_file(directory, &path)?]);

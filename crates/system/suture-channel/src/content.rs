@@ -57,7 +57,7 @@ pub(crate) fn check_content(dir: &ChannelDir) -> Result<(), ChannelError> {
         let path = directory.join(&name);
         let kind = path.symlink_metadata().map_err(ChannelError::at(&path))?.file_type();
         if !kind.is_file() {
-            let what = if kind.is_symlink() { "it is a link" } else { "it is no file" };
+            let what = if kind.is_symlink() { "it is a link" } else { "it is not a file" };
             let help = "remove it; only `suture channel add` puts files there";
             return Err(ChannelError::input(format!("`{}`", path.display()), what, help));
         }

@@ -45,7 +45,7 @@ impl Recipients {
                 Box::new(age::x25519::Recipient::from_str(line).map_err(|why| input(shown(), why))?)
             } else if line.starts_with("ssh-ed25519 ") {
                 let parsed = age::ssh::Recipient::from_str(line);
-                Box::new(parsed.map_err(|_| input(shown(), "it is no ssh-ed25519 public key"))?)
+                Box::new(parsed.map_err(|_| input(shown(), "it is not an ssh-ed25519 public key"))?)
             } else {
                 return Err(input(shown(), "it is neither an age nor an ssh-ed25519 recipient"));
             };
@@ -99,7 +99,7 @@ impl Identities {
 /// An OpenSSH private key, decrypted.
 fn open_key(text: &[u8], passphrase: Option<&[u8]>) -> Result<PrivateKey, String> {
     let key = PrivateKey::from_openssh(text)
-        .map_err(|error| format!("it is no OpenSSH private key that can be read: {error}"))?;
+        .map_err(|error| format!("it is not an OpenSSH private key that can be read: {error}"))?;
     if !key.is_encrypted() {
         return Ok(key);
     }

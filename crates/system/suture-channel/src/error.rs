@@ -170,7 +170,7 @@ pub enum Rejection {
     #[error("the pinned root can't be trusted: {0}")]
     PinnedRoot(String),
     /// A name that is not a safe file name.
-    #[error("`{name}` is no name for a file of a channel: {why}")]
+    #[error("`{name}` is not a name for a file of a channel: {why}")]
     UnsafeName {
         /// The name.
         name: String,

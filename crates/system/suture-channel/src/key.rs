@@ -106,7 +106,7 @@ fn unreadable(error: &ssh_key::Error) -> String {
         ssh_key::Error::AlgorithmUnknown | ssh_key::Error::AlgorithmUnsupported { .. } => {
             wrong_type("another kind")
         }
-        error => shown(&format!("it is no OpenSSH public key: {error}")),
+        error => shown(&format!("it is not an OpenSSH public key: {error}")),
     }
 }
 

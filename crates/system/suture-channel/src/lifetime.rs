@@ -42,7 +42,7 @@ impl Lifetime {
     /// The span is malformed, zero, or longer than ten years.
     pub fn parse(text: &str) -> Result<Self, String> {
         let shown: String = text.chars().take(SHOWN_CHARS_MAX).collect::<String>().escape_debug().collect();
-        let wrong = || format!("`{shown}` is no time span; write for example 90d, 36h, 15m or 30s");
+        let wrong = || format!("`{shown}` is not a time span; write for example 90d, 36h, 15m or 30s");
         let unit = text.chars().last().ok_or_else(wrong)?;
         let (_, seconds) = UNITS.into_iter().find(|(name, _)| *name == unit).ok_or_else(wrong)?;
         let digits = &text[..text.len() - 1];

@@ -35,7 +35,7 @@ pub(crate) fn check(files: &Files) -> Result<(), String> {
     let mut root = None;
     let mut rules = Vec::new();
     for (name, content) in files {
-        let text = str::from_utf8(content).map_err(|error| format!("{name}: it is no text: {error}"))?;
+        let text = str::from_utf8(content).map_err(|error| format!("{name}: it is not text: {error}"))?;
         if name == ROOT {
             root = Some(text);
         } else {

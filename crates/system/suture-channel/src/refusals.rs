@@ -161,7 +161,7 @@ impl<'a> RefusalStore<'a> {
         let unread = lines
             .unread
             .iter()
-            .map(|unread| (unread.line, format!("it is no DSSE envelope: {}", unread.why)));
+            .map(|unread| (unread.line, format!("it is not a DSSE envelope: {}", unread.why)));
         found.unverifiable.extend(unread);
         if self.roots.is_empty() {
             found.take_all(bundle, lines);

@@ -108,7 +108,7 @@ pub fn read_regular_up_to(path: &Path, role: &str, limit: u64) -> Result<Vec<u8>
     // If `stat` fails, the read fails too and reports why.
     if path.metadata().is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir()) {
         return Err(Failure::usage(format!("{role} `{}` can't be read", path.display()))
-            .why("it is no file")
+            .why("it is not a file")
             .help("name a file, not a pipe or a device"));
     }
     read_up_to(path, role, limit)
@@ -124,7 +124,7 @@ pub fn read_delta(path: &Path) -> Result<(Delta, DeltaId, Vec<u8>), Failure> {
 /// The delta whose file has the content `bytes`, and its id.
 pub fn parse_delta(path: &Path, bytes: &[u8]) -> Result<(Delta, DeltaId), Failure> {
     let delta = format::read(bytes).map_err(|error| {
-        Failure::usage(format!("`{}` is no delta that can be used", path.display()))
+        Failure::usage(format!("`{}` is not a delta that can be used", path.display()))
             .why(&error)
             .help(error.help())
     })?;

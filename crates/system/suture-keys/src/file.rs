@@ -41,10 +41,10 @@ pub enum KeyFileError {
     #[error("it is longer than {} KiB", FILE_LEN_MAX >> 10)]
     TooLong,
     /// It is not a private key.
-    #[error("it is no private key")]
+    #[error("it is not a private key")]
     NotPrivate,
     /// It is not in OpenSSH's format.
-    #[error("it is no OpenSSH private key: {0}")]
+    #[error("it is not an OpenSSH private key: {0}")]
     Malformed(ssh_key::Error),
     /// Another algorithm.
     #[error("it is a key of type {0}; only ssh-ed25519 is accepted")]

@@ -32,7 +32,7 @@ impl NewKey {
     /// The system gives no randomness.
     ///
     /// # Panics
-    /// Never: every 32 bytes are an Ed25519 secret whose public half is no weak point.
+    /// Never: every 32 bytes are an Ed25519 secret whose public half is not a weak point.
     pub fn generate(comment: &str) -> Result<Self, RandomError> {
         let mut seed = Zeroizing::new([0; 32]);
         getrandom::getrandom(&mut *seed)?;

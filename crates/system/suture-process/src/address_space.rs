@@ -31,6 +31,12 @@ pub(crate) struct AddressSpace {
 }
 
 impl AddressSpace {
+    /// Has no mappings until [`Self::renew`] reads them.
+    pub(crate) fn empty() -> Self {
+        let unwinder = Mutex::new(Unwinder::new(Vec::new()));
+        Self { maps: Vec::new(), modules: Vec::new(), unwinder, guarded: OnceLock::new() }
+    }
+
     /// The layout at the time the process was examined.
     pub(crate) fn examined(target: &TargetProcess) -> Self {
         let unwinder = unwinder(target, &target.maps, &target.modules);
@@ -48,7 +54,7 @@ impl AddressSpace {
             .map_err(|error| access::refused(target.pid, &error))?;
         let maps = maps::parse(&text).map_err(|error| Refusal::Unsupported(error.to_string()))?;
         if !code(&maps).eq(code(&self.maps)) {
-            self.modules = modules::find(&maps, &target.memory, &target.auxv);
+            self.modules = modules::find(&maps, &Paged::new(&target.memory), &target.auxv);
             self.unwinder = Mutex::new(unwinder(target, &maps, &self.modules));
             self.guarded = OnceLock::new();
         }

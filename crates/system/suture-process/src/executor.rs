@@ -377,7 +377,7 @@ impl<'p, 'j> Executor<'p, 'j> {
     /// Sees what has changed in the process since the last check.
     fn refresh_address_space(&mut self) -> Result<&AddressSpace, Refusal> {
         let target = self.target;
-        let address_space = self.address_space.get_or_insert_with(|| AddressSpace::examined(target));
+        let address_space = self.address_space.get_or_insert_with(AddressSpace::empty);
         address_space.renew(target)?;
         Ok(address_space)
     }

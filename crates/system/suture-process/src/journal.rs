@@ -111,10 +111,12 @@ impl Journal {
         sys::call(|| self.file.write_all(&line))
     }
 
-    /// Writes an entry through to the disk.
+    /// Appends an entry. It needs no sync: the page cache outlives a killed patcher, and a power
+    /// failure ends the target process too.
     pub(crate) fn write(&mut self, entry: &JournalEntry) -> Result<(), Refusal> {
-        self.append(entry).and_then(|()| sys::call(|| self.file.sync_data())).map_err(|error| {
-            Refusal::Journal { path: self.path.display().to_string(), error: error.to_string() }
+        self.append(entry).map_err(|error| Refusal::Journal {
+            path: self.path.display().to_string(),
+            error: error.to_string(),
         })
     }
 
@@ -122,7 +124,7 @@ impl Journal {
     pub(crate) fn saved_entry_point(&mut self) -> Option<(u64, Vec<u8>)> {
         let mut text = String::new();
         File::open(&self.path).ok()?.take(JOURNAL_LEN_MAX).read_to_string(&mut text).ok()?;
-        // A line cut short by a kill is no entry.
+        // A line cut short by a kill is not an entry.
         let entries = text.lines().filter_map(|line| serde_json::from_str(line).ok());
         entries.fold(None, |saved, entry| match entry {
             JournalEntry::EntryPointSaved { address, bytes } => Some((address, bytes)),

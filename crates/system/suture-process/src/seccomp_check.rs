@@ -61,7 +61,7 @@ fn check_calls(tid: i32, stub: u64, calls: &[((u64, &'static str), [u64; 6])]) -
             Action::Errno(number) => io::Error::from_raw_os_error(i32::from(number)).to_string(),
             Action::Trace | Action::UserNotify => "a notification to another process".to_owned(),
             Action::Trap => "SIGSYS".to_owned(),
-            Action::KillThread | Action::KillProcess => "death".to_owned(),
+            Action::KillThread | Action::KillProcess => "killing the caller".to_owned(),
         };
         return Err(Refusal::Seccomp { call: name, answer });
     }
@@ -79,7 +79,7 @@ pub(crate) fn allow_continuing(tid: i32, registers: &Registers) -> bool {
 }
 
 pub(crate) fn strict_mode_refusal() -> Refusal {
-    let answer = "SIGKILL: it may only read, write and exit".to_owned();
+    let answer = "killing the caller: it may only read, write and exit".to_owned();
     Refusal::Seccomp { call: SYS_MMAP.1, answer }
 }
 

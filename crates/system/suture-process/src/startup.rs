@@ -29,7 +29,9 @@ const ENTRY_CODE_LEN: u64 = 256;
 /// An older process counts as started even without the return address: its entry code makes no
 /// call.
 const LOADING_MAX: Duration = Duration::from_secs(10);
-const RETRY: Duration = Duration::from_millis(1);
+/// The pause between two looks grows with the time waited, within these bounds.
+const RETRY_MIN: Duration = Duration::from_micros(200);
+const RETRY_MAX: Duration = Duration::from_millis(1);
 
 /// How far above the initial stack pointer a program may begin whose loader has taken arguments of
 /// its own from the stack, in bytes.
@@ -49,7 +51,7 @@ pub(crate) fn wait(pid: i32, deadline: Instant) -> Result<(), Refusal> {
         if deadline::is_over(deadline) {
             return Err(Refusal::Starting);
         }
-        std::thread::sleep(RETRY);
+        std::thread::sleep((begun.elapsed() / 8).clamp(RETRY_MIN, RETRY_MAX));
     }
 }
 

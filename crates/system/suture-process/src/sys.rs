@@ -86,7 +86,10 @@ fn check(result: i64) -> io::Result<i64> {
 
 /// Reads a whole file of `/proc`.
 pub(crate) fn read_file(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
-    call(|| std::fs::read(path))
+    // These files report a size of 0, so `fs::read` would begin with several tiny reads.
+    let mut content = Vec::with_capacity(4096);
+    call(|| io::Read::read_to_end(&mut std::fs::File::open(path)?, &mut content))?;
+    Ok(content)
 }
 
 /// One `ptrace` request whose data is a number.

@@ -269,7 +269,7 @@ impl Driver {
             }
             for pid in ended {
                 if self.agent.processes().any(|known| known == pid) {
-                    // An exit event that was lost in a burst is no evidence of a crash.
+                    // An exit event that was lost in a burst is not evidence of a crash.
                     let end = if self.has_events() { End::Well } else { End::Unknown };
                     self.step(Input::Ended { pid, end });
                 }

@@ -95,7 +95,7 @@ impl Job {
                 Err(error) => error.to_string(),
             }),
         }));
-        let _ = self.0.wait();
+        end(self.0);
     }
 }
 
@@ -114,7 +114,7 @@ fn send(child: &mut Child, request: &Request) -> io::Result<()> {
     stdin.flush()
 }
 
-/// Kills a worker that has no job yet. That is safe, because it has only been reading.
+/// Kills a worker that has no job, or has answered. It is changing nothing then.
 fn end(mut child: Child) {
     let _ = child.kill();
     let _ = child.wait();

@@ -238,7 +238,7 @@ impl std::str::FromStr for EntryRange {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let number =
-            |text: &str| text.parse::<u64>().map_err(|_| format!("`{text}` is no number of an entry"));
+            |text: &str| text.parse::<u64>().map_err(|_| format!("`{text}` is not a number of an entry"));
         let range = match text.split_once("..") {
             Some((first, "")) => Self { first: number(first)?, end: u64::MAX },
             Some((first, end)) => Self { first: number(first)?, end: number(end)? },

@@ -27,7 +27,7 @@ impl ComparisonArgs {
                 Some((DATA, value)) => data.push(value.parse()?),
                 Some((TYPE, value)) => types.push(value.parse()?),
                 Some((IGNORE, value)) => ignore_symbol.push(value.to_owned()),
-                _ => return Err(format!("`{}` is no choice that is known", choice.escape_debug())),
+                _ => return Err(format!("`{}` is not a choice that is known", choice.escape_debug())),
             }
         }
         Ok(Self { data, types, on: Vec::new(), critical: None, ignore_symbol })

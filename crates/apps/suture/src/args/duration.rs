@@ -34,7 +34,7 @@ fn parse(text: &str) -> Result<Duration, String> {
     if text == "0" {
         return Ok(Duration::ZERO);
     }
-    let wrong = || format!("`{text}` is no time; write for example 500ms, 10s, 1m30s, 48h, 1d12h, or 0");
+    let wrong = || format!("`{text}` is not a time; write for example 500ms, 10s, 1m30s, 48h, 1d12h, or 0");
     let mut rest = text;
     let mut total_ms = 0_u64;
     while !rest.is_empty() {

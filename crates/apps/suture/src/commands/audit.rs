@@ -55,7 +55,7 @@ fn log_key(text: &str) -> Result<VerifierKey, Failure> {
     let content = if is_file { files::read_text(Path::new(text), "the key")? } else { text.to_owned() };
     let failure = || {
         let help = "a public key of a log has the form NAME+ID+BASE64, as `suture audit init` prints it";
-        Failure::usage(format!("`{text}` is no public key of a log")).help(help)
+        Failure::usage(format!("`{text}` is not a public key of a log")).help(help)
     };
     let key: VerifierKey = content.trim().parse().map_err(|error| failure().why(&error))?;
     match key.kind() {

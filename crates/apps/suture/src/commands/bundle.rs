@@ -32,7 +32,7 @@ pub(super) fn run(args: &BundleArgs, act: &Act, console: &Console) -> Result<Exi
 pub(super) fn open<'a>(path: &Path, bytes: &'a [u8]) -> Result<(Bundle<'a>, Contents<'a>), Failure> {
     let bundle = Bundle::read(bytes).map_err(|error| {
         let failure = if error.is_foreign() {
-            Failure::usage(format!("`{}` is no bundle that can be used", path.display()))
+            Failure::usage(format!("`{}` is not a bundle that can be used", path.display()))
         } else {
             refused(path)
         };

@@ -85,7 +85,7 @@ fn read(path: &Path) -> Result<Source, Failure> {
 
 /// The failure for a dossier that can't be parsed.
 pub(super) fn unusable(path: &Path, error: &ParseError) -> Failure {
-    Failure::usage(format!("`{}` is no dossier that can be used", path.display()))
+    Failure::usage(format!("`{}` is not a dossier that can be used", path.display()))
         .why(error)
         .help(error.help())
 }

@@ -22,7 +22,7 @@ use crate::exit::Exit;
 pub(super) fn run(args: &FetchArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let url: Url = args.url.parse().map_err(|error| {
         Failure::usage(format!("the channel `{}` can't be used", args.url))
-            .why(&format!("its address is no URL: {error}"))
+            .why(&format!("its address is not a URL: {error}"))
             .help("write it as https://…, http://… or file:///…")
     })?;
     act.on(Subject::id("channel", redacted_url(&url)));

@@ -13,9 +13,8 @@ use super::case::store::Store;
 pub(super) fn of_case(named: &Path, cases: &Path, secrets: &mut Secrets) -> Result<(), Failure> {
     let location = AdvisoryLocation::find(named, cases)?;
     let AdvisoryLocation::Case { cases, id } = &location else {
-        return Err(
-            Failure::usage(format!("`{}` is no case", named.display())).help("name a case or its directory")
-        );
+        return Err(Failure::usage(format!("`{}` is not a case", named.display()))
+            .help("name a case or its directory"));
     };
     let case = Store::at(cases).open(id)?.case;
     secrets.ids.extend(case.ids.iter().map(ToString::to_string));

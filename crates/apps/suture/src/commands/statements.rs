@@ -175,7 +175,12 @@ fn text(document: &Document, look: &Look) -> String {
     }
     for unread in &document.unread {
         page.gap();
-        page.prose(INDENT, "✗", Tone::Bad, &format!("line {} is no statement: {}", unread.line, unread.why));
+        page.prose(
+            INDENT,
+            "✗",
+            Tone::Bad,
+            &format!("line {} is not a statement: {}", unread.line, unread.why),
+        );
     }
     if document.left_out > 0 {
         page.gap();

@@ -34,7 +34,7 @@ fn a_command_that_fails() {
     let project = Project::c(&[("Makefile", MAKEFILE)]);
     let built = project.build("echo working; echo broken >&2; exit 3", "server", &[]);
     let text = said(&built, 1);
-    let (before, log) = text.split_once("all that it said is in `").unwrap();
+    let (before, log) = text.split_once("its whole output is in `").unwrap();
     insta::assert_snapshot!(before);
     let log = log.split('`').next().unwrap().replace("ROOT", project.root().to_str().unwrap());
     assert_eq!(fs::read_to_string(log).unwrap(), "working\nbroken\n");

@@ -36,7 +36,7 @@ fn a_truncated_refusal_still_blocks() {
     {
         let error = &told["error"];
         assert!(error["what"].as_str().unwrap().contains(STATEMENTS), "{told}");
-        assert!(error["why"].as_str().unwrap().starts_with("line 4: it is no DSSE envelope"), "{told}");
+        assert!(error["why"].as_str().unwrap().starts_with("line 4: it is not a DSSE envelope"), "{told}");
         assert!(error["help"].as_str().unwrap().starts_with("get the file again"), "{told}");
     }
     server.awaits("count");

@@ -168,7 +168,7 @@ fn mistakes_are_reported_before_anything_is_built() {
     };
     ends(2, &["--key", "cora", "--as", "commander"], "the role commander can't sign");
     ends(2, &["--key", "missing"], "can't be used");
-    ends(2, &["--delta", "other"], "is no delta of the bundle");
+    ends(2, &["--delta", "other"], "is not a delta of the bundle");
     let mut bytes = fs::read(here.join("fix.bundle")).unwrap();
     let at = bytes.windows(7).position(|window| window == b"command").unwrap();
     bytes[at + 11] ^= 1;

@@ -161,7 +161,7 @@ fn mistakes() {
         (&["--key", "cora"], "nothing to sign"),
         (&["--summary", "--key", "rob"], "would not count"),
         (&["--summary", "--key", "cora", "--dark"], "cannot be used with"),
-        (&["--summary", "--key", "cora", "--verifier", "the ops team"], "is no URI"),
+        (&["--summary", "--key", "cora", "--verifier", "the ops team"], "is not a URI"),
     ] {
         let output = run(&here, &[&base[..], more].concat());
         let stderr = String::from_utf8(output.stderr).unwrap();

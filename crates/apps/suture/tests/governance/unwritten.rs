@@ -254,13 +254,13 @@ fn an_invalid_pending_record_is_reported() {
     let verify = ["audit", "verify", "log", "--key", log.vkey()];
     for look in [&verify[..], &["audit", "show"]] {
         let text = String::from_utf8(log.run(look).stdout).unwrap();
-        assert!(text.contains("`log/pending/1` is no note") && text.contains("version 99"), "{text}");
+        assert!(text.contains("`log/pending/1` is not a note") && text.contains("version 99"), "{text}");
         let seen = document(&log.run(&[look, &["--json"]].concat()));
         assert_eq!(seen["unusable"][0]["path"], "log/pending/1");
     }
     let output = log.run(&["leak-check", "ann.pub", "--term", "a secret"]);
     let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && told.contains("`log/pending/1` is no note"), "{told}");
+    assert!(output.status.success() && told.contains("`log/pending/1` is not a note"), "{told}");
     assert!(path.exists());
 }
 

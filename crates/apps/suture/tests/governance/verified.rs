@@ -74,7 +74,7 @@ fn rejected_statements_are_reported_and_fail() {
     assert_eq!((statements.0.as_str(), policy.0.as_str()), ("fail", "fail"));
     let lines: Vec<&str> = statements.1.iter().map(|line| &line[..7]).collect();
     assert_eq!(lines, ["line 1:", "line 2:", "line 3:", "line 4:", "line 5:", "line 6:"]);
-    let not = |line: &String| line.contains("does not count") || line.contains("is no statement");
+    let not = |line: &String| line.contains("does not count") || line.contains("is not a statement");
     assert_eq!(statements.1.iter().map(not).collect::<Vec<_>>(), [false, false, false, true, true, true]);
 }
 

@@ -41,6 +41,8 @@ impl<'p> Agent<'p> {
     }
 
     fn restarted(mut self) -> Self {
+        // The old agent must release its lock first.
+        self.process = None;
         let mut command = self.command(&[]);
         command.arg("--settings").arg(self.settings()).env("SUTURE_LOG", "info").stderr(Stdio::null());
         self.process = Some(Helper(command.spawn().expect("suture starts")));

@@ -218,7 +218,7 @@ fn a_filter_that_forbids_patching_is_respected() {
         let mut target = filtered(&pair, kind);
         let before = pair.ps(&target);
         let refusal = pair.operate(&["apply"], &target, &[]);
-        refused(&refusal, "seccomp", &[call, "death"]);
+        refused(&refusal, "seccomp", &[call, "killing the caller"]);
         assert_eq!(target.ask("6"), "6");
         assert_eq!(pair.ps(&target), before, "nothing of it has changed");
         if kind == "strict" {

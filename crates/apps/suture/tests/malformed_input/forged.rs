@@ -107,7 +107,12 @@ fn of_sites(good: &[u8]) -> Vec<Lie> {
             2,
             "outside the old build",
         ),
-        ("code that is no symbol", with_site(good, |site| site.code = u32::MAX), 2, "no symbol 4294967295"),
+        (
+            "code that is not a symbol",
+            with_site(good, |site| site.code = u32::MAX),
+            2,
+            "no symbol 4294967295",
+        ),
         ("code that is data", with_site(good, |site| site.stub = 2), 2, "no function"),
         ("nothing expected at a jump", with_site(good, |site| site.expected.clear()), 2, "expected bytes"),
         (

@@ -6,7 +6,7 @@ use crate::program::Recipe;
 const RECIPE: Recipe = Recipe {
     package: "redis",
     fix: "CVE-2025-46818.patch",
-    run: "make -s -C src -j2 redis-server MALLOC=libc OPTIMIZATION=-O2 GIT_DIR=nowhere",
+    run: "make -s -C src -j2 redis-server MALLOC=libc OPTIMIZATION=-O0 GIT_DIR=nowhere",
     artifact: "src/redis-server",
 };
 

@@ -305,7 +305,7 @@ fn an_invalid_bundle_is_not_signed() {
     };
     let (exit, told) = sign("fix.bundle", &[]);
     assert_eq!(exit, Some(2), "{told}");
-    assert!(told.contains("`fix.bundle` is no bundle that can be used"), "{told}");
+    assert!(told.contains("`fix.bundle` is not a bundle that can be used"), "{told}");
     assert!(!fixture.path("fix.bundle.intoto.jsonl").exists());
     assert_eq!(
         sign("fix.bundle", &["--refuse", "--reason", "damaged"]).0,
@@ -315,6 +315,6 @@ fn an_invalid_bundle_is_not_signed() {
     std::fs::rename(fixture.path("fix.bundle"), fixture.path("renamed")).unwrap();
     let (exit, told) = sign("renamed", &["--statements", "fix.bundle.intoto.jsonl"]);
     assert_eq!(exit, Some(2), "{told}");
-    assert!(told.contains("`renamed` is no bundle that can be used"), "{told}");
+    assert!(told.contains("`renamed` is not a bundle that can be used"), "{told}");
     assert_eq!(sign(BUNDLE, &[]).0, Some(0), "any other file is signed as it is");
 }

@@ -13,11 +13,11 @@ fn errors_have_a_position() {
         ("tlp = \"clear\"", "tlp = \"red\"", "what is published is TLP:CLEAR"),
         ("tlp = \"clear\"", "tlp = \"clear\"\nembargo = 1", "unknown field `embargo`"),
         ("\"7.0.12\"", "\"6.2.12\"", "\"6.2.12\" can't be affected and fixed"),
-        ("CWE-122", "CWE-0122", "\"CWE-0122\" is no weakness; write it as CWE-122"),
-        ("https://security.example.org", "javascript:x", "is no web address"),
+        ("CWE-122", "CWE-0122", "\"CWE-0122\" is not a weakness; write it as CWE-122"),
+        ("https://security.example.org", "javascript:x", "is not a web address"),
         ("9f3c2a7b", "9F3C2A7B", "not a build-id in lower-case"),
         ("number = \"2.0.0\"", "number = \"0.9.0\"", "revision 0.9.0 does not come after 1.0.0"),
-        ("number = \"0.1.0\"", "number = \"0.01.0\"", "is no version"),
+        ("number = \"0.1.0\"", "number = \"0.01.0\"", "is not a version"),
         ("schema = 1", "schema = 2", "version 2 of the format"),
     ];
     for (from, to, told) in rows {

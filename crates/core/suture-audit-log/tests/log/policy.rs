@@ -83,7 +83,7 @@ fn invalid_policies_are_rejected() {
         ("quorum\n", "line 1: a quorum has the form"),
         ("witnesses\n", "`witnesses` is none of"),
         ("log \u{1b}[2J\n", "control character"),
-        ("log abc\nquorum none\n", "line 1: `abc` is no key"),
+        ("log abc\nquorum none\n", "line 1: `abc` is not a key"),
         (&format!("log {one}\n"), "type 4, and type 1"),
         (&format!("witness W {log}\n"), "type 1, and type 4"),
         (&format!("witness none {one}\n"), "`none` is taken"),

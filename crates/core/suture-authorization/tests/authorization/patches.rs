@@ -163,7 +163,7 @@ fn invalid_patch_files_are_rejected() {
     let read = |dossier: &str| Patch::read(&bundle_with(dossier, delta(&[]))).unwrap_err().to_string();
     let class = read("schema = 1\n[case]\nconsensus_class = \"harmless\"\n");
     assert!(
-        class.contains("`harmless` is no consensus class; it is one of `local`, `wire` and `replicated`"),
+        class.contains("`harmless` is not a consensus class; it is one of `local`, `wire` and `replicated`"),
         "{class}"
     );
     assert!(read("schema = 9\n").contains("format 9"));

@@ -1,4 +1,4 @@
-//! CVSS: scores are those of another implementation, and what is no vector is refused.
+//! CVSS: scores are those of another implementation, and what is not a vector is refused.
 
 use proptest::prelude::*;
 use suture_case::severity::{Rating, Scored, Severity, VectorV3, VectorV4};
@@ -179,11 +179,11 @@ fn a_rating_is_the_higher_of_both() {
 fn invalid_vectors_are_refused_with_advice() {
     let whole = "CVSS:3.1/AV:N/AC:L/PR:N/UI:N/S:U/C:H/I:H/A:H";
     let rows = [
-        (String::new(), "is no CVSS v3.1 vector"),
-        ("7.5".to_owned(), "is no CVSS v3.1 vector"),
-        ("high".to_owned(), "is no CVSS v3.1 vector"),
-        ("AV:N/AC:L/PR:N/UI:N/S:U/C:H/I:H/A:H".to_owned(), "is no CVSS v3.1 vector"),
-        (whole.replace("3.1", "3.2"), "is no CVSS v3.1 vector"),
+        (String::new(), "is not a CVSS v3.1 vector"),
+        ("7.5".to_owned(), "is not a CVSS v3.1 vector"),
+        ("high".to_owned(), "is not a CVSS v3.1 vector"),
+        ("AV:N/AC:L/PR:N/UI:N/S:U/C:H/I:H/A:H".to_owned(), "is not a CVSS v3.1 vector"),
+        (whole.replace("3.1", "3.2"), "is not a CVSS v3.1 vector"),
         (whole.replace("3.1", "4.0"), "is a CVSS v4.0 vector, and one of v3.1 belongs here"),
         ("AV:N/AC:L/Au:N/C:P/I:P/A:P".to_owned(), "is a CVSS v2 vector, which is not used any more"),
         ("(AV:N/AC:L/Au:N/C:P/I:P/A:P)".to_owned(), "is a CVSS v2 vector, which is not used any more"),
@@ -192,14 +192,14 @@ fn invalid_vectors_are_refused_with_advice() {
         (whole.replace("AV:N", "AV:Q"), "AV can't be \"Q\", only N, A, L, P;"),
         (whole.replace("AV:N", "AV:X"), "AV can't be \"X\", only N, A, L, P;"),
         (whole.replace("AV:N", "AV:"), "AV can't be \"\""),
-        (whole.replace("AV:N", "AV"), "\"AV\" is no metric with its value;"),
-        (whole.replace("/AC", "//AC"), "\"\" is no metric with its value;"),
+        (whole.replace("AV:N", "AV"), "\"AV\" is not a metric with its value;"),
+        (whole.replace("/AC", "//AC"), "\"\" is not a metric with its value;"),
         (format!("{whole}/C:H"), "C is in it twice;"),
         (format!("{whole}/c:L"), "C is in it twice;"),
         (format!("{whole}/E:X/e:X"), "E is in it twice;"),
         (format!("{whole}/MAV:X/MAV:N"), "MAV is in it twice;"),
-        (format!("{whole}/ZZ:H"), "\"ZZ\" is no metric of v3.1;"),
-        (format!("{whole}/MAT:N"), "\"MAT\" is no metric of v3.1;"),
+        (format!("{whole}/ZZ:H"), "\"ZZ\" is not a metric of v3.1;"),
+        (format!("{whole}/MAT:N"), "\"MAT\" is not a metric of v3.1;"),
         (format!("{whole}/E:A"), "E can't be \"A\", only U, P, F, H, X;"),
         (format!("{whole}/{}", "E:X/".repeat(100)), "where at most 256 may be"),
     ];

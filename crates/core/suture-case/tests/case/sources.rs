@@ -62,7 +62,7 @@ fn a_partial_catalogue_is_refused() {
     let rows = [
         (KEV.replace("\"count\": 2", "\"count\": 3"), "says that it has 3 entries, and has 2"),
         (KEV[..KEV.len() / 2].to_owned(), "EOF"),
-        (KEV.replace("\"dateAdded\": \"2026-10-26\"", "\"dateAdded\": \"26.10.2026\""), "is no date"),
+        (KEV.replace("\"dateAdded\": \"2026-10-26\"", "\"dateAdded\": \"26.10.2026\""), "is not a date"),
         (KEV.replace("\"dateAdded\": \"2026-10-26\",", ""), "missing field `dateAdded`"),
         (KEV.replace("CVE-2026-11111", "CVE-11111"), "entry 1 has no CVE id"),
         (KEV.replace("CVE-2026-11111", "CVE-2022-24834"), "CVE-2022-24834 is listed twice"),

@@ -142,7 +142,7 @@ fn a_table_that_is_not_whole_or_not_monotone_is_refused() {
         (text.replace(row, ""), "15 rows where 16"),
         (text.replace(row, &row.repeat(2)), "rows 0 and 1 ask for the same"),
         (text.replace(last, &last.replace("3DF", "60D")), "a graver answer"),
-        (text.replace(last, &last.replace("3DF", "1D")), "\"1D\" is no key of"),
+        (text.replace(last, &last.replace("3DF", "1D")), "\"1D\" is not a key of"),
         (text.replace(last, &last.replace("\"T\", ", "")), "a row has 5 keys"),
         (text.replace("input = \"exposed\"", "input = \"weather\""), "unknown variant `weather`"),
         (text.replace("answer = \"partial\"", "answer = \"some\""), "technical-impact has the answers"),

@@ -13,10 +13,10 @@ use suture_text::page::clean;
 #[non_exhaustive]
 pub enum FormatError {
     /// Not an ELF file.
-    #[error("this is no delta: it does not begin like an ELF file")]
+    #[error("this is not a delta: it does not begin like an ELF file")]
     NotElf,
     /// An ELF file, but of another kind.
-    #[error("this is no delta but {0}")]
+    #[error("this is not a delta but {0}")]
     NotADelta(&'static str),
     /// Longer than any delta.
     #[error("the delta has {0} bytes, more than the {FILE_BYTES_MAX} allowed")]
@@ -291,7 +291,7 @@ pub enum Rule {
     #[error("there is no reference {0}")]
     NoReference(u32),
     /// Functions are in sections of code.
-    #[error("it is no function in a section of code")]
+    #[error("it is not a function in a section of code")]
     NotCode,
     /// Contents for the old build's objects are in templates.
     #[error("its content is not in a section of kind template")]

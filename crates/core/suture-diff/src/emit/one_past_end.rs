@@ -244,7 +244,7 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
     }
 
     /// Whether this is the only reference to a new object. Compilers drop unused file-local
-    /// objects, so the reference probably means it. This alone is no proof: unoptimised or
+    /// objects, so the reference probably means it. This alone is not proof: unoptimised or
     /// explicitly kept objects remain.
     fn has_single_use(&mut self, plain: Meaning<'_>) -> bool {
         let Meaning::Entity(id, 0) = plain else { return false };

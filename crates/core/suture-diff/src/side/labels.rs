@@ -82,7 +82,7 @@ fn may_begin_code(build: &Build<'_>, symbol: &Symbol<'_>) -> bool {
 struct Region {
     start: u64,
     end: u64,
-    /// Where the last instruction ends that is no padding.
+    /// Where the last instruction ends that is not padding.
     used_end: u64,
     /// Places that control reaches from the instruction before them, ascending.
     continued: Vec<u64>,

@@ -187,14 +187,14 @@ fn paths_to_marked_functions_are_the_shortest() {
 fn faults_in_the_marks_have_a_place() {
     let fault = |text: &str| Marks::parse(text).unwrap_err().to_string();
     assert_eq!(fault("[critical]\nfunctions = [1]\n"), "line 2, column 14: a pattern must be a string");
-    assert_eq!(fault("[critical]\nfiles = 'a'\n"), "line 2, column 9: 'files' is no list of patterns");
+    assert_eq!(fault("[critical]\nfiles = 'a'\n"), "line 2, column 9: 'files' is not a list of patterns");
     assert_eq!(
         fault("[critical]\n\nfunktions = []\n"),
         "line 3, column 1: unknown key 'funktions'; known are 'functions' and 'files'"
     );
     assert!(fault("[critical]\nfunctions = [\"a[\"]\n").starts_with("line 2, column 14: not a pattern: "));
     assert!(fault("[critical\n").starts_with("line 1, "));
-    assert_eq!(fault("critical = 3\n"), "line 1, column 12: 'critical' is no table");
+    assert_eq!(fault("critical = 3\n"), "line 1, column 12: 'critical' is not a table");
     assert!(fault("[critical.group.deeper]\nfunctions = []\n").contains("unknown key 'deeper'"));
     assert!(Marks::parse("").unwrap().is_empty());
     assert!(Marks::parse("# nothing\n").unwrap().is_empty());
@@ -311,7 +311,7 @@ fn none_requires_a_reason() {
     let fault = |text: &str| Marks::parse(text).unwrap_err().to_string();
     for reason in ["true", "\"\"", "\" \"", "[]"] {
         let text = fault(&format!("[critical]\nnone = {reason}\n"));
-        assert!(text.starts_with("line 2, column 8: 'none' is no reason"), "{text}");
+        assert!(text.starts_with("line 2, column 8: 'none' is not a reason"), "{text}");
     }
     assert!(fault("[critical]\nnone = \"a\\nb\"\n").contains("no line"));
     assert!(fault("[critical]\nnone = \"x\"\nfunctions = [\"f\"]\n").contains("and there are patterns"));

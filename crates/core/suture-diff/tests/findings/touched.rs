@@ -281,7 +281,7 @@ fn calls_out_of_an_inlined_copy_are_its_calls() {
     let rest = "int main(int c, char **v) { (void)v; return hello(c); }\n";
     let deep = report(&OPTIONS, before, &before.replace("\"deep\"", "\"depth\""), rest);
     assert_eq!(paths(&deep), [("deep", "validate", "validate deep".to_owned(), None)]);
-    assert_eq!(deep.impact[0].callers, ["hello"], "a copy is no function by itself");
+    assert_eq!(deep.impact[0].callers, ["hello"], "a copy is not a function by itself");
     let shallow = report(&OPTIONS, before, &before.replace("\"shallow\"", "\"level\""), rest);
     assert_eq!(paths(&shallow), []);
     // A caller of the host also reaches the inlined copy.

@@ -91,7 +91,7 @@ fn some_answers_are_one_of_a_few_words() {
     assert_eq!(ids(&found), ["compatibility.mixed_for"]);
 }
 
-/// Others refuse a builder that is no URI, and so does `suture sign --says built`.
+/// Others refuse a builder that is not a URI, and so does `suture sign --says built`.
 #[test]
 fn the_builder_is_a_uri() {
     let facts = [sample::facts()];

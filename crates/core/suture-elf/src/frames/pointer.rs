@@ -61,7 +61,7 @@ pub(super) fn number(bytes: &mut Bytes<'_>, encoding: u8) -> Result<u64, Flaw> {
     })
 }
 
-/// Reads a pointer that is at the virtual address `place`; 0 is no pointer, whatever the encoding.
+/// Reads a pointer that is at the virtual address `place`; 0 is not a pointer, whatever the encoding.
 pub(super) fn pointer(bytes: &mut Bytes<'_>, encoding: u8, place: u64) -> Result<Option<Pointer>, Flaw> {
     let value = number(bytes, encoding)?;
     if value == 0 {

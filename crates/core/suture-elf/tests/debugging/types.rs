@@ -16,7 +16,7 @@ fn aggregate(debug: &DebugInfo<'_>, id: EntryId) -> Aggregate {
     match &*debug.shape(id).unwrap() {
         Shape::Aggregate(aggregate) => (**aggregate).clone(),
         Shape::Alias { target: Some(target), .. } => aggregate(debug, *target),
-        other => panic!("{other:?} is no aggregate"),
+        other => panic!("{other:?} is not an aggregate"),
     }
 }
 

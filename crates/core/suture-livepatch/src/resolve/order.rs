@@ -171,7 +171,8 @@ impl Scope {
             && maps_of(list, memory).is_ok_and(|maps| maps.first() == Some(&program));
         let leads_there = |offset: &u64| {
             let word = memory.read_u64(program.wrapping_add(*offset));
-            word.and_then(|word| memory.read_u64(word)) == Ok(list)
+            // Most words are null, and each read that fails costs several system calls.
+            word.is_ok_and(|word| word != 0 && memory.read_u64(word) == Ok(list))
         };
         (0..LINK_MAP_LEN_MAX).step_by(8).find(leads_there).filter(|_| is_known)
     }

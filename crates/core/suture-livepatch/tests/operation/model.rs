@@ -171,7 +171,7 @@ impl Model {
                 return Ok(Input::Returned(0));
             }
             Effect::Wait { .. } => {}
-            Effect::Finish(outcome) => panic!("{outcome:?} is no work"),
+            Effect::Finish(outcome) => panic!("{outcome:?} is not work"),
         }
         Ok(Input::Done)
     }

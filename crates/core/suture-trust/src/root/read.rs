@@ -135,7 +135,8 @@ fn revocation(wire: WireRevocation) -> Result<Revocation, Fault> {
 fn time(wire: &Spanned<WrittenTime>) -> Result<Timestamp, Fault> {
     let time = &wire.get_ref().0;
     time.parse().map_err(|_| {
-        let what = format!("`{time}` is no moment: write it with its offset, such as 2030-01-31T00:00:00Z");
+        let what =
+            format!("`{time}` is not a moment: write it with its offset, such as 2030-01-31T00:00:00Z");
         (wire.span(), what)
     })
 }

@@ -88,7 +88,7 @@ pub(super) fn key_in_force(key: &RootKey, statement: &Statement, proven: Timesta
 }
 
 /// Accepts a revoked key only if the statement provably predates the revocation. The claimed date
-/// is no proof.
+/// is not proof.
 pub(super) fn key_not_revoked(key: &RootKey, proven: Timestamp) -> Result<(), Reason> {
     match &key.revoked {
         Some(revoked) if proven >= revoked.at => {

@@ -55,7 +55,7 @@ fn both_signers_of_one_refusal_have_to_withdraw() {
     let withdrawn_by = |role, key| sign(&withdrawn(role, LATER, &refusal), key);
     let mut both = sign(&refusal, BOB);
     both.signatures.extend(sign(&refusal, CAROL).signatures);
-    // Carol is no operator, as the refusal says: it is hers all the same.
+    // Carol is not an operator, as the refusal says: it is hers all the same.
     let by_bob = withdrawn_by(Role::Operator, BOB);
     let verified = verify(&[both.clone(), by_bob.clone()]);
     let standing: Vec<_> = verified.refusals().map(|refusal| refusal.principal.as_str()).collect();

@@ -30,7 +30,7 @@ fn errors_give_their_position() {
         (text.replace(&key(2), &key(1)), "stands twice"),
         (text.replace(&key(2), rsa), "only ssh-ed25519 is accepted"),
         (text.replace(&key(2), "hello"), "no OpenSSH public key"),
-        (text.replace("2030-03-01T00:00:00Z", "2030-03-01T00:00:00"), "is no moment"),
+        (text.replace("2030-03-01T00:00:00Z", "2030-03-01T00:00:00"), "is not a moment"),
         (text.replace("2030-03-01T00:00:00Z", "2029-03-01T00:00:00Z"), "is not after `valid_from`"),
         (text.replace("2030-03-01T00:00:00Z", "soon"), "line "),
         (text.replace("laptop stolen", "\\u001b[2J"), "control character"),

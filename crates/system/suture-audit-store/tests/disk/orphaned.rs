@@ -67,15 +67,15 @@ fn report_for(make: impl FnOnce(&Path)) -> String {
 #[test]
 fn invalid_files_are_kept_and_reported() {
     let directory = report_for(|pending| fs::create_dir(pending.join("2")).unwrap());
-    assert_eq!(directory, "it is no regular file");
+    assert_eq!(directory, "it is not a regular file");
     // A blocking open of a FIFO would wait for a writer.
     let fifo = report_for(|pending| {
         let path = CString::new(pending.join("2").as_os_str().as_bytes()).unwrap();
         nix::unistd::mkfifo(path.as_c_str(), nix::sys::stat::Mode::S_IRWXU).unwrap();
     });
-    assert_eq!(fifo, "it is no regular file");
+    assert_eq!(fifo, "it is not a regular file");
     let stray = report_for(|pending| fs::write(pending.join("notes.txt"), "do not delete").unwrap());
-    assert_eq!(stray, "its name is no number");
+    assert_eq!(stray, "its name is not a number");
     let text = report_for(|pending| fs::write(pending.join("2"), "a text\n").unwrap());
     assert_eq!(text, "it does not begin like a note");
     let edited = |from: &str, to: &str| {

@@ -104,5 +104,5 @@ fn a_history_that_is_torn() {
         assert!(whole.starts_with(&mended) && mended.ends_with(b"\n\n"), "{cut}");
     }
     std::fs::write(&path, [b"checkpoint\nnothing\n\n\n", whole.as_slice()].concat()).unwrap();
-    assert!(said(here.path()).contains("has a record that is no checkpoint"));
+    assert!(said(here.path()).contains("has a record that is not a checkpoint"));
 }

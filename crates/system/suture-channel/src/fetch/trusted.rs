@@ -239,6 +239,6 @@ fn root(bytes: &[u8]) -> Result<Document<Root>, String> {
     if bytes.len() as u64 > ROOT_LEN_MAX {
         return Err(format!("it is longer than {ROOT_LEN_MAX} bytes"));
     }
-    let signed = serde_json::from_slice(bytes).map_err(|error| format!("it is no TUF root: {error}"))?;
+    let signed = serde_json::from_slice(bytes).map_err(|error| format!("it is not a TUF root: {error}"))?;
     Ok(Document { signed, bytes: bytes.to_vec() })
 }

@@ -16,7 +16,7 @@ const BROKEN: [(&str, &[u8], &str); 6] = [
     ("policy/1-rules.cedar", b"permit (principal, action, resource);\n", "1-rules.cedar"),
     ("root.toml", b"schema = ", "root.toml"),
     ("root.toml", b"schema = 1\n[[principal]]\nname = \"ann\"\n", "root.toml"),
-    ("root.toml", b"\xff\xff", "root.toml: it is no text"),
+    ("root.toml", b"\xff\xff", "root.toml: it is not text"),
     ("root.toml", b"schema = 1\n", "root.toml: there is nobody in it"),
 ];
 

@@ -43,11 +43,11 @@ pub fn read_patch(path: &Path) -> Result<Patch, Failure> {
 
 /// The failure for an invalid patch file.
 pub fn unusable(path: &Path, error: &PatchError) -> Failure {
-    let no_bundle = || Failure::usage(format!("`{}` is no bundle that can be used", path.display()));
+    let no_bundle = || Failure::usage(format!("`{}` is not a bundle that can be used", path.display()));
     let refused = || Failure::refused(format!("the bundle `{}` is refused", path.display()));
     match error {
         PatchError::Delta(why) => {
-            Failure::usage(format!("`{}` is no delta that can be used", path.display()))
+            Failure::usage(format!("`{}` is not a delta that can be used", path.display()))
                 .why(why)
                 .help(why.help())
         }

@@ -28,7 +28,7 @@ impl AdvisoryLocation {
             return Ok(Self::File(named.to_owned()));
         }
         let wrong = |why: &str| {
-            Failure::usage(format!("`{}` is no case", named.display()))
+            Failure::usage(format!("`{}` is not a case", named.display()))
                 .why(why)
                 .help("name a case in the directory of cases (--cases), or the directory of one")
         };
@@ -61,7 +61,7 @@ impl AdvisoryLocation {
     pub(super) fn open_case(&self) -> Result<Stored, Failure> {
         match self {
             Self::Case { cases, id } => Store::at(cases).open_to_change(id),
-            Self::File(path) => Err(Failure::usage(format!("`{}` is no case", path.display()))
+            Self::File(path) => Err(Failure::usage(format!("`{}` is not a case", path.display()))
                 .help("versions can only be created in a case directory: name the case or its directory")),
         }
     }

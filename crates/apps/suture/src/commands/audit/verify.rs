@@ -163,7 +163,7 @@ fn export(
 ) -> Result<Document, NotVerified> {
     let unreadable = |error: suture_audit_log::ExportError| {
         let failure =
-            Failure::usage(format!("`{}` is no export that can be read", path.display())).why(&error);
+            Failure::usage(format!("`{}` is not an export that can be read", path.display())).why(&error);
         match &error {
             suture_audit_log::ExportError::Text(text) => failure.help(text.help()),
             suture_audit_log::ExportError::Io(_) => failure,

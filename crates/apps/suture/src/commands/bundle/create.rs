@@ -138,9 +138,9 @@ pub(in crate::commands) fn read_deltas(paths: &[PathBuf]) -> Result<Vec<DeltaFil
 fn unusable(path: &Path, error: &FormatError) -> Failure {
     let failure = match error {
         FormatError::Invalid(Invalid { rule: Rule::NotHot, .. }) => {
-            Failure::not_live_patchable(format!("`{}` is no hot patch", path.display()))
+            Failure::not_live_patchable(format!("`{}` is not a hot patch", path.display()))
         }
-        _ => Failure::usage(format!("`{}` is no delta that can be used", path.display())),
+        _ => Failure::usage(format!("`{}` is not a delta that can be used", path.display())),
     };
     failure.why(error).help(error.help())
 }

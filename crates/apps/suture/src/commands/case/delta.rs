@@ -25,7 +25,7 @@ struct Analysis {
 pub(super) fn refusal(path: &Path) -> Result<FullUpdate, Failure> {
     let text = files::read_text_up_to(path, "the analysis", ANALYSIS_BYTES_MAX)?;
     let failure =
-        || Failure::usage(format!("`{}` is no analysis that asks for a full update", path.display()));
+        || Failure::usage(format!("`{}` is not an analysis that asks for a full update", path.display()));
     let analysis: Analysis = serde_json::from_str(&text).map_err(|error| {
         failure().why(&error).help("`suture diff --json` and `suture build --json` print one")
     })?;

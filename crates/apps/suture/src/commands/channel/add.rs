@@ -54,7 +54,7 @@ fn add_bundle(args: &AddArgs, channel_dir: &ChannelDir, bundle: &Path, act: &Act
     let name = bundle.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let content = files::read_bundle(bundle)?;
     if !suture_bundle::begins_like_a_bundle(&content) {
-        return Err(Failure::usage(format!("`{}` is no bundle", bundle.display()))
+        return Err(Failure::usage(format!("`{}` is not a bundle", bundle.display()))
             .help("name a bundle; `suture bundle create` makes one of a delta"));
     }
     act.on(act::content("bundle", &content));

@@ -72,7 +72,7 @@ pub(super) fn keys(act: &Act, signers: &Signers) {
     signers.that_signed().for_each(|key| act.by(&key));
 }
 
-/// A target as a subject. An unreadable file gets no digest, and is no error because the operation
+/// A target as a subject. An unreadable file gets no digest, and is not an error because the operation
 /// is already done.
 fn target(channel_dir: &ChannelDir, name: &str) -> Subject {
     let digest = channel_dir.content_sha256(name).ok().flatten();

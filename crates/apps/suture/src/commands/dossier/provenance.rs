@@ -35,7 +35,7 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<BTreeMap<String, Origin>, Failur
     for path in paths {
         let text = files::read_text(path, "the record of a build")?;
         let unusable = || {
-            Failure::usage(format!("`{}` is no record of a build", path.display()))
+            Failure::usage(format!("`{}` is not a record of a build", path.display()))
                 .help("`suture build --json … > FILE` writes one")
         };
         let document: Document = serde_json::from_str(&text).map_err(|error| unusable().why(&error))?;

@@ -35,7 +35,7 @@ pub(super) fn load(directory: Option<&Path>) -> Result<Loaded, Failure> {
     let name = format!("`{}`", directory.display());
     let texts = read_all(directory, "cedar")?;
     if texts.is_empty() {
-        return Err(Failure::usage(format!("{name} is no policy pack"))
+        return Err(Failure::usage(format!("{name} is not a policy pack"))
             .why("there is no file in it whose name ends in .cedar")
             .help("name the directory that the rules are in"));
     }

@@ -61,7 +61,7 @@ pub(super) fn sign(
     act.by(key.as_str());
     let verifier = args.verifier.clone().unwrap_or_else(|| format!("urn:suture:key:{key}"));
     if !is_uri(&verifier) {
-        return Err(Failure::usage(format!("`{}` is no URI", verifier.escape_debug()))
+        return Err(Failure::usage(format!("`{}` is not a URI", verifier.escape_debug()))
             .help("give --verifier such as https://ops.example.com or urn:example:ops"));
     }
     let policy = format!("urn:suture:policy:{}", authority.rules);

@@ -61,7 +61,7 @@ fn chosen<'a>(names: &[String], deltas: &'a [BundledDelta]) -> Result<Vec<&'a Bu
     for name in names {
         let count = deltas.iter().filter(|delta| is_meant(name, delta)).count();
         if count != 1 {
-            let what = if count == 0 { "is no delta" } else { "is more than one delta" };
+            let what = if count == 0 { "is not a delta" } else { "is more than one delta" };
             return Err(Failure::usage(format!("`{}` {what} of the bundle", name.escape_debug()))
                 .help("`suture bundle show BUNDLE` lists their names and ids"));
         }

@@ -84,7 +84,7 @@ impl BuildInfo {
         let path = |text: &str| {
             build_path(text).ok_or_else(|| {
                 format!(
-                    "its Build-Path `{}` is no plain path in {}",
+                    "its Build-Path `{}` is not a plain path in {}",
                     text.escape_debug(),
                     BUILD_DIRECTORIES.join(", ")
                 )
@@ -117,9 +117,10 @@ fn dependency(entry: &str) -> Result<(String, String), String> {
         Some((name, version)) if control::is_name(name) && control::is_version(version) => {
             Ok((name.to_owned(), version.to_owned()))
         }
-        _ => {
-            Err(format!("`{}` in Installed-Build-Depends is no package with a version", entry.escape_debug()))
-        }
+        _ => Err(format!(
+            "`{}` in Installed-Build-Depends is not a package with a version",
+            entry.escape_debug()
+        )),
     }
 }
 

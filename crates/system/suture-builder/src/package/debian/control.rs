@@ -13,7 +13,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Paragraph, String> {
         lines.take_while(|line| *line != "-----BEGIN PGP SIGNATURE-----").filter(|line| !line.is_empty());
     (body.collect::<Vec<_>>().join("\n") + "\n")
         .parse()
-        .map_err(|error| format!("it is no Debian control file ({error})"))
+        .map_err(|error| format!("it is not a Debian control file ({error})"))
 }
 
 /// Whether a text has the form of deb-version(7).

@@ -35,7 +35,7 @@ pub(super) fn fetch(
         said,
     };
     if !control::is_version(&package.version) {
-        return Err(no_source("this is no version number".to_owned()).into());
+        return Err(no_source("this is not a version number".to_owned()).into());
     }
     let dsc = dsc(root, package);
     if dsc.exists() {

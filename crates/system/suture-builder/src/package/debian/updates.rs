@@ -52,7 +52,7 @@ pub fn installed(files: &[PathBuf]) -> Result<BTreeMap<PathBuf, Installed>, Buil
     let waiting = waiting(&policy);
     let known = owners.into_iter().filter_map(|(file, package)| {
         let version = *versions.get(&*package).or_else(|| versions.get(bare(&package)))?;
-        // A binary-only rebuild has the same source version and is no update.
+        // A binary-only rebuild has the same source version and is not an update.
         let is_newer = |waiting: &&Waiting| of_source(&waiting.version) != version;
         let waiting = waiting.get(bare(&package)).filter(is_newer).cloned();
         let package = bare(&package).to_owned();

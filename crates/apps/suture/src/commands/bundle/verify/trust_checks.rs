@@ -88,8 +88,10 @@ fn statements(file: &StatementFile, verified: &Verified, lines: &Lines, stops: b
     let line = |index: usize| lines.envelopes.get(index).map_or(0, |(line, _)| *line);
     let accepted = verified.accepted.iter().map(|accepted| counts(line(accepted.index), accepted));
     let rejected = verified.rejected.iter().map(|rejected| does_not_count(line(rejected.index), rejected));
-    let unread =
-        lines.unread.iter().map(|unread| (unread.line, format!("is no statement: {}", clean(&unread.why))));
+    let unread = lines
+        .unread
+        .iter()
+        .map(|unread| (unread.line, format!("is not a statement: {}", clean(&unread.why))));
     let mut rows: Vec<(usize, String)> = accepted.chain(rejected).chain(unread).collect();
     rows.sort();
     let state = if stops { CheckState::Fail } else { CheckState::Pass };
