@@ -124,7 +124,7 @@ struct Tables {
 }
 
 /// Scratch space and cache. Neither affects the results.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 struct Memo {
     scratch: Scratch,
     /// Indexed by the hash of the program counter.
@@ -139,6 +139,16 @@ struct CachedRow {
     row: Row,
 }
 
+/// Copies are made before a stop and used in it, so a copy allocates its cache at once. An original
+/// allocates it on first use, which often never comes.
+impl Clone for Memo {
+    fn clone(&self) -> Self {
+        let mut rows = self.rows.clone();
+        rows.resize(CACHE_LEN, None);
+        Self { scratch: self.scratch.clone(), rows }
+    }
+}
+
 impl Unwinder {
     /// An unwinder for a process with this code.
     pub fn new(frames: Vec<ModuleFrames>) -> Self {
@@ -147,7 +157,7 @@ impl Unwinder {
         };
         let mut text: Vec<_> = frames.iter().enumerate().flat_map(code).collect();
         text.sort_unstable();
-        let memo = Memo { scratch: Scratch::new_in(), rows: vec![None; CACHE_LEN] };
+        let memo = Memo { scratch: Scratch::new_in(), rows: Vec::new() };
         Self { tables: Arc::new(Tables { modules: frames, text }), memo: RefCell::new(memo) }
     }
 
@@ -192,6 +202,7 @@ impl Unwinder {
 
     fn follow(&self, mut context: Context, is_return: bool, memory: &dyn Memory) -> Stack {
         let mut memo = self.memo.borrow_mut();
+        memo.rows.resize(CACHE_LEN, None);
         let mut frame = Frame { pc: context.rip(), is_return, is_signal: false, slot: None, cfa: None };
         let mut stack = Stack { frames: Vec::with_capacity(64), end: End::Complete };
         loop {

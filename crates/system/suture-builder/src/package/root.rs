@@ -20,6 +20,14 @@ use crate::{tree, wrappers};
 const LOOPBACK_UP: &str =
     r#"perl -e 'socket S, 2, 2, 0 and ioctl S, 0x8914, $r = pack "a16 s x22", "lo", 1'"#;
 
+/// Runs `$1` with only the capabilities that `fakeroot` imitates. Distributions build without
+/// privileges, so rules can contain mistakes that harm a machine: those of postfix 3.7 set the clock.
+const UNPRIVILEGED: &str = r#"exec setpriv --no-new-privs --inh-caps=-all \
+  --bounding-set=-all,+chown,+dac_override,+fowner,+fsetid,+setuid,+setgid,+setfcap /bin/sh -c "$1""#;
+
+/// Enters the root `$0`. User 0 could change kernel settings in `/proc` without any capability.
+const ENTER: &str = r#"mount -o remount,bind,ro "$0/proc" && exec chroot "$0" "$@""#;
+
 /// A build root. Other commands that want it wait until this is dropped.
 #[derive(Debug)]
 pub(super) struct Root {
@@ -102,8 +110,8 @@ impl Root {
         Ok(())
     }
 
-    /// Runs `script` inside, without a network and with nothing of this process's environment. Its output goes to a file
-    /// beside the root.
+    /// Runs `script` inside, without a network, privileges or this process's environment. Its
+    /// output goes to a file beside the root.
     pub(super) fn run(
         &self,
         watch: &Watch,
@@ -115,7 +123,7 @@ impl Root {
         let log_path = PathBuf::from(format!("{}.log", self.directory.display()));
         let log = File::create(&log_path).map_err(failed())?;
         let both = log.try_clone().map_err(failed())?;
-        let mut command = self.command(&format!("{LOOPBACK_UP}\n{script}"));
+        let mut command = self.command(script);
         command.stdin(Stdio::null()).stdout(log).stderr(both);
         let status = watch.run(&mut command, |child| wait(child, timeout)).map_err(failed())?;
         watch.check().map_err(failed())?;
@@ -139,12 +147,16 @@ impl Root {
     fn command(&self, script: &str) -> Command {
         let mut command = Command::new("unshare");
         let proc = format!("--mount-proc={}", self.inside("proc").display());
-        command.args(["--mount", "--net", "--pid", "--fork", "--kill-child", &proc, "chroot"]);
-        command.arg(&self.directory).args(["/bin/sh", "-c", script]).env_clear().envs([
-            ("PATH", "/usr/sbin:/usr/bin:/sbin:/bin"),
-            ("LC_ALL", "C.UTF-8"),
-            ("HOME", "/nonexistent"),
-        ]);
+        command.args(["--mount", "--net", "--ipc", "--pid", "--fork", "--kill-child", &proc]);
+        command.args(["/bin/sh", "-c", ENTER]).arg(&self.directory);
+        command
+            .args(["/bin/sh", "-c", &format!("{LOOPBACK_UP}\n{UNPRIVILEGED}"), "sh", script])
+            .env_clear()
+            .envs([
+                ("PATH", "/usr/sbin:/usr/bin:/sbin:/bin"),
+                ("LC_ALL", "C.UTF-8"),
+                ("HOME", "/nonexistent"),
+            ]);
         command
     }
 }
