@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::sync::mpsc::{Sender, channel};
+use std::time::{Duration, Instant};
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
@@ -46,6 +47,11 @@ fn lock(state: &StateDirectory) -> Result<File, Failure> {
     let path = state.lock();
     let file = File::options().create(true).truncate(false).write(true).open(&path);
     let file = file.map_err(|error| files::unwritable(&path, &error))?;
+    // A child that a killed agent was starting shares the lock until it calls `exec`.
+    let deadline = Instant::now() + Duration::from_secs(2);
+    while file.try_lock().is_err() && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(10));
+    }
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(std::fs::TryLockError::WouldBlock) => Err(Failure::usage("another agent is running")
