@@ -90,15 +90,15 @@ pub fn resized(shipped: &Build<'_>, twin: &Build<'_>) -> Vec<String> {
                 |fdes: &[Fde<'_>]| fdes.iter().take(AGREEING).map(|fde| fde.len).collect::<Vec<_>>();
             wanted.get(*left..).zip(made.get(*right..)).is_some_and(|(a, b)| lengths(a) == lengths(b))
         };
-        let mut skipped = (1, 1);
+        let mut advance = (1, 1);
         if a.len != b.len {
             let mut candidates =
                 (1..=SKIPPED_MAX).flat_map(|sum| (0..=sum).map(move |left| (left, sum - left)));
-            skipped = candidates.find(agree).unwrap_or(skipped);
-            let is_new = |fde: &&Fde<'_>| wanted[..skipped.0].iter().all(|other| other.len != fde.len);
-            starts.extend(made[..skipped.1].iter().filter(is_new).map(|fde| fde.start));
+            advance = candidates.find(agree).unwrap_or(advance);
+            let is_new = |fde: &&Fde<'_>| wanted[..advance.0].iter().all(|other| other.len != fde.len);
+            starts.extend(made[..advance.1].iter().filter(is_new).map(|fde| fde.start));
         }
-        (wanted, made) = (&wanted[skipped.0..], &made[skipped.1..]);
+        (wanted, made) = (&wanted[advance.0..], &made[advance.1..]);
     }
     starts.extend(made.iter().map(|fde| fde.start));
     let functions = twin.symbols().iter().filter(|symbol| symbol.kind == SymbolKind::Function);
