@@ -113,7 +113,7 @@ fn of_sites(good: &[u8]) -> Vec<Lie> {
             2,
             "no symbol 4294967295",
         ),
-        ("code that is data", with_site(good, |site| site.stub = 2), 2, "no function"),
+        ("code that is data", with_site(good, |site| site.stub = 2), 2, "not a function"),
         ("nothing expected at a jump", with_site(good, |site| site.expected.clear()), 2, "expected bytes"),
         (
             "two sites at one place",
@@ -165,7 +165,7 @@ fn of_others(good: &[u8]) -> Vec<Lie> {
             "a hook that is data",
             with_meta(good, |meta| meta.hooks = Hooks { pre_apply: Some(2), ..Hooks::default() }),
             2,
-            "no function",
+            "not a function",
         ),
         (
             "an unwinder outside the module",
@@ -254,7 +254,7 @@ fn of_references(good: &[u8]) -> Vec<Lie> {
                 "\"schema\":6",
             ),
             2,
-            "no function",
+            "not a function",
         ),
         (
             "a reference into a patch that it does not stand on",

@@ -130,7 +130,7 @@ fn an_update_is_built_in_the_recorded_environment_and_goes_live() {
         "without debug information",
     );
     fixture.refused(&["--to", "9.9"], 2, "the source of greeter 9.9 is not available");
-    fixture.refused(&["--to", "../1"], 2, "no version number");
+    fixture.refused(&["--to", "../1"], 2, "not a version number");
     fixture.refused(&["--prepare", "--archive", "nowhere"], 2, "names no archive");
     fixture.refused(
         &["--prepare", "--buildinfo", "archive/greeter_1.0.dsc"],

@@ -36,7 +36,7 @@ fn a_noncanonical_encoding_is_refused() {
         (text.replace("\"v\":1", "\"v\":2"), "version 2"),
         (text.replace("\"v\":1", "\"v\":1,\"why\":\"\""), "unknown field"),
         (text.replace("\"detail\":{\"number\":7},", "\"detail\":{},"), "canonical"),
-        (text.replace("bundle.create", "Bundle Create"), "no word"),
+        (text.replace("bundle.create", "Bundle Create"), "not a word"),
         (text.replace("\"name\":\"Ada\"", "\"name\":\"\\u001b[2J\""), "control"),
         (text.replace("sha256:00", "sha256:0G"), "64 hexadecimal"),
         (format!("{text}\n"), "canonical"),

@@ -117,10 +117,10 @@ fn a_line_that_is_no_score_is_named() {
         (EPSS.replace("#model_version:", "#model:"), 1, "the first line is not"),
         (EPSS.replace(",score_date", ";score_date"), 1, "the first line is not"),
         (EPSS.replace("cve,epss,percentile", "cve;epss;percentile"), 2, "the second line is not"),
-        (EPSS.replace("0.01025", "1.01025"), 3, "no number from 0 to 1"),
-        (EPSS.replace("0.01025", "NaN"), 3, "no number from 0 to 1"),
+        (EPSS.replace("0.01025", "1.01025"), 3, "not a number from 0 to 1"),
+        (EPSS.replace("0.01025", "NaN"), 3, "not a number from 0 to 1"),
         (EPSS.replace("0.76451", "0.76451,x"), 3, "three columns"),
-        (EPSS.replace("CVE-1999-0001", "0001"), 3, "no CVE id"),
+        (EPSS.replace("CVE-1999-0001", "0001"), 3, "not a CVE id"),
         (EPSS.replace("CVE-1999-0001", "CVE-2022-24834"), 4, "has two scores"),
         (String::new(), 1, "the first line is not"),
     ];

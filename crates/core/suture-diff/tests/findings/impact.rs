@@ -313,7 +313,7 @@ fn none_requires_a_reason() {
         let text = fault(&format!("[critical]\nnone = {reason}\n"));
         assert!(text.starts_with("line 2, column 8: 'none' is not a reason"), "{text}");
     }
-    assert!(fault("[critical]\nnone = \"a\\nb\"\n").contains("no line"));
+    assert!(fault("[critical]\nnone = \"a\\nb\"\n").contains("not a line"));
     assert!(fault("[critical]\nnone = \"x\"\nfunctions = [\"f\"]\n").contains("and there are patterns"));
     assert!(fault("[critical.protocol]\nnone = \"x\"\n").contains("unknown key 'none'"));
 }

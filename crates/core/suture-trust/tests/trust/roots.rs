@@ -29,7 +29,7 @@ fn errors_give_their_position() {
         (text.replace("team = \"core\"\n", "teem = \"core\"\n"), "unknown field `teem`"),
         (text.replace(&key(2), &key(1)), "stands twice"),
         (text.replace(&key(2), rsa), "only ssh-ed25519 is accepted"),
-        (text.replace(&key(2), "hello"), "no OpenSSH public key"),
+        (text.replace(&key(2), "hello"), "not an OpenSSH public key"),
         (text.replace("2030-03-01T00:00:00Z", "2030-03-01T00:00:00"), "is not a moment"),
         (text.replace("2030-03-01T00:00:00Z", "2029-03-01T00:00:00Z"), "is not after `valid_from`"),
         (text.replace("2030-03-01T00:00:00Z", "soon"), "line "),
