@@ -4,7 +4,7 @@ SHELL := /bin/bash
 CARGO ?= cargo
 CACHE ?= target/real
 
-.PHONY: help setup check test-programs test every-call real demo agent-demo bench soak package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
+.PHONY: help setup check test-programs test every-call real demo agent-demo bench soak rollouts package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -69,6 +69,10 @@ bench: setup ## the figures that the documents quote (about ten minutes; the fir
 	  $$bench agent; \
 	  $$bench audit --directory $${CARGO_TARGET_DIR:-target}
 	$(CARGO) bench --quiet --package suture-policy --bench decision
+	$(CARGO) bench --quiet --package suture-rollout --bench judge
+
+rollouts: ## twenty thousand simulated rollouts with faults, for each property (some minutes)
+	SUTURE_TEST_SEEDS=20000 $(CARGO) test --release --package suture-rollout --test rollout faults
 
 soak: ## ten thousand times apply and revert on threads that sleep and on threads that run (about an hour)
 	$(CARGO) build --quiet --release --package suture --package suture-bench

@@ -1,0 +1,196 @@
+//! Compares patched nodes (the canary) with unpatched ones (the control) over the same seconds.
+//!
+//! The judge counts bad requests: failed ones, or those slower than a histogram's bucket edge. It
+//! may be asked after every sample. `docs/internals/canary-judge.md` has the method and its figures.
+
+mod evidence;
+mod tally;
+
+use thiserror::Error;
+
+use evidence::Evidence;
+use tally::Tally;
+
+/// A difference counts as real from this many standard errors on.
+const SIGNIFICANT: f64 = 2.0;
+/// If the canary was worse than this many times before the patch, a floor under the control's rate
+/// makes up the rest. Otherwise a control without bad requests would excuse any rate.
+const USUAL_MAX: f64 = 4.0;
+
+/// What one side served in one interval.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Counts {
+    /// All requests.
+    pub requests: u32,
+    /// Those that failed or were slow.
+    pub bad: u32,
+}
+
+/// What both sides served in the same interval, usually a second.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Sample {
+    /// The nodes that get the patch.
+    pub canary: Counts,
+    /// The nodes that don't.
+    pub control: Counts,
+}
+
+impl Sample {
+    /// `None` if the sides can't be compared. `floor` is a rate that is added to the control's.
+    fn split(self, floor: f64) -> Option<Split> {
+        let (canary, control) = (f64::from(self.canary.requests), f64::from(self.control.requests));
+        (canary > 0.0 && control > 0.0).then(|| Split {
+            share: canary / (canary + control),
+            canary: self.canary.bad.into(),
+            control: f64::from(self.control.bad) + floor * control,
+        })
+    }
+}
+
+/// The bad requests of each side in one sample, and the canary's share of all requests.
+#[derive(Clone, Copy)]
+struct Split {
+    share: f64,
+    canary: f64,
+    control: f64,
+}
+
+/// How strict the judge is.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Limits {
+    /// How many times worse than before the canary may do, relative to the control.
+    pub tolerated_ratio: f64,
+    /// The accepted chance of failing a good patch, over the whole comparison.
+    pub false_alarm: f64,
+    /// Requests that each side must have served before the canary passes.
+    pub least_requests: u64,
+    /// Bad requests that the canary must have had before it fails.
+    pub least_bad: u64,
+    /// After this many samples in a row without traffic on a side, the canary no longer passes.
+    pub longest_gap: u32,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { tolerated_ratio: 1.1, false_alarm: 0.01, least_requests: 1000, least_bad: 10, longest_gap: 30 }
+    }
+}
+
+/// Limits with which nothing can be judged.
+#[derive(Debug, Clone, Copy, PartialEq, Error)]
+pub enum LimitsError {
+    /// See [`Limits::tolerated_ratio`].
+    #[error("the tolerated ratio is {0}; give a number from 1 to 100")]
+    Ratio(f64),
+    /// See [`Limits::false_alarm`].
+    #[error("the chance of a false alarm is {0}; give a number from 0.000000001 to 0.5")]
+    FalseAlarm(f64),
+}
+
+/// The answer of a gate, with one sentence that explains it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Verdict {
+    /// There is enough data, and it shows no harm.
+    Pass(String),
+    /// There is too little data.
+    Wait(String),
+    /// The data hints at harm, and more of it must decide.
+    Unsure(String),
+    /// The patch does harm.
+    Fail(String),
+}
+
+/// One comparison of one signal. Start a new one when the nodes of a side change.
+#[derive(Debug, Clone)]
+pub struct Judge {
+    limits: Limits,
+    /// The highest ratio of canary to control that is not the patch's fault.
+    bound: f64,
+    floor: f64,
+    dispersion_before: f64,
+    after: Tally,
+    evidence: Evidence,
+    gap: u32,
+}
+
+impl Judge {
+    /// Starts a comparison. `before` has the same nodes in the minutes before the patch.
+    pub fn new(limits: Limits, before: &[Sample]) -> Result<Self, LimitsError> {
+        if !(1.0..=100.0).contains(&limits.tolerated_ratio) {
+            return Err(LimitsError::Ratio(limits.tolerated_ratio));
+        }
+        if !(1e-9..=0.5).contains(&limits.false_alarm) {
+            return Err(LimitsError::FalseAlarm(limits.false_alarm));
+        }
+        let plain = Tally::of(before, 0.0);
+        let floor = (plain.canary.rate() / USUAL_MAX - plain.control.rate()).max(0.0);
+        let tally = Tally::of(before, floor);
+        let (difference, error) = (tally.ratio().ln(), tally.standard_error());
+        let usual = if difference.abs() > SIGNIFICANT * error {
+            (difference + SIGNIFICANT * error).exp()
+        } else {
+            1.0
+        };
+        Ok(Self {
+            limits,
+            bound: usual * limits.tolerated_ratio,
+            floor,
+            dispersion_before: tally.dispersion(),
+            after: Tally::default(),
+            evidence: Evidence::default(),
+            gap: 0,
+        })
+    }
+
+    /// Takes the next interval. Give an empty sample for one without data. A failure is final.
+    pub fn add(&mut self, sample: Sample) {
+        if self.has_failed() {
+            return;
+        }
+        let Some(split) = sample.split(self.floor) else {
+            self.gap = self.gap.saturating_add(1);
+            return;
+        };
+        self.gap = 0;
+        self.after.add(sample, split);
+        self.evidence.add(split, self.bound, self.dispersion_before.max(self.after.dispersion()));
+    }
+
+    /// Whether the canary has been found worse.
+    pub fn has_failed(&self) -> bool {
+        self.evidence.value() * self.limits.false_alarm >= 1.0
+            && self.after.canary.bad >= self.limits.least_bad
+    }
+
+    /// Evidence grows only so fast, so an outage shows in the estimate first.
+    fn is_estimate_above_bound(&self) -> bool {
+        self.after.score(self.bound) > SIGNIFICANT
+    }
+
+    /// The verdict so far. `bad` names what is counted, such as "errors".
+    pub fn verdict(&self, bad: &str) -> Verdict {
+        let Tally { canary, control, .. } = self.after;
+        let least = self.limits.least_requests.max(1);
+        let added = 100.0 * self.bound * self.floor;
+        let added = if added > 0.0 { format!(" plus {added:.3} percentage points") } else { String::new() };
+        let bound = format!("the tolerated {:.2} times the control's{added}", self.bound);
+        let counts = format!(
+            "the canary had {} {bad} in {} requests and the control {} in {}",
+            canary.bad, canary.requests, control.bad, control.requests
+        );
+        if self.has_failed() {
+            let odds = self.limits.false_alarm.recip();
+            Verdict::Fail(format!(
+                "{counts}: its rate is above {bound}, which chance shows in 1 of {odds:.0} comparisons"
+            ))
+        } else if self.gap > self.limits.longest_gap {
+            Verdict::Wait(format!("{counts}: one side has had no requests for {} samples", self.gap))
+        } else if canary.requests.min(control.requests) < least {
+            Verdict::Wait(format!("{counts}: each side needs {least} requests"))
+        } else if self.evidence.is_suspicious() || self.is_estimate_above_bound() {
+            Verdict::Unsure(format!("{counts}: its rate may be above {bound}"))
+        } else {
+            Verdict::Pass(format!("{counts}: nothing shows a rate above {bound}"))
+        }
+    }
+}

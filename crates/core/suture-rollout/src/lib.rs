@@ -1,0 +1,30 @@
+//! Decides how a bundle goes out over a fleet, and when it is rolled back.
+//!
+//! ```text
+//!  counts of canary and control ─► judge ─► verdicts ─┐
+//!  nodes and their reports ───────────────────────────┼─► Rollout::step ─► events ─┬─► State
+//!  requests of operators ─────────────────────────────┤        │                   └─► orders for nodes
+//!  plan, time ────────────────────────────────────────┘        └─► status
+//! ```
+//!
+//! Only [`Event`]s change the [`State`], so replaying them restores it. Reports and verdicts are not
+//! stored: after a restart they are unknown, and the rollout waits for new ones.
+
+mod event;
+mod input;
+pub mod judge;
+mod machine;
+mod node;
+mod plan;
+mod state;
+mod status;
+mod window;
+
+pub use event::{Alarm, Event};
+pub use input::{Input, Refusal, Request, Signed};
+pub use machine::Rollout;
+pub use node::{Desired, Generation, Labels, Node, Observed, Order, Report, Term};
+pub use plan::{Action, Gate, Plan, PlanError, Scope, Stage};
+pub use state::State;
+pub use status::{Blocker, Status, Summary};
+pub use window::Window;

@@ -1,0 +1,112 @@
+//! The step machine: an input goes in, events come out.
+
+mod observations;
+mod progress;
+mod reports;
+mod requests;
+mod rollback;
+mod selection;
+mod waiting;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZoneDatabase;
+
+use crate::event::Event;
+use crate::input::{Input, Refusal};
+use crate::node::{Desired, Generation, Node, Order};
+use crate::plan::Plan;
+use crate::state::{Member, State};
+use observations::Observations;
+
+/// One bundle going out under a plan.
+#[derive(Debug, Clone)]
+pub struct Rollout {
+    state: State,
+    seen: Observations,
+    zones: TimeZoneDatabase,
+    /// The events of the current step.
+    events: Vec<Event>,
+}
+
+impl Rollout {
+    /// A rollout without nodes that has not been started.
+    pub fn new(plan: Plan, zones: TimeZoneDatabase) -> Result<Self, Refusal> {
+        plan.check_windows(&zones)?;
+        Self::replay(plan, zones, &[])
+    }
+
+    /// Restores a rollout from its first plan and all of its events.
+    pub fn replay(plan: Plan, zones: TimeZoneDatabase, events: &[Event]) -> Result<Self, Refusal> {
+        plan.check()?;
+        let mut state = State::new(plan);
+        for (index, event) in events.iter().enumerate() {
+            state.apply(event).ok_or(Refusal::Replay(index))?;
+        }
+        Ok(Self { state, seen: Observations::default(), zones, events: Vec::new() })
+    }
+
+    /// The result of all events so far.
+    pub fn state(&self) -> &State {
+        &self.state
+    }
+
+    /// Takes one input. A tick looks at every node, and a routine report only at its own.
+    pub fn step(&mut self, now: Timestamp, input: Input) -> Result<Vec<Event>, Refusal> {
+        self.seen.set_time(now);
+        match input {
+            Input::Tick => self.tick(),
+            Input::Lead(term) if term < self.state.generation.term => return Err(Refusal::Superseded),
+            Input::Lead(term) if term == self.state.generation.term => {}
+            Input::Lead(term) => self.record(Event::LeaderChanged(term)),
+            Input::Join(node) => self.join(node),
+            Input::Retire(node) => {
+                if !self.member(&node)?.retired {
+                    self.record(Event::Retired(node));
+                }
+            }
+            Input::Report(node, report) => self.take_report(&node, &report)?,
+            Input::Verdict(gate, verdict) => self.take_verdict(gate, verdict)?,
+            Input::Request(signed) => self.take_request(signed)?,
+        }
+        Ok(std::mem::take(&mut self.events))
+    }
+
+    fn join(&mut self, node: Node) {
+        let name = node.name.clone();
+        let known = self.state.members.get(&name);
+        let was_retired = known.is_some_and(|member| member.retired);
+        if was_retired || known.is_none_or(|member| member.node != node) {
+            self.record(Event::Joined(node));
+        }
+        if was_retired {
+            // It may be another machine of the same name, so it starts over.
+            self.seen.reports.remove(&name);
+            self.take_back(|member| member.node.name == name);
+        }
+    }
+
+    fn member(&self, node: &str) -> Result<&Member, Refusal> {
+        self.state.members.get(node).ok_or_else(|| Refusal::UnknownNode(node.to_owned()))
+    }
+
+    fn names(&self, chosen: impl Fn(&Member) -> bool) -> Vec<String> {
+        self.state
+            .members
+            .values()
+            .filter(|member| chosen(member))
+            .map(|member| member.node.name.clone())
+            .collect()
+    }
+
+    fn record(&mut self, event: Event) {
+        self.state.apply(&event).expect("inputs are checked before they become events");
+        self.seen.note(&event);
+        self.events.push(event);
+    }
+
+    fn order(&mut self, node: &str, desired: Desired) {
+        let last = self.state.generation;
+        let generation = Generation { serial: last.serial + 1, ..last };
+        self.record(Event::Ordered(node.to_owned(), Order { generation, desired }));
+    }
+}

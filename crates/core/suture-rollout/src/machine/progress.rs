@@ -1,0 +1,103 @@
+//! What a tick does: checks timeouts, patches more nodes, soaks, and passes stages.
+
+use std::time::Duration;
+
+use super::Rollout;
+use crate::event::{Alarm, Event};
+use crate::node::Desired;
+use crate::state::{Member, Phase};
+use crate::status::Blocker;
+
+/// Soak time is recorded this often. A restart repeats at most this much.
+const RECORD_SOAK_EVERY: Duration = Duration::from_mins(1);
+
+impl Rollout {
+    pub(super) fn tick(&mut self) {
+        let elapsed = self.seen.since(self.seen.last_tick);
+        self.seen.last_tick = self.seen.clock;
+        self.end_overdue_attempts();
+        self.check_deadline();
+        self.check_missing_data();
+        match self.state.phase {
+            Phase::RollingBack if self.reverting().next().is_none() => self.record(Event::RollbackFinished),
+            Phase::Running if self.is_stage_full() => self.record(Event::Soaked(Duration::ZERO)),
+            Phase::Soaking(recorded) => self.soak(recorded, elapsed),
+            _ => {}
+        }
+        if self.state.phase.patches_nodes() && self.before_next_node().is_empty() {
+            let nodes = self.select().nodes;
+            // A new canary doesn't inherit the soak of another. Later stages keep theirs, or a fleet
+            // whose machines come and go would never finish.
+            if !nodes.is_empty() && self.state.stage == 0 && self.state.phase != Phase::Running {
+                self.record(Event::StageStarted(0));
+            }
+            for node in nodes {
+                self.order(&node, Desired::On);
+            }
+        }
+    }
+
+    fn end_overdue_attempts(&mut self) {
+        let is_late =
+            |member: &Member| self.seen.age_of_order(&member.node.name) > self.state.plan.attempt_timeout;
+        for node in self.names(|member| member.is_ordered_on() && member.in_flight && is_late(member)) {
+            self.fail_attempt(&node, "the node didn't confirm the patch in time");
+        }
+    }
+
+    fn check_deadline(&mut self) {
+        if let Some((deadline, action)) = self.state.plan.deadline
+            && self.state.phase.is_in_stage()
+            && self.seen.now >= deadline
+            && !self.state.deadline_settled
+        {
+            self.raise(Alarm::Deadline, action, format!("the deadline {deadline} has passed"));
+        }
+    }
+
+    fn check_missing_data(&mut self) {
+        let earlier = std::mem::take(&mut self.seen.missing_since);
+        let (limit, action) = self.state.plan.missing_data;
+        for blocker in self.missing_data() {
+            // Each node and gate has one timer, whatever the reason is at the moment.
+            let source = match &blocker {
+                Blocker::Gate(gate, _) => Blocker::Gate(gate.clone(), String::new()),
+                Blocker::Differs(node) => Blocker::Silent(node.clone()),
+                other => other.clone(),
+            };
+            let since = earlier.get(&source).copied().unwrap_or(self.seen.clock);
+            self.seen.missing_since.insert(source, since);
+            if self.seen.since(since) > limit {
+                self.raise(
+                    Alarm::MissingData,
+                    action,
+                    format!("data has been missing for {limit:?} ({blocker})"),
+                );
+            }
+        }
+    }
+
+    fn soak(&mut self, recorded: Duration, elapsed: Duration) {
+        if !self.is_stage_full() || self.unknown_nodes().next().is_some() {
+            return;
+        }
+        let needed = self.state.plan.soak(self.state.stage);
+        self.seen.unrecorded_soak += elapsed;
+        let soaked = recorded.saturating_add(self.seen.unrecorded_soak);
+        if recorded < needed && (soaked >= needed || self.seen.unrecorded_soak >= RECORD_SOAK_EVERY) {
+            self.record(Event::Soaked(soaked));
+        }
+        if soaked >= needed && self.before_next_stage().is_empty() {
+            self.pass_stage();
+        }
+    }
+
+    pub(super) fn pass_stage(&mut self) {
+        let next = self.state.stage + 1;
+        self.record(if next < self.state.plan.stages.len() {
+            Event::StageStarted(next)
+        } else {
+            Event::Completed
+        });
+    }
+}

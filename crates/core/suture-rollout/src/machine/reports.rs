@@ -1,0 +1,74 @@
+//! Takes the reports of nodes and the verdicts of gates.
+
+use super::Rollout;
+use crate::event::{Alarm, Event};
+use crate::input::Refusal;
+use crate::judge::Verdict;
+use crate::node::{Desired, Observed, Report};
+use crate::plan::Action;
+use crate::state::Member;
+
+impl Rollout {
+    pub(super) fn take_report(&mut self, node: &str, report: &Report) -> Result<(), Refusal> {
+        let member = self.member(node)?;
+        if report.generation > self.state.generation {
+            return Err(Refusal::Superseded);
+        }
+        if self.seen.reports.get(node).is_some_and(|(_, last)| last.sequence >= report.sequence) {
+            return Ok(());
+        }
+        let (order, in_flight) = (member.order, member.in_flight);
+        // A fail-over of the database can lose an order, and a restored snapshot can bring a patch back.
+        let has_lost_order = report.generation > order.generation && self.state.covers(member);
+        let has_patch_again =
+            member.stage.is_some() && member.is_unpatched() && report.observed != Observed::Removed;
+        let harm_counts = member.stage.is_some() && !member.skipped && !member.retired;
+        self.seen.reports.insert(node.to_owned(), (Some(self.seen.clock), report.clone()));
+        if has_lost_order || has_patch_again {
+            self.order(node, Desired::Off);
+        } else if report.generation == order.generation && in_flight {
+            self.take_outcome(node, order.desired, report);
+        }
+        if let Some(harm) = report.harm.as_ref().filter(|_| harm_counts) {
+            self.raise(Alarm::Harm(node.to_owned()), Action::RollBack, format!("{node} reports: {harm}"));
+        }
+        Ok(())
+    }
+
+    fn take_outcome(&mut self, node: &str, desired: Desired, report: &Report) {
+        match (desired, report.observed) {
+            (Desired::On, Observed::On) | (Desired::Removed, Observed::Removed) => {
+                self.record(Event::Confirmed(node.to_owned()));
+            }
+            (Desired::On, _) => {
+                self.fail_attempt(node, report.error.as_deref().unwrap_or("not all processes run the patch"));
+            }
+            (Desired::Off, Observed::Off | Observed::Removed) => {
+                self.record(Event::Confirmed(node.to_owned()));
+                self.order(node, Desired::Removed);
+            }
+            // The order stands, and the node keeps trying.
+            (Desired::Off | Desired::Removed, _) => {}
+        }
+    }
+
+    pub(super) fn take_verdict(&mut self, name: String, verdict: Verdict) -> Result<(), Refusal> {
+        let Some(gate) = self.state.plan.gates.get(&name) else { return Err(Refusal::UnknownGate(name)) };
+        let action = gate.action;
+        match &verdict {
+            Verdict::Fail(text) => {
+                if !self.has_failed(&name) {
+                    self.record(Event::GateFailed(name.clone(), text.clone()));
+                }
+                // While no node has the patch, it can't be the cause. The gate only blocks then.
+                if !self.state.members.values().all(Member::is_unpatched) {
+                    self.raise(Alarm::Gate(name.clone()), action, format!("gate {name} failed: {text}"));
+                }
+            }
+            Verdict::Pass(_) if self.has_failed(&name) => self.record(Event::GateRecovered(name.clone())),
+            _ => {}
+        }
+        self.seen.verdicts.insert(name, (self.seen.clock, verdict));
+        Ok(())
+    }
+}

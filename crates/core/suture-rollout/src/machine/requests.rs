@@ -1,0 +1,105 @@
+//! Checks and carries out the requests of operators.
+
+use super::Rollout;
+use crate::event::Event;
+use crate::input::{Refusal, Request, Signed};
+use crate::plan::Plan;
+use crate::state::Phase;
+use crate::status::Blocker;
+
+fn require(holds: bool, otherwise: &'static str) -> Result<(), Refusal> {
+    if holds { Ok(()) } else { Err(Refusal::NotNow(otherwise)) }
+}
+
+impl Rollout {
+    pub(super) fn take_request(&mut self, signed: Signed) -> Result<(), Refusal> {
+        self.check_request(&signed)?;
+        self.record(Event::Accepted(signed.clone()));
+        match signed.request {
+            Request::Start => self.record(Event::StageStarted(0)),
+            Request::Promote(_) => {
+                let waived: Vec<String> = self.unpassed_gates().map(|(gate, _)| gate.clone()).collect();
+                self.pass_stage();
+                if !waived.is_empty() {
+                    self.record(Event::GatesWaived(waived.into_iter().collect()));
+                }
+            }
+            Request::Abort => self.take_back(|member| member.in_flight),
+            Request::RollBack(from) => self.roll_back(from),
+            Request::Skip(node) => self.take_back(|member| member.node.name == node),
+            Request::Replace(_) if self.state.phase.is_in_stage() => {
+                self.record(Event::StageStarted(self.state.stage));
+            }
+            Request::Pause
+            | Request::Hold
+            | Request::Resume
+            | Request::Waive(_)
+            | Request::Retry(_)
+            | Request::Replace(_) => {}
+        }
+        Ok(())
+    }
+
+    fn check_request(&self, signed: &Signed) -> Result<(), Refusal> {
+        const OVER: &str = "the rollout has ended or is rolling back; look at its status";
+        let (phase, stage) = (self.state.phase, self.state.stage);
+        let is_open = phase == Phase::Planned || phase.patches_nodes();
+        match &signed.request {
+            Request::Start => {
+                require(phase == Phase::Planned, "the rollout has been started or ended already")?;
+                self.check_canary(&self.state.plan)
+            }
+            Request::Pause | Request::Resume => require(is_open, OVER),
+            Request::Hold | Request::Abort => require(is_open && phase != Phase::Completed, OVER),
+            Request::Promote(promoted) => self.check_promotion(*promoted),
+            Request::Waive(gate) if !self.state.plan.gates.contains_key(gate) => {
+                Err(Refusal::UnknownGate(gate.clone()))
+            }
+            Request::Waive(gate) => {
+                require(phase.is_in_stage(), "no stage is running; look at the status")?;
+                require(!self.has_failed(gate), "the gate has failed; wait for a pass, or replace the plan")
+            }
+            Request::RollBack(0) => Ok(()),
+            Request::RollBack(from) => {
+                require(phase != Phase::Aborted, "the rollout was aborted; roll back all stages")?;
+                require(*from <= stage, "that stage has not begun or is rolled back; name an earlier one")
+            }
+            Request::Skip(_) if signed.reason.trim().is_empty() => Err(Refusal::NoReason),
+            Request::Skip(node) | Request::Retry(node) => {
+                let member = self.member(node)?;
+                if self.state.covers(member) { Ok(()) } else { Err(Refusal::UnknownNode(node.clone())) }
+            }
+            Request::Replace(plan) => {
+                require(is_open, OVER)?;
+                plan.check_child_of(&self.state.plan, self.state.passed_stages())?;
+                plan.check_windows(&self.zones)?;
+                if phase.is_in_stage() && stage == 0 { self.check_canary(plan) } else { Ok(()) }
+            }
+        }
+    }
+
+    pub(super) fn check_canary(&self, plan: &Plan) -> Result<(), Refusal> {
+        let scope = &plan.stages[0].scope;
+        let size = scope.size(self.state.targets().filter(|member| scope.admits(&member.node)).count());
+        require(size > 0, "no node fits the first stage; check the labels and names in the plan")?;
+        require(
+            size == 1 || size < self.state.targets().count(),
+            "the first stage has all nodes; make it smaller",
+        )
+    }
+
+    fn check_promotion(&self, stage: usize) -> Result<(), Refusal> {
+        require(stage == self.state.stage, "the rollout is in another stage; look at its status")?;
+        let is_soaking = matches!(self.state.phase, Phase::Soaking(_)) && self.is_stage_full();
+        require(is_soaking, "the stage isn't soaking; wait until all of its nodes have the patch")?;
+        let stands = |blocker: &Blocker| match blocker {
+            Blocker::Approval | Blocker::EmptyStage => false,
+            Blocker::Gate(gate, _) => self.has_failed(gate),
+            _ => true,
+        };
+        self.before_next_stage()
+            .into_iter()
+            .find(stands)
+            .map_or(Ok(()), |blocker| Err(Refusal::Blocked(blocker.to_string())))
+    }
+}

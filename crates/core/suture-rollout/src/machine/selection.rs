@@ -1,0 +1,136 @@
+//! Chooses the nodes that get the patch next, within the windows and limits of the plan.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Rollout;
+use crate::state::Member;
+use crate::status::Blocker;
+
+#[derive(Default)]
+pub(super) struct Selection {
+    pub(super) nodes: Vec<String>,
+    /// Why other nodes were passed over, if the stage needs more.
+    pub(super) blockers: BTreeSet<Blocker>,
+}
+
+impl Rollout {
+    /// The targets that the current stage may choose from, and how many of them it needs.
+    fn candidates(&self) -> (Vec<&Member>, usize) {
+        let scope = &self.state.plan.stages[self.state.stage].scope;
+        let members: Vec<_> = self.state.targets().filter(|member| scope.admits(&member.node)).collect();
+        let size = scope.size(members.len()).max(usize::from(self.state.stage == 0));
+        (members, size)
+    }
+
+    pub(super) fn is_stage_empty(&self) -> bool {
+        self.candidates().0.is_empty()
+    }
+
+    pub(super) fn is_stage_full(&self) -> bool {
+        let (members, size) = self.candidates();
+        members.iter().filter(|member| member.is_patched()).count() >= size
+    }
+
+    fn is_unavailable(&self, member: &Member) -> bool {
+        !member.retired && (member.in_flight || self.doubt(member).is_some())
+    }
+
+    /// Whether a node counts against `max_unavailable`. A skipped one does only while it is at work.
+    pub(super) fn holds_fleet_place(&self, member: &Member) -> bool {
+        let is_at_work = || member.in_flight && self.fresh_report(member).is_some();
+        self.is_unavailable(member) && (self.state.is_target(member) || is_at_work())
+    }
+
+    pub(super) fn select(&self) -> Selection {
+        let plan = &self.state.plan;
+        let (mut members, size) = self.candidates();
+        let needed = size.saturating_sub(members.iter().filter(|member| member.is_ordered_on()).count());
+        let mut selection = Selection::default();
+        if needed == 0 {
+            return selection;
+        }
+        if self.state.stage == 0 && self.check_canary(plan).is_err() {
+            selection.blockers.insert(Blocker::NoCanary);
+            return selection;
+        }
+        let all = || self.state.members.values();
+        let room = plan
+            .max_unavailable
+            .saturating_sub(all().filter(|member| self.holds_fleet_place(member)).count());
+        let mut groups = GroupPlaces::default();
+        all().filter(|member| self.is_unavailable(member)).for_each(|member| groups.take(member));
+        let (closed, mut full_groups) = (self.closed_regions(), BTreeSet::new());
+        // A patch that fails on one node is tried there again before it touches another.
+        members.sort_by_key(|member| member.failures.is_empty());
+        let mut open = needed;
+        for member in members.into_iter().filter(|member| !member.is_ordered_on()) {
+            let is_full = |group: &&String| groups.holders(group).len() >= plan.group_limit(group);
+            let mut keeps_turn = !member.failures.is_empty();
+            if member.in_flight {
+                selection.blockers.extend(self.obstacle(member));
+            } else if let Some(blocker) = self.obstacle(member) {
+                selection.blockers.insert(blocker);
+            } else if closed.contains(&member.node.region) {
+                selection.blockers.insert(Blocker::Window(member.node.region.clone()));
+            } else if let Some(group) = member.node.groups.iter().find(is_full) {
+                full_groups.insert(group);
+            } else if selection.nodes.len() == room {
+                selection.blockers.insert(Blocker::FleetLimit);
+            } else {
+                groups.take(member);
+                selection.nodes.push(member.node.name.clone());
+                keeps_turn = true;
+            }
+            open -= usize::from(keeps_turn);
+            if open == 0 {
+                break;
+            }
+        }
+        let limit = |group: &String| Blocker::GroupLimit(group.clone(), groups.holders(group).to_vec());
+        selection.blockers.extend(full_groups.into_iter().map(limit));
+        if selection.nodes.len() == needed {
+            selection.blockers.clear();
+        }
+        selection
+    }
+
+    pub(super) fn exhaustion(&self, member: &Member) -> Option<Blocker> {
+        let last = member.failures.last()?;
+        let is_exhausted =
+            !member.is_ordered_on() && member.failures.len() >= self.state.plan.attempts as usize;
+        is_exhausted.then(|| Blocker::Exhausted(member.node.name.clone(), last.clone()))
+    }
+
+    /// What about the node itself keeps it from getting the patch.
+    fn obstacle(&self, member: &Member) -> Option<Blocker> {
+        let can_roll_back = self.fresh_report(member).is_some_and(|report| report.can_roll_back);
+        self.exhaustion(member)
+            .or_else(|| self.doubt(member))
+            .or_else(|| (!can_roll_back).then(|| Blocker::CannotRollBack(member.node.name.clone())))
+    }
+
+    fn closed_regions(&self) -> BTreeSet<&String> {
+        let windows = &self.state.plan.windows;
+        let mut closed: BTreeSet<_> = windows.iter().map(|window| &window.region).collect();
+        for window in windows.iter().filter(|window| window.is_open(self.seen.now, &self.zones)) {
+            closed.remove(&window.region);
+        }
+        closed
+    }
+}
+
+/// The unavailable nodes of each group.
+#[derive(Default)]
+struct GroupPlaces<'a>(BTreeMap<&'a str, Vec<String>>);
+
+impl<'a> GroupPlaces<'a> {
+    fn take(&mut self, member: &'a Member) {
+        for group in &member.node.groups {
+            self.0.entry(group).or_default().push(member.node.name.clone());
+        }
+    }
+
+    fn holders(&self, group: &str) -> &[String] {
+        self.0.get(group).map_or(&[], Vec::as_slice)
+    }
+}

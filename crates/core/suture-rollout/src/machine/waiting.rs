@@ -1,0 +1,194 @@
+//! Finds what a rollout waits for. Decisions and the status use the same answers.
+
+use super::Rollout;
+use crate::input::Signed;
+use crate::judge::Verdict;
+use crate::node::{Desired, Observed, Report};
+use crate::plan::Action;
+use crate::state::{Member, Phase};
+use crate::status::{Blocker, Status, Summary};
+
+fn operator(signed: &Signed) -> Blocker {
+    Blocker::Operator(signed.by.clone(), signed.reason.clone())
+}
+
+impl Rollout {
+    pub(super) fn fresh_report(&self, member: &Member) -> Option<&Report> {
+        let (arrived, report) = self.seen.reports.get(&member.node.name)?;
+        (self.seen.since((*arrived)?) <= self.state.plan.fresh_for).then_some(report)
+    }
+
+    fn fresh_verdict(&self, gate: &str) -> Option<&Verdict> {
+        let (arrived, verdict) = self.seen.verdicts.get(gate)?;
+        (self.seen.since(*arrived) <= self.state.plan.fresh_for).then_some(verdict)
+    }
+
+    /// Why a node may not be as ordered. One that reports while it works on its order is in no doubt,
+    /// until the time for an attempt is over.
+    pub(super) fn doubt(&self, member: &Member) -> Option<Blocker> {
+        let name = || member.node.name.clone();
+        let Some(report) = self.fresh_report(member) else { return Some(Blocker::Silent(name())) };
+        let is_fine = if report.generation == member.order.generation {
+            matches!(
+                (member.order.desired, report.observed),
+                (Desired::On, Observed::On) | (Desired::Removed, Observed::Removed)
+            )
+        } else {
+            member.in_flight && self.seen.age_of_order(&member.node.name) <= self.state.plan.attempt_timeout
+        };
+        (!is_fine).then(|| Blocker::Differs(name()))
+    }
+
+    /// Nodes that may run the patch and are in doubt. The patch could be the cause.
+    pub(super) fn unknown_nodes(&self) -> impl Iterator<Item = Blocker> {
+        self.state.targets().filter(|member| !member.is_unpatched()).filter_map(|member| self.doubt(member))
+    }
+
+    /// The gates that must pass and haven't, each with the reason.
+    pub(super) fn unpassed_gates(&self) -> impl Iterator<Item = (&String, &str)> {
+        let has_control = self.state.targets().any(Member::is_unpatched);
+        let gates = self.state.plan.gates.iter().filter(|(_, gate)| gate.action != Action::Tell);
+        gates.filter_map(move |(name, gate)| {
+            if let Some(text) = self.state.failed_gates.get(name) {
+                return Some((name, text.as_str()));
+            }
+            match self.fresh_verdict(name) {
+                Some(Verdict::Pass(_)) => None,
+                None | Some(Verdict::Wait(_)) if gate.needs_control && !has_control => None,
+                Some(Verdict::Wait(text) | Verdict::Unsure(text) | Verdict::Fail(text)) => {
+                    Some((name, text.as_str()))
+                }
+                None => Some((name, "it has no fresh verdict")),
+            }
+        })
+    }
+
+    pub(super) fn has_failed(&self, gate: &str) -> bool {
+        self.state.failed_gates.contains_key(gate)
+    }
+
+    /// The gates that keep more nodes from being patched. The canary can't wait for data about itself.
+    fn gates_before_next_node(&self) -> impl Iterator<Item = Blocker> {
+        let needs_data = self.state.stage > 0 && self.state.phase.is_in_stage();
+        self.unpassed_gates()
+            .filter(move |(gate, _)| {
+                self.has_failed(gate) || needs_data && !self.state.waived_gates.contains(*gate)
+            })
+            .map(|(gate, reason)| Blocker::Gate(gate.clone(), reason.to_owned()))
+    }
+
+    /// The pause and the alarms.
+    fn stops(&self) -> Vec<Blocker> {
+        let alarms = self.state.alarms.values().filter(|(action, _)| *action != Action::Tell);
+        self.state
+            .pause
+            .iter()
+            .map(operator)
+            .chain(alarms.map(|(_, text)| Blocker::Alarm(text.clone())))
+            .collect()
+    }
+
+    pub(super) fn before_next_node(&self) -> Vec<Blocker> {
+        let mut blockers = self.stops();
+        if self.state.phase.is_in_stage() {
+            blockers.extend(self.unknown_nodes());
+            blockers.extend(self.state.targets().filter_map(|member| self.exhaustion(member)));
+        }
+        blockers.extend(self.gates_before_next_node());
+        blockers
+    }
+
+    pub(super) fn before_next_stage(&self) -> Vec<Blocker> {
+        let mut blockers = self.stops();
+        blockers.extend(self.is_stage_empty().then_some(Blocker::EmptyStage));
+        blockers.extend(self.state.hold.iter().map(operator));
+        blockers.extend(self.unknown_nodes());
+        blockers.extend(
+            self.unpassed_gates().map(|(gate, reason)| Blocker::Gate(gate.clone(), reason.to_owned())),
+        );
+        blockers.extend(self.state.plan.stages[self.state.stage].needs_approval.then_some(Blocker::Approval));
+        blockers
+    }
+
+    /// The data that the rollout waits for. A gate has the whole soak to gather its own.
+    pub(super) fn missing_data(&self) -> Vec<Blocker> {
+        let mut blockers = match self.state.phase {
+            Phase::Soaking(time)
+                if self.is_stage_full() && time >= self.state.plan.soak(self.state.stage) =>
+            {
+                self.before_next_stage()
+            }
+            Phase::Soaking(_) if self.is_stage_full() => self.unknown_nodes().collect(),
+            Phase::Soaking(_) | Phase::Running => self.before_next_node(),
+            _ => Vec::new(),
+        };
+        blockers.retain(|blocker| match blocker {
+            Blocker::Gate(gate, _) => {
+                !self.has_failed(gate) && !matches!(self.fresh_verdict(gate), Some(Verdict::Unsure(_)))
+            }
+            other => matches!(other, Blocker::Silent(_) | Blocker::Differs(_)),
+        });
+        blockers
+    }
+
+    /// Where the rollout stands, as of its last input.
+    pub fn status(&self) -> Status {
+        let reverting = || self.reverting().filter_map(|member| self.doubt(member)).collect();
+        let (summary, blockers) = match self.state.phase {
+            Phase::Planned => (Summary::Planned, self.stops()),
+            Phase::RolledBack if self.reverting().next().is_none() => (Summary::RolledBack, Vec::new()),
+            Phase::RollingBack | Phase::RolledBack => (Summary::RollingBack, reverting()),
+            Phase::Aborted => (Summary::Aborted, reverting()),
+            Phase::Completed => {
+                (Summary::Completed, self.unknown_nodes().chain(self.patching_status().1).collect())
+            }
+            Phase::Soaking(time) if self.is_stage_full() => {
+                let left = self
+                    .state
+                    .plan
+                    .soak(self.state.stage)
+                    .saturating_sub(time)
+                    .saturating_sub(self.seen.unrecorded_soak);
+                let blockers = if left.is_zero() {
+                    self.before_next_stage()
+                } else {
+                    [self.stops(), self.missing_data()].concat()
+                };
+                (if blockers.is_empty() { Summary::Soaking(left) } else { Summary::Blocked }, blockers)
+            }
+            Phase::Running | Phase::Soaking(_) => self.patching_status(),
+        };
+        let is_paused = self.state.pause.is_some() && self.state.phase.is_in_stage();
+        Status {
+            summary: if is_paused { Summary::Paused } else { summary },
+            stage: self.state.stage,
+            blockers,
+            unavailable: self.names(|member| self.holds_fleet_place(member)),
+            patched: self
+                .state
+                .targets()
+                .filter(|member| {
+                    member.is_patched() && !matches!(self.doubt(member), Some(Blocker::Differs(_)))
+                })
+                .count(),
+            targets: self.state.targets().count(),
+        }
+    }
+
+    fn patching_status(&self) -> (Summary, Vec<Blocker>) {
+        let blockers = self.before_next_node();
+        if !blockers.is_empty() {
+            return (Summary::Blocked, blockers);
+        }
+        let selection = self.select();
+        let is_moving = !selection.nodes.is_empty() || self.state.targets().any(|member| member.in_flight);
+        let summary = if is_moving || selection.blockers.is_empty() {
+            Summary::Running
+        } else if selection.blockers.iter().all(|blocker| matches!(blocker, Blocker::Window(_))) {
+            Summary::WaitingForWindow
+        } else {
+            Summary::Blocked
+        };
+        (summary, selection.blockers.into_iter().collect())
+    }
+}

@@ -1,0 +1,98 @@
+//! A machine of the fleet, the orders that it gets, and what it reports.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+/// Names with values, such as `service = "redis"`.
+pub type Labels = BTreeMap<String, String>;
+
+/// A machine of the fleet.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Node {
+    /// Its unique name.
+    pub name: String,
+    /// Decides which change windows apply.
+    pub region: String,
+    /// Plans and stages choose nodes by these.
+    pub labels: Labels,
+    /// The groups of which it carries a member.
+    pub groups: BTreeSet<String>,
+}
+
+impl Node {
+    pub(crate) fn has(&self, labels: &Labels) -> bool {
+        labels.iter().all(|(name, value)| self.labels.get(name) == Some(value))
+    }
+}
+
+/// The period in which one server leads. A later leader has a greater term.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Term {
+    /// Rises when the database fails over, after which epochs may repeat.
+    pub timeline: u32,
+    /// Rises with each new leader.
+    pub epoch: u64,
+}
+
+/// Numbers the orders. A node ignores an order unless its generation is the highest so far.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Generation {
+    /// The leader that gave the order.
+    pub term: Term,
+    /// Rises with each order.
+    pub serial: u64,
+}
+
+/// The state that a node's patch is to have.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Desired {
+    /// The new code runs.
+    On,
+    /// The old code runs. A node without the patch doesn't apply it for this.
+    Off,
+    /// The patch is not there.
+    #[default]
+    Removed,
+}
+
+/// What a node is to do. It may be sent any number of times.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Order {
+    /// Its number.
+    pub generation: Generation,
+    /// The state to reach.
+    pub desired: Desired,
+}
+
+/// The state that a node found by looking at its processes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Observed {
+    /// All run the new code.
+    On,
+    /// All run the old code, and some have the patch.
+    Off,
+    /// None has the patch.
+    #[default]
+    Removed,
+    /// Some run the new code and some the old.
+    Partial,
+}
+
+/// The whole state of a node. Each report replaces the earlier ones, so any of them may get lost.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Report {
+    /// Rises with each report of the node, also over its restarts.
+    pub sequence: u64,
+    /// The last order that the node has finished working on, with or without success.
+    pub generation: Generation,
+    /// The state of the patch.
+    pub observed: Observed,
+    /// Whether the node has checked that it could take the patch back.
+    pub can_roll_back: bool,
+    /// Why the last order failed.
+    pub error: Option<String>,
+    /// A crash or failed health check under this patch. The node repeats it in each report.
+    pub harm: Option<String>,
+}

@@ -1,0 +1,209 @@
+//! The part of a rollout that survives a restart. Only events change it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::event::{Alarm, Event};
+use crate::input::{Request, Signed};
+use crate::node::{Desired, Generation, Node, Order, Term};
+use crate::plan::{Action, Plan};
+
+/// The result of all events so far.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct State {
+    pub(crate) plan: Plan,
+    pub(crate) phase: Phase,
+    pub(crate) stage: usize,
+    /// The current term, and the serial of the last order.
+    pub(crate) generation: Generation,
+    pub(crate) members: BTreeMap<String, Member>,
+    pub(crate) pause: Option<Signed>,
+    pub(crate) hold: Option<Signed>,
+    /// Alarms that no operator has acknowledged.
+    pub(crate) alarms: BTreeMap<Alarm, (Action, String)>,
+    pub(crate) waived_gates: BTreeSet<String>,
+    pub(crate) failed_gates: BTreeMap<String, String>,
+    /// Whether the deadline was met, or its alarm raised.
+    pub(crate) deadline_settled: bool,
+    /// Whether the rollout has completed, and no stage has patched a node since.
+    pub(crate) proven: bool,
+    /// Whether the database has failed over, so that nodes may have orders that no event records.
+    pub(crate) orders_may_be_lost: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Phase {
+    Planned,
+    Running,
+    /// With the soak time that has been recorded.
+    Soaking(Duration),
+    /// From the current stage on.
+    RollingBack,
+    RolledBack,
+    Completed,
+    Aborted,
+}
+
+impl Phase {
+    pub(crate) fn is_in_stage(self) -> bool {
+        matches!(self, Self::Running | Self::Soaking(_))
+    }
+
+    /// Whether nodes may get the patch. After completion, those that join late do.
+    pub(crate) fn patches_nodes(self) -> bool {
+        self.is_in_stage() || self == Self::Completed
+    }
+}
+
+/// A node, and what the rollout has done with it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Member {
+    pub(crate) node: Node,
+    pub(crate) order: Order,
+    /// Whether the order is unconfirmed.
+    pub(crate) in_flight: bool,
+    /// The stage in which it was last told to apply the patch.
+    pub(crate) stage: Option<usize>,
+    /// Why each attempt failed.
+    pub(crate) failures: Vec<String>,
+    pub(crate) skipped: bool,
+    pub(crate) retired: bool,
+}
+
+impl Member {
+    pub(crate) fn is_ordered_on(&self) -> bool {
+        self.order.desired == Desired::On
+    }
+
+    pub(crate) fn is_patched(&self) -> bool {
+        self.is_ordered_on() && !self.in_flight
+    }
+
+    pub(crate) fn is_unpatched(&self) -> bool {
+        self.order.desired == Desired::Removed && !self.in_flight
+    }
+}
+
+impl State {
+    pub(crate) fn new(plan: Plan) -> Self {
+        Self {
+            plan,
+            phase: Phase::Planned,
+            stage: 0,
+            generation: Generation::default(),
+            members: BTreeMap::new(),
+            pause: None,
+            hold: None,
+            alarms: BTreeMap::new(),
+            waived_gates: BTreeSet::new(),
+            failed_gates: BTreeMap::new(),
+            deadline_settled: false,
+            proven: false,
+            orders_may_be_lost: false,
+        }
+    }
+
+    /// The current plan.
+    pub fn plan(&self) -> &Plan {
+        &self.plan
+    }
+
+    /// The last order for a node, if it ever got one.
+    pub fn order(&self, node: &str) -> Option<Order> {
+        self.members.get(node).map(|member| member.order).filter(|order| *order != Order::default())
+    }
+
+    /// Whether the rollout may give orders to a node: it has the plan's labels, or was patched while it had them.
+    pub(crate) fn covers(&self, member: &Member) -> bool {
+        member.stage.is_some() || member.node.has(&self.plan.labels)
+    }
+
+    pub(crate) fn is_target(&self, member: &Member) -> bool {
+        !member.retired && !member.skipped && member.node.has(&self.plan.labels)
+    }
+
+    /// The nodes that are to have the patch in the end.
+    pub(crate) fn targets(&self) -> impl Iterator<Item = &Member> {
+        self.members.values().filter(|member| self.is_target(member))
+    }
+
+    pub(crate) fn passed_stages(&self) -> usize {
+        self.stage + usize::from(self.phase == Phase::Completed)
+    }
+
+    /// Returns `None` if the event names a node, stage or plan that doesn't fit.
+    pub(crate) fn apply(&mut self, event: &Event) -> Option<()> {
+        match event {
+            Event::LeaderChanged(term) => {
+                let before = std::mem::replace(&mut self.generation.term, *term);
+                let is_first = before == Term::default() && self.phase == Phase::Planned;
+                self.orders_may_be_lost |= !is_first && before.timeline != term.timeline;
+            }
+            Event::Joined(node) => {
+                let member = self.members.entry(node.name.clone()).or_default();
+                (member.node, member.retired) = (node.clone(), false);
+            }
+            Event::Retired(node) => self.members.get_mut(node)?.retired = true,
+            Event::Accepted(signed) => self.accept(signed)?,
+            Event::Ordered(node, order) => {
+                let member = self.members.get_mut(node)?;
+                (member.order, member.in_flight) = (*order, true);
+                if member.is_ordered_on() {
+                    member.stage = Some(self.stage);
+                    self.proven &= self.phase == Phase::Completed;
+                }
+                self.generation = order.generation;
+            }
+            Event::Confirmed(node) => self.members.get_mut(node)?.in_flight = false,
+            Event::AttemptFailed(node, reason) => self.members.get_mut(node)?.failures.push(reason.clone()),
+            Event::StageStarted(stage) => self.enter(Phase::Running, *stage)?,
+            Event::GatesWaived(gates) => self.waived_gates.clone_from(gates),
+            Event::GateFailed(gate, text) => _ = self.failed_gates.insert(gate.clone(), text.clone()),
+            Event::GateRecovered(gate) => _ = self.failed_gates.remove(gate),
+            Event::Soaked(time) => self.phase = Phase::Soaking(*time),
+            Event::Raised(alarm, action, text) => {
+                self.deadline_settled |= *alarm == Alarm::Deadline;
+                self.alarms.insert(alarm.clone(), (*action, text.clone()));
+            }
+            Event::RollbackStarted(stage) => self.enter(Phase::RollingBack, *stage)?,
+            Event::RollbackFinished if self.stage == 0 => self.phase = Phase::RolledBack,
+            Event::RollbackFinished => self.phase = Phase::Running,
+            Event::Completed => {
+                (self.phase, self.proven, self.deadline_settled) = (Phase::Completed, true, true);
+            }
+        }
+        Some(())
+    }
+
+    fn enter(&mut self, phase: Phase, stage: usize) -> Option<()> {
+        self.plan.stages.get(stage)?;
+        if stage != self.stage {
+            self.waived_gates.clear();
+        }
+        (self.phase, self.stage) = (phase, stage);
+        Some(())
+    }
+
+    fn accept(&mut self, signed: &Signed) -> Option<()> {
+        match &signed.request {
+            Request::Start | Request::Promote(_) | Request::RollBack(0) => {}
+            Request::Pause | Request::RollBack(_) => self.pause = Some(signed.clone()),
+            Request::Hold => self.hold = Some(signed.clone()),
+            Request::Resume => (self.pause, self.hold, self.alarms) = (None, None, BTreeMap::new()),
+            Request::Waive(gate) => _ = self.waived_gates.insert(gate.clone()),
+            Request::Abort => self.phase = Phase::Aborted,
+            Request::Skip(node) => self.members.get_mut(node)?.skipped = true,
+            Request::Retry(node) => {
+                let member = self.members.get_mut(node)?;
+                (member.skipped, member.failures) = (false, Vec::new());
+            }
+            Request::Replace(plan) => {
+                plan.check_child_of(&self.plan, self.passed_stages()).ok()?;
+                self.deadline_settled &= plan.deadline == self.plan.deadline;
+                self.failed_gates.clear();
+                self.plan.clone_from(plan);
+            }
+        }
+        Some(())
+    }
+}
