@@ -40,7 +40,11 @@ impl Update {
                 !in_name.unwrap_or_else(|| cves(header)).is_disjoint(&vulnerabilities),
             ));
         }
-        if !series.iter().any(|(_, belongs)| *belongs) {
+        let is_fix = |(_, belongs): &(String, bool)| *belongs;
+        if let Some((first, last)) = series.iter().position(is_fix).zip(series.iter().rposition(is_fix)) {
+            // Tests and preparations between the fixes came with them.
+            series[first..last].iter_mut().for_each(|(_, belongs)| *belongs = true);
+        } else {
             if !is_newest || entry.to_lowercase().contains("new upstream") {
                 return Ok(None);
             }
