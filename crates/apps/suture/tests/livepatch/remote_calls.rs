@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::effort::stride;
 use crate::support::{Pair, Target};
+use crate::surroundings::until_it_reads;
 
 /// Starts the old build of `pair` where the files of the hooks are to be.
 fn start(pair: &Pair) -> Target {
@@ -220,6 +221,7 @@ fn no_hook_runs_inside_an_allocator() {
         }
         let mut target = pair.start();
         assert_eq!((target.ask("5"), target.ask("in")), ("5".into(), "inside".into()));
+        until_it_reads(&target);
         let ran = pair.operate(&["apply"], &target, &["--deadline", "0"]);
         assert_eq!((ran.code(), ran.exit), ("no-safe-thread", Some(4)), "{ran:?}");
         let reason = ran.json["results"][0]["reason"].as_str().unwrap();

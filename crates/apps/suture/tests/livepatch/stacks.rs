@@ -4,7 +4,7 @@
 use std::process::Command;
 
 use crate::support::{Pair, Ran, Target};
-use crate::surroundings::{refused, until};
+use crate::surroundings::{refused, until, until_it_reads};
 
 /// The answer of `elsewhere.c` to 5.
 const OLD: &str = "6";
@@ -27,8 +27,8 @@ fn back_and_forth(pair: &Pair, target: &mut Target, way: &str) {
 
 fn tried_once(pair: &Pair, way: &str) -> Ran {
     let mut target = waiting(pair, way);
-    // The thread has reached its wait.
     assert_eq!(target.ask("5"), OLD, "{way}");
+    until_it_reads(&target);
     let ran = pair.operate(&["apply"], &target, &["--deadline", "0"]);
     assert_eq!(target.ask("5"), OLD, "{way}");
     ran
@@ -91,16 +91,14 @@ fn a_program_started_through_its_loader_is_recognised() {
 }
 
 #[test]
-fn a_function_that_never_returns_is_said_to_be_one() {
+fn a_busy_start_function_is_named_as_such() {
     let pair = Pair::build("c/first.c", "gcc -O2");
-    let ran = pair.try_diff(&[]);
-    if ran.exit != Some(0) {
-        return; // The comparison has said it before.
-    }
+    pair.diff();
     let mut target = pair.start();
     assert_eq!(target.ask("a line"), "a line");
+    until_it_reads(&target);
     let ran = pair.operate(&["apply"], &target, &["--deadline", "0"]);
-    refused(&ran, "busy", &["is in main", "returns only when it ends"]);
+    refused(&ran, "busy", &["is in serve", "returns only when it ends"]);
 }
 
 #[test]

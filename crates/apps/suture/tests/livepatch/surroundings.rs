@@ -27,6 +27,16 @@ pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
     }
 }
 
+/// Waits until a thread is blocked in `read`. A program that has just answered may not be there yet.
+pub(crate) fn until_it_reads(target: &Target) {
+    until("a thread in read", || {
+        let mut threads = std::fs::read_dir(format!("/proc/{}/task", target.pid())).unwrap().flatten();
+        threads.any(|thread| {
+            std::fs::read_to_string(thread.path().join("syscall")).is_ok_and(|call| call.starts_with("0 "))
+        })
+    });
+}
+
 /// A program that is asked with `assert_old` and `assert_new`.
 pub(crate) fn answers() -> Pair {
     compared(Pair::build("c/answers.c", "gcc -O2"))
