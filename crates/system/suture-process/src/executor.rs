@@ -65,6 +65,9 @@ const RETURNING: &str = "code that resumes it after a remote call by a killed su
 /// The longest that a remote function may take before the operation goes on without it.
 const FUNCTION_MAX: Duration = Duration::from_secs(30);
 const THREAD_RETRY: Duration = Duration::from_millis(2);
+/// The least time to wait for a blocked thread. One that the previous step borrowed needs a CPU
+/// before it is back in its system call.
+const BLOCK_AGAIN: Duration = Duration::from_millis(250);
 /// Most bytes that are left on the stack of a borrowed thread: the red zone, its resume frame, and
 /// a name.
 const LEFT_ON_STACK_MAX: u64 = 512;
@@ -307,7 +310,7 @@ impl<'p, 'j> Executor<'p, 'j> {
 
     /// A thread that can be borrowed, the first that is found before the deadline.
     fn borrow(&mut self, need: Need, what: &str) -> Result<BorrowedThread<'p>, Refusal> {
-        let mut why = "none of its threads waits in a system call".to_owned();
+        let (mut why, begun) = (None, Instant::now());
         for round in 0.. {
             let from = if need == Need::SystemCalls && round >= ROUNDS_WAITING {
                 BorrowFrom::Anywhere
@@ -331,14 +334,16 @@ impl<'p, 'j> Executor<'p, 'j> {
                 let Some(thread) = BorrowedThread::take(&self.target.memory, tid, from)? else { continue };
                 match self.unfit(need, &thread) {
                     None => return Ok(thread),
-                    Some(reason) => why = reason,
+                    Some(reason) => why = Some(reason),
                 }
             }
-            if deadline::is_over(self.deadline) && (need == Need::Function || from == BorrowFrom::Anywhere) {
+            let deadline = if why.is_none() { self.deadline.max(begun + BLOCK_AGAIN) } else { self.deadline };
+            if deadline::is_over(deadline) && (need == Need::Function || from == BorrowFrom::Anywhere) {
                 break;
             }
             std::thread::sleep(THREAD_RETRY);
         }
+        let why = why.unwrap_or_else(|| "none of its threads waits in a system call".to_owned());
         Err(Refusal::NoSafeThread { what: what.to_owned(), why })
     }
 
