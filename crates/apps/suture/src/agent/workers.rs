@@ -37,25 +37,19 @@ impl Workers {
         }
         self.dismiss();
         // If this fails, the next operation starts its own worker and reports the error.
-        self.ready = start().ok().and_then(|mut child| {
-            if let Some(prepare) = &wanted {
-                send(&mut child, &Request::Prepare(prepare.clone())).ok()?;
-            }
-            Some(Worker { child, prepared: wanted })
+        let child = start().and_then(|child| match &wanted {
+            Some(prepare) => send(child, &Request::Prepare(prepare.clone())),
+            None => Ok(child),
         });
+        self.ready = child.ok().map(|child| Worker { child, prepared: wanted });
     }
 
     /// Sends `request` to the standby worker, or else to a new one.
     pub(super) fn begin(&mut self, request: &Request) -> io::Result<Job> {
-        if let Some(mut worker) = self.ready.take() {
-            if send(&mut worker.child, request).is_ok() {
-                return Ok(Job(worker.child));
-            }
-            end(worker.child);
+        match self.ready.take().map(|worker| send(worker.child, request)) {
+            Some(Ok(child)) => Ok(Job(child)),
+            _ => send(start()?, request).map(Job),
         }
-        let mut child = start()?;
-        send(&mut child, request)?;
-        Ok(Job(child))
     }
 
     /// Kills the standby worker, which has no job yet.
@@ -106,7 +100,18 @@ fn start() -> io::Result<Child> {
     command.spawn()
 }
 
-fn send(child: &mut Child, request: &Request) -> io::Result<()> {
+/// A worker that can't take the request is ended, so that it leaves no zombie.
+fn send(mut child: Child, request: &Request) -> io::Result<Child> {
+    match write(&mut child, request) {
+        Ok(()) => Ok(child),
+        Err(error) => {
+            end(child);
+            Err(error)
+        }
+    }
+}
+
+fn write(child: &mut Child, request: &Request) -> io::Result<()> {
     let mut line = serde_json::to_vec(request)?;
     line.push(b'\n');
     let stdin = child.stdin.as_mut().ok_or(io::ErrorKind::BrokenPipe)?;
