@@ -16,6 +16,9 @@ const DYNAMIC_SYMBOLS: &str = ".dynsym";
 /// Length of a `.dynsym` entry, and the position of its section index.
 const SYMBOL_LEN: usize = 24;
 const SYMBOL_SECTION: std::ops::Range<usize> = 6..8;
+/// The positions of its value and its size.
+const SYMBOL_VALUE: std::ops::Range<usize> = 8..16;
+const SYMBOL_SIZE: std::ops::Range<usize> = 16..24;
 
 /// The sorted names of the loaded sections that differ.
 pub fn differences(shipped: &Build<'_>, twin: &Build<'_>) -> Vec<String> {
@@ -34,9 +37,31 @@ fn same(shipped: &Build<'_>, twin: &Build<'_>, name: &str) -> bool {
     placed
         && match name {
             BUILD_ID => true,
-            DYNAMIC_SYMBOLS => symbols(a.data).eq(symbols(b.data)),
+            DYNAMIC_SYMBOLS => {
+                let [a, b] = [a, b].map(|section| without_padding(twin, section.data));
+                symbols(&a).eq(symbols(&b))
+            }
             _ => a.data == b.data,
         }
+}
+
+/// Moves markers such as `_edata` from an empty section back to the end of the section before it.
+/// With `--emit-relocs` the linker keeps empty sections, and their alignment moves these markers.
+fn without_padding(twin: &Build<'_>, symbols: &[u8]) -> Vec<u8> {
+    let loaded = || twin.sections().iter().filter(|section| section.is_loaded());
+    let mut symbols = symbols.to_vec();
+    for empty in loaded().filter(|section| section.size == 0) {
+        let before = loaded().filter(|section| section.size > 0 && section.address < empty.address);
+        let Some(end) = before.map(|section| section.address.saturating_add(section.size)).max() else {
+            continue;
+        };
+        for symbol in symbols.chunks_exact_mut(SYMBOL_LEN) {
+            if symbol[SYMBOL_VALUE] == empty.address.to_le_bytes() && symbol[SYMBOL_SIZE] == [0; 8] {
+                symbol[SYMBOL_VALUE].copy_from_slice(&end.min(empty.address).to_le_bytes());
+            }
+        }
+    }
+    symbols
 }
 
 /// Dynamic symbols without the numbers of their sections; whether they have one counts.

@@ -55,6 +55,30 @@ fn a_twin_is_the_same_in_memory() {
     assert_eq!(twin::with_build_id_of(&shipped, &short), None);
 }
 
+#[test]
+fn an_exported_marker_may_move_over_padding_and_no_further() {
+    let directory = tempfile::tempdir().unwrap();
+    let here = directory.path();
+    std::fs::write(here.join("end.c"), "int last = 1; long zero; int main(void) { return last + zero; }")
+        .unwrap();
+    let compile = |options: &str| {
+        run(here, "gcc", &["-O2", "-rdynamic", "end.c", options]);
+        std::fs::read(here.join("a.out")).unwrap()
+    };
+    let files = [
+        "-Wl,--defsym=mark=last+4",
+        "-Wl,--defsym=mark=last+4,--emit-relocs",
+        "-Wl,--defsym=mark=last+3,--emit-relocs",
+    ]
+    .map(compile);
+    let [shipped, made, other] = files.each_ref().map(|file| Build::parse(file).unwrap());
+    let end =
+        |build: &Build<'_>| build.symbols().iter().find(|symbol| symbol.name == "_edata").unwrap().address;
+    assert_eq!(end(&made), end(&shipped) + 4);
+    assert_eq!(twin::differences(&shipped, &made), Vec::<String>::new());
+    assert_eq!(twin::differences(&shipped, &other), [".dynsym"]);
+}
+
 /// A newer library has a larger alignment for an object with a copy relocation.
 #[test]
 fn data_that_has_moved_is_no_difference() {
