@@ -134,7 +134,8 @@ fn kill_the_target(pair: &Pair, prepare: &[&str], verb: &[&str], sparse: usize) 
     loop {
         let target = pair.start();
         for prepare in prepare {
-            assert_eq!(pair.operate(&[prepare], &target, &[]).exit, Some(0));
+            let ran = pair.operate(&[prepare], &target, &[]);
+            assert_eq!(ran.exit, Some(0), "{ran:?}");
         }
         let mut operation = pair.operation(verb, &target, &[]);
         operation.env("SUTURE_FAULT", format!("kill-after:{number}:{}", target.pid()));
