@@ -14,6 +14,8 @@ use crate::{environment, wrappers};
 
 /// Lines of a failed command's output that are shown.
 const LAST_LINES: usize = 20;
+/// Characters shown of each end of a long line. Compiler calls would bury the error.
+const LINE_END_LEN: usize = 150;
 
 /// Runs `script` in the copy of the source tree, with the wrappers first in `PATH`. `which` names
 /// the build in errors.
@@ -72,7 +74,29 @@ pub(crate) fn last_lines(log: &Path) -> std::io::Result<String> {
         if last.len() == LAST_LINES {
             last.pop_front();
         }
-        last.push_back(String::from_utf8_lossy(&line?).into_owned());
+        last.push_back(line?);
     }
-    Ok(Vec::from(last).join("\n"))
+    let lines: Vec<String> = last.iter().map(|line| shortened(&String::from_utf8_lossy(line))).collect();
+    Ok(lines.join("\n"))
+}
+
+fn shortened(line: &str) -> String {
+    match (line.char_indices().nth(LINE_END_LEN), line.char_indices().nth_back(LINE_END_LEN - 1)) {
+        (Some((from, _)), Some((to, _))) if from < to => format!("{}…{}", &line[..from], &line[to..]),
+        _ => line.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_line_loses_its_middle() {
+        let [start, end] = ["ä", "z"].map(|letter| letter.repeat(LINE_END_LEN));
+        assert_eq!(shortened(&format!("{start} -Wall {end}")), format!("{start}…{end}"));
+        for whole in [String::new(), format!("{start}{end}")] {
+            assert_eq!(shortened(&whole), whole);
+        }
+    }
 }
