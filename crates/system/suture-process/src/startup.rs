@@ -59,6 +59,10 @@ pub(crate) fn wait(pid: i32, deadline: Instant) -> Result<(), Refusal> {
 /// is the time spent waiting so far.
 fn has_started(pid: i32, memory: &RemoteMemory, looked: Duration) -> io::Result<bool> {
     let auxv = proc::read(proc::living_thread(pid), "auxv")?;
+    // `exec` fills the vector after it has mapped the program (fs/binfmt_elf.c, `create_elf_tables`).
+    if !auxv.is_empty() && auxv.iter().all(|byte| *byte == 0) {
+        return Ok(false);
+    }
     let below = proc::start_stack(pid)?.checked_sub(WORDS_LEN as u64);
     let (Some(entry), Some(below)) = (modules::entry_point(&auxv), below) else { return Ok(true) };
     let mut words = vec![0; WORDS_LEN + ARGUMENTS_LEN];
@@ -117,7 +121,27 @@ fn calls_from(entry: u64, words: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::process::{Command, Stdio};
+
     use super::*;
+    use crate::target::TargetProcess;
+
+    /// `spawn` returns while the kernel is still loading the program.
+    #[test]
+    fn a_process_inside_exec_is_waited_for() {
+        let own = std::env::current_exe().unwrap();
+        for _ in 0..300 {
+            let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
+            let pid = child.id() as i32;
+            while std::fs::read_link(proc::path(pid, "exe")).unwrap() == own {
+                std::thread::yield_now();
+            }
+            wait(pid, Instant::now() + Duration::from_mins(1)).unwrap();
+            let modules = TargetProcess::examine(pid).unwrap().modules;
+            child.wait().unwrap();
+            assert!(modules.iter().any(|module| module.is_executable), "{modules:?}");
+        }
+    }
 
     fn words(values: [u64; 8]) -> Vec<u8> {
         values.iter().flat_map(|value| value.to_le_bytes()).collect()
