@@ -337,6 +337,9 @@ impl<'p, 'j> Executor<'p, 'j> {
                     Some(reason) => why = Some(reason),
                 }
             }
+            if proc::has_exited(self.target.pid) {
+                return Err(Refusal::Gone);
+            }
             let deadline = if why.is_none() { self.deadline.max(begun + BLOCK_AGAIN) } else { self.deadline };
             if deadline::is_over(deadline) && (need == Need::Function || from == BorrowFrom::Anywhere) {
                 break;

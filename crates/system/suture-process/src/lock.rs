@@ -94,7 +94,8 @@ fn may_operate(holder: i32, owner: u32) -> bool {
 /// A killed patcher loses its lock shortly before its tracees are detached.
 fn wait_for_former_tracers(pid: i32, until: Instant) {
     let until = until.max(Instant::now() + FORMER_TRACER_MAX);
-    let is_held = |tid: &i32| proc::status(*tid).is_ok_and(|status| is_former_tracer(status.tracer));
+    let is_held =
+        |tid: &i32| proc::thread_status(pid, *tid).is_ok_and(|status| is_former_tracer(status.tracer));
     while proc::threads(pid).is_ok_and(|threads| threads.iter().any(is_held)) && Instant::now() < until {
         std::thread::sleep(FORMER_TRACER_RETRY);
     }

@@ -68,8 +68,11 @@ impl TargetProcess {
 fn by_seccomp_mode(pid: i32) -> Result<Patchability, Refusal> {
     let threads = proc::threads(pid).map_err(|_| Refusal::Gone)?;
     // A thread that has exited meanwhile is none of those that could be borrowed.
-    let modes: Vec<u32> =
-        threads.into_iter().filter_map(|tid| proc::status(tid).ok()).map(|status| status.seccomp).collect();
+    let modes: Vec<u32> = threads
+        .into_iter()
+        .filter_map(|tid| proc::thread_status(pid, tid).ok())
+        .map(|status| status.seccomp)
+        .collect();
     if modes.iter().all(|mode| *mode == 0) {
         return Ok(Patchability::Clear);
     }

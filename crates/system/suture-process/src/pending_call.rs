@@ -57,7 +57,7 @@ fn thread_on_call_stack(target: &TargetProcess, image: &Record) -> Result<Option
         }
         let failed = |error: std::io::Error| access::refused(tid, &error);
         let _alarm = Alarm::begin().map_err(failed)?;
-        if !Tracee::seize(tid).map_err(failed)? {
+        if !Tracee::seize(target.pid, tid).map_err(failed)? {
             continue;
         }
         let mut tracee = Tracee::new(tid);

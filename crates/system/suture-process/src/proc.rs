@@ -70,7 +70,16 @@ pub(crate) fn name(tid: i32) -> String {
 
 /// Status of a process or thread.
 pub(crate) fn status(tid: i32) -> io::Result<Status> {
-    let text = read_text(tid, "status")?;
+    read_status(tid, "status")
+}
+
+/// Status of a thread of `pid`. Fails if its id has gone to another process.
+pub(crate) fn thread_status(pid: i32, tid: i32) -> io::Result<Status> {
+    read_status(pid, &format!("task/{tid}/status"))
+}
+
+fn read_status(pid: i32, file: &str) -> io::Result<Status> {
+    let text = read_text(pid, file)?;
     let mut status = Status { no_memory: true, ..Status::default() };
     for (key, value) in text.lines().filter_map(|line| line.split_once(':')) {
         let mut words = value.split_whitespace();
@@ -98,15 +107,26 @@ pub(crate) fn is_own_thread(tid: i32) -> bool {
     Path::new("/proc/self/task").join(tid.to_string()).exists()
 }
 
+/// Whether `pid` has this thread, alive or as a zombie.
+pub(crate) fn has_thread(pid: i32, tid: i32) -> bool {
+    path(pid, &format!("task/{tid}")).exists()
+}
+
+/// Whether a thread of `pid` is a zombie or gone.
+pub(crate) fn has_thread_ended(pid: i32, tid: i32) -> bool {
+    Stat::read_thread(pid, tid)
+        .map_or_else(|error| means_gone(&error), |stat| matches!(stat.state, 'Z' | 'X'))
+}
+
 /// The tracer of any thread of `pid`, other than this process.
 pub(crate) fn debugger(pid: i32) -> io::Result<Option<i32>> {
     let threads = threads(pid)?.into_iter();
     // One that has exited meanwhile is traced by nobody.
-    let mut tracers = threads.filter_map(|tid| Some(status(tid).ok()?.tracer));
+    let mut tracers = threads.filter_map(|tid| Some(thread_status(pid, tid).ok()?.tracer));
     Ok(tracers.find(|tracer| *tracer != 0 && !is_own_thread(*tracer)))
 }
 
-/// Threads of a process now, ascending.
+/// Threads of a process now, ascending. The kernel may skip one if another exits meanwhile.
 pub(crate) fn threads(pid: i32) -> io::Result<Vec<i32>> {
     sys::call(|| {
         let entries = std::fs::read_dir(path(pid, "task"))?;
@@ -188,7 +208,7 @@ pub(crate) fn has_exited(pid: i32) -> bool {
 /// Whether a thread is exiting or gone. A killed thread stops responding at once, but until it is
 /// scheduled only its pending `SIGKILL` shows that.
 fn is_ending(pid: i32, tid: i32) -> bool {
-    let is_killed = match status(tid) {
+    let is_killed = match thread_status(pid, tid) {
         Ok(status) => status.pending_signals & SIGKILL_PENDING != 0,
         Err(error) => return means_gone(&error),
     };

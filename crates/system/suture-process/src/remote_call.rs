@@ -92,7 +92,7 @@ impl<'m> BorrowedThread<'m> {
         from: BorrowFrom,
     ) -> Result<Option<Self>, Refusal> {
         let alarm = Alarm::begin().map_err(|error| failed(tid, "set a timer", &error))?;
-        let seized = Tracee::seize(tid).map_err(|error| failed(tid, "attach", &error))?;
+        let seized = Tracee::seize(memory.pid(), tid).map_err(|error| failed(tid, "attach", &error))?;
         if !seized {
             return Ok(None);
         }

@@ -9,6 +9,7 @@
 
 mod attach;
 mod barrier;
+mod census;
 mod short_pause;
 
 use std::collections::BTreeSet;
@@ -184,6 +185,8 @@ struct SharedStop {
     claimed: Mutex<BTreeSet<i32>>,
     /// Pairs of (tracer, thread) for threads found to be auto-attached to another tracer thread.
     strays: Mutex<Vec<(i32, i32)>>,
+    /// The threads that all tracers hold stopped when the action is due.
+    stopped: Mutex<Vec<i32>>,
     /// Whether the list of threads has to be read again.
     again: AtomicBool,
     /// The reason for abandoning the stop.
@@ -225,6 +228,7 @@ impl SharedStop {
             tracers: Mutex::default(),
             claimed: Mutex::default(),
             strays: Mutex::default(),
+            stopped: Mutex::default(),
             again: AtomicBool::default(),
             reason: Reason::default(),
             result: Mutex::default(),
@@ -280,6 +284,7 @@ impl<'t> TracerThread<'t> {
         let idle = IdlePriority::begin();
         let mut checker = (section.checker)();
         self.seize_all();
+        let seized = self.threads.len();
         self.alarm = Alarm::begin().map_err(|error| self.refuse(&error)).ok();
         let writer = self.threads.first().filter(|_| self.is_leader);
         let writer = writer.and_then(|thread| Writer::of_traced(section.memory, thread.tid).ok());
@@ -293,6 +298,7 @@ impl<'t> TracerThread<'t> {
         let busy = self.check_stacks((0..self.threads.len()).collect(), &mut *checker);
         self.meet();
         self.step_out_all(busy, section.budget, &mut *checker);
+        self.report_stopped(seized);
         self.meet();
         if self.is_leader && !self.shared.reason.is_there() {
             *lock(&self.shared.result) = Some(self.action(section, writer));
@@ -304,8 +310,18 @@ impl<'t> TracerThread<'t> {
         TracerResult { begun, ended, _checker: checker, _spent: self.spent }
     }
 
-    /// Runs the action. The tracee chosen for writing may have exited.
+    /// Adds this tracer's stopped threads to the shared list. Tracees after the first `seized` came
+    /// from a `clone`, which can also make a separate process.
+    fn report_stopped(&self, seized: usize) {
+        let (listed, cloned) = self.threads.split_at(seized);
+        let cloned = cloned.iter().filter(|thread| proc::has_thread(self.shared.pid, thread.tid));
+        let stopped = listed.iter().chain(cloned).filter(|thread| thread.is_stopped());
+        lock(&self.shared.stopped).extend(stopped.map(|thread| thread.tid));
+    }
+
+    /// Runs the action if no thread was missed. The tracee chosen for writing may have exited.
     fn action(&self, section: &CriticalSection<'_>, writer: Option<Writer<'_>>) -> Result<(), StopError> {
+        census::check(self.shared.pid, &mut lock(&self.shared.stopped)).map_err(StopError::Refused)?;
         let stopped = |tid: i32| self.threads.iter().any(|thread| thread.tid == tid && thread.is_stopped());
         if let Some(writer) = writer.filter(|writer| writer.works_with(stopped)) {
             return (section.action)(&writer, &|| true);
@@ -414,3 +430,6 @@ impl<'t> TracerThread<'t> {
         busy
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -42,24 +42,34 @@ const UNINTERRUPTIBLE_MAX: Duration = Duration::from_millis(20);
 const STARVED_MAX: Duration = Duration::from_secs(10);
 
 impl Tracee {
-    /// Seizes a thread without its future children. Returns `false` if it has exited.
-    pub(crate) fn seize(tid: i32) -> io::Result<bool> {
-        Self::seized(tid, sys::seize(tid, false))
+    /// Seizes a thread of `pid` without its future children. Returns `false` if it has exited.
+    pub(crate) fn seize(pid: i32, tid: i32) -> io::Result<bool> {
+        Ok(proc::has_thread(pid, tid) && Self::seized(pid, tid, sys::seize(tid, false))?)
     }
 
-    /// Seizes a thread and its future children, each of which must be detached too.
-    pub(crate) fn seize_with_children(tid: i32) -> io::Result<bool> {
-        Self::seized(tid, sys::seize(tid, true))
+    /// Seizes a thread of `pid` and its future children, each of which must be detached too.
+    pub(crate) fn seize_with_children(pid: i32, tid: i32) -> io::Result<bool> {
+        Ok(proc::has_thread(pid, tid) && Self::seized(pid, tid, sys::seize(tid, true))?)
     }
 
-    fn seized(tid: i32, result: io::Result<()>) -> io::Result<bool> {
+    /// Until a thread is seized, it can exit and its id can go to another process.
+    fn seized(pid: i32, tid: i32, result: io::Result<()>) -> io::Result<bool> {
         match result {
-            Ok(()) => Ok(true),
+            Ok(()) if proc::has_thread(pid, tid) => Ok(true),
+            Ok(()) => Self::new(tid).release_running().map(|()| false),
             Err(error) if error.raw_os_error() == Some(libc::ESRCH) => Ok(false),
-            // A thread that is ending can't be seized any more; it shows that by its state.
-            Err(_) if Self::new(tid).has_ended() => Ok(false),
+            // The kernel answers `EPERM` for a thread that is ending.
+            Err(_) if proc::has_thread_ended(pid, tid) => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    /// Detaches from a running thread. The kernel allows that only after a stop.
+    fn release_running(mut self) -> io::Result<()> {
+        let _alarm = sys::Alarm::begin()?;
+        self.interrupt()?;
+        self.wait_stopped().map_err(io::Error::other)?;
+        self.release()
     }
 
     /// A thread that was seized explicitly or auto-attached at its creation.
@@ -266,6 +276,26 @@ mod tests {
     use super::*;
     use crate::sys::Alarm;
 
+    #[test]
+    fn an_id_that_went_to_another_process_counts_as_exited_and_is_released() {
+        let mut other = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
+        let (pid, tid) = (std::process::id() as i32, other.id() as i32);
+        assert!(!Tracee::seize(pid, tid).unwrap());
+        assert!(!Tracee::seized(pid, tid, sys::seize(tid, true)).unwrap());
+        assert_eq!(proc::status(tid).unwrap().tracer, 0);
+        assert!(other.wait().unwrap().success());
+    }
+
+    #[test]
+    fn a_denial_counts_only_while_the_thread_lives() {
+        let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
+        let pid = child.id() as i32;
+        let denied = || Tracee::seized(pid, pid, Err(io::Error::from_raw_os_error(libc::EPERM)));
+        assert_eq!(denied().unwrap_err().raw_os_error(), Some(libc::EPERM));
+        child.wait().unwrap();
+        assert!(!denied().unwrap());
+    }
+
     /// The filter kills a thread whose sleep is resumed by `restart_syscall`.
     #[test]
     fn a_thread_that_got_a_filter_since_somebody_looked_is_not_killed() {
@@ -284,7 +314,7 @@ mod tests {
         for _ in 0..20 {
             writeln!(asked, "5").unwrap();
             assert_eq!(answers.next().unwrap().unwrap(), "5");
-            assert!(Tracee::seize(tid).unwrap());
+            assert!(Tracee::seize(tid, tid).unwrap());
             let mut tracee = Tracee { is_filtered: Some(false), ..Tracee::new(tid) };
             let _alarm = Alarm::begin().unwrap();
             tracee.interrupt().unwrap();

@@ -134,7 +134,7 @@ pub(crate) fn while_running<T>(
 /// Stops a thread of a process, whichever answers first.
 fn stop_one(pid: i32) -> io::Result<Tracee> {
     for tid in proc::threads(pid)? {
-        if proc::is_kernel_worker(pid, tid) || !Tracee::seize(tid)? {
+        if proc::is_kernel_worker(pid, tid) || !Tracee::seize(pid, tid)? {
             continue;
         }
         let mut tracee = Tracee::new(tid);

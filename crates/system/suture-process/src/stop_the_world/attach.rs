@@ -28,8 +28,8 @@ enum Seized {
 }
 
 impl TracerThread<'_> {
-    /// Seizes threads until a listing shows no unclaimed one. None can be missing then, because the
-    /// kernel auto-attaches the children of seized threads.
+    /// Seizes threads until a listing shows no unclaimed one. The kernel auto-attaches the children
+    /// of seized threads, and [`super::census`] catches the exceptions.
     pub(super) fn seize_all(&mut self) {
         self.meet();
         for listing in 0..LISTINGS_MAX {
@@ -71,7 +71,7 @@ impl TracerThread<'_> {
                 }
                 Ok(Seized::OtherTracer(tracer)) => lock(&self.shared.strays).push((tracer, tid)),
                 Ok(Seized::Gone) => {}
-                Err(error) => return self.shared.reason.refuse(refused(tid, &error)),
+                Err(error) => return self.shared.reason.refuse(refused(self.shared.pid, &error)),
             }
         }
     }
@@ -97,22 +97,22 @@ impl TracerThread<'_> {
     fn seize_in_time(&self, tid: i32) -> io::Result<Seized> {
         let begun = Instant::now();
         loop {
-            let error = match Tracee::seize_with_children(tid) {
+            // Read first: this thread may wait long for a CPU, and the last try must come after that.
+            let is_early = begun.elapsed() < FORMER_TRACER_MAX;
+            let error = match Tracee::seize_with_children(self.shared.pid, tid) {
                 Err(error) if error.raw_os_error() == Some(libc::EPERM) => error,
                 Err(error) => return Err(error),
                 Ok(true) => return Ok(Seized::Ours),
                 Ok(false) => return Ok(Seized::Gone),
             };
-            match proc::status(tid).map_or(0, |status| status.tracer) {
+            match proc::thread_status(self.shared.pid, tid).map_or(0, |status| status.tracer) {
                 tracer if tracer == sys::thread_id() => return Ok(Seized::Ours),
                 tracer if lock(&self.shared.tracers).contains(&tracer) => {
                     return Ok(Seized::OtherTracer(tracer));
                 }
-                tracer if proc::is_own_thread(tracer) && begun.elapsed() < FORMER_TRACER_MAX => {
-                    std::thread::yield_now();
-                }
+                tracer if proc::is_own_thread(tracer) && is_early => std::thread::yield_now(),
                 // Untraced now: it was detached between the two checks, or has exited.
-                0 if begun.elapsed() < FORMER_TRACER_MAX => std::thread::yield_now(),
+                0 if is_early => std::thread::yield_now(),
                 _ => return Err(error),
             }
         }
