@@ -47,6 +47,12 @@ impl RemoteMemory {
 
     /// Reads in a way that needs a live thread of the process.
     pub(crate) fn through<T>(&self, mut read: impl FnMut(i32) -> io::Result<T>) -> io::Result<T> {
+        let mut read = |thread| {
+            let result = read(thread);
+            // The id of an exited thread may name another process by now.
+            let is_ours = thread == self.pid || proc::has_thread(self.pid, thread);
+            if is_ours { result } else { Err(io::Error::from_raw_os_error(libc::ESRCH)) }
+        };
         let thread = self.thread.load(Ordering::Relaxed);
         let result = read(thread);
         match &result {
@@ -104,5 +110,18 @@ impl RemoteMemory {
 impl Memory for RemoteMemory {
     fn read(&self, address: u64, into: &mut [u8]) -> Result<(), MemoryError> {
         self.read_exact(address, into).map_err(|_| MemoryError { address, len: into.len() as u64 })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_read_through_an_id_of_another_process_is_repeated() {
+        let pid = std::process::id() as i32;
+        let other = std::os::unix::process::parent_id() as i32;
+        let memory = RemoteMemory { thread: other.into(), ..RemoteMemory::open(pid).unwrap() };
+        assert_eq!(memory.through(Ok).unwrap(), pid);
     }
 }
