@@ -63,9 +63,10 @@ fn row(pair: &Pair, threads: &str, mode: &str, depth: u32, rounds: usize) -> Res
     let all: Vec<Operation> = applied.iter().chain(&reverted).copied().collect();
     let (baseline, apply, revert) = (longest(&all, half), longest(&applied, 0), longest(&reverted, 0));
     let stopped = median(all.iter().map(|operation| operation.pause_us).collect()) as f64 / 1e3;
+    // The target does not record very short gaps.
+    let ratio = if baseline > 0.0 { format!("{:.2}", apply.max(revert) / baseline) } else { "-".to_owned() };
     println!(
-        "{threads:>4} {mode:<8} {depth:>6} {baseline:>12.2} {apply:>12.2} {revert:>10.2} {:>9.2} {stopped:>12.2}",
-        apply.max(revert) / baseline
+        "{threads:>4} {mode:<8} {depth:>6} {baseline:>12.2} {apply:>12.2} {revert:>10.2} {ratio:>9} {stopped:>12.2}"
     );
     Ok(())
 }
