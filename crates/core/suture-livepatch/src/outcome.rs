@@ -392,7 +392,9 @@ impl Refusal {
             Self::UnknownStack { .. } => {
                 "try again with a longer --timeout, or when the thread waits elsewhere; build the program with unwind tables (-fasynchronous-unwind-tables)"
             }
-            Self::Unstoppable { .. } => "try again when the thread has left the kernel",
+            Self::Unstoppable { .. } => {
+                "try again when the thread has left the kernel, or when fewer threads start"
+            }
             Self::NoSafeThread { .. } => "try again with a longer --timeout, when a thread waits for work",
             Self::Starting => "try again when it runs, or with a longer --timeout",
             Self::Frozen => "thaw it (unpause the container) and try again",
