@@ -37,7 +37,7 @@ pub use name_services::{leave_out_name_services, user_name};
 pub(crate) use priority::{IdlePriority, RealtimePriority};
 pub use priority::{use_idle_priority, use_normal_priority, use_realtime_priority};
 pub(crate) use queries::{
-    descriptor, has_thread, is_free, is_ordinary, peek_at, peek_file, peek_spans, run_time,
+    descriptor, is_free, is_ordinary, is_there, peek_at, peek_file, peek_spans, run_time,
 };
 pub(crate) use sched::{Alarm, CpuLatencyGuard};
 
@@ -334,11 +334,6 @@ pub(crate) fn ignore_sigxfsz() {
 pub(crate) fn thread_id() -> i32 {
     // SAFETY: reads a number.
     unsafe { libc::gettid() }
-}
-
-/// Whether a thread of this process has not yet ended.
-pub(crate) fn is_there(tid: i32) -> bool {
-    has_thread(std::process::id() as i32, tid)
 }
 
 /// Effective user id of this process.

@@ -58,8 +58,9 @@ pub(crate) fn descriptor(tid: i32) -> Option<u64> {
     (got == 0 && head != 0).then_some(head)
 }
 
-/// Whether a process has this thread, which has not ended.
-pub(crate) fn has_thread(pid: i32, tid: i32) -> bool {
+/// Whether a thread of this process has not yet ended.
+pub(crate) fn is_there(tid: i32) -> bool {
+    let pid = std::process::id();
     // SAFETY: passes numbers only; signal 0 is none.
     unsafe { libc::syscall(libc::SYS_tgkill, pid, tid, 0) == 0 }
 }

@@ -182,7 +182,7 @@ impl ThreadTracker {
     fn forget_ended(&mut self) {
         let pid = self.pid;
         self.threads.retain(|tid, thread| match thread.state {
-            ThreadState::Ending | ThreadState::Unknown => sys::has_thread(pid, *tid),
+            ThreadState::Ending | ThreadState::Unknown => proc::has_thread(pid, *tid),
             ThreadState::At(_) | ThreadState::Clear | ThreadState::MaybeBusy => true,
         });
     }
@@ -252,7 +252,7 @@ mod tests {
             self.end.send(()).unwrap();
             self.thread.join().unwrap();
             // `join` returns before the kernel has removed the thread.
-            while sys::has_thread(std::process::id() as i32, self.tid) {
+            while proc::has_thread(std::process::id() as i32, self.tid) {
                 std::thread::yield_now();
             }
         }
