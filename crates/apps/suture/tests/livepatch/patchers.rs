@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::busy::{INSIDE, server};
 use crate::permission::{Nobody, users_may_trace};
 use crate::support::{LONG, Pair, Patcher, Ran, Target, finish};
 use crate::surroundings::{Helper, answers, assert_new, assert_old, is_root, refused, until};
@@ -64,6 +65,7 @@ fn patchers_with_different_state_directories_take_turns() {
     let pair = Pair::build("c/busy.c", "gcc -O2");
     pair.diff();
     let mut target = pair.start();
+    server(&target, INSIDE);
     let mut first = Patcher::start(&pair.operation(&["apply"], &target, &LONG));
     first.until_it_tries_again();
     let holder = first.pid();
@@ -98,6 +100,7 @@ fn root_and_the_owner_take_turns() {
     };
     for (first, second) in [(&by_root as By<'_>, &by_owner as By<'_>), (&by_owner, &by_root)] {
         let mut target = Target::start(nobody.command(&pair.old));
+        server(&target, INSIDE);
         let mut holder = Patcher::start(&first(&target, "300s"));
         holder.until_it_tries_again();
         let refusal = finish(&mut second(&target, "0"));
@@ -133,6 +136,7 @@ fn patchers_who_look_through_different_mounts_of_proc_take_turns() {
         command.envs(operation.get_envs().filter_map(|(name, value)| Some((name, value?))));
         command
     };
+    server(&target, INSIDE);
     let mut first = Patcher::start(&pair.operation(&["apply"], &target, &LONG));
     first.until_it_tries_again();
     let refusal = finish(&mut through_another_mount(&["--deadline", "0"]));
@@ -149,6 +153,7 @@ fn a_waiting_patcher_takes_over_from_a_killed_one() {
     let pair = Pair::build("c/busy.c", "gcc -O2");
     pair.diff();
     let mut target = pair.start();
+    server(&target, INSIDE);
     let mut first = Patcher::start(&pair.operation(&["apply"], &target, &LONG));
     first.until_it_tries_again();
     let mut second = Patcher::start(&elsewhere(&pair, "apply", &target, &LONG));

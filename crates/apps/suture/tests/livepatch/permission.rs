@@ -129,6 +129,7 @@ fn processes_that_a_user_cannot_inspect_are_counted() {
     let pair = own_build("c/answers.c");
     let nobody = Nobody::new(&pair);
     let (mut own, mut other) = (Target::start(nobody.command(&pair.old)), pair.start());
+    assert_old(&mut own);
     for (verb, check) in [("apply", assert_new as fn(&mut Target)), ("revert", assert_old)] {
         let mut all = nobody.command(&nobody.suture);
         let ran = finish(all.args(["--json", verb, "--all"]).arg(&pair.delta));
