@@ -3,31 +3,36 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// Names with values, such as `service = "redis"`.
 pub type Labels = BTreeMap<String, String>;
 
 /// A machine of the fleet.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Node {
     /// Its unique name.
     pub name: String,
     /// Decides which change windows apply.
+    #[serde(default)]
     pub region: String,
     /// Plans and stages choose nodes by these.
-    pub labels: Labels,
+    #[serde(default)]
+    pub labels: BTreeMap<String, String>,
     /// The groups of which it carries a member.
+    #[serde(default)]
     pub groups: BTreeSet<String>,
 }
 
 impl Node {
-    pub(crate) fn has(&self, labels: &Labels) -> bool {
+    /// Whether it has all of these labels.
+    pub fn has(&self, labels: &Labels) -> bool {
         labels.iter().all(|(name, value)| self.labels.get(name) == Some(value))
     }
 }
 
 /// The period in which one server leads. A later leader has a greater term.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub struct Term {
     /// Rises when the database fails over, after which epochs may repeat.
     pub timeline: u32,
@@ -36,7 +41,7 @@ pub struct Term {
 }
 
 /// Numbers the orders. A node ignores an order unless its generation is the highest so far.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub struct Generation {
     /// The leader that gave the order.
     pub term: Term,
@@ -45,7 +50,7 @@ pub struct Generation {
 }
 
 /// The state that a node's patch is to have.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Desired {
     /// The new code runs.
@@ -58,7 +63,7 @@ pub enum Desired {
 }
 
 /// What a node is to do. It may be sent any number of times.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Order {
     /// Its number.
     pub generation: Generation,
@@ -67,7 +72,8 @@ pub struct Order {
 }
 
 /// The state that a node found by looking at its processes.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
 pub enum Observed {
     /// All run the new code.
     On,

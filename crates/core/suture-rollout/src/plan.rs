@@ -100,7 +100,7 @@ pub struct Gate {
 }
 
 /// The response to an alarm, from mild to strict.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Action {
     /// Only record it.
@@ -132,7 +132,8 @@ impl Plan {
         hex::encode(Sha256::digest(serde_json::to_vec(self).expect("all keys are strings")))
     }
 
-    pub(crate) fn soak(&self, stage: usize) -> Duration {
+    /// The soak of a stage, shortened in an emergency.
+    pub fn soak(&self, stage: usize) -> Duration {
         self.stages[stage].soak.min(self.emergency_soak.unwrap_or(Duration::MAX))
     }
 

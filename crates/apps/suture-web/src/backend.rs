@@ -1,0 +1,63 @@
+//! What the HTTP API asks of the server behind it.
+
+use std::sync::Arc;
+
+use suture_fleet_api::ApiError;
+use suture_fleet_api::act::{Act, Credentials};
+use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Peer, Receipt, RenewRequest};
+use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView};
+use tokio::sync::watch;
+
+/// The answer to a request, which may have to be waited for.
+pub trait Reply<T>: Future<Output = Result<T, ApiError>> + Send {}
+
+impl<T, F: Future<Output = Result<T, ApiError>> + Send> Reply<T> for F {}
+
+/// Who serves the connections that this replica accepts. A change closes the open ones.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Route {
+    /// This replica. It answers 503 unless it leads.
+    Here,
+    /// The leader at this `host:port`. The bytes are passed on, so TLS ends there.
+    Leader(String),
+}
+
+/// The server. The API calls [`Self::identify`] before each method that takes no proof of identity.
+pub trait Backend: Send + Sync + 'static {
+    /// Who serves connections.
+    fn route(&self) -> watch::Receiver<Route>;
+    /// The size of the log.
+    fn log_size(&self) -> watch::Receiver<u64>;
+    /// What anybody may know.
+    fn info(&self) -> Info;
+    /// The figures of this replica, in the OpenMetrics text format.
+    fn metrics(&self) -> String;
+
+    /// Redeems a join token.
+    fn join(&self, request: JoinRequest) -> impl Reply<Issued>;
+    /// Issues a node's next certificate.
+    fn renew(&self, peer: Peer, request: RenewRequest) -> impl Reply<Issued>;
+    /// The desired state of a node. The channel closes when it is revoked or the leader steps down.
+    fn desired(&self, peer: Peer) -> impl Reply<watch::Receiver<Arc<DesiredState>>>;
+    /// Takes the report of a node.
+    fn report(&self, peer: Peer, report: NodeReport) -> impl Reply<Receipt>;
+    /// A bundle or its statements, by SHA-256, if an assignment of the node names them.
+    fn file(&self, peer: Peer, digest: String) -> impl Reply<Arc<[u8]>>;
+
+    /// Checks that the sender may read.
+    fn identify(&self, credentials: Credentials) -> impl Reply<Identity>;
+    /// Carries out an act that is signed or comes with the secret of a token.
+    fn act(&self, token: Option<String>, act: Act) -> impl Reply<()>;
+    /// Stores a bundle.
+    fn upload_bundle(&self, by: Identity, bundle: Vec<u8>) -> impl Reply<Approvals>;
+    /// Adds statements to those of the bundle with this SHA-256.
+    fn upload_statements(&self, by: Identity, bundle: String, statements: Vec<u8>) -> impl Reply<Approvals>;
+    /// All nodes and rollouts.
+    fn fleet(&self) -> impl Reply<FleetView>;
+    /// One rollout.
+    fn rollout(&self, name: String) -> impl Reply<RolloutView>;
+    /// Up to 500 lines of a rollout or of the whole fleet: the first from this index on, or else the last.
+    fn log(&self, rollout: Option<String>, from: Option<u64>) -> impl Reply<Vec<LogLine>>;
+    /// The whole log with its signed checkpoint, as `suture audit export` writes one.
+    fn export(&self) -> impl Reply<Vec<u8>>;
+}

@@ -1,0 +1,19 @@
+//! The messages between agents, the server and people.
+//!
+//! ```text
+//!  operator ── act ──► server ── node::DesiredState ──► agent
+//!           ◄─ view ──   │    ◄─ node::NodeReport ────
+//!                        └─► record ─► audit log
+//! ```
+//!
+//! Readers ignore unknown keys, and a new key needs a default. So neighbouring versions work together.
+#![forbid(unsafe_code)]
+
+pub mod act;
+mod error;
+pub mod node;
+pub mod record;
+pub mod signal;
+pub mod view;
+
+pub use error::{ApiError, ErrorKind};

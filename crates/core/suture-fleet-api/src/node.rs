@@ -1,0 +1,143 @@
+//! What an agent and the server tell each other.
+//!
+//! The server names bundles and states, never commands, paths or addresses. Those come from the
+//! node's own settings, so a stolen server can't make a node run anything.
+
+use serde::{Deserialize, Serialize};
+use suture_rollout::{Generation, Observed, Order, Term};
+use utoipa::ToSchema;
+
+use crate::signal::Sample;
+
+/// Asks for the first certificate of a node. It may be repeated with the same key.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct JoinRequest {
+    /// The secret of the one-time token, which decides the node's name and labels.
+    pub token: String,
+    /// A certificate signing request in PEM. Only its key is used.
+    pub csr: String,
+}
+
+/// Asks for the next certificate of a node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RenewRequest {
+    /// A certificate signing request in PEM. Only its key is used.
+    pub csr: String,
+}
+
+/// A node's new certificate.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Issued {
+    /// The node's name.
+    pub node: String,
+    /// The certificate in PEM.
+    pub certificate: String,
+}
+
+/// What the certificate of a node says.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Peer {
+    /// The node's name.
+    pub node: String,
+    /// Names the join token. Renewals keep it, so a revocation covers all of them.
+    pub enrollment: String,
+}
+
+/// How far the log was when a leader sent a message.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+pub struct Position {
+    /// The leader.
+    pub term: Term,
+    /// The number of entries.
+    pub size: u64,
+}
+
+/// All that the server wants of a node.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct DesiredState {
+    /// Changes with the content. The next request names it, and waits for another.
+    pub version: String,
+    /// The time between two reports. A change is reported at once.
+    pub report_every_ms: u32,
+    /// At most one for each bundle, the oldest first. A patch that isn't listed stays as it is.
+    pub assignments: Vec<Assignment>,
+    /// The id of an audit of the node's memory that is due.
+    pub audit: Option<String>,
+}
+
+/// The part of a node in one rollout.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Assignment {
+    /// The name of the rollout.
+    pub rollout: String,
+    /// The SHA-256 of the bundle.
+    pub bundle: String,
+    /// The SHA-256 of its statements. It changes when more arrive.
+    pub statements: String,
+    /// Without an order, the node only fetches and checks the bundle, or keeps to its last order.
+    pub order: Option<Order>,
+}
+
+/// The whole state of a node. Each report replaces the earlier ones.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct NodeReport {
+    /// Rises with each report, also over restarts of the agent and jumps of its clock.
+    pub sequence: u64,
+    /// The version of the agent.
+    pub version: String,
+    /// The highest position in a receipt so far. It shows a new leader whether the database lost entries.
+    pub seen: Position,
+    /// One for each assignment, and for each patch of an earlier assignment that is still applied.
+    pub patches: Vec<PatchReport>,
+    /// The samples since the last receipt, the oldest first.
+    pub samples: Vec<Sample>,
+    /// The result of the audit that is due.
+    pub audit: Option<MemoryAudit>,
+}
+
+/// The answer to a report.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Receipt {
+    /// How far the log is.
+    pub position: Position,
+}
+
+/// The state of one patch on a node.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct PatchReport {
+    /// The name of the rollout.
+    pub rollout: String,
+    /// The last order that the node has finished working on, with or without success.
+    pub generation: Generation,
+    /// What the processes run. A patch counts as on where a later one, or a build with the fix, replaces it.
+    pub observed: Observed,
+    /// Whether the node has the bundle, its policy allows it, and it could take the patch back.
+    pub ready: bool,
+    /// Why the node isn't ready, or why the last order failed.
+    pub error: Option<String>,
+    /// A crash or failed check under this patch. It is repeated until the patch is removed on order.
+    pub harm: Option<String>,
+    /// How many processes the bundle concerns.
+    pub processes: u32,
+    /// The longest time for which the last order stopped a process, in microseconds.
+    pub pause_us: Option<u32>,
+    /// What else the last order did, for the log: checkpoints with their digests, restores, comparisons.
+    pub notes: Vec<String>,
+}
+
+/// A comparison of the code in a node's processes with their builds and patches.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct MemoryAudit {
+    /// The id of the act that asked for it.
+    pub id: String,
+    /// How many processes were compared.
+    pub processes: u32,
+    /// One sentence for each difference.
+    pub drift: Vec<String>,
+    /// One sentence for each thing that couldn't be compared.
+    pub unchecked: Vec<String>,
+}

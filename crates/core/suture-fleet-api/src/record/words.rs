@@ -1,0 +1,149 @@
+//! Names the records of the log, and says in one sentence what each means.
+
+use suture_rollout::{Action, Desired, Event, Request};
+
+use super::{Record, RolloutRecord, SERVER};
+use crate::act::{Command, Steering};
+
+impl Record {
+    /// The name of its entry.
+    pub fn kind(&self) -> String {
+        let name = match self {
+            Self::Acted { act, .. } => return format!("operator.{}", act.command.name()),
+            Self::Refused { .. } => "operator.refused",
+            Self::Uploaded { .. } => "operator.upload",
+            Self::Led { .. } => "server.lead",
+            Self::EntriesLost(_) => "server.entries-lost",
+            Self::Joined { .. } => "node.join",
+            Self::Audited { .. } => "node.audit",
+            Self::Draining { .. } => "node.drain",
+            Self::Restored(_) => "node.restore",
+            Self::Rollout(_, record) => return format!("rollout.{}", record.kind()),
+        };
+        name.to_owned()
+    }
+
+    /// One sentence, or `None` for bookkeeping.
+    pub fn text(&self) -> Option<String> {
+        Some(match self {
+            Self::Led { server, .. } => format!("server {server} leads"),
+            Self::Acted { by, role, act } => {
+                let separator = if act.reason.is_empty() { "" } else { ": " };
+                format!("{by} ({role}) {}{separator}{}", command(&act.command), act.reason)
+            }
+            Self::Refused { by: Some(by), command, why, .. } => {
+                format!("{by} was refused `{command}`: {why}")
+            }
+            Self::Refused { by: None, why, .. } => why.clone(),
+            Self::Joined { node, .. } => format!("{node} joined"),
+            Self::Uploaded { by, bundle, title, .. } => {
+                format!("{by} uploaded bundle {bundle:.12} ({title})")
+            }
+            Self::Audited { node, audit } => format!("{node} has drift: {}", audit.drift.first()?),
+            Self::Draining { node, .. } => format!("{node} is drained"),
+            Self::Restored(node) => format!("{node} has its traffic again"),
+            Self::EntriesLost(node) => format!("the database has lost entries that {node} has seen"),
+            Self::Rollout(_, record) => record.text()?,
+        })
+    }
+}
+
+impl RolloutRecord {
+    fn kind(&self) -> &'static str {
+        match self {
+            Self::Created(_) => "plan",
+            Self::Operated { .. } => "operated",
+            Self::Judged { .. } => "verdict",
+            Self::Event(event) => match event {
+                Event::LeaderChanged(_) => "lead",
+                Event::Joined(_) | Event::Retired(_) => "member",
+                Event::Accepted(_) => "request",
+                Event::Ordered(..) => "order",
+                Event::Confirmed(_) => "confirm",
+                Event::AttemptFailed(..) => "attempt-failed",
+                Event::StageStarted(_) => "stage",
+                Event::Soaked(_) => "soak",
+                Event::GatesWaived(_) | Event::GateFailed(..) | Event::GateRecovered(_) => "gate",
+                Event::Raised(..) => "alarm",
+                Event::RollbackStarted(_) => "rolling-back",
+                Event::RollbackFinished => "rolled-back",
+                Event::Completed => "completed",
+            },
+        }
+    }
+
+    fn text(&self) -> Option<String> {
+        match self {
+            Self::Created(_) => None,
+            Self::Event(transition) => event(transition),
+            Self::Judged { gate, text } => Some(format!("gate {gate}: {text}")),
+            Self::Operated { node, desired, pause_us, notes } => {
+                let done = match desired {
+                    Desired::On => "runs the patch",
+                    Desired::Off => "switched the patch off",
+                    Desired::Removed => "removed the patch",
+                };
+                let pause = pause_us.map(|us| format!(", after a pause of {:.2} ms", f64::from(us) / 1000.0));
+                let first = format!("{node} {done}{}", pause.unwrap_or_default());
+                Some([&[first], notes.as_slice()].concat().join("; "))
+            }
+        }
+    }
+}
+
+fn event(event: &Event) -> Option<String> {
+    Some(match event {
+        Event::Accepted(signed) if signed.by == SERVER && signed.request == Request::Pause => {
+            format!("the server paused the rollout: {}", signed.reason)
+        }
+        Event::AttemptFailed(node, why) => format!("{node} didn't get the patch: {why}"),
+        Event::StageStarted(stage) => format!("stage {} began", stage.saturating_add(1)),
+        Event::Soaked(time) if time.is_zero() => "the stage has all of its nodes, and soaks".to_owned(),
+        Event::GatesWaived(gates) => {
+            let names: Vec<_> = gates.iter().map(String::as_str).collect();
+            format!("the stage ended without a pass of these gates: {}", names.join(", "))
+        }
+        Event::GateFailed(gate, _) => format!("gate {gate} failed"),
+        Event::GateRecovered(gate) => format!("gate {gate} passes again"),
+        Event::Raised(_, Action::Tell, text) => format!("warning: {text}"),
+        Event::Raised(_, Action::Hold, text) => format!("the rollout waits for an operator, because {text}"),
+        Event::Raised(_, Action::RollBack, text) => format!("the patch is taken back, because {text}"),
+        Event::RollbackStarted(0) => "the rollback of all stages began".to_owned(),
+        Event::RollbackStarted(stage) => format!("the rollback from stage {} began", stage.saturating_add(1)),
+        Event::RollbackFinished => "the rollback finished on every node".to_owned(),
+        Event::Completed => "the rollout completed".to_owned(),
+        _ => return None,
+    })
+}
+
+fn command(command: &Command) -> String {
+    match command {
+        Command::Login => "logged in".to_owned(),
+        Command::Create { bundle, .. } => format!("planned the rollout of bundle {bundle:.12}"),
+        Command::Steer { request, .. } => steering(request),
+        Command::Invite { node, .. } => format!("invited {}", node.name),
+        Command::Label(node) => format!("changed the labels of {}", node.name),
+        Command::Revoke(node) => format!("revoked the certificates of {node}"),
+        Command::Retire(node) => format!("retired {node}"),
+        Command::IssueToken { role, expires, .. } => format!("made a token as {role}, until {expires:.0}"),
+        Command::RevokeTokens(principal) => format!("revoked the tokens of {principal}"),
+        Command::Audit => "asked for an audit of all nodes".to_owned(),
+    }
+}
+
+fn steering(request: &Steering) -> String {
+    match request {
+        Steering::Start => "started the rollout".to_owned(),
+        Steering::Pause => "paused the rollout".to_owned(),
+        Steering::Hold => "held the rollout at this stage".to_owned(),
+        Steering::Resume => "resumed the rollout".to_owned(),
+        Steering::Promote(stage) => format!("promoted stage {stage}"),
+        Steering::Waive(gate) => format!("waived gate {gate}"),
+        Steering::Abort => "aborted the rollout".to_owned(),
+        Steering::RollBack(1) => "ordered a rollback".to_owned(),
+        Steering::RollBack(stage) => format!("ordered a rollback from stage {stage}"),
+        Steering::Skip(node) => format!("skipped {node}"),
+        Steering::Retry(node) => format!("had {node} tried again"),
+        Steering::Replace { .. } => "replaced the plan".to_owned(),
+    }
+}

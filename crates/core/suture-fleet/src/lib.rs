@@ -1,0 +1,2 @@
+//! What the server of a fleet does next.
+#![forbid(unsafe_code)]

@@ -1,0 +1,2 @@
+//! Sends notifications as signed webhooks and as mail.
+#![forbid(unsafe_code)]

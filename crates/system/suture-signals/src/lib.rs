@@ -1,0 +1,2 @@
+//! Measures services: metrics endpoints, Prometheus, processes, probes and logs.
+#![forbid(unsafe_code)]
