@@ -50,6 +50,9 @@ pub struct Position {
     pub term: Term,
     /// The number of entries.
     pub size: u64,
+    /// In a receipt: proves to later leaders that a server gave out this position.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seal: Option<[u8; 16]>,
 }
 
 /// All that the server wants of a node.

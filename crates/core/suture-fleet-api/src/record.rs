@@ -85,8 +85,8 @@ pub enum Record {
     },
     /// This node has its traffic again.
     Restored(String),
-    /// This node has seen entries that the database lost when it failed over.
-    EntriesLost(String),
+    /// This node has seen entries of this term that the database lost, in a fail-over or a restore.
+    EntriesLost(String, Term),
     /// Something happened in the rollout with this name.
     Rollout(String, RolloutRecord),
 }

@@ -25,6 +25,6 @@ pub use input::{Input, Refusal, Request, Signed};
 pub use machine::Rollout;
 pub use node::{Desired, Generation, Labels, Node, Observed, Order, Report, Term};
 pub use plan::{Action, Gate, Plan, PlanError, Scope, Stage};
-pub use state::State;
+pub use state::{Member, Phase, State};
 pub use status::{Blocker, Status, Summary};
 pub use window::Window;

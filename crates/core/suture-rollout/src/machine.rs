@@ -45,6 +45,11 @@ impl Rollout {
         Ok(Self { state, seen: Observations::default(), zones, events: Vec::new() })
     }
 
+    /// Replays one more stored event. Returns `None` if it doesn't fit those before it.
+    pub fn replay_event(&mut self, event: &Event) -> Option<()> {
+        self.state.apply(event)
+    }
+
     /// The result of all events so far.
     pub fn state(&self) -> &State {
         &self.state

@@ -31,55 +31,69 @@ pub struct State {
     pub(crate) orders_may_be_lost: bool,
 }
 
+/// How far a rollout is, whatever it waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Phase {
+pub enum Phase {
+    /// It has not been started.
     Planned,
+    /// The current stage lacks nodes.
     Running,
     /// With the soak time that has been recorded.
     Soaking(Duration),
     /// From the current stage on.
     RollingBack,
+    /// The rollback of all stages has finished.
     RolledBack,
+    /// All stages have passed.
     Completed,
+    /// An operator has stopped it for good.
     Aborted,
 }
 
 impl Phase {
-    pub(crate) fn is_in_stage(self) -> bool {
+    /// Whether a stage runs or soaks.
+    pub fn is_in_stage(self) -> bool {
         matches!(self, Self::Running | Self::Soaking(_))
     }
 
     /// Whether nodes may get the patch. After completion, those that join late do.
-    pub(crate) fn patches_nodes(self) -> bool {
+    pub fn patches_nodes(self) -> bool {
         self.is_in_stage() || self == Self::Completed
     }
 }
 
 /// A node, and what the rollout has done with it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Member {
-    pub(crate) node: Node,
-    pub(crate) order: Order,
+pub struct Member {
+    /// The node.
+    pub node: Node,
+    /// Its last order.
+    pub order: Order,
     /// Whether the order is unconfirmed.
-    pub(crate) in_flight: bool,
+    pub in_flight: bool,
     /// The stage in which it was last told to apply the patch.
-    pub(crate) stage: Option<usize>,
+    pub stage: Option<usize>,
     /// Why each attempt failed.
     pub(crate) failures: Vec<String>,
-    pub(crate) skipped: bool,
-    pub(crate) retired: bool,
+    /// Whether an operator left it out.
+    pub skipped: bool,
+    /// Whether it no longer exists.
+    pub retired: bool,
 }
 
 impl Member {
-    pub(crate) fn is_ordered_on(&self) -> bool {
+    /// Whether it is to run the patch.
+    pub fn is_ordered_on(&self) -> bool {
         self.order.desired == Desired::On
     }
 
-    pub(crate) fn is_patched(&self) -> bool {
+    /// Whether it has confirmed that it runs the patch.
+    pub fn is_patched(&self) -> bool {
         self.is_ordered_on() && !self.in_flight
     }
 
-    pub(crate) fn is_unpatched(&self) -> bool {
+    /// Whether it never got the patch, or has confirmed that it is gone.
+    pub fn is_unpatched(&self) -> bool {
         self.order.desired == Desired::Removed && !self.in_flight
     }
 }
@@ -108,13 +122,38 @@ impl State {
         &self.plan
     }
 
+    /// How far the rollout is.
+    pub fn phase(&self) -> Phase {
+        self.phase
+    }
+
+    /// The current stage, from 0.
+    pub fn stage(&self) -> usize {
+        self.stage
+    }
+
+    /// Whether it has been paused.
+    pub fn is_paused(&self) -> bool {
+        self.pause.is_some()
+    }
+
+    /// The nodes that have joined, by name.
+    pub fn members(&self) -> &BTreeMap<String, Member> {
+        &self.members
+    }
+
+    /// The explanations of the alarms that no operator has acknowledged.
+    pub fn alarms(&self) -> impl Iterator<Item = &String> {
+        self.alarms.values().map(|(_, text)| text)
+    }
+
     /// The last order for a node, if it ever got one.
     pub fn order(&self, node: &str) -> Option<Order> {
         self.members.get(node).map(|member| member.order).filter(|order| *order != Order::default())
     }
 
     /// Whether the rollout may give orders to a node: it has the plan's labels, or was patched while it had them.
-    pub(crate) fn covers(&self, member: &Member) -> bool {
+    pub fn covers(&self, member: &Member) -> bool {
         member.stage.is_some() || member.node.has(&self.plan.labels)
     }
 
@@ -123,7 +162,7 @@ impl State {
     }
 
     /// The nodes that are to have the patch in the end.
-    pub(crate) fn targets(&self) -> impl Iterator<Item = &Member> {
+    pub fn targets(&self) -> impl Iterator<Item = &Member> {
         self.members.values().filter(|member| self.is_target(member))
     }
 

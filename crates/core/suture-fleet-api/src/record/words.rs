@@ -13,7 +13,7 @@ impl Record {
             Self::Refused { .. } => "operator.refused",
             Self::Uploaded { .. } => "operator.upload",
             Self::Led { .. } => "server.lead",
-            Self::EntriesLost(_) => "server.entries-lost",
+            Self::EntriesLost(..) => "server.entries-lost",
             Self::Joined { .. } => "node.join",
             Self::Audited { .. } => "node.audit",
             Self::Draining { .. } => "node.drain",
@@ -42,7 +42,7 @@ impl Record {
             Self::Audited { node, audit } => format!("{node} has drift: {}", audit.drift.first()?),
             Self::Draining { node, .. } => format!("{node} is drained"),
             Self::Restored(node) => format!("{node} has its traffic again"),
-            Self::EntriesLost(node) => format!("the database has lost entries that {node} has seen"),
+            Self::EntriesLost(node, _) => format!("the database has lost entries that {node} has seen"),
             Self::Rollout(_, record) => record.text()?,
         })
     }
