@@ -1,0 +1,65 @@
+// The view of the whole fleet, and the list of its rollouts.
+
+import { h } from "./dom.js";
+import { logCard } from "./log.js";
+import { nodesCard } from "./nodes.js";
+import { address, badge, count, coverage, notice } from "./parts.js";
+
+/** @import { Child } from "./dom.js" */
+/** @import { Choice, Row } from "./nodes.js" */
+/** @import { Fleet, LogLine, Machine } from "./types.js" */
+
+const AT_REST = ["planned", "completed", "rolled-back", "aborted"];
+
+/** @type {(fleet: Fleet, state: Machine["state"]) => number} */
+const nodesIn = (fleet, state) => fleet.nodes.filter((node) => node.state === state).length;
+
+/** @type {(fleet: Fleet | null, current: string | null) => Child[]} */
+export function navigation(fleet, current) {
+  /** @type {(name: string | null, ...details: Child[]) => Element} */
+  const link = (name, ...details) =>
+    h(
+      "a",
+      {
+        href: name ? address(name) : "#",
+        "data-key": name ?? "",
+        "aria-current": name === current && "page",
+      },
+      h("strong", {}, name ?? "Fleet"),
+      details,
+    );
+  if (!fleet) return [link(null)];
+  const total = fleet.nodes.length - nodesIn(fleet, "retired");
+  return [
+    link(null, h("span.muted", {}, `${count(nodesIn(fleet, "online"))} of ${count(total)} online`)),
+    h("p.muted", {}, fleet.rollouts.length > 0 ? "Rollouts" : "No rollouts yet"),
+    ...fleet.rollouts.map((each) => link(each.name, h("span.muted", {}, coverage(each)), badge(each.state))),
+  ];
+}
+
+/** @type {(fleet: Fleet, log: LogLine[], choice: Choice) => Child[]} */
+export function fleetView(fleet, log, choice) {
+  const figures = Object.entries({
+    Online: nodesIn(fleet, "online"),
+    Silent: nodesIn(fleet, "silent"),
+    Invited: nodesIn(fleet, "invited"),
+    "Active rollouts": fleet.rollouts.filter(({ state }) => !AT_REST.includes(state)).length,
+  }).map(([name, value]) => h("div.card", {}, h("dt.muted", {}, name), h("dd", {}, count(value))));
+  const drift = fleet.nodes.flatMap(
+    ({ name, audit }) => audit?.drift.map((text) => `${name}: ${text}`) ?? [],
+  );
+  return [
+    h("header", {}, h("h1", {}, "Fleet"), h("p.muted", {}, `Server ${fleet.leader} leads`)),
+    notice("bad", "Drift", drift),
+    h("dl.figures", {}, figures),
+    nodesCard(["Patches", "Region", "Labels", "Groups", "Agent"], fleet.nodes.map(row), choice),
+    logCard(log, null),
+  ];
+}
+
+/** @type {(node: Machine) => Row} */
+function row({ name, state, patches, region, labels, groups, version, audit }) {
+  const pairs = Object.entries(labels).map((pair) => pair.join("="));
+  const cells = [patches.join(", "), region, pairs.join(", "), groups.join(", "), version ?? ""];
+  return { name, state, cells, urgent: state === "silent" || Boolean(audit?.drift.length) };
+}

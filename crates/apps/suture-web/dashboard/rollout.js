@@ -1,0 +1,112 @@
+// The view of one rollout.
+
+import { gateCard } from "./chart.js";
+import { h } from "./dom.js";
+import { logCard } from "./log.js";
+import { nodesCard } from "./nodes.js";
+import { atMost, badge, card, count, coverage, duration, notice, time, tone } from "./parts.js";
+import { controls } from "./steering.js";
+
+/** @import { Child } from "./dom.js" */
+/** @import { Choice, Row } from "./nodes.js" */
+/** @import { LogLine, Member, Rollout, Stage } from "./types.js" */
+
+/** A stage with more nodes shows their numbers in place of their names. */
+const NAMES_MAX = 8;
+
+/** @type {(rollout: Rollout, log: LogLine[], choice: Choice, may: string[]) => Child[]} */
+export function rolloutView(rollout, log, choice, may) {
+  const stages = rollout.stages.map((stage, index) => stageCard(rollout, stage, index + 1));
+  const nodes = nodesCard(["Stage", "Notes"], rollout.nodes.map(row), choice);
+  return [
+    h("header.heading", {}, title(rollout), controls(rollout, may)),
+    notice("bad", "Alarms", rollout.alarms),
+    h("ol.stages", { "aria-label": "Stages" }, stages),
+    notice("warn", "Waiting", rollout.blockers),
+    rollout.gates.length > 0 && h("div.gates", {}, rollout.gates.map(gateCard)),
+    h("div.columns", {}, h("div.stack", {}, nodes, approvals(rollout)), logCard(log, rollout.name)),
+  ];
+}
+
+/** @param {Rollout} rollout */
+function title(rollout) {
+  const holders = rollout.nodes.filter((node) => node.unavailable).map((node) => node.name);
+  const places = holders.length > 0 && ` · unavailable: ${atMost(3, holders).join(", ")}`;
+  return h(
+    "div",
+    {},
+    h("h1", {}, rollout.name, " ", badge(rollout.state)),
+    h("p", {}, rollout.title),
+    h("p.muted", {}, `${coverage(rollout)} · planned `, time(rollout.created), places),
+  );
+}
+
+/** @type {(rollout: Rollout, stage: Stage, number: number) => Element} */
+function stageCard(rollout, stage, number) {
+  const members = rollout.nodes.filter((node) => node.stage === number);
+  const state = stageState(rollout, number, members);
+  const isCurrent = number === rollout.stage && state === rollout.state;
+  const left = isCurrent ? rollout.soak_left : null;
+  const soaked = left === null ? Number(state === "passed") : 1 - left / (stage.soak || 1);
+  const facts = [
+    stage.soak > 0 ? `Soak ${duration(stage.soak)}` : "No soak",
+    left && `${duration(left)} left`,
+    stage.promoted_by ? `promoted by ${stage.promoted_by}` : stage.needs_approval && "needs approval",
+  ];
+  return h(
+    `li.card.${tone(state)}`,
+    { "data-key": number, "aria-current": isCurrent && "step" },
+    h("header", {}, h("h2", {}, `Stage ${number}`), h("span.muted", {}, stage.scope), badge(state)),
+    h("progress", { value: soaked, "aria-label": `Soak of stage ${number}` }),
+    h("p.muted", {}, facts.filter(Boolean).join(" · ")),
+    h("p.chips", {}, chips(members)),
+  );
+}
+
+/** @type {(rollout: Rollout, number: number, members: Member[]) => string} */
+function stageState({ state, stage }, number, members) {
+  if (state === "completed" || number < stage) return "passed";
+  if (state !== "planned" && number === stage) return state;
+  if (members.length === 0) return "not-begun";
+  return state === "rolling-back" ? state : "rolled-back";
+}
+
+/** @param {Member[]} members */
+function chips(members) {
+  return [...Map.groupBy(members, memberState)].flatMap(([state, group]) => {
+    const chip = `span.${tone(state)}`;
+    if (members.length > NAMES_MAX) return h(chip, {}, `${count(group.length)} ${state}`);
+    return group.map(({ name }) => h(chip, { title: state }, name, h("span.unseen", {}, ` ${state}`)));
+  });
+}
+
+/** @param {Member} member */
+function memberState({ desired, observed, skipped }) {
+  if (observed === null) return "silent";
+  if (observed === "partial") return observed;
+  if (desired === "on") return observed === "on" ? "patched" : "patching";
+  if (observed !== "removed") return "reverting";
+  return skipped ? "skipped" : "unpatched";
+}
+
+/** @type {(member: Member) => Row} */
+function row(member) {
+  const notes = [member.unavailable && "unavailable", member.drained && "drained", member.problem].filter(
+    Boolean,
+  );
+  const cells = [String(member.stage ?? "–"), notes.join(", ")];
+  return { name: member.name, state: memberState(member), cells, urgent: notes.length > 0 };
+}
+
+/** @param {Rollout} rollout */
+function approvals({ approvals: { present, missing }, bundle, plan }) {
+  /** @type {(state: string, texts: string[]) => Element[]} */
+  const items = (state, texts) => texts.map((text) => h("li", {}, badge(state), " ", text));
+  /** @param {string} digest */
+  const short = (digest) => h("code", { title: digest }, digest.slice(0, 12));
+  return card(
+    "Approvals",
+    h("ul.approvals", {}, items("missing", missing), items("present", present)),
+    h("p.muted", {}, "Bundle ", short(bundle), " · plan ", short(plan)),
+  );
+}
