@@ -1,2 +1,24 @@
 //! Certificates and TLS of a fleet, and the client of its server.
 #![forbid(unsafe_code)]
+
+mod authorization;
+mod ca;
+mod certificate;
+mod client;
+mod endpoint;
+mod error;
+mod trouble;
+
+use std::time::Duration;
+
+pub use authorization::{authorization, credentials};
+pub use ca::Ca;
+pub use certificate::{csr, csr_key_digest, new_key, peer, secret, validity};
+pub use client::{NodeClient, OperatorClient, join};
+pub use endpoint::Endpoint;
+pub use error::{Error, Result};
+
+/// How long the server holds a request for a desired state that doesn't change.
+pub const LONG_POLL: Duration = Duration::from_secs(30);
+/// The largest bundle, and the largest file of statements, that a fleet passes on.
+pub const FILE_BYTES_MAX: usize = 64 << 20;

@@ -1,0 +1,177 @@
+//! The requests of nodes and operators. They block, so async code must not call them.
+
+use std::time::Duration;
+
+use reqwest::Method;
+use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use suture_fleet_api::act::{self, Act, Credentials};
+use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Receipt, RenewRequest};
+use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView};
+use suture_fleet_api::{ApiError, ErrorKind};
+use suture_text::page::clean;
+
+use crate::authorization::authorization;
+use crate::endpoint::{Bounds, Endpoint, Replicas};
+use crate::{FILE_BYTES_MAX, LONG_POLL};
+
+type Result<T> = std::result::Result<T, ApiError>;
+
+const MESSAGE: Bounds = Bounds { time: Duration::from_secs(15), bytes: 1 << 20 };
+const POLL: Bounds = Bounds { time: LONG_POLL.saturating_add(MESSAGE.time), bytes: 4 << 20 };
+const VIEW: Bounds = Bounds { time: Duration::from_secs(30), bytes: 64 << 20 };
+const FILE: Bounds = Bounds { time: Duration::from_mins(5), bytes: FILE_BYTES_MAX };
+const EXPORT: Bounds = Bounds { time: Duration::from_mins(15), bytes: 2 << 30 };
+
+/// Redeems a join token for a node's first certificate.
+pub fn join(endpoint: &Endpoint, request: &JoinRequest) -> Result<Issued> {
+    post(&Replicas::new(endpoint, None)?, "join", request)
+}
+
+/// The client of an agent.
+#[derive(Debug, Clone)]
+pub struct NodeClient(Replicas);
+
+impl NodeClient {
+    /// A client with this certificate and key. It connects at the first request.
+    pub fn new(endpoint: &Endpoint, cert_pem: &str, key_pem: &str) -> Result<Self> {
+        Replicas::new(endpoint, Some((cert_pem, key_pem))).map(Self)
+    }
+
+    /// The desired state, as soon as its version differs from this one, or else after [`LONG_POLL`].
+    pub fn desired(&self, version: &str) -> Result<DesiredState> {
+        parse(
+            &self
+                .0
+                .send(&Method::GET, &["desired"], POLL, &|request| request.query(&[("version", version)]))?,
+        )
+    }
+
+    /// Tells the state of the node.
+    pub fn report(&self, report: &NodeReport) -> Result<Receipt> {
+        post(&self.0, "report", report)
+    }
+
+    /// Asks for the next certificate.
+    pub fn renew(&self, request: &RenewRequest) -> Result<Issued> {
+        post(&self.0, "renew", request)
+    }
+
+    /// The bundle or the statements with this SHA-256. Other content is an error.
+    pub fn file(&self, digest: &str) -> Result<Vec<u8>> {
+        let file = self.0.send(&Method::GET, &["files", digest], FILE, &|request| request)?;
+        if act::digest(&file) != digest {
+            let message =
+                format!("the server's file {} has another SHA-256; check its database", clean(digest));
+            return Err(ErrorKind::Unavailable.because(message));
+        }
+        Ok(file)
+    }
+}
+
+/// The client of a person or a pipeline.
+#[derive(Debug, Clone)]
+pub struct OperatorClient(Replicas);
+
+impl OperatorClient {
+    /// A client that connects at the first request.
+    pub fn new(endpoint: &Endpoint) -> Result<Self> {
+        Replicas::new(endpoint, None).map(Self)
+    }
+
+    /// The id of the fleet and the server's time, which a signature needs.
+    pub fn info(&self) -> Result<Info> {
+        parse(&self.0.send(&Method::GET, &["info"], MESSAGE, &|request| request)?)
+    }
+
+    /// Has an act carried out. It is signed, or comes with the secret of a token.
+    pub fn act(&self, token: Option<&str>, act: &Act) -> Result<()> {
+        let proof =
+            token.map(|token| proof(&Credentials::Token(token.to_owned()))).transpose()?.unwrap_or_default();
+        self.0
+            .send(&Method::POST, &["acts"], VIEW, &|request| request.headers(proof.clone()).json(act))
+            .map(drop)
+    }
+
+    /// Whom the server takes the sender for.
+    pub fn identity(&self, by: &Credentials) -> Result<Identity> {
+        parse(&self.get(by, &["identity"], MESSAGE)?)
+    }
+
+    /// Stores a bundle.
+    pub fn upload_bundle(&self, by: &Credentials, bundle: &[u8]) -> Result<Approvals> {
+        self.upload(by, &["bundles"], bundle)
+    }
+
+    /// Adds statements to those of the bundle with this SHA-256.
+    pub fn upload_statements(&self, by: &Credentials, bundle: &str, statements: &[u8]) -> Result<Approvals> {
+        self.upload(by, &["bundles", bundle, "statements"], statements)
+    }
+
+    /// All nodes and rollouts.
+    pub fn fleet(&self, by: &Credentials) -> Result<FleetView> {
+        parse(&self.get(by, &["fleet"], VIEW)?)
+    }
+
+    /// One rollout.
+    pub fn rollout(&self, by: &Credentials, name: &str) -> Result<RolloutView> {
+        parse(&self.get(by, &["rollouts", name], VIEW)?)
+    }
+
+    /// Up to 500 lines of a rollout or of the whole fleet: the first from this index on, or else the last.
+    pub fn log(&self, by: &Credentials, rollout: Option<&str>, from: Option<u64>) -> Result<Vec<LogLine>> {
+        let proof = proof(by)?;
+        parse(&self.0.send(&Method::GET, &["log"], VIEW, &|request| {
+            request.headers(proof.clone()).query(&[("rollout", rollout)]).query(&[("from", from)])
+        })?)
+    }
+
+    /// The whole log with its signed checkpoint.
+    pub fn export(&self, by: &Credentials) -> Result<Vec<u8>> {
+        self.get(by, &["export"], EXPORT)
+    }
+
+    fn get(&self, by: &Credentials, path: &[&str], bounds: Bounds) -> Result<Vec<u8>> {
+        let proof = proof(by)?;
+        self.0.send(&Method::GET, path, bounds, &|request| request.headers(proof.clone()))
+    }
+
+    fn upload(&self, by: &Credentials, path: &[&str], file: &[u8]) -> Result<Approvals> {
+        if file.len() > FILE_BYTES_MAX {
+            let message = format!(
+                "the file has more than {} MiB; make a bundle for fewer builds",
+                FILE_BYTES_MAX >> 20
+            );
+            return Err(ErrorKind::BadInput.because(message));
+        }
+        let proof = proof(by)?;
+        parse(
+            &self.0.send(&Method::POST, path, FILE, &|request| {
+                request.headers(proof.clone()).body(file.to_vec())
+            })?,
+        )
+    }
+}
+
+fn proof(credentials: &Credentials) -> Result<HeaderMap> {
+    let mut value = HeaderValue::try_from(authorization(credentials)).map_err(|_| {
+        ErrorKind::BadInput
+            .because("the token has control characters; give the line that `suture fleet token` printed")
+    })?;
+    value.set_sensitive(true);
+    Ok(HeaderMap::from_iter([(AUTHORIZATION, value)]))
+}
+
+fn post<T: DeserializeOwned>(replicas: &Replicas, path: &str, message: &impl Serialize) -> Result<T> {
+    parse(&replicas.send(&Method::POST, &[path], MESSAGE, &|request| request.json(message))?)
+}
+
+fn parse<T: DeserializeOwned>(answer: &[u8]) -> Result<T> {
+    serde_json::from_slice(answer).map_err(|error| {
+        let why = clean(&error.to_string());
+        ErrorKind::Unavailable.because(format!(
+            "can't read the server's answer: {why:.200}; use the server's version of suture"
+        ))
+    })
+}
