@@ -11,6 +11,7 @@
 #![forbid(unsafe_code)]
 
 pub mod audit;
+pub mod drift;
 pub mod failure;
 pub mod files;
 pub mod operation;

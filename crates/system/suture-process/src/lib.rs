@@ -61,6 +61,7 @@ mod deadline;
 mod events;
 mod executor;
 mod freezer;
+mod inspection;
 mod install;
 mod journal;
 mod limits;

@@ -1,0 +1,78 @@
+//! Compares the code of running processes with their builds and patches, without stopping them.
+//!
+//! ```text
+//!  bundles ─► deltas ─► patches   each patch image against its delta, linked again
+//!                │         └─► what the patches wrote ─► code   each mapping against its file
+//!                └────► fix       a build that claims a fix against the delta's code
+//! ```
+
+mod bytes;
+mod code;
+mod findings;
+mod fix;
+mod patches;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use suture_delta::Delta;
+use suture_fleet_api::node::MemoryAudit;
+use suture_livepatch::outcome::Refusal;
+use suture_process::TargetProcess;
+
+use self::findings::Findings;
+use crate::trust::permission;
+
+/// Time for an operation to finish before a process that differs is compared again.
+const SECOND_LOOK_AFTER: Duration = Duration::from_millis(250);
+
+/// Audits the processes `pids`. `bundles` are the files of the patches that they may have. The
+/// result has no id.
+pub fn audit(bundles: &[PathBuf], pids: &[i32]) -> MemoryAudit {
+    let mut all = Findings::default();
+    let mut deltas = BTreeMap::new();
+    for path in bundles {
+        match permission::read_patch(path) {
+            Ok(patch) => deltas.extend(patch.deltas.into_iter().map(|(delta, facts)| (facts.id, delta))),
+            Err(failure) => all.unchecked.push(failure.in_one_line()),
+        }
+    }
+    let pids: BTreeSet<i32> = pids.iter().copied().collect();
+    let first: Vec<_> = pids.iter().map(|pid| look(*pid, &deltas)).collect();
+    if first.iter().flatten().any(|found| !found.drift.is_empty()) {
+        std::thread::sleep(SECOND_LOOK_AFTER);
+    }
+    let mut processes = 0;
+    for (pid, first) in pids.into_iter().zip(first) {
+        let process = format!("process {pid} ({})", suture_process::process_name(pid));
+        match first.and_then(|first| confirm(first, pid, &deltas)) {
+            Ok(found) => {
+                processes += 1;
+                all.add(&process, found);
+            }
+            Err(why) => all.unchecked.push(format!("{process}: {why}")),
+        }
+    }
+    all.into_audit(processes)
+}
+
+fn look(pid: i32, deltas: &BTreeMap<String, Delta>) -> Result<Findings, Refusal> {
+    let target = TargetProcess::examine(pid)?;
+    let mut found = Findings::default();
+    let written = patches::compare(&target, deltas, &mut found);
+    fix::compare(&target, deltas, &mut found);
+    code::compare(&target, &written, &mut found);
+    Ok(found)
+}
+
+/// Keeps the drift that a second look shows too. The first may have met an operation or a `dlclose`.
+fn confirm(first: Findings, pid: i32, deltas: &BTreeMap<String, Delta>) -> Result<Findings, Refusal> {
+    if first.drift.is_empty() {
+        return Ok(first);
+    }
+    let Findings { drift, mut unchecked } = look(pid, deltas)?;
+    let (drift, new): (Vec<_>, Vec<_>) = drift.into_iter().partition(|line| first.drift.contains(line));
+    unchecked.extend(new.iter().map(|line| format!("it changed during the audit: {line}")));
+    Ok(Findings { drift, unchecked })
+}
