@@ -1,6 +1,15 @@
 //! The HTTP API and the dashboard of the server.
 #![forbid(unsafe_code)]
 
+mod answer;
+mod api;
 mod backend;
+mod caller;
+mod connection;
+mod connections;
+mod listen;
+mod pages;
+mod refusals;
 
 pub use backend::{Backend, Reply, Route};
+pub use listen::{serve, serve_metrics};

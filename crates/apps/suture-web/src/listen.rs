@@ -1,0 +1,111 @@
+//! Accepts connections, and gives each a task.
+
+use std::convert::Infallible;
+use std::io;
+use std::sync::Arc;
+
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use socket2::SockRef;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ServerConfig;
+
+use crate::backend::{Backend, Route};
+use crate::caller::Caller;
+use crate::connections::Connections;
+use crate::refusals::Refusals;
+use crate::{api, connection};
+
+const ANONYMOUS_CONNECTIONS_MAX: usize = 1024;
+const ANONYMOUS_REQUESTS_MAX: usize = 16;
+const METRICS_CONNECTIONS_MAX: usize = 32;
+/// A whole fleet connects within seconds when its server returns.
+const BACKLOG: i32 = 4096;
+
+/// Serves the API and the page over TLS, and never returns. It raises the limit of open files.
+pub async fn serve<B: Backend>(listener: TcpListener, tls: Arc<ServerConfig>, backend: Arc<B>) {
+    let (routes, tls) = (backend.route(), TlsAcceptor::from(tls));
+    let router = api::router(backend);
+    let anonymous_max = (raise_file_limit() / 4).clamp(1, ANONYMOUS_CONNECTIONS_MAX);
+    _ = SockRef::from(&listener).listen(BACKLOG);
+    listen(listener, anonymous_max, |stream, caller| {
+        let (mut routes, tls, router) = (routes.clone(), tls.clone(), router.clone());
+        async move {
+            let route = routes.borrow().clone();
+            let served = async {
+                match &route {
+                    Route::Here => connection::https(stream, tls, router, &caller).await,
+                    Route::Leader(address) => connection::pass_on(stream, address, &caller).await,
+                }
+            };
+            tokio::select! {
+                () = served => {}
+                Ok(_) = routes.wait_for(|now| *now != route) => {}
+            }
+        }
+    })
+    .await;
+}
+
+/// Serves this replica's `/metrics` to anybody without TLS, and never returns.
+pub async fn serve_metrics<B: Backend>(listener: TcpListener, backend: Arc<B>) {
+    let router = api::metrics_router(backend);
+    listen(listener, METRICS_CONNECTIONS_MAX, |stream, caller| {
+        let router = router.clone();
+        async move { connection::http(stream, router, &caller).await }
+    })
+    .await;
+}
+
+/// Each agent needs two files, and the usual soft limit is 1,024. Returns the limit.
+fn raise_file_limit() -> usize {
+    let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) else { return usize::MAX };
+    setrlimit(Resource::RLIMIT_NOFILE, hard, hard).map_or(soft, |()| hard) as usize
+}
+
+async fn listen<F>(
+    listener: TcpListener,
+    anonymous_max: usize,
+    serve: impl Fn(TcpStream, Arc<Caller>) -> F,
+) -> Infallible
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    let (connections, refusals) = (Arc::<Connections>::default(), Arc::<Refusals>::default());
+    let turns = Arc::new(Semaphore::new(ANONYMOUS_REQUESTS_MAX));
+    let accept = async {
+        loop {
+            match listener.accept().await {
+                Ok((stream, address)) => {
+                    _ = connection::tune(&stream);
+                    connections.make_room(anonymous_max).await;
+                    let caller =
+                        Arc::new(Caller::new(connections.admit(), address, refusals.clone(), turns.clone()));
+                    tokio::spawn(until_evicted(Box::pin(serve(stream, caller.clone())), caller));
+                }
+                Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
+                Err(error) => {
+                    refusals.note(
+                        "Accept",
+                        None,
+                        format_args!("{error}; allow two open files for each agent, and 2,000 more"),
+                    );
+                    connections.evict_or_wait().await;
+                    tokio::task::yield_now().await;
+                }
+            }
+        }
+    };
+    tokio::select! {
+        never = accept => never,
+        never = refusals.sum_up() => never,
+    }
+}
+
+async fn until_evicted(served: impl Future<Output = ()>, caller: Arc<Caller>) {
+    tokio::select! {
+        () = served => {}
+        () = caller.slot.evicted() => caller.refused("Too Many Connections", "closed for a newer connection"),
+    }
+}
