@@ -1,0 +1,5 @@
+//! The API over real TLS, with the real clients and a backend that only echoes.
+
+mod connections;
+mod routes;
+mod server;
