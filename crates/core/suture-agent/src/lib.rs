@@ -19,6 +19,7 @@ mod messages;
 mod probation;
 mod saved_state;
 mod settings;
+mod signals;
 mod status;
 
 pub use catalog::{Bundle, Delta, PatchState, Process, Verdict};
@@ -27,4 +28,5 @@ pub use machine::Agent;
 pub use messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
 pub use saved_state::{Memory, MemoryError};
 pub use settings::{PatchRule, SETTINGS_BYTES_MAX, Settings, SettingsError, Source, Wanted};
+pub use signals::{Metric, SignalSettings, SignalSource};
 pub use status::{BundleStatus, Probation, ProcessStatus, Status};

@@ -1,0 +1,65 @@
+//! HTTP requests that are bounded in time and size. Errors never show a URL, which may hold a password.
+
+use std::error::Error;
+use std::io::Read as _;
+use std::time::Duration;
+
+use reqwest::blocking::{Client, RequestBuilder};
+use reqwest::redirect::Policy;
+use reqwest::{Method, StatusCode, Url};
+
+const BODY_BYTES_MAX: u64 = 16 << 20;
+
+/// One URL.
+pub(crate) struct Resource {
+    client: Client,
+    url: Url,
+    timeout: Duration,
+}
+
+impl Resource {
+    pub(crate) fn new(url: &str, timeout: Duration) -> Result<Self, String> {
+        let url = Url::parse(url).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+        let url = url.ok_or("give a URL that begins with http:// or https://")?;
+        // An idle connection would occupy a worker of the service that is measured.
+        let mut client = Client::builder().no_proxy().redirect(Policy::none()).pool_max_idle_per_host(0);
+        if url.scheme() == "http" {
+            // The machine may have no certificates.
+            client = client.tls_certs_only([]);
+        }
+        Ok(Self { client: client.build().map_err(|error| cause(&error))?, url, timeout })
+    }
+
+    pub(crate) fn request(&self, method: Method) -> RequestBuilder {
+        self.client.request(method, self.url.clone()).timeout(self.timeout)
+    }
+
+    /// A POST request with one form field.
+    pub(crate) fn form(&self, key: &str, value: &str) -> RequestBuilder {
+        let mut encoder = self.url.clone();
+        encoder.query_pairs_mut().clear().append_pair(key, value);
+        self.request(Method::POST)
+            .header("content-type", "application/x-www-form-urlencoded")
+            .body(encoder.query().unwrap_or_default().to_owned())
+    }
+}
+
+pub(crate) fn send(request: RequestBuilder) -> Result<(StatusCode, String), String> {
+    let response = request.send().map_err(|error| cause(&error.without_url()))?;
+    let (status, mut body) = (response.status(), Vec::new());
+    response.take(BODY_BYTES_MAX + 1).read_to_end(&mut body).map_err(|error| cause(&error))?;
+    if body.len() as u64 > BODY_BYTES_MAX {
+        return Err(format!("the answer is longer than {} MiB", BODY_BYTES_MAX >> 20));
+    }
+    Ok((status, String::from_utf8_lossy(&body).into_owned()))
+}
+
+/// The body of a successful answer.
+pub(crate) fn fetch(request: RequestBuilder) -> Result<String, String> {
+    let (status, body) = send(request)?;
+    if status.is_success() { Ok(body) } else { Err(format!("the answer is {status}; check the URL")) }
+}
+
+fn cause(error: &dyn Error) -> String {
+    error.source().map_or_else(|| error.to_string(), cause)
+}
