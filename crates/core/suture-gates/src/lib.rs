@@ -1,2 +1,21 @@
 //! Reads plan files, and turns the signals of nodes into verdicts of gates.
+//!
+//! ```text
+//!  plan file ─► PlanFile ─────────┐
+//!  samples of nodes ─► History ───┤
+//!  patched and unpatched: Arms ───┼─► Gates::tick ─► verdicts, charts
+//!  answers to Gates::queries ─────┘
+//! ```
+//!
+//! Missing data is never a pass and never a failure.
 #![forbid(unsafe_code)]
+
+mod chart;
+mod gates;
+mod history;
+mod plan_file;
+mod rule;
+
+pub use gates::{Arms, Gates};
+pub use history::History;
+pub use plan_file::{PLAN_BYTES_MAX, PlanFile, PlanFileError};

@@ -5,17 +5,19 @@
 
 mod evidence;
 mod tally;
+mod usual;
 
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use evidence::Evidence;
 use tally::Tally;
+use usual::Usual;
 
 /// A difference counts as real from this many standard errors on.
 const SIGNIFICANT: f64 = 2.0;
-/// If the canary was worse than this many times before the patch, a floor under the control's rate
-/// makes up the rest. Otherwise a control without bad requests would excuse any rate.
-const USUAL_MAX: f64 = 4.0;
+/// After this many samples without a bad request, an old hint at harm no longer delays a pass.
+const CLEAN_ENOUGH: u32 = 300;
 
 /// What one side served in one interval.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -55,8 +57,15 @@ struct Split {
     control: f64,
 }
 
+impl Split {
+    /// With the share of the bad requests that the canary has if its rate is `ratio` times the control's.
+    fn at_ratio(self, ratio: f64) -> Self {
+        Self { share: self.share * ratio / (self.share * ratio + 1.0 - self.share), ..self }
+    }
+}
+
 /// How strict the judge is.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct Limits {
     /// How many times worse than before the canary may do, relative to the control.
     pub tolerated_ratio: f64,
@@ -88,7 +97,7 @@ pub enum LimitsError {
 }
 
 /// The answer of a gate, with one sentence that explains it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verdict {
     /// There is enough data, and it shows no harm.
     Pass(String),
@@ -100,17 +109,16 @@ pub enum Verdict {
     Fail(String),
 }
 
-/// One comparison of one signal. Start a new one when the nodes of a side change.
-#[derive(Debug, Clone)]
+/// One comparison of one signal, over all stages of a rollout.
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Judge {
     limits: Limits,
-    /// The highest ratio of canary to control that is not the patch's fault.
-    bound: f64,
-    floor: f64,
-    dispersion_before: f64,
+    usual: Usual,
     after: Tally,
     evidence: Evidence,
     gap: u32,
+    /// Samples since the canary's last bad request.
+    clean: u32,
 }
 
 impl Judge {
@@ -122,24 +130,31 @@ impl Judge {
         if !(1e-9..=0.5).contains(&limits.false_alarm) {
             return Err(LimitsError::FalseAlarm(limits.false_alarm));
         }
-        let plain = Tally::of(before, 0.0);
-        let floor = (plain.canary.rate() / USUAL_MAX - plain.control.rate()).max(0.0);
-        let tally = Tally::of(before, floor);
-        let (difference, error) = (tally.ratio().ln(), tally.standard_error());
-        let usual = if difference.abs() > SIGNIFICANT * error {
-            (difference + SIGNIFICANT * error).exp()
-        } else {
-            1.0
-        };
         Ok(Self {
             limits,
-            bound: usual * limits.tolerated_ratio,
-            floor,
-            dispersion_before: tally.dispersion(),
+            usual: Usual::of(before, limits.tolerated_ratio),
             after: Tally::default(),
-            evidence: Evidence::default(),
+            evidence: Evidence::new(),
             gap: 0,
+            clean: 0,
         })
+    }
+
+    /// Goes on with other nodes, and keeps the evidence. `before` has the new sides before the patch.
+    pub fn regroup(&mut self, before: &[Sample]) {
+        if !self.has_failed() {
+            self.usual = Usual::of(before, self.limits.tolerated_ratio);
+        }
+    }
+
+    /// Expects new harm from now on. `stages_left` counts the stage that begins too.
+    pub fn begin_stage(&mut self, stages_left: u32) {
+        self.evidence.begin_stage(stages_left);
+    }
+
+    /// The highest share of bad requests that is tolerated while the control has this one.
+    pub fn tolerated(&self, control: f64) -> f64 {
+        self.usual.bound * (control + self.usual.floor)
     }
 
     /// Takes the next interval. Give an empty sample for one without data. A failure is final.
@@ -147,13 +162,15 @@ impl Judge {
         if self.has_failed() {
             return;
         }
-        let Some(split) = sample.split(self.floor) else {
+        let Some(split) = sample.split(self.usual.floor) else {
             self.gap = self.gap.saturating_add(1);
             return;
         };
         self.gap = 0;
+        self.clean = if sample.canary.bad == 0 { self.clean.saturating_add(1) } else { 0 };
+        let split = split.at_ratio(self.usual.bound);
         self.after.add(sample, split);
-        self.evidence.add(split, self.bound, self.dispersion_before.max(self.after.dispersion()));
+        self.evidence.add(split, self.usual.dispersion.max(self.after.dispersion()));
     }
 
     /// Whether the canary has been found worse.
@@ -163,17 +180,17 @@ impl Judge {
     }
 
     /// Evidence grows only so fast, so an outage shows in the estimate first.
-    fn is_estimate_above_bound(&self) -> bool {
-        self.after.score(self.bound) > SIGNIFICANT
+    fn hints_at_harm(&self) -> bool {
+        self.clean < CLEAN_ENOUGH && (self.evidence.is_suspicious() || self.after.score() > SIGNIFICANT)
     }
 
     /// The verdict so far. `bad` names what is counted, such as "errors".
     pub fn verdict(&self, bad: &str) -> Verdict {
         let Tally { canary, control, .. } = self.after;
         let least = self.limits.least_requests.max(1);
-        let added = 100.0 * self.bound * self.floor;
+        let added = 100.0 * self.usual.bound * self.usual.floor;
         let added = if added > 0.0 { format!(" plus {added:.3} percentage points") } else { String::new() };
-        let bound = format!("the tolerated {:.2} times the control's{added}", self.bound);
+        let bound = format!("the tolerated {:.2} times the control's{added}", self.usual.bound);
         let counts = format!(
             "the canary had {} {bad} in {} requests and the control {} in {}",
             canary.bad, canary.requests, control.bad, control.requests
@@ -187,7 +204,7 @@ impl Judge {
             Verdict::Wait(format!("{counts}: one side has had no requests for {} samples", self.gap))
         } else if canary.requests.min(control.requests) < least {
             Verdict::Wait(format!("{counts}: each side needs {least} requests"))
-        } else if self.evidence.is_suspicious() || self.is_estimate_above_bound() {
+        } else if self.hints_at_harm() {
             Verdict::Unsure(format!("{counts}: its rate may be above {bound}"))
         } else {
             Verdict::Pass(format!("{counts}: nothing shows a rate above {bound}"))

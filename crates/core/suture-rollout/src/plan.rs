@@ -141,7 +141,8 @@ impl Plan {
         self.group_limits.get(group).copied().unwrap_or(1)
     }
 
-    pub(crate) fn check(&self) -> Result<(), PlanError> {
+    /// Finds the first mistake, apart from those in windows.
+    pub fn check(&self) -> Result<(), PlanError> {
         const POSITIVE: &str = "give a value above zero";
         require(self.stages.len() >= 2, "stages", "give a canary stage and at least one more")?;
         for (stage, number) in self.stages.iter().zip(1..) {

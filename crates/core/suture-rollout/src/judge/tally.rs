@@ -1,9 +1,11 @@
 //! Running sums that give the ratio of the canary's rate to the control's, and how much it varies.
 
+use serde::{Deserialize, Serialize};
+
 use super::{Counts, Sample, Split};
 
 /// All requests of one side.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub(super) struct Total {
     pub(super) requests: u64,
     pub(super) bad: u64,
@@ -26,7 +28,7 @@ impl Total {
     }
 }
 
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub(super) struct Tally {
     pub(super) canary: Total,
     pub(super) control: Total,
@@ -76,13 +78,12 @@ impl Tally {
         (squares / (ratio * self.variance)).max(1.0)
     }
 
-    /// By how many standard deviations the canary exceeds `ratio` times the control.
-    pub(super) fn score(&self, ratio: f64) -> f64 {
+    /// By how many standard deviations the canary exceeds the control.
+    pub(super) fn score(&self) -> f64 {
         if self.variance == 0.0 {
             return 0.0;
         }
-        (self.canary.weighted - ratio * self.control.weighted)
-            / (self.dispersion() * ratio * self.variance).sqrt()
+        (self.canary.weighted - self.control.weighted) / (self.dispersion() * self.variance).sqrt()
     }
 
     /// The standard error of the ratio's logarithm, after Greenland and Robins.

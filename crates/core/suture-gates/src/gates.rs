@@ -1,0 +1,197 @@
+//! The gates of one rollout.
+
+mod baseline;
+mod comparison;
+mod moment;
+mod query;
+mod slo;
+mod threshold;
+
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+use suture_fleet_api::signal::{Answer, Query};
+use suture_fleet_api::view::{GateVerdict, GateView};
+use suture_rollout::judge::{Limits, Verdict};
+
+use crate::chart::Chart;
+use crate::history::{Bad, History};
+use crate::plan_file::PlanFile;
+use crate::rule::{GateRule, Rule};
+use baseline::Baseline;
+use moment::{Moment, Timeline};
+
+/// A tenth of all requests are slow, and far fewer fail. So a comparison of errors gathers evidence
+/// slowly, and gets this many times the share of the plan's false alarms.
+const ERRORS_WEIGHT: f64 = 4.0;
+const SMOOTHING: SignedDuration = SignedDuration::from_secs(10);
+
+/// The nodes that are compared, each side sorted. Nodes that are being worked on are in neither.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct Arms<'a> {
+    /// The current stage, from 0.
+    pub stage: usize,
+    /// The nodes that have confirmed the patch and get traffic.
+    pub canary: Vec<&'a str>,
+    /// The untouched nodes.
+    pub control: Vec<&'a str>,
+}
+
+/// Judges one rollout under one plan.
+#[derive(Debug)]
+pub struct Gates {
+    file: PlanFile,
+    /// In the order of the file.
+    gates: Vec<Gate>,
+    timeline: Timeline,
+}
+
+/// What a gate has seen. Each kind uses its own part.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Gate {
+    name: String,
+    subject: String,
+    chart: Chart,
+    shown: Option<Verdict>,
+    baseline: Baseline,
+    comparison: comparison::Comparison,
+    breaches: threshold::Breaches,
+    burn: slo::Burn,
+    answers: query::Answers,
+}
+
+impl Gate {
+    fn new(rule: &GateRule) -> Self {
+        Self { name: rule.name.clone(), subject: rule.rule.subject(), ..Self::default() }
+    }
+
+    /// It only falls, once the signal is known. So the shares never add up to more than the whole.
+    fn weight(&self) -> f64 {
+        if matches!(self.baseline.bad, Some(Bad::SlowerThan(_))) { 1.0 } else { ERRORS_WEIGHT }
+    }
+
+    fn tick(&mut self, rule: &Rule, moment: &Moment<'_>, weights: f64) -> Verdict {
+        let verdict = match rule {
+            Rule::Compare(counted, ratio) => {
+                let limits = Limits {
+                    tolerated_ratio: *ratio,
+                    false_alarm: Limits::default().false_alarm * self.weight() / weights,
+                    least_requests: counted.min_requests,
+                    ..Limits::default()
+                };
+                self.comparison.tick(&counted.signal, limits, &self.baseline, moment, &mut self.chart)
+            }
+            Rule::Threshold(rule) => self.breaches.tick(rule, moment, &mut self.chart),
+            Rule::Slo(rule) => self.burn.tick(rule, moment, &mut self.chart),
+            Rule::PromQl(_, range) | Rule::Alerts(_, range) => {
+                self.answers.tick(rule, range, moment, &mut self.chart)
+            }
+        };
+        // As in the rollout, a failure stands until a pass. So it still explains a finished rollback.
+        if !matches!((&self.shown, &verdict), (Some(Verdict::Fail(_)), Verdict::Wait(_) | Verdict::Unsure(_)))
+        {
+            self.shown = Some(verdict.clone());
+        }
+        verdict
+    }
+
+    fn view(&self, rule: &GateRule) -> GateView {
+        let (verdict, text) = match self.shown.clone() {
+            Some(Verdict::Pass(text)) => (GateVerdict::Pass, text),
+            Some(Verdict::Wait(text)) => (GateVerdict::Wait, text),
+            Some(Verdict::Unsure(text)) => (GateVerdict::Unsure, text),
+            Some(Verdict::Fail(text)) => (GateVerdict::Fail, text),
+            None => (GateVerdict::Wait, "nothing has been measured yet".into()),
+        };
+        // The other kinds draw the very values that they hold against a limit.
+        let smoothing = if matches!(rule.rule, Rule::Compare(..)) { SMOOTHING } else { SignedDuration::ZERO };
+        let (unit, points) = (self.chart.unit.clone(), self.chart.points(smoothing));
+        GateView { name: self.name.clone(), action: rule.action, verdict, text, unit, points }
+    }
+}
+
+impl Gates {
+    /// The gates of a plan, before any data.
+    pub fn new(file: &PlanFile) -> Self {
+        Self {
+            file: file.clone(),
+            gates: file.gates.iter().map(Gate::new).collect(),
+            timeline: Timeline::default(),
+        }
+    }
+
+    /// Takes what is new in `history`, and gives the verdict of each gate.
+    ///
+    /// Call it each second, and for the first time before any node has the patch: that call takes the
+    /// baselines. `clock` is the monotonic clock of `history`.
+    pub fn tick(
+        &mut self,
+        clock: Duration,
+        now: Timestamp,
+        history: &History,
+        arms: &Arms<'_>,
+    ) -> Vec<(String, Verdict)> {
+        let moment = self.timeline.advance(&self.file.plan, clock, now, history, arms);
+        let mut weights = 0.0;
+        for (gate, rule) in self.gates.iter_mut().zip(&self.file.gates) {
+            if let Rule::Compare(counted, _) = &rule.rule {
+                gate.baseline.update(counted, &moment, history);
+                weights += gate.weight();
+            }
+        }
+        let gates = self.gates.iter_mut().zip(&self.file.gates);
+        gates.map(|(gate, rule)| (rule.name.clone(), gate.tick(&rule.rule, &moment, weights))).collect()
+    }
+
+    /// What to ask the monitoring system every few seconds, by gate.
+    pub fn queries(&self, arms: &Arms<'_>) -> Vec<(String, Query)> {
+        let rules = self.file.gates.iter();
+        rules.filter_map(|gate| Some((gate.name.clone(), query::question(&gate.rule, arms)?))).collect()
+    }
+
+    /// Takes the answer to a gate's query.
+    pub fn answer(&mut self, clock: Duration, gate: &str, answer: Answer) {
+        if let Some(gate) = self.gates.iter_mut().find(|known| known.name == gate) {
+            gate.answers.unread = Some((clock, answer));
+        }
+    }
+
+    /// The last verdicts, and the charts.
+    pub fn views(&self) -> Vec<GateView> {
+        self.gates.iter().zip(&self.file.gates).map(|(gate, rule)| gate.view(rule)).collect()
+    }
+
+    /// Baselines, evidence and charts, for [`Self::restore`].
+    pub fn save(&self) -> Vec<u8> {
+        serde_json::to_vec(&self.gates).unwrap_or_default()
+    }
+
+    /// Goes on from a state that was saved under the same plan. One that can't be read is ignored.
+    pub fn restore(&mut self, saved: &[u8]) {
+        for old in serde_json::from_slice::<Vec<Gate>>(saved).unwrap_or_default() {
+            if let Some(gate) = self.successor(&old) {
+                *gate = old;
+            }
+        }
+    }
+
+    /// Goes on under a child plan. Gates keep their baselines and charts, and judge anew.
+    pub fn replace(&mut self, file: &PlanFile) {
+        for old in std::mem::replace(self, Self::new(file)).gates {
+            if let Some(gate) = self.successor(&old) {
+                (gate.baseline, gate.chart) = (old.baseline, old.chart);
+            }
+        }
+    }
+
+    fn successor(&mut self, old: &Gate) -> Option<&mut Gate> {
+        self.gates.iter_mut().find(|gate| gate.name == old.name && gate.subject == old.subject)
+    }
+}
+
+/// With four significant digits, or as a whole number.
+fn rounded(value: f64) -> f64 {
+    if value.abs() >= 1000.0 { value.round() } else { format!("{value:.3e}").parse().unwrap_or(value) }
+}

@@ -1,0 +1,91 @@
+//! The gate `compare`: feeds the judge with the patched and the unpatched nodes.
+
+use serde::{Deserialize, Serialize};
+use suture_rollout::judge::{Judge, Limits, Sample, Verdict};
+
+use super::baseline::Baseline;
+use super::moment::{Moment, NO_CANARY, NO_CONTROL};
+use crate::chart::Chart;
+use crate::history::{Bad, Series};
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Comparison {
+    judge: Option<Judge>,
+    /// The highest stage so far.
+    stage: usize,
+    /// Whether that stage has yet to patch a node.
+    is_stage_new: bool,
+    patched: usize,
+}
+
+impl Comparison {
+    pub(super) fn tick(
+        &mut self,
+        signal: &str,
+        limits: Limits,
+        baseline: &Baseline,
+        moment: &Moment<'_>,
+        chart: &mut Chart,
+    ) -> Verdict {
+        let Some(bad) = baseline.bad else { return Verdict::Wait(why_unknown(signal, moment)) };
+        let words = bad.words(signal);
+        chart.unit = format!("% {words}");
+        self.follow_arms(limits, baseline, moment);
+        for (second, [canary, control]) in moment.sums(signal, bad) {
+            let bound = self.judge.as_mut().and_then(|judge| {
+                judge.add(Sample { canary: canary.counts(), control: control.counts() });
+                Some(judge.tolerated(control.share()?))
+            });
+            let shares = [canary.share(), control.share(), bound];
+            chart.add(moment.time_of(second), shares.map(|share| Some(100.0 * share?)));
+        }
+        match &self.judge {
+            None => Verdict::Wait(NO_CANARY.into()),
+            Some(judge) if judge.has_failed() => judge.verdict(&words),
+            Some(judge) => lack(signal, bad, moment).map_or_else(|| judge.verdict(&words), Verdict::Wait),
+        }
+    }
+
+    fn follow_arms(&mut self, limits: Limits, baseline: &Baseline, moment: &Moment<'_>) {
+        self.is_stage_new |= moment.stage > self.stage;
+        self.stage = self.stage.max(moment.stage);
+        let has_grown = moment.canary.len() > std::mem::replace(&mut self.patched, moment.canary.len());
+        match &mut self.judge {
+            _ if moment.canary.is_empty() => {}
+            None => self.judge = Judge::new(limits, &baseline.samples(moment)).ok(),
+            Some(judge) if moment.changed == moment.clock => {
+                judge.regroup(&baseline.samples(moment));
+                if has_grown && std::mem::take(&mut self.is_stage_new) {
+                    judge.begin_stage(moment.plan.stages.len().saturating_sub(self.stage) as u32);
+                }
+            }
+            Some(_) => {}
+        }
+    }
+}
+
+fn lack(signal: &str, bad: Bad, moment: &Moment<'_>) -> Option<String> {
+    if moment.control.is_empty() {
+        return Some(NO_CONTROL.into());
+    }
+    let has_control = moment.control.iter().any(|node| moment.delivers(node, signal, bad));
+    moment.lack_of_counts(signal, bad).or_else(|| (!has_control).then(|| unreported(signal)))
+}
+
+fn unreported(signal: &str) -> String {
+    format!("no unpatched node reports `{signal}`; check [[signal]] in agent.toml")
+}
+
+/// Why it isn't known which requests are bad.
+fn why_unknown(signal: &str, moment: &Moment<'_>) -> String {
+    match moment.control.iter().find_map(|node| node.series(signal)) {
+        None if moment.control.is_empty() => NO_CONTROL.into(),
+        None => unreported(signal),
+        Some(Series::Gauge(_)) => {
+            format!("`{signal}` counts no requests; use `threshold` instead of `compare`")
+        }
+        Some(Series::Requests(_)) => {
+            format!("too few requests are within the buckets of `{signal}` to find a percentile")
+        }
+    }
+}
