@@ -9,6 +9,7 @@
 #![forbid(unsafe_code)]
 
 pub mod patch_image;
+pub mod server;
 pub mod trust;
 
 use suture_advisory::leak::{Findings, Secrets, Watch};

@@ -116,6 +116,11 @@ fn policy() {
 }
 
 #[test]
+fn server_texts() {
+    check("server_texts", suture_fuzz::server::server_texts);
+}
+
+#[test]
 fn statements() {
     check("statements", suture_fuzz::trust::statements);
 }

@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::fs::{File, TryLockError};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -140,7 +141,9 @@ impl Engine for Sqlite {
 
 /// Creates a file that only its owner can read, and resolves links so that there is one lock for it.
 fn create(path: &Path) -> io::Result<PathBuf> {
-    // An existing file isn't opened: closing it would end the locks of this process's other connections.
+    // Closing the file ends all of this process's locks on it. So no connection may have it open yet.
+    static CREATING: Mutex<()> = Mutex::new(());
+    let _alone = CREATING.lock();
     match File::options().write(true).create_new(true).mode(0o600).open(path) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
         created => drop(created),

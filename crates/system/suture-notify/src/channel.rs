@@ -61,3 +61,11 @@ pub(crate) fn read<T, E: Display>(
     let bytes = fs::read(path).map_err(|error| failed(&error))?;
     parse(&suture_text::decoded(&bytes).map_err(|error| failed(&error))?).map_err(|error| failed(&error))
 }
+
+/// Reads `ca_file`. The parsers alone would accept a file without any certificate.
+pub(crate) fn read_roots<T, E>(path: &Path, parse: impl Fn(&[u8]) -> Result<T, E>) -> Result<T, String> {
+    read("ca_file", path, |pem| {
+        let roots = parse(pem.as_bytes()).ok().filter(|_| pem.contains("-----BEGIN CERTIFICATE-----"));
+        roots.ok_or("it has no certificate in PEM format")
+    })
+}

@@ -10,7 +10,7 @@ use lettre::{SmtpTransport, Transport as _};
 use serde::Deserialize;
 use suture_text::page::clean;
 
-use crate::channel::{Channel, Message, TIMEOUT, read, shortened};
+use crate::channel::{Channel, Message, TIMEOUT, read, read_roots, shortened};
 
 const SUBJECT_CHARS_MAX: usize = 120;
 
@@ -41,7 +41,7 @@ impl Mail {
     fn tls(&self) -> Result<TlsParameters, String> {
         let mut tls = TlsParameters::builder(self.host.clone());
         if let Some(path) = &self.ca_file {
-            let roots = read("ca_file", path, |pem| Certificate::from_pem(pem.as_bytes()))?;
+            let roots = read_roots(path, Certificate::from_pem)?;
             tls = tls.certificate_store(CertificateStore::None).add_root_certificate(roots);
         }
         tls.build().map_err(|error| error.to_string())

@@ -11,7 +11,7 @@ use reqwest::{Certificate, Url, redirect};
 use serde::Deserialize;
 use sha2::Sha256;
 
-use crate::channel::{Channel, Message, TIMEOUT, read};
+use crate::channel::{Channel, Message, TIMEOUT, read, read_roots};
 
 type Key = Hmac<Sha256>;
 
@@ -53,7 +53,7 @@ impl Webhook {
             ("http", Some(_)) => return Err("`ca_file` needs a `url` with `https://`".into()),
             // This also works on a machine without certificates.
             ("http", None) => client.tls_certs_only([]),
-            (_, Some(path)) => client.tls_certs_only(read("ca_file", path, certificates)?),
+            (_, Some(path)) => client.tls_certs_only(read_roots(path, Certificate::from_pem_bundle)?),
             (_, None) => client,
         })
     }
@@ -100,12 +100,19 @@ fn signature(key: Key, content: &str) -> String {
     format!("v1,{}", BASE64_STANDARD.encode(key.chain_update(content).finalize().into_bytes()))
 }
 
-fn certificates(pem: &str) -> Result<Vec<Certificate>, &'static str> {
-    let found = Certificate::from_pem_bundle(pem.as_bytes()).ok();
-    found.filter(|found| !found.is_empty()).ok_or("it has no certificate in PEM format")
-}
-
 fn cause(error: reqwest::Error) -> String {
     let error: &dyn Error = &error.without_url();
     iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_signature_matches_the_published_test_vector() {
+        let key = key("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
+        let content = r#"msg_p5jXN8AQM9LWM0D4loKWxJek.1614265330.{"test": 2432232314}"#;
+        assert_eq!(signature(key, content), "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+    }
 }
