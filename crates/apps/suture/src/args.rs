@@ -16,6 +16,7 @@ mod key;
 pub(crate) mod leak_check;
 mod policy;
 mod processes;
+mod rehearse;
 mod reproduce;
 mod sign;
 mod signer;
@@ -42,6 +43,7 @@ pub(crate) use policy::{
     PolicyTryArgs,
 };
 pub(crate) use processes::ProcessArgs;
+pub(crate) use rehearse::RehearseArgs;
 pub(crate) use reproduce::ReproduceArgs;
 pub(crate) use sign::{SignArgs, Withdraw};
 pub(crate) use signer::SignerArgs;
@@ -119,6 +121,9 @@ pub(crate) enum Command {
     Dossier(DossierArgs),
     Bundle(BundleArgs),
     Reproduce(ReproduceArgs),
+    Rehearse(RehearseArgs),
+    #[command(name = suture_rehearsal::INSIDE_COMMAND, hide = true)]
+    RehearsalSandbox,
     Audit(audit::AuditArgs),
     Channel(channel::ChannelArgs),
     Fetch(channel::FetchArgs),

@@ -54,6 +54,7 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         Command::Case(args) => case(&args.command),
         Command::Dossier(args) => dossier(&args.command),
         Command::Bundle(args) => bundle(&args.command),
+        Command::Rehearse(_) => Some("bundle.rehearse"),
         Command::Reproduce(_) => Some("bundle.reproduce"),
         // The command appends the kind of statement to this name.
         Command::Sign(_) => Some("sign"),
@@ -68,6 +69,7 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         Command::Diff(_)
         | Command::Build(_)
         | Command::Inspect(_)
+        | Command::RehearsalSandbox
         | Command::Ps(_)
         | Command::Doctor(_)
         // The agent records each of its operations separately.

@@ -24,6 +24,7 @@ mod operate;
 mod outcomes;
 mod policy;
 mod ps;
+mod rehearse;
 mod reproduce;
 mod revert;
 mod secrets;
@@ -68,6 +69,8 @@ pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exi
         Command::Statements(args) => statements::run(args, act, console),
         Command::Dossier(args) => dossier::run(args, act, console),
         Command::Bundle(args) => bundle::run(args, act, console),
+        Command::Rehearse(args) => rehearse::run(args, act, console),
+        Command::RehearsalSandbox => suture_rehearsal::serve().map(|()| Exit::Done),
         Command::Reproduce(args) => reproduce::run(args, act, console),
         Command::Audit(args) => audit::run(args, console),
         Command::Channel(args) => channel::run(args, act, console),

@@ -5,6 +5,7 @@ mod built;
 mod clock;
 mod cloned;
 mod doubtful;
+mod drift;
 mod embargoed;
 mod fixture;
 #[path = "../../../../core/suture-advisory/tests/advisory/foreign.rs"]
@@ -24,6 +25,7 @@ mod publishing;
 mod recorded;
 mod refusals;
 mod refused;
+mod rehearsed;
 mod released;
 mod reproduced;
 mod revoked;

@@ -1,0 +1,50 @@
+//! The part of a rehearsal that runs in a sandbox: receives a job, carries it out, and answers.
+
+mod child;
+mod patching;
+mod service;
+mod trial;
+
+use std::io;
+use std::path::Path;
+
+use nix::sys::resource::{Resource, setrlimit};
+use suture_host::Failure;
+
+use crate::messages::{Answer, Broken, SUTURE};
+use crate::transfer;
+
+/// Carries out the job on standard input, and writes the answer to standard output. Call it before
+/// this process opens any file.
+pub fn serve() -> Result<(), Failure> {
+    let is_first_child = std::process::id() == 2;
+    if !is_first_child
+        || !std::env::current_exe().is_ok_and(|program| program.parent() == Path::new(SUTURE).parent())
+    {
+        return Err(Failure::usage("this command runs only in a sandbox").help("use `suture rehearse`"));
+    }
+    let job = seal().and_then(|()| transfer::receive(io::stdin().lock()));
+    let answer: Answer = job.map_err(|error| unreceived(&error)).and_then(|job| trial::run(&job));
+    serde_json::to_writer(io::stdout(), &answer)
+        .map_err(|error| Failure::unexpected("the answer is lost").why(&error))
+}
+
+/// Closes the descriptors that the user's shell passed on, and keeps crashes from filling the space.
+fn seal() -> io::Result<()> {
+    let entries = std::fs::read_dir("/proc/self/fd")?.flatten();
+    let open: Vec<i32> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
+    for descriptor in open.into_iter().filter(|descriptor| *descriptor > 2) {
+        // One was the directory's, and is closed already.
+        let _ = nix::unistd::close(descriptor);
+    }
+    Ok(setrlimit(Resource::RLIMIT_CORE, 0, 0)?)
+}
+
+fn unreceived(error: &io::Error) -> Broken {
+    let advice = match error.kind() {
+        io::ErrorKind::StorageFull => "; raise `limits.space_mib`",
+        io::ErrorKind::ReadOnlyFilesystem => "; name its directory in `copy`",
+        _ => "",
+    };
+    Broken::Setup(format!("{error}{advice}"))
+}

@@ -1,0 +1,128 @@
+//! One copy of the service: its start, its processes, and the commands that use it.
+
+use std::io::{self, Seek as _};
+use std::time::{Duration, Instant};
+
+use sha2::{Digest as _, Sha256};
+use suture_process::TargetProcess;
+
+use super::child::Child;
+use crate::messages::Phase;
+use crate::settings::Settings;
+
+const READY_EVERY: Duration = Duration::from_millis(50);
+/// How much output of the load is kept to show a difference, in bytes.
+const OUTPUT_MAX: u64 = 64 << 10;
+
+/// A running service. It ends with the sandbox.
+pub(super) struct Service<'s> {
+    pub(super) settings: &'s Settings,
+    start: Child,
+    /// The build-ids that the bundle patches.
+    builds: Vec<String>,
+    /// The processes whose end is a crash.
+    watched: Vec<i32>,
+}
+
+/// The processes that the commands of the rehearsal file have started.
+pub(super) fn processes() -> impl Iterator<Item = TargetProcess> {
+    let pids = suture_process::processes().unwrap_or_default();
+    pids.into_iter().filter(|pid| *pid > std::process::id() as i32).flat_map(TargetProcess::examine)
+}
+
+impl<'s> Service<'s> {
+    /// Starts the service, and warms it up.
+    pub(super) fn start(settings: &'s Settings, builds: Vec<String>) -> Result<Self, String> {
+        let start = Child::shell("start", &settings.start, settings)?;
+        let mut service = Self { settings, start, builds, watched: Vec::new() };
+        service.await_ready()?;
+        if let Some(line) = &settings.warm_up {
+            service.run("warm_up", line)?;
+        }
+        service.watched = service.pids();
+        if settings.short_lived_workers {
+            service.watched.truncate(1);
+        }
+        Ok(service)
+    }
+
+    /// The processes that the bundle concerns, oldest first.
+    pub(super) fn pids(&self) -> Vec<i32> {
+        let is_concerned =
+            |target: &TargetProcess| self.builds.iter().any(|id| target.copies(id).next().is_some());
+        processes().filter(is_concerned).map(|target| target.pid).collect()
+    }
+
+    /// Fails if the service has crashed. `start` may end well, and leave a daemon.
+    fn alive(&mut self) -> Result<(), String> {
+        if let Some(status) = self.start.status().filter(|status| !status.success()) {
+            return Err(format!("the service died: {}", self.start.ended(status)));
+        }
+        match self.watched.iter().find(|pid| !suture_process::runs_a_program(**pid)) {
+            Some(pid) => Err(format!("the service died: its process {pid} ended{}", self.start.last_words())),
+            None => Ok(()),
+        }
+    }
+
+    /// Waits until the service answers or has died.
+    pub(super) fn await_ready(&mut self) -> Result<(), String> {
+        let begun = Instant::now();
+        loop {
+            self.alive()?;
+            match Child::shell("ready", &self.settings.ready, self.settings)?.succeed() {
+                Ok(_) => return self.alive(),
+                Err(why) if begun.elapsed() >= self.settings.timeout() => {
+                    return Err(format!("the service is not ready in time: {why}"));
+                }
+                Err(_) => std::thread::sleep(READY_EVERY),
+            }
+        }
+    }
+
+    /// Runs a command that must succeed, and that the service must survive.
+    pub(super) fn run(&mut self, name: &'static str, line: &str) -> Result<Child, String> {
+        let ended = Child::shell(name, line, self.settings)?.succeed();
+        // Output that was cut off would compare as equal.
+        if nix::sys::statvfs::statvfs("/").is_ok_and(|space| space.blocks_available() == 0) {
+            return Err(format!("the sandbox is full after `{name}`; raise `limits.space_mib`"));
+        }
+        self.alive().map_err(|why| format!("during `{name}` {why}")).and(ended)
+    }
+
+    /// Runs the load once, and again while `again` says so after that many runs.
+    pub(super) fn load(
+        &mut self,
+        phase: &mut Phase,
+        mut again: impl FnMut(u32) -> bool,
+    ) -> Result<(), String> {
+        phase.fastest = Duration::MAX;
+        let mut digest = Sha256::new();
+        while phase.runs == 0 || again(phase.runs) {
+            phase.runs += 1;
+            let mut load = self.run("load", &self.settings.load)?;
+            phase.fastest = phase.fastest.min(load.begun.elapsed());
+            phase.output = load.output(OUTPUT_MAX);
+            let read = load.stdout.rewind().and_then(|()| io::copy(&mut load.stdout, &mut digest));
+            read.map_err(|error| format!("the output of `load` can't be read: {error}"))?;
+        }
+        phase.digest = digest.finalize().into();
+        Ok(())
+    }
+
+    /// Runs the probe. Returns how it showed the hole, if it did.
+    pub(super) fn probe(&mut self) -> Result<Option<String>, String> {
+        // A service that was dead before proves nothing.
+        self.await_ready()?;
+        let mut probe = Child::shell("probe", &self.settings.probe, self.settings)?;
+        let status = probe.wait();
+        let says_hole = status.as_ref().is_ok_and(|status| status.code() == Some(1));
+        if let Err(why) = if says_hole { self.alive() } else { self.await_ready() } {
+            return Ok(Some(format!("after `probe` {why}")));
+        }
+        match status? {
+            status if status.success() => Ok(None),
+            status if says_hole => Ok(Some(probe.ended(status))),
+            status => Err(format!("{}; it must end with 0 (safe) or 1 (vulnerable)", probe.ended(status))),
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! The steps of each trial.
+
+use suture_host::trust::permission;
+use suture_text::page::{counted, listed};
+
+use super::patching::{Fault, Operation};
+use super::service::{self, Service};
+use crate::messages::{Answer, Broken, Check, Job, Observed, Phase, Trial, patch_path};
+
+/// The name of a check, and the step that makes it. A step that succeeds says what it saw.
+type Step<'j> = (&'static str, fn(&mut Run<'j>) -> Result<String, Fault>);
+
+struct Run<'j> {
+    job: &'j Job,
+    service: Service<'j>,
+    observed: Observed,
+}
+
+pub(super) fn run(job: &Job) -> Answer {
+    let steps: &[Step<'_>] = match job.trial {
+        Trial::Exposed => &[("same-build", Run::code), ("hole-shown", Run::hole_shown)],
+        Trial::Protected => &[("hole-closed", Run::hole_closed), ("hole-returns", Run::hole_returns)],
+        Trial::Patched | Trial::Control(_) => &[
+            ("apply-under-load", |run| run.under_load("apply")),
+            ("load", Run::timed_load),
+            ("tests", Run::tests),
+            ("revert-under-load", |run| run.under_load("revert")),
+            ("code-restored", Run::restored),
+        ],
+    };
+    let mut run = Run::start(job)?;
+    for (name, step) in steps.iter().filter(|(name, _)| *name != "tests" || job.settings.tests.is_some()) {
+        match step(&mut run) {
+            Ok(detail) => run.observed.checks.push(Check::new(name, true, detail)),
+            Err(Fault::Setup(why)) => return Err(Broken::Setup(why)),
+            Err(Fault::Check(why)) => {
+                run.observed.checks.push(Check::new(name, false, why));
+                break;
+            }
+        }
+    }
+    Ok(run.observed)
+}
+
+impl<'j> Run<'j> {
+    /// Starts the service, finds the deltas for its builds, and applies the base patches.
+    fn start(job: &'j Job) -> Result<Self, Broken> {
+        let bundle =
+            permission::read_patch(&patch_path(job.bases)).map_err(|why| Broken::Setup(why.in_one_line()))?;
+        let builds = || bundle.deltas.iter().map(|(delta, facts)| (&delta.meta.old, &facts.id));
+        let ids = builds().map(|(build, _)| build.build_id.clone()).collect();
+        let service = Service::start(&job.settings, ids).map_err(Broken::Setup)?;
+        let running: Vec<_> = service::processes()
+            .flat_map(|target| target.modules)
+            .filter_map(|module| module.build_id)
+            .collect();
+        let deltas: Vec<_> = builds()
+            .filter(|(build, _)| running.contains(&build.build_id))
+            .map(|(_, id)| id.clone())
+            .collect();
+        if deltas.is_empty() {
+            let wanted: Vec<_> =
+                builds().map(|(build, _)| format!("{} ({})", build.name, build.build_id)).collect();
+            return Err(Broken::OtherBuild(format!("no process in the sandbox has {}", listed(&wanted, 4))));
+        }
+        for base in (0..job.bases).map(patch_path) {
+            let applied = Operation::begin("apply", &base, &service).and_then(Operation::finish);
+            applied.map_err(|(Fault::Check(why) | Fault::Setup(why))| {
+                Broken::Setup(format!("for a base patch, {why}"))
+            })?;
+        }
+        Ok(Self { job, service, observed: Observed { deltas, ..Observed::default() } })
+    }
+
+    fn begin(&self, verb: &'static str) -> Result<Operation, Fault> {
+        Operation::begin(verb, &patch_path(self.job.bases), &self.service)
+    }
+
+    /// Checks that the service runs the code of its files and base patches, and no other.
+    fn code(&mut self) -> Result<String, Fault> {
+        self.service.await_ready()?;
+        let mut records = service::processes().flat_map(|target| target.images);
+        if records.any(|image| image.head.switch && self.observed.deltas.contains(&image.record.id)) {
+            return Err("a process has the patch".to_owned().into());
+        }
+        let patches: Vec<_> = (0..=self.job.bases).map(patch_path).collect();
+        let audit = suture_host::drift::audit(&patches, &self.service.pids());
+        if !audit.drift.is_empty() {
+            return Err(listed(&audit.drift, 2).into());
+        }
+        let rest = if audit.unchecked.is_empty() {
+            String::new()
+        } else {
+            format!("; not compared: {}", listed(&audit.unchecked, 1))
+        };
+        Ok(format!("the code in memory is that of the build without the fix{rest}"))
+    }
+
+    fn hole_shown(&mut self) -> Result<String, Fault> {
+        Ok(self.service.probe()?.ok_or_else(|| "`probe` shows no hole".to_owned())?)
+    }
+
+    fn hole_closed(&mut self) -> Result<String, Fault> {
+        self.begin("apply")?.finish()?;
+        match self.service.probe()? {
+            None => Ok("`probe` shows no hole, and the service still answers".to_owned()),
+            Some(how) => Err(how.into()),
+        }
+    }
+
+    fn hole_returns(&mut self) -> Result<String, Fault> {
+        self.begin("revert")?.finish()?;
+        self.hole_shown()
+    }
+
+    /// Repeats the load until the operation has ended. The control only has the load.
+    fn under_load(&mut self, verb: &'static str) -> Result<String, Fault> {
+        if let Trial::Control(runs) = &self.job.trial {
+            return self.load(runs.get(self.observed.phases.len()).copied().unwrap_or(1));
+        }
+        let mut operation = self.begin(verb)?;
+        self.load_while(|_| operation.child.is_at_work())?;
+        Ok(format!("the service was stopped for {} µs", operation.finish()?))
+    }
+
+    fn load(&mut self, runs: u32) -> Result<String, Fault> {
+        self.load_while(|done| done < runs)?;
+        Ok(format!("{} without a failure", counted(runs as usize, "run")))
+    }
+
+    /// A phase that fails is kept too: the control must get as far.
+    fn load_while(&mut self, again: impl FnMut(u32) -> bool) -> Result<(), String> {
+        let mut phase = Phase::default();
+        let ended = self.service.load(&mut phase, again);
+        self.observed.phases.push(phase);
+        ended
+    }
+
+    fn timed_load(&mut self) -> Result<String, Fault> {
+        let detail = self.load(self.job.settings.compare.runs)?;
+        self.observed.memory =
+            self.service.pids().into_iter().filter_map(suture_process::memory_in_use).sum();
+        Ok(detail)
+    }
+
+    fn tests(&mut self) -> Result<String, Fault> {
+        self.service.run("tests", self.job.settings.tests.as_deref().unwrap_or_default())?;
+        Ok("they pass with and without the patch".to_owned())
+    }
+
+    fn restored(&mut self) -> Result<String, Fault> {
+        self.load(1)?;
+        self.code()
+    }
+}

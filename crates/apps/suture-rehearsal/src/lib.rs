@@ -1,0 +1,24 @@
+//! Tries a patch on copies of a service, each in a sandbox of its own.
+//!
+//! ```text
+//!  settings ─► rehearsal ─► sandbox ─► transfer (job, files) ─► inside: service, commands, patch
+//!                  └─► compare ◄────────── what the copy showed ◄──┘
+//! ```
+//!
+//! This crate patches nothing itself. The ordinary `suture apply` runs in the sandbox, where it
+//! sees no process of the host. Keys stay outside.
+#![forbid(unsafe_code)]
+
+mod compare;
+mod inside;
+mod messages;
+mod rehearsal;
+mod sandbox;
+mod settings;
+mod transfer;
+
+pub use inside::serve;
+pub use messages::Check;
+pub use rehearsal::{Outcome, rehearse};
+pub use sandbox::{INSIDE_COMMAND, Setup};
+pub use settings::Settings;

@@ -1,0 +1,100 @@
+//! What a sandbox is asked to do, and what it answers.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::settings::Settings;
+
+/// The working directory in a sandbox.
+pub(crate) const DIRECTORY: &str = "/rehearsal";
+/// This program in a sandbox.
+pub(crate) const SUTURE: &str = "/run/rehearsal/suture";
+
+/// The file of a patch in a sandbox. The bundle follows its base patches.
+pub(crate) fn patch_path(index: usize) -> PathBuf {
+    format!("/run/rehearsal/patch-{index}").into()
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Job {
+    pub(crate) settings: Settings,
+    /// The number of base patches.
+    pub(crate) bases: usize,
+    pub(crate) trial: Trial,
+}
+
+/// What happens to one copy of the service. The probe has its own copies, because it may damage them.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Trial {
+    /// The probe, without the patch.
+    Exposed,
+    /// The probe, with the patch and after its revert.
+    Protected,
+    /// Load and tests, while the patch comes and goes.
+    Patched,
+    /// The same without the patch. It repeats the number of runs in each phase of the load, so that
+    /// a service with state gives the same answers.
+    Control(Vec<u32>),
+}
+
+/// One thing that a rehearsal has checked.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Check {
+    /// Its name in the statement.
+    pub name: String,
+    /// Whether it passed.
+    pub passed: bool,
+    /// What was seen. It may quote the service, so clean it before printing.
+    pub detail: String,
+}
+
+impl Check {
+    pub(crate) fn new(name: &str, passed: bool, detail: impl Into<String>) -> Self {
+        Self { name: name.to_owned(), passed, detail: detail.into() }
+    }
+}
+
+/// What one copy showed. A failed check is its last.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Observed {
+    /// The ids of the deltas whose builds the service runs.
+    pub(crate) deltas: Vec<String>,
+    pub(crate) checks: Vec<Check>,
+    /// One for each of [`PHASES`] that was begun.
+    pub(crate) phases: Vec<Phase>,
+    /// Resident memory of the service after the timed phase, in bytes.
+    pub(crate) memory: u64,
+}
+
+impl Observed {
+    pub(crate) fn failure(&self) -> Option<&Check> {
+        self.checks.iter().find(|check| !check.passed)
+    }
+}
+
+pub(crate) const PHASES: [&str; 4] =
+    ["while the patch is applied", "with the patch", "during the revert", "after the revert"];
+/// The phase whose times are compared.
+pub(crate) const TIMED: usize = 1;
+
+/// Consecutive runs of the load.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Phase {
+    pub(crate) runs: u32,
+    pub(crate) fastest: Duration,
+    /// SHA-256 of all that they printed.
+    pub(crate) digest: [u8; 32],
+    /// The beginning of what the last one printed.
+    pub(crate) output: String,
+}
+
+/// Why a copy says nothing about the patch.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Broken {
+    OtherBuild(String),
+    Setup(String),
+}
+
+pub(crate) type Answer = Result<Observed, Broken>;

@@ -1,0 +1,177 @@
+//! Runs one trial in a sandbox of bubblewrap.
+//!
+//! The sandbox has its own namespaces, and its files are in memory. The kernel removes all of it
+//! when this process ends, however that happens.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdin, Command, Stdio};
+use std::sync::mpsc;
+
+use nix::fcntl::{FcntlArg, FdFlag, fcntl};
+use suture_host::Failure;
+
+use crate::messages::{Answer, Broken, DIRECTORY, Job, Observed, SUTURE, Trial, patch_path};
+use crate::settings::Settings;
+use crate::transfer::Sender;
+
+/// The command of this program that must call [`serve`](crate::serve).
+pub const INSIDE_COMMAND: &str = "rehearsal-sandbox";
+
+/// All that a sandbox sees of the host, read-only.
+const SYSTEM: [&str; 8] =
+    ["/usr", "/etc", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/sys/devices/system"];
+/// The host's policy is for the host's processes, and its keys may be here.
+const OWN_SETTINGS: &str = "/etc/suture";
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/// Even without capabilities, root could read `/etc/shadow` and write to `/proc/sys`.
+const NOBODY: u32 = 65_534;
+const ANSWER_BYTES_MAX: u64 = 4 << 20;
+/// A trial takes fewer timeouts than this, besides its timed runs.
+const STEPS_MAX: u32 = 24;
+
+/// All that goes into a rehearsal.
+pub struct Setup<'a> {
+    /// The rehearsal file.
+    pub settings: &'a Settings,
+    /// Where its relative paths begin.
+    pub directory: &'a Path,
+    /// The content of the bundle.
+    pub bundle: &'a [u8],
+    /// The contents of the patches that every copy gets first, oldest first.
+    pub bases: &'a [Vec<u8>],
+    /// Files and sockets that a sandbox must not reach.
+    pub secrets: &'a [PathBuf],
+}
+
+/// The failure of a rehearsal that says nothing about the patch.
+pub(crate) fn broken(why: &str) -> Failure {
+    Failure::usage("the rehearsal can't judge the patch, and nothing was signed")
+        .with_code("broken-setup")
+        .why(&suture_text::page::clean(why))
+        .help("correct the rehearsal file; `suture help rehearse` says what a sandbox has")
+}
+
+fn no_sandbox(why: &str) -> Failure {
+    Failure::unexpected("the sandbox failed, and nothing was signed")
+        .with_code("no-sandbox")
+        .why(&suture_text::page::clean(why))
+        .help("a rehearsal needs bubblewrap 0.7 or later, and user namespaces for ordinary users")
+}
+
+impl Setup<'_> {
+    pub(crate) fn run(&self, trial: Trial) -> Result<Observed, Failure> {
+        let mut child =
+            self.spawn().map_err(|error| no_sandbox(&format!("`bwrap` can't be started: {error}")))?;
+        let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+        let limit = self.settings.timeout() * (STEPS_MAX + self.settings.compare.runs);
+        let (done, finished) = mpsc::channel::<()>();
+        let (sent, answer) = std::thread::scope(|scope| {
+            scope.spawn(move || {
+                let _ = finished.recv_timeout(limit);
+                // It has usually ended by itself.
+                let _ = child.kill().and_then(|()| child.wait());
+            });
+            let exchanged = (stdin.map(|pipe| self.send(pipe, trial)), read(stdout));
+            drop(done);
+            exchanged
+        });
+        if let Some(error) =
+            sent.and_then(Result::err).filter(|error| error.kind() != io::ErrorKind::BrokenPipe)
+        {
+            return Err(broken(&error.to_string()));
+        }
+        match serde_json::from_str::<Answer>(&answer) {
+            Ok(Ok(observed)) => Ok(observed),
+            Ok(Err(Broken::Setup(why))) => Err(broken(&why)),
+            Ok(Err(Broken::OtherBuild(why))) => {
+                Err(Failure::by_target("the service runs no build that the bundle patches")
+                    .with_code("wrong-build")
+                    .why(&suture_text::page::clean(&why))
+                    .help("let `start` run the build without the fix"))
+            }
+            Err(_) => Err(no_sandbox(format!("it gave no answer. {:.400}", read(stderr)).trim_end())),
+        }
+    }
+
+    fn send(&self, pipe: ChildStdin, trial: Trial) -> io::Result<()> {
+        let mut sender = Sender::new(pipe, self.secrets);
+        for path in &self.settings.copy {
+            sender.tree(&self.directory.join(path), &Path::new(DIRECTORY).join(path))?;
+        }
+        for (index, patch) in self.bases.iter().map(Vec::as_slice).chain([self.bundle]).enumerate() {
+            sender.bytes(patch, &patch_path(index))?;
+        }
+        sender.finish(Job { settings: self.settings.clone(), bases: self.bases.len(), trial })
+    }
+
+    fn spawn(&self) -> io::Result<Child> {
+        let program = File::open("/proc/self/exe")?;
+        fcntl(&program, FcntlArg::F_SETFD(FdFlag::empty()))?;
+        let mut bwrap = Command::new("bwrap");
+        bwrap.env_clear().envs([("PATH", PATH), ("HOME", DIRECTORY)]).current_dir("/");
+        if suture_process::effective_uid() == 0 {
+            bwrap.uid(NOBODY).gid(NOBODY);
+        }
+        bwrap.args(["--unshare-all", "--unshare-user", "--die-with-parent", "--new-session"]);
+        // Yama asks for this capability. It counts only within the sandbox's user namespace.
+        bwrap.args(["--cap-add", "CAP_SYS_PTRACE", "--hostname", "localhost"]);
+        self.mounts(&mut bwrap);
+        bwrap.args(["--perms", "0555", "--ro-bind-data", &program.as_raw_fd().to_string(), SUTURE]);
+        bwrap.args(["--chdir", DIRECTORY, SUTURE, INSIDE_COMMAND]);
+        bwrap.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
+    }
+
+    fn mounts(&self, bwrap: &mut Command) {
+        let space = (u64::from(self.settings.limits.space_mib) << 20).to_string();
+        let empty = ["--size", &space, "--tmpfs"];
+        bwrap.args(empty).args(["/", "--proc", "/proc", "--dev", "/dev"]).args(empty).arg("/dev/shm");
+        for path in SYSTEM {
+            match fs::read_link(path) {
+                Ok(target) => bwrap.arg("--symlink").arg(target).arg(path),
+                Err(_) => bwrap.args(["--ro-bind-try", path, path]),
+            };
+        }
+        for path in [DIRECTORY, "/tmp", "/var/tmp", "/run"] {
+            bwrap.args(["--dir", path]);
+        }
+        bwrap.args(["--symlink", "/run", "/var/run"]);
+        // A read-only mount doesn't keep anybody from connecting to a socket.
+        for path in self.secrets.iter().chain(&sockets()).filter_map(|path| visible(path)) {
+            bwrap.args(["--ro-bind", "/dev/null"]).arg(path);
+        }
+        let copied = self.settings.copy.iter().map(PathBuf::as_path).filter(|path| path.is_absolute());
+        for path in copied.chain([Path::new(OWN_SETTINGS)]).filter_map(visible).filter(|path| path.is_dir()) {
+            bwrap.args(empty).arg(path);
+        }
+    }
+}
+
+/// The place at which a sandbox could reach this path of the host.
+fn visible(path: &Path) -> Option<PathBuf> {
+    let path = fs::canonicalize(path).ok().filter(|path| SYSTEM.iter().any(|top| path.starts_with(top)))?;
+    let is_open =
+        |found: fs::Metadata| found.mode() & 1 != 0 || found.uid() == NOBODY || found.gid() == NOBODY;
+    let is_reached =
+        suture_process::effective_uid() != 0 || path.ancestors().skip(1).flat_map(fs::metadata).all(is_open);
+    is_reached.then_some(path)
+}
+
+/// The paths of the host's Unix sockets.
+fn sockets() -> std::collections::BTreeSet<PathBuf> {
+    let table = fs::read("/proc/net/unix").unwrap_or_default();
+    let table = String::from_utf8_lossy(&table);
+    let paths = table.lines().filter_map(|line| line.get(line.find(" /")? + 1..)).map(PathBuf::from);
+    paths.filter(|path| !path.is_file() && !path.is_dir()).collect()
+}
+
+fn read(pipe: Option<impl Read>) -> String {
+    let mut bytes = Vec::new();
+    // A text that is cut short is no answer.
+    let _ = pipe.map(|pipe| pipe.take(ANSWER_BYTES_MAX).read_to_end(&mut bytes));
+    String::from_utf8_lossy(&bytes).into_owned()
+}

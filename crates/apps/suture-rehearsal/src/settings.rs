@@ -1,0 +1,111 @@
+//! The rehearsal file: how to start, load, test and probe a service.
+
+use std::collections::BTreeMap;
+use std::path::{Component, PathBuf};
+use std::time::Duration;
+
+use jiff::SignedDuration;
+use serde::{Deserialize, Serialize};
+use suture_text::page::clean;
+
+/// The content of a rehearsal file. A shell runs its commands.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Settings {
+    version: u32,
+    #[serde(default)]
+    pub(crate) copy: Vec<PathBuf>,
+    pub(crate) start: String,
+    pub(crate) ready: String,
+    pub(crate) warm_up: Option<String>,
+    pub(crate) load: String,
+    pub(crate) tests: Option<String>,
+    pub(crate) probe: String,
+    /// Whether processes of the service, other than the first, end in normal use.
+    #[serde(default)]
+    pub(crate) short_lived_workers: bool,
+    #[serde(default)]
+    pub(crate) environment: BTreeMap<String, String>,
+    #[serde(default)]
+    pub(crate) compare: Compare,
+    #[serde(default)]
+    pub(crate) limits: Limits,
+}
+
+/// How the patched copy is compared with the unpatched one.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Compare {
+    pub(crate) output: bool,
+    /// How often the load is timed.
+    pub(crate) runs: u32,
+    pub(crate) time_ratio: f64,
+    pub(crate) memory_ratio: f64,
+}
+
+impl Default for Compare {
+    fn default() -> Self {
+        Self { output: true, runs: 3, time_ratio: 1.5, memory_ratio: 1.25 }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Limits {
+    /// For each command.
+    timeout: SignedDuration,
+    /// For all files of a sandbox.
+    pub(crate) space_mib: u32,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { timeout: SignedDuration::from_mins(5), space_mib: 1024 }
+    }
+}
+
+impl Settings {
+    /// Parses a rehearsal file. The error is one line, which names the place or the key.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let settings: Self = toml::from_str(text).map_err(|error| {
+            let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+            let what = suture_text::mistake(error.message());
+            clean(&format!("line {}: {what:.300}", before.matches('\n').count() + 1))
+        })?;
+        settings.mistake().map_or(Ok(settings), Err)
+    }
+
+    pub(crate) fn timeout(&self) -> Duration {
+        self.limits.timeout.unsigned_abs()
+    }
+
+    fn mistake(&self) -> Option<String> {
+        const COMMAND: &str = "be a command";
+        const RATIO: &str = "be from 1 to 1000";
+        let is_command = |text: &String| !text.trim().is_empty() && !text.contains('\0');
+        let is_ratio = |ratio| (1.0..=1000.0).contains(&ratio);
+        let is_path = |path: &PathBuf| {
+            path.parent().is_some() && path.components().all(|part| part != Component::ParentDir)
+        };
+        let is_variable = |(name, value): (&String, &String)| {
+            is_command(name) && !name.contains('=') && !value.contains('\0')
+        };
+        let rules = [
+            ("version", self.version == 1, "be 1"),
+            ("copy", self.copy.iter().all(is_path), "name files or directories other than `/`, without `..`"),
+            ("start", is_command(&self.start), COMMAND),
+            ("ready", is_command(&self.ready), COMMAND),
+            ("warm_up", self.warm_up.iter().all(is_command), COMMAND),
+            ("load", is_command(&self.load), COMMAND),
+            ("tests", self.tests.iter().all(is_command), COMMAND),
+            ("probe", is_command(&self.probe), COMMAND),
+            ("environment", self.environment.iter().all(is_variable), "have names without `=`, and no NUL"),
+            ("compare.runs", (1..=100).contains(&self.compare.runs), "be from 1 to 100"),
+            ("compare.time_ratio", is_ratio(self.compare.time_ratio), RATIO),
+            ("compare.memory_ratio", is_ratio(self.compare.memory_ratio), RATIO),
+            ("limits.timeout", (1..=86_400).contains(&self.limits.timeout.as_secs()), "be from 1s to 24h"),
+            ("limits.space_mib", self.limits.space_mib > 0, "be at least 1"),
+        ];
+        rules.iter().find(|(_, holds, _)| !holds).map(|(key, _, rule)| format!("`{key}` must {rule}"))
+    }
+}

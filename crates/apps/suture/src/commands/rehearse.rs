@@ -1,0 +1,149 @@
+//! `suture rehearse BUNDLE`: tries a bundle in sandboxes, and signs the result.
+
+use std::cell::Cell;
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use serde::Serialize;
+use serde_json::{Map, Value, json};
+use suture_host::audit::act::{Act, content};
+use suture_host::trust::statement_file;
+use suture_host::{Failure, files, signer};
+use suture_rehearsal::{Check, Outcome, Settings, Setup};
+use suture_text::page::{INDENT, Look, Page, Tone, clean};
+use suture_trust::{Digest, KeyId, Kind, Statement, Subject};
+
+use crate::args::RehearseArgs;
+use crate::console::{Console, Progress};
+use crate::exit::Exit;
+
+const SETTINGS: &str = "the rehearsal file";
+const SETTINGS_BYTES_MAX: u64 = 64 << 10;
+
+#[derive(Serialize)]
+struct Document {
+    schema: u32,
+    /// SHA-256 of the bundle.
+    id: Digest,
+    passed: bool,
+    checks: Vec<Check>,
+    /// The ids of the deltas that were tried, and of those for other builds.
+    deltas: Vec<String>,
+    untried: Vec<String>,
+    signed: Option<Signed>,
+}
+
+#[derive(Serialize)]
+struct Signed {
+    key: KeyId,
+    /// SHA-256 of the statement.
+    id: Digest,
+    /// Where it was added.
+    statements: String,
+}
+
+pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
+    let bundle = files::read_bundle(&args.file)?;
+    act.on(content("bundle", &bundle));
+    super::bundle::require_sound(&args.file, &bundle)?;
+    let (_, contents) = super::bundle::open(&args.file, &bundle)?;
+    let (settings, settings_digest) = read_settings(&args.settings)?;
+    // Report an unusable key or directory before the slow part.
+    let signer = signer::named(args.signer.key.as_deref(), args.signer.agent.as_deref())?;
+    let path = args.statements.clone().unwrap_or_else(|| statement_file::beside(&args.file));
+    signer.as_ref().map_or(Ok(()), |_| files::check_directory_of(&path))?;
+
+    let Outcome { deltas, checks } = rehearse(args, &settings, &bundle)?;
+    let ids = contents.deltas.into_iter().map(|delta| delta.facts.id);
+    let (deltas, untried) = ids.partition(|id| deltas.contains(id));
+    let passed = checks.iter().all(|check| check.passed);
+    let mut document =
+        Document { schema: 1, id: Digest::of(&bundle), passed, checks, deltas, untried, signed: None };
+    if let Some(signer) = signer {
+        let key = signer.public_key().id();
+        act.by(key.as_str());
+        let envelope = super::sign::sign(&statement(args, &document, settings_digest)?, &*signer)?;
+        let id = Digest::of(&envelope.payload);
+        act.ignore_interruptions();
+        act.on(content("statement", &envelope.payload));
+        statement_file::append(&path, &[envelope])?;
+        document.signed = Some(Signed { key, id, statements: path.display().to_string() });
+    }
+    if !passed {
+        act.ends("rehearsal-failed");
+    }
+    console.answer(&document, |look| text(&document, *look))?;
+    Ok(if passed { Exit::Done } else { Exit::PolicyRefused })
+}
+
+fn read_settings(path: &Path) -> Result<(Settings, Digest), Failure> {
+    let bytes = files::read_bytes_up_to(path, SETTINGS, SETTINGS_BYTES_MAX)?;
+    let settings = Settings::parse(&files::text(path, SETTINGS, &bytes)?).map_err(|why| {
+        Failure::usage(format!("{SETTINGS} `{}` can't be used", path.display()))
+            .why(&why)
+            .help("`suture help rehearse` lists its keys")
+    })?;
+    Ok((settings, Digest::of(&bytes)))
+}
+
+fn rehearse(args: &RehearseArgs, settings: &Settings, bundle: &[u8]) -> Result<Outcome, Failure> {
+    let bases = args.bases.iter().map(|path| files::read_perhaps_bundle(path, "the base patch"));
+    let bases = bases.collect::<Result<Vec<_>, _>>()?;
+    let named = [signer::PASSPHRASE_FILE, "SUTURE_AUDIT_KEY", "SSH_AUTH_SOCK"].map(std::env::var_os);
+    let secrets: Vec<_> =
+        named.into_iter().flatten().map(PathBuf::from).chain(args.signer.key.clone()).collect();
+    let directory = args.settings.parent().unwrap_or(Path::new(""));
+    let setup = Setup { settings, directory, bundle, bases: &bases, secrets: &secrets };
+    let progress = Cell::new(None);
+    suture_rehearsal::rehearse(&setup, &|what| progress.set(Some(Progress::start(what))))
+}
+
+/// The statement names the checks. What they saw may describe the vulnerability, and is left out.
+fn statement(args: &RehearseArgs, document: &Document, settings: Digest) -> Result<Statement, Failure> {
+    let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let checks = |passed: bool| -> Value {
+        document
+            .checks
+            .iter()
+            .filter(|check| check.passed == passed)
+            .map(|check| check.name.as_str())
+            .collect()
+    };
+    let settings = json!({"name": name(&args.settings), "digest": {"sha256": settings}});
+    let deltas = document.deltas.iter().map(|id| json!({"name": "delta", "digest": {"sha256": id}}));
+    let fields = Map::from_iter([
+        ("result".to_owned(), json!(if document.passed { "PASSED" } else { "FAILED" })),
+        ("configuration".to_owned(), std::iter::once(settings).chain(deltas).collect()),
+        ("passedTests".to_owned(), checks(true)),
+        ("failedTests".to_owned(), checks(false)),
+    ]);
+    let subject = Subject { name: name(&args.file), digest: document.id };
+    let now = Timestamp::now();
+    Statement::from_fields(
+        vec![subject],
+        Kind::Rehearsed,
+        fields,
+        Timestamp::from_second(now.as_second()).unwrap_or(now),
+    )
+    .map_err(|error| Failure::unexpected("the statement can't be made").why(&error))
+}
+
+fn text(document: &Document, look: Look) -> String {
+    let mut page = Page::new(look);
+    page.heading(&format!("bundle {}", document.id));
+    for check in &document.checks {
+        let (word, tone) = if check.passed { ("passed", Tone::Good) } else { ("FAILED", Tone::Bad) };
+        page.prose(INDENT, &format!("{word}  {:18}", clean(&check.name)), tone, &clean(&check.detail));
+    }
+    for id in &document.untried {
+        page.prose(INDENT, "not tried:", Tone::Strong, &format!("delta {id:.12} is for another build"));
+    }
+    page.gap();
+    let signed = match &document.signed {
+        Some(signed) => format!("signed, in {}", clean(&signed.statements)),
+        None => "nothing was signed: give --key FILE or --agent NAME to say so".to_owned(),
+    };
+    let (word, tone) = if document.passed { ("PASSED:", Tone::Good) } else { ("FAILED:", Tone::Bad) };
+    page.prose(0, word, tone, &signed);
+    page.finish()
+}
