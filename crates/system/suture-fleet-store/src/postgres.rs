@@ -55,16 +55,17 @@ impl Postgres {
         limit: Duration,
         work: impl AsyncFn(&Client) -> Result<T, tokio_postgres::Error>,
     ) -> Result<T> {
-        self.runtime.block_on(async {
+        let Self { finder, primary: kept, runtime } = self;
+        runtime.block_on(async move {
             loop {
-                let (primary, reused) = match self.primary.take() {
+                let (primary, reused) = match kept.take() {
                     Some(primary) => (primary, true),
-                    None => (self.finder.find().await?, false),
+                    None => (finder.find().await?, false),
                 };
                 let silent = |_| Error::Unavailable(format!("no answer in {} s", limit.as_secs()));
                 let outcome = timeout(limit, work(&primary.client)).await.map_err(silent)?;
                 if !outcome.as_ref().is_err_and(needs_reconnect) {
-                    self.primary = Some(primary);
+                    *kept = Some(primary);
                 } else if reused {
                     continue;
                 }

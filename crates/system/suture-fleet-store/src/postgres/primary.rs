@@ -67,7 +67,7 @@ impl Finder {
                 }
                 Ok(_) => {
                     reasons[index] =
-                        "it is on an earlier timeline (restart this server to accept that)".into()
+                        "it is on an earlier timeline (restart this server to accept that)".into();
                 }
                 Err(error) => reasons[index] = explained(&error),
             }

@@ -35,7 +35,7 @@ impl Url {
             match option.split_once('=') {
                 Some(("sslmode", value)) => mode = Some(ssl_mode(value)?),
                 Some(("sslrootcert", path)) => {
-                    roots = Some(percent_decode_str(path).decode_utf8_lossy().into())
+                    roots = Some(percent_decode_str(path).decode_utf8_lossy().into());
                 }
                 _ => options.push(option),
             }
