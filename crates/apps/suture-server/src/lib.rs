@@ -1,2 +1,27 @@
 //! The server of a fleet: runs its state machine against the database and the network.
+//!
+//! ```text
+//!  suture-web ─► backend ─┐           engine: one thread that holds the lease
+//!                         ├─► jobs ─►   leader: Fleet ─► journal ─► database
+//!  workers ───────────────┘                └─► after the commit: answers and desired states
+//!   load balancer, Prometheus, notifications
+//! ```
+//!
+//! The jobs that wait are committed together. Nothing leaves the server before its records are stored.
 #![forbid(unsafe_code)]
+
+mod backend;
+mod bundles;
+mod engine;
+mod init;
+mod journal;
+mod keys;
+mod leader;
+mod metrics;
+mod run;
+mod settings;
+mod trust;
+mod workers;
+
+pub use init::{Created, init};
+pub use run::run;

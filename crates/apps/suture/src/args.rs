@@ -18,6 +18,7 @@ mod policy;
 mod processes;
 mod rehearse;
 mod reproduce;
+pub(crate) mod server;
 mod sign;
 mod signer;
 mod statements;
@@ -113,6 +114,7 @@ pub(crate) enum Command {
     Toggle(ToggleArgs),
     Revert(RevertArgs),
     Agent(agent::AgentArgs),
+    Server(server::ServerArgs),
     Case(Box<case::CaseArgs>),
     Policy(PolicyArgs),
     Key(KeyArgs),

@@ -74,6 +74,8 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         | Command::Doctor(_)
         // The agent records each of its operations separately.
         | Command::Agent(_)
+        // The server has a log of its own.
+        | Command::Server(_)
         | Command::Completions(_)
         | Command::ManPages(_) => None,
     }

@@ -28,6 +28,7 @@ mod rehearse;
 mod reproduce;
 mod revert;
 mod secrets;
+mod server;
 mod sign;
 mod statements;
 mod symbols;
@@ -60,6 +61,7 @@ pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exi
         Command::Toggle(args) => toggle::run(args, act, console),
         Command::Revert(args) => revert::run(args, act, console),
         Command::Agent(args) => agent::run(args, console),
+        Command::Server(args) => server::run(args, console),
         Command::Advisory(args) => advisory::run(args, act, console),
         Command::LeakCheck(args) => leak_check::run(args, act, console),
         Command::Case(args) => case::run(args, act, console),

@@ -5,21 +5,25 @@ use std::io::{self, IsTerminal as _};
 
 use tracing_subscriber::EnvFilter;
 
+use crate::args::{Arguments, Command};
+
 const VARIABLE: &str = "SUTURE_LOG";
 
-/// Starts logging. `verbose` is how often `-v` was given.
-pub(crate) fn start(verbose: u8) {
+/// Starts logging. The server has no other output, so it says more, and in JSON with `--json`.
+pub(crate) fn start(arguments: &Arguments) {
+    let (verbose, is_server) = (arguments.verbose, matches!(arguments.command, Command::Server(_)));
     let level = match verbose {
+        0 if is_server => "warn,suture_server=info,suture_web=info",
         0 => "warn",
         1 => "info",
         2 => "debug",
         _ => "trace",
     };
     let filter = EnvFilter::try_from_env(VARIABLE).unwrap_or_else(|_| EnvFilter::new(level));
-    tracing_subscriber::fmt()
+    let logger = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(io::stderr)
         .with_ansi(io::stderr().is_terminal())
-        .with_target(verbose > 1)
-        .init();
+        .with_target(verbose > 1);
+    if is_server && arguments.json { logger.json().flatten_event(true).init() } else { logger.init() }
 }

@@ -44,7 +44,7 @@ fn main() -> ExitCode {
         Ok(arguments) => arguments,
         Err(error) => return usage::explain(error).into(),
     };
-    logging::start(arguments.verbose);
+    logging::start(&arguments);
     let console = Console::new(arguments.json, arguments.color);
     let command = &arguments.command;
     let exit = match audit::recorded(command, &console, |act| commands::run(command, act, &console)) {

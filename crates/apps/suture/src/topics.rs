@@ -26,6 +26,7 @@ const TOPICS: &[Topic] = topics! {
     "formats": "all files that Suture reads and writes",
     "trust-root-format": "root.toml: people, roles and keys",
     "policy-format": "the rules that decide which patches may run, and their tests",
+    "server-settings": "server.toml: addresses, database and roles of a fleet",
     "agent-settings": "agent.toml: which patches the agent keeps in place",
     "statement-format": "signed statements, and what each needs",
     "case-format": "case.toml: the record of a vulnerability",

@@ -1,2 +1,22 @@
 //! What the server of a fleet does next.
+//!
+//! ```text
+//!  acts of operators ─► access ─┐                         ┌─► records for the audit log
+//!  reports of nodes ────────────┼─► Fleet ─► Rollout::step ┼─► desired states of nodes
+//!  answers of Prometheus ───────┤     └────► Gates::tick   ├─► tasks for the load balancer
+//!  time ────────────────────────┘                          └─► views
+//! ```
+//!
+//! The caller stores the new records before it answers or publishes anything. If it can't, it drops
+//! the [`Fleet`] and replays the log into a new one.
 #![forbid(unsafe_code)]
+
+mod access;
+mod fleet;
+mod gated;
+mod limits;
+mod nodes;
+mod terms;
+
+pub use access::{Access, Roles};
+pub use fleet::{Bundle, Facilities, Fleet, Question, TrafficTask};

@@ -1,0 +1,123 @@
+//! Turns the requests of the HTTP API into jobs for the leader.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use suture_fleet_api::ApiError;
+use suture_fleet_api::ErrorKind::{BadInput, Unavailable};
+use suture_fleet_api::act::{Act, Credentials};
+use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Peer, Receipt, RenewRequest};
+use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView};
+use suture_transport::{Ca, csr_key_digest};
+use suture_web::{Backend, Reply, Route};
+use tokio::sync::watch;
+
+use crate::bundles;
+use crate::engine::Handle;
+
+pub(crate) struct Server {
+    pub(crate) engine: Arc<Handle>,
+    pub(crate) ca: Ca,
+    pub(crate) certificate_life: Duration,
+}
+
+impl Server {
+    fn issue(&self, peer: Peer, csr: &str) -> Result<Issued, ApiError> {
+        let issued = self.ca.issue(&peer, csr, Timestamp::now(), self.certificate_life);
+        let certificate = issued.map_err(|error| BadInput.because(error.to_string()))?;
+        tracing::debug!(node = peer.node, "issued a certificate");
+        Ok(Issued { node: peer.node, certificate })
+    }
+}
+
+impl Backend for Server {
+    fn route(&self) -> watch::Receiver<Route> {
+        self.engine.route.subscribe()
+    }
+
+    fn log_size(&self) -> watch::Receiver<u64> {
+        self.engine.log_size.subscribe()
+    }
+
+    fn info(&self) -> Info {
+        Info {
+            fleet: self.ca.fleet_id(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            now: Timestamp::now(),
+        }
+    }
+
+    fn metrics(&self) -> String {
+        self.engine.metrics.text()
+    }
+
+    fn join(&self, JoinRequest { token, csr }: JoinRequest) -> impl Reply<Issued> {
+        async move {
+            let key = csr_key_digest(&csr).map_err(|error| BadInput.because(error.to_string()))?;
+            self.issue(self.engine.call(move |leader| leader.fleet.join(&token, &key)).await?, &csr)
+        }
+    }
+
+    fn renew(&self, peer: Peer, request: RenewRequest) -> impl Reply<Issued> {
+        let admitted = self.engine.call(|leader| leader.fleet.admit(&peer).map(|()| peer));
+        async move { self.issue(admitted.await?, &request.csr) }
+    }
+
+    fn desired(&self, peer: Peer) -> impl Reply<watch::Receiver<Arc<DesiredState>>> {
+        self.engine.call(|leader| leader.listen(peer))
+    }
+
+    fn report(&self, peer: Peer, report: NodeReport) -> impl Reply<Receipt> {
+        self.engine.metrics.reports.inc();
+        self.engine.call(move |leader| leader.fleet.report(&peer, report))
+    }
+
+    fn file(&self, peer: Peer, digest: String) -> impl Reply<Arc<[u8]>> {
+        self.engine.call(move |leader| leader.file(&peer, &digest))
+    }
+
+    fn identify(&self, credentials: Credentials) -> impl Reply<Identity> {
+        self.engine.call(move |leader| leader.identify(&credentials))
+    }
+
+    fn act(&self, token: Option<String>, act: Act) -> impl Reply<()> {
+        self.engine.call(move |leader| leader.act(token.as_deref(), &act))
+    }
+
+    fn upload_bundle(&self, by: Identity, bytes: Vec<u8>) -> impl Reply<Approvals> {
+        async move {
+            let parsed = tokio::task::spawn_blocking(|| (bundles::parse(&bytes), bytes)).await;
+            let (patch, bytes) = parsed.map_err(|error| Unavailable.because(error.to_string()))?;
+            let stored = self.engine.call(move |leader| {
+                let outcome = patch.and_then(|patch| leader.upload_bundle(&by, &patch, &bytes));
+                outcome.inspect_err(|error| leader.fleet.refuse(&by.name, "upload", None, error))
+            });
+            stored.await
+        }
+    }
+
+    fn upload_statements(&self, by: Identity, bundle: String, statements: Vec<u8>) -> impl Reply<Approvals> {
+        self.engine.call(move |leader| {
+            let outcome = leader.upload_statements(&by, &bundle, &statements);
+            outcome.inspect_err(|error| leader.fleet.refuse(&by.name, "upload", None, error))
+        })
+    }
+
+    fn fleet(&self) -> impl Reply<FleetView> {
+        self.engine.call(|leader| Ok(leader.fleet.view()))
+    }
+
+    fn rollout(&self, name: String) -> impl Reply<RolloutView> {
+        self.engine.call(move |leader| leader.rollout(&name))
+    }
+
+    fn log(&self, rollout: Option<String>, from: Option<u64>) -> impl Reply<Vec<LogLine>> {
+        self.engine.call(move |leader| Ok(leader.journal.page(rollout.as_deref(), from)))
+    }
+
+    fn export(&self) -> impl Reply<Vec<u8>> {
+        self.engine
+            .call(|leader| leader.journal.export(&leader.replica.key).map_err(|why| Unavailable.because(why)))
+    }
+}

@@ -1,0 +1,157 @@
+//! Keeps bundles and their statements in the database, and asks the server's policy about them.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use jiff::Timestamp;
+use suture_authorization::{Authority, Patch, Use, authorize};
+use suture_fleet::Bundle;
+use suture_fleet_api::ApiError;
+use suture_fleet_api::ErrorKind::{BadInput, NotFound, Unavailable};
+use suture_fleet_api::act::digest;
+use suture_fleet_api::view::Approvals;
+use suture_fleet_store::Store;
+use suture_host::trust::permission;
+use suture_policy::Class;
+use suture_rollout::Term;
+use suture_trust::Envelope;
+
+const CACHE_BYTES_MAX: usize = 256 << 20;
+const STATEMENTS_BYTES_MAX: usize = 4 << 20;
+/// Statements and keys expire, so the policy is asked again after this time.
+const DECISION_LIFE: Duration = Duration::from_secs(30);
+
+#[derive(Default)]
+pub(crate) struct Bundles {
+    /// The files that were read last, by SHA-256.
+    cache: VecDeque<(String, Arc<[u8]>)>,
+    /// By the SHA-256 of the bundle.
+    decisions: BTreeMap<String, (Instant, Approvals)>,
+}
+
+pub(crate) fn database_failed(error: &suture_fleet_store::Error) -> ApiError {
+    Unavailable.because(error.to_string())
+}
+
+fn key(digest: &str) -> String {
+    format!("files/{digest}")
+}
+
+/// Reads an uploaded bundle.
+pub(crate) fn parse(bytes: &[u8]) -> Result<Patch, ApiError> {
+    let patch =
+        Patch::read(bytes).map_err(|error| BadInput.because(format!("the bundle can't be used: {error}")))?;
+    if patch.is_bundle {
+        Ok(patch)
+    } else {
+        Err(BadInput.because("this is a delta; `suture bundle create` makes a bundle of it"))
+    }
+}
+
+/// Adds the envelopes that `known` lacks. Nobody can take one away, because it may be a refusal.
+pub(crate) fn merge(
+    known: &[u8],
+    new: &[u8],
+    accepts: impl Fn(&Envelope) -> bool,
+) -> Result<Vec<u8>, ApiError> {
+    let mut seen: BTreeSet<_> = known.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect();
+    let mut all = known.to_vec();
+    for (_, envelope) in suture_trust::lines(&suture_text::unmarked(new)) {
+        let envelope =
+            envelope.map_err(|error| BadInput.because(format!("the statements are damaged: {error}")))?;
+        let line = envelope.to_json().into_bytes();
+        if seen.insert(line.clone()) && accepts(&envelope) {
+            all.extend(line.into_iter().chain(*b"\n"));
+        }
+        if all.len() > STATEMENTS_BYTES_MAX {
+            let limit = STATEMENTS_BYTES_MAX >> 20;
+            return Err(BadInput
+                .because(format!("the statements exceed {limit} MiB; run `suture statements --prune`")));
+        }
+    }
+    Ok(all)
+}
+
+pub(crate) fn decide(authority: &Authority, patch: &Patch, statements: &[u8]) -> Result<Approvals, ApiError> {
+    let undecided =
+        |why: &dyn std::fmt::Display| BadInput.because(format!("the policy can't judge the bundle: {why}"));
+    let lines =
+        suture_trust::read_lines_for(statements, &authority.root).map_err(|error| undecided(&error))?;
+    let outcome = authorize(authority, patch, &lines, &Use::Run { dark: false }, None, Timestamp::now())
+        .map_err(|error| undecided(&error))?;
+    let present = outcome.verified.accepted.iter().filter(|accepted| !accepted.is_withdrawn);
+    let present = present
+        .map(|signed| format!("{} by {} ({})", signed.statement.kind(), signed.principal, signed.team));
+    let missing = if outcome.decision.allowed { Vec::new() } else { permission::missing(&outcome) };
+    let mut missing: Vec<_> =
+        missing.iter().map(|line| line.trim_start_matches("missing: ").to_owned()).collect();
+    if outcome.decision.class != Class::Local {
+        missing.push(
+            "the consensus class `local`, because stages would split a group under any other".to_owned(),
+        );
+    }
+    Ok(Approvals { present: present.collect(), missing })
+}
+
+impl Bundles {
+    /// Stores a file, and returns its SHA-256.
+    pub(crate) fn put(&mut self, store: &mut Store, lease: Term, bytes: &[u8]) -> Result<String, ApiError> {
+        let digest = digest(bytes);
+        store.put(lease, &key(&digest), bytes).map_err(|error| database_failed(&error))?;
+        self.forget_decisions();
+        self.remember(&digest, bytes.into());
+        Ok(digest)
+    }
+
+    pub(crate) fn get(&mut self, store: &mut Store, wanted: &str) -> Result<Arc<[u8]>, ApiError> {
+        if let Some((_, bytes)) = self.cache.iter().find(|(digest, _)| digest == wanted) {
+            return Ok(bytes.clone());
+        }
+        let stored = store.get(&key(wanted)).map_err(|error| database_failed(&error))?;
+        let bytes = stored.filter(|bytes| digest(bytes) == wanted).map(Arc::<[u8]>::from);
+        let bytes = bytes
+            .ok_or_else(|| NotFound.because("the database has lost the file; run `suture rollout upload`"))?;
+        self.remember(wanted, bytes.clone());
+        Ok(bytes)
+    }
+
+    fn remember(&mut self, digest: &str, bytes: Arc<[u8]>) {
+        self.cache.retain(|(known, _)| known != digest);
+        while self.cache.iter().map(|(_, bytes)| bytes.len()).sum::<usize>() > CACHE_BYTES_MAX {
+            self.cache.pop_front();
+        }
+        self.cache.push_back((digest.to_owned(), bytes));
+    }
+
+    /// Writes the recent files again, after the database has lost entries.
+    pub(crate) fn store_again(
+        &self,
+        store: &mut Store,
+        lease: Term,
+    ) -> Result<(), suture_fleet_store::Error> {
+        self.cache.iter().try_for_each(|(digest, bytes)| store.put(lease, &key(digest), bytes))
+    }
+
+    pub(crate) fn forget_decisions(&mut self) {
+        self.decisions.clear();
+    }
+
+    pub(crate) fn approvals(
+        &mut self,
+        store: &mut Store,
+        authority: &Authority,
+        digest: &str,
+        bundle: &Bundle,
+    ) -> Approvals {
+        if let Some((_, known)) = self.decisions.get(digest).filter(|(at, _)| at.elapsed() < DECISION_LIFE) {
+            return known.clone();
+        }
+        let mut ask =
+            || decide(authority, &parse(&self.get(store, digest)?)?, &self.get(store, &bundle.statements)?);
+        let approvals =
+            ask().unwrap_or_else(|error| Approvals { present: Vec::new(), missing: vec![error.message] });
+        self.decisions.insert(digest.to_owned(), (Instant::now(), approvals.clone()));
+        approvals
+    }
+}

@@ -1,0 +1,91 @@
+//! The figures of a replica, for Prometheus.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::registry::Registry;
+use serde::Serialize;
+use suture_fleet_api::view::FleetView;
+
+/// Names of rollouts may be under embargo, and the metrics' own address asks for no token.
+type ByState = Family<[(&'static str, String); 1], Gauge>;
+
+pub(crate) struct Metrics {
+    /// Locked while the gauges change.
+    registry: Mutex<Registry>,
+    leads: Gauge,
+    entries: Gauge,
+    nodes: ByState,
+    rollouts: ByState,
+    pub(crate) reports: Counter,
+    pub(crate) failed_notifications: Counter,
+    pub(crate) batches: Histogram,
+}
+
+fn count(family: &ByState, states: impl Iterator<Item = impl Serialize>) {
+    let mut counts = BTreeMap::new();
+    for state in states {
+        if let Ok(toml::Value::String(name)) = toml::Value::try_from(state) {
+            *counts.entry(name).or_insert(0) += 1;
+        }
+    }
+    family.clear();
+    for (state, count) in counts {
+        family.get_or_create(&[("state", state)]).set(count);
+    }
+}
+
+impl Metrics {
+    pub(crate) fn new() -> Self {
+        let (leads, entries, nodes, rollouts) = <(Gauge, Gauge, ByState, ByState)>::default();
+        let (reports, failed_notifications) = <(Counter, Counter)>::default();
+        let batches = Histogram::new(exponential_buckets(0.001, 4.0, 7));
+        let mut registry = Registry::with_prefix("suture_server");
+        registry.register("leads", "Whether this replica leads", leads.clone());
+        registry.register("log_entries", "Entries in the audit log", entries.clone());
+        registry.register("nodes", "Nodes, by state", nodes.clone());
+        registry.register("rollouts", "Rollouts, by state", rollouts.clone());
+        registry.register("reports", "Reports of nodes", reports.clone());
+        registry.register(
+            "failed_notifications",
+            "Attempts to notify that failed",
+            failed_notifications.clone(),
+        );
+        registry.register(
+            "batch_seconds",
+            "Time to carry out and store a batch of requests",
+            batches.clone(),
+        );
+        Self {
+            registry: Mutex::new(registry),
+            leads,
+            entries,
+            nodes,
+            rollouts,
+            reports,
+            failed_notifications,
+            batches,
+        }
+    }
+
+    /// Only the leader has a view.
+    pub(crate) fn show(&self, view: Option<&FleetView>) {
+        let _changing = self.registry.lock();
+        self.leads.set(view.is_some().into());
+        self.entries.set(view.map_or(0, |view| view.position.size as i64));
+        count(&self.nodes, view.iter().flat_map(|view| &view.nodes).map(|node| node.state));
+        count(&self.rollouts, view.iter().flat_map(|view| &view.rollouts).map(|rollout| rollout.state));
+    }
+
+    pub(crate) fn text(&self) -> String {
+        let mut text = String::new();
+        encode(&mut text, &self.registry.lock().unwrap_or_else(PoisonError::into_inner))
+            .expect("a string takes any text");
+        text
+    }
+}

@@ -1,0 +1,141 @@
+//! Starts a replica: checks all settings, opens its ports, and starts its threads.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::thread::{self, JoinHandle};
+use std::{fs, io};
+
+use jiff::Timestamp;
+use signal_hook::consts::{SIGINT, SIGTERM};
+use suture_fleet::Facilities;
+use suture_fleet_store::Store;
+use suture_host::Failure;
+use suture_signals::Monitoring;
+use tokio::net::TcpListener;
+use tokio::runtime::{Builder, Runtime};
+
+use crate::backend::Server;
+use crate::bundles::Bundles;
+use crate::engine::{Engine, Handle};
+use crate::leader::Replica;
+use crate::settings::{Settings, unusable};
+use crate::trust::Trust;
+use crate::{keys, workers};
+
+fn cannot_start(error: impl std::fmt::Display) -> Failure {
+    Failure::unexpected("the server can't start").why(&error)
+}
+
+/// Runs a replica with the settings at `path`, until it gets `SIGTERM` or `SIGINT`.
+pub fn run(path: &Path) -> Result<(), Failure> {
+    let settings = Settings::read(path)?;
+    let mut directory = std::path::absolute(path).map_err(cannot_start)?;
+    directory.pop();
+    std::env::set_current_dir(&directory).map_err(cannot_start)?;
+    let (ca, key) = keys::read(&directory)?;
+    let tls = ca.server_config(&settings.names, Timestamp::now()).map_err(|error| unusable(path, &error))?;
+    let trust = Trust::read(directory.join(&settings.trust), ca.fleet_id(), settings.roles.clone())?;
+    let engine = Engine::new();
+    let mut threads =
+        start_workers(&engine.handle, &settings, &ca.fleet_id()).map_err(|error| unusable(path, &error))?;
+
+    let runtime = Builder::new_current_thread().enable_all().build().map_err(cannot_start)?;
+    let listener = listen(&runtime, settings.listen)?;
+    let metrics = settings.metrics.map(|address| listen(&runtime, address)).transpose()?;
+    let bound = listener.local_addr().map_err(cannot_start)?;
+    let mut replica = Replica {
+        holder: holder(bound).unwrap_or_else(|_| suture_transport::secret()),
+        address: settings.advertise.clone().unwrap_or_else(|| reachable(bound)),
+        store: Store::open(&settings.database).map_err(|error| {
+            Failure::usage("the database can't be opened")
+                .why(&error)
+                .help("check `database` in the settings")
+        })?,
+        key,
+        trust,
+        facilities: Facilities {
+            zones: jiff::tz::db().clone(),
+            balancer: settings.traffic.is_some(),
+            prometheus: settings.prometheus.is_some(),
+            alertmanager: settings.alertmanager.is_some(),
+        },
+        bundles: Bundles::default(),
+        confirmed: Vec::new(),
+    };
+    for signal in [SIGTERM, SIGINT] {
+        signal_hook::flag::register(signal, engine.handle.stop.clone()).map_err(cannot_start)?;
+    }
+    let server =
+        Arc::new(Server { engine: engine.handle.clone(), ca, certificate_life: settings.certificate_life });
+    if let Some(listener) = metrics {
+        runtime.spawn(suture_web::serve_metrics(listener, server.clone()));
+    }
+    threads.push(start(&engine.handle, move |_| runtime.block_on(suture_web::serve(listener, tls, server))));
+    tracing::info!(address = %bound, "the server listens");
+    let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
+    engine.run(&mut replica)?;
+    if threads.iter().any(JoinHandle::is_finished) {
+        return Err(Failure::unexpected("a thread of the server has ended")
+            .help("start it again, and report the fault"));
+    }
+    Ok(())
+}
+
+/// Starts a thread that never ends. If it does, the server stops, and another replica can lead.
+fn start(engine: &Arc<Handle>, work: impl FnOnce(&Arc<Handle>) + Send + 'static) -> JoinHandle<()> {
+    struct Stop(Arc<Handle>);
+    impl Drop for Stop {
+        fn drop(&mut self) {
+            self.0.stop.store(true, Ordering::Relaxed);
+        }
+    }
+    let stop = Stop(engine.clone());
+    thread::spawn(move || work(&stop.0))
+}
+
+fn start_workers(
+    engine: &Arc<Handle>,
+    settings: &Settings,
+    fleet: &str,
+) -> Result<Vec<JoinHandle<()>>, Box<dyn std::error::Error>> {
+    let monitoring =
+        Arc::new(Monitoring::new(settings.prometheus.as_deref(), settings.alertmanager.as_deref())?);
+    let mut threads = vec![start(engine, move |engine| workers::query(engine, &monitoring))];
+    if let Some(traffic) = &settings.traffic {
+        let balancer = traffic.open()?;
+        threads.push(start(engine, move |engine| workers::steer_traffic(engine, &*balancer)));
+    }
+    let mut receivers = std::collections::BTreeSet::new();
+    for receiver in &settings.notify {
+        let (notifier, fleet) = (receiver.open()?, fleet.to_owned());
+        if !receivers.insert(notifier.id()) {
+            return Err("two [[notify]] tables have the same receiver; merge them".into());
+        }
+        threads.push(start(engine, move |engine| workers::notify(engine, &fleet, &notifier)));
+    }
+    Ok(threads)
+}
+
+fn listen(runtime: &Runtime, address: SocketAddr) -> Result<TcpListener, Failure> {
+    runtime.block_on(TcpListener::bind(address)).map_err(|error| {
+        Failure::usage(format!("the server can't listen on {address}"))
+            .why(&error)
+            .help("stop the program that has the port, or change the address in the settings")
+    })
+}
+
+/// Only one process can have a port in a network namespace. So a server that is started again has
+/// the name of the one that died, and needn't wait for its lease to end.
+fn holder(bound: SocketAddr) -> io::Result<String> {
+    let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id")?;
+    Ok(format!("{} {} {bound}", boot.trim(), fs::read_link("/proc/self/ns/net")?.display()))
+}
+
+fn reachable(bound: SocketAddr) -> String {
+    match nix::unistd::gethostname() {
+        Ok(host) if bound.ip().is_unspecified() => format!("{}:{}", host.display(), bound.port()),
+        _ => bound.to_string(),
+    }
+}

@@ -1,0 +1,80 @@
+//! Reads `server.toml`.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use jiff::SignedDuration;
+use serde::{Deserialize, Deserializer, de};
+use suture_fleet::Roles;
+use suture_host::{Failure, files};
+
+const BYTES_MAX: u64 = 1 << 20;
+const VERSION: u32 = 1;
+
+/// Paths count from the directory of the file.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Settings {
+    version: u32,
+    pub(crate) listen: SocketAddr,
+    pub(crate) names: Vec<String>,
+    pub(crate) advertise: Option<String>,
+    pub(crate) trust: PathBuf,
+    pub(crate) database: String,
+    pub(crate) metrics: Option<SocketAddr>,
+    #[serde(default = "month", deserialize_with = "life")]
+    pub(crate) certificate_life: Duration,
+    pub(crate) prometheus: Option<String>,
+    pub(crate) alertmanager: Option<String>,
+    pub(crate) traffic: Option<suture_traffic::Settings>,
+    #[serde(default)]
+    pub(crate) notify: Vec<suture_notify::Settings>,
+    #[serde(default)]
+    pub(crate) roles: Roles,
+}
+
+fn month() -> Duration {
+    Duration::from_hours(30 * 24)
+}
+
+fn life<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+    let span = String::deserialize(deserializer)?.parse::<jiff::Span>();
+    let life = span.and_then(|span| span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()));
+    let range = SignedDuration::from_secs(1)..=SignedDuration::from_hours(366 * 24);
+    let life = life.ok().filter(|life| range.contains(life));
+    life.map(SignedDuration::unsigned_abs)
+        .ok_or_else(|| de::Error::custom("give a time from 1s to 366d, such as 30d"))
+}
+
+pub(crate) fn unusable(path: &Path, why: &dyn std::fmt::Display) -> Failure {
+    Failure::usage(format!("the settings `{}` can't be used", path.display()))
+        .why(why)
+        .help("`suture help server-settings` describes them")
+}
+
+impl Settings {
+    pub(crate) fn read(path: &Path) -> Result<Self, Failure> {
+        let text = files::read_text_up_to(path, "the settings", BYTES_MAX).map_err(|failure| {
+            if files::may_exist(path) { failure } else { failure.help("`suture server init` makes them") }
+        })?;
+        // The line itself isn't shown: it may hold a password.
+        let settings: Self = toml::from_str(&text).map_err(|error| {
+            let before = text.get(..error.span().unwrap_or_default().start).unwrap_or_default();
+            let line = before.matches('\n').count() + 1;
+            unusable(path, &format_args!("line {line}: {}", suture_text::mistake(error.message())))
+        })?;
+        let has_port =
+            |address: &String| address.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+        let mistake = if settings.version != VERSION {
+            "this release reads only `version = 1`"
+        } else if settings.names.is_empty() {
+            "`names` is empty; give the host names under which clients reach the server"
+        } else if !settings.advertise.as_ref().is_none_or(has_port) {
+            "`advertise` has no port; write HOST:PORT"
+        } else {
+            return Ok(settings);
+        };
+        Err(unusable(path, &mistake))
+    }
+}

@@ -1,0 +1,45 @@
+//! `suture server`.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand, ValueHint};
+
+/// Run the server of a fleet
+///
+/// The server rolls bundles out over the agents of a fleet in stages, and takes back a patch that does
+/// harm. It serves the HTTP API and the dashboard.
+///
+/// Without a command, it runs until it is told to stop. With --json, each line of its log is a JSON object.
+#[derive(Debug, Args)]
+pub(crate) struct ServerArgs {
+    #[command(subcommand)]
+    pub(crate) command: Option<ServerCommand>,
+
+    /// The settings (`suture help server-settings`)
+    #[arg(long, value_name = "FILE", default_value = "/var/lib/suture-server/server.toml", value_hint = ValueHint::FilePath)]
+    pub(crate) settings: PathBuf,
+}
+
+/// What to do other than serving.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ServerCommand {
+    /// Make the settings and keys of a new fleet
+    Init {
+        /// A new directory for them
+        #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
+        directory: PathBuf,
+
+        /// The trust directory. Its principals are the operators of the fleet
+        #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+        trust: PathBuf,
+
+        /// The IP address and port to listen on
+        #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:7443")]
+        listen: SocketAddr,
+
+        /// A host name or IP address under which clients reach the server; may be repeated
+        #[arg(long = "name", value_name = "HOST")]
+        names: Vec<String>,
+    },
+}

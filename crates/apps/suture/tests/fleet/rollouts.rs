@@ -1,0 +1,71 @@
+//! Rollouts without faults of the infrastructure.
+
+use std::fs;
+
+use suture_fleet_api::ErrorKind;
+use suture_fleet_api::act::Steering;
+use suture_fleet_api::view::RolloutState::{Completed, RolledBack};
+
+use crate::fixture::sign;
+use crate::harness::{APPROVED, Fleet, QUICK, running, until};
+
+#[test]
+fn a_fix_goes_out_in_stages_reaches_a_late_node_and_is_rolled_back() {
+    let fleet = Fleet::start("stages", "");
+    let mut nodes = fleet.nodes(["a", "b", "c"], "");
+    fleet.roll_out("fix", APPROVED);
+    fleet.await_blocker("fix", "approval");
+    assert_eq!(running(&mut nodes, "fixed"), 1);
+    fleet.steer("fix", Steering::Promote(1)).unwrap();
+    let view = fleet.await_state("fix", Completed);
+    assert_eq!(view.stages[0].promoted_by.as_deref(), Some("cora"));
+    assert_eq!(running(&mut nodes, "fixed"), 3);
+
+    let [mut late] = fleet.nodes(["d"], "");
+    until("the late node's patch", || late.runs(), |code| code == "fixed");
+    fleet.steer("fix", Steering::RollBack(1)).unwrap();
+    fleet.await_state("fix", RolledBack);
+    assert_eq!((running(&mut nodes, "old"), late.runs().as_str()), (3, "old"));
+    assert_eq!(fleet.records().iter().filter(|record| record.kind() == "rollout.operated").count(), 4 * 3);
+}
+
+#[test]
+fn a_patch_that_crashes_the_canary_is_taken_back_and_the_earlier_fix_stays() {
+    let fleet = Fleet::start("crash", "");
+    let mut nodes = fleet.nodes(["a", "b"], "");
+    fleet.roll_out("fix", QUICK);
+    fleet.await_state("fix", Completed);
+    fleet.bundle("bad", "*(char *volatile *)0", str::to_owned);
+    fleet.roll_out("bad", APPROVED);
+    let view = fleet.await_blocker("bad", "approval");
+    let canary = view.nodes.iter().position(|node| node.stage.is_some()).unwrap();
+    assert_eq!(nodes[canary].runs(), "");
+    let view = fleet.await_state("bad", RolledBack);
+    assert!(view.alarms[0].starts_with(&format!("{} reports", view.nodes[canary].name)), "{view:?}");
+    nodes[canary].start_target();
+    until("the earlier fix", || running(&mut nodes, "fixed"), |count| *count == 2);
+}
+
+#[test]
+fn a_refusal_keeps_a_rollout_from_starting_and_no_upload_takes_it_away() {
+    let fleet = Fleet::start("refusal", "");
+    let path = fleet.here.join("fix.bundle.intoto.jsonl");
+    let approving = fs::read(&path).unwrap();
+    sign(&fleet.here, "fix.bundle", "ray", "reviewer", &["--refuse", "--reason", "it leaks"]);
+    fleet.create("first", "fix", QUICK).unwrap();
+    fs::write(&path, approving).unwrap();
+    fleet.create("second", "fix", QUICK).unwrap();
+    let error = fleet.steer("second", Steering::Start).unwrap_err();
+    assert!(error.code == ErrorKind::Forbidden && error.message.contains("it leaks"), "{error}");
+}
+
+#[test]
+fn a_patch_that_changes_messages_is_not_rolled_out_in_stages() {
+    let fleet = Fleet::start("wire", "");
+    fleet.bundle("wire", "\"new\"", |dossier| {
+        dossier.replace("consensus_class = \"local\"", "consensus_class = \"wire\"")
+    });
+    fleet.create("wire", "wire", QUICK).unwrap();
+    let error = fleet.steer("wire", Steering::Start).unwrap_err();
+    assert!(error.message.contains("the consensus class `local`"), "{error}");
+}

@@ -1,0 +1,254 @@
+//! The state of a fleet, and how records change it.
+
+mod acts;
+mod desired;
+mod refusals;
+mod reports;
+mod steering;
+mod tick;
+mod traffic;
+mod views;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZoneDatabase;
+use suture_fleet_api::act::{Act, Command, Steering};
+use suture_fleet_api::record::{Record, RolloutRecord};
+use suture_gates::{History, PlanFile};
+use suture_rollout::{Event, Input, Refusal, Rollout, Term};
+
+use crate::access::Token;
+use crate::gated::GatedRollout;
+use crate::limits::line;
+use crate::nodes::{Nodes, SILENCE, Standing};
+use crate::terms::Terms;
+pub use tick::Question;
+pub use traffic::TrafficTask;
+
+/// What the server has at hand. A plan that needs more is refused.
+#[derive(Debug, Clone)]
+pub struct Facilities {
+    /// The time zones of change windows.
+    pub zones: TimeZoneDatabase,
+    /// Whether it can drain nodes.
+    pub balancer: bool,
+    /// Whether it can ask Prometheus.
+    pub prometheus: bool,
+    /// Whether it can ask Alertmanager.
+    pub alertmanager: bool,
+}
+
+/// A bundle that has been uploaded.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Bundle {
+    /// The SHA-256 of its statements.
+    pub statements: String,
+    /// The title from its dossier.
+    pub title: String,
+}
+
+/// Nodes, tokens, bundles and rollouts.
+pub struct Fleet {
+    facilities: Facilities,
+    now: Timestamp,
+    /// The time since this server began to lead.
+    clock: Duration,
+    terms: Terms,
+    nodes: Nodes,
+    /// By the SHA-256 of the secret.
+    tokens: BTreeMap<String, Token>,
+    /// The commands that were carried out, by principal and id.
+    acts: BTreeMap<(String, String), Command>,
+    bundles: BTreeMap<String, Bundle>,
+    /// The oldest first.
+    rollouts: Vec<GatedRollout>,
+    /// The plan file between the act that creates a rollout and its first record.
+    new_plan: Option<PlanFile>,
+    /// The id of the last audit.
+    audit: Option<String>,
+    traffic: traffic::Traffic,
+    history: History,
+    anonymous: refusals::Anonymous,
+    /// Counts the reports that were taken.
+    reports: u64,
+    /// The second of `clock` in which gates were last asked.
+    judged: Option<u64>,
+    /// After a fail-over, no rollout moves before this time or before all nodes have reported.
+    census_until: Duration,
+    records: Vec<Record>,
+    /// The nodes whose desired state may have changed.
+    changed: BTreeSet<String>,
+    all_changed: bool,
+}
+
+impl Fleet {
+    /// A fleet with an empty log. All of its servers have the same `secret`.
+    pub fn new(facilities: Facilities, secret: &[u8]) -> Self {
+        Self {
+            facilities,
+            now: Timestamp::UNIX_EPOCH,
+            clock: Duration::ZERO,
+            terms: Terms::new(secret),
+            nodes: Nodes::default(),
+            tokens: BTreeMap::new(),
+            acts: BTreeMap::new(),
+            bundles: BTreeMap::new(),
+            rollouts: Vec::new(),
+            new_plan: None,
+            audit: None,
+            traffic: traffic::Traffic::default(),
+            history: History::default(),
+            anonymous: refusals::Anonymous::default(),
+            reports: 0,
+            judged: None,
+            census_until: Duration::ZERO,
+            records: Vec::new(),
+            changed: BTreeSet::new(),
+            all_changed: false,
+        }
+    }
+
+    /// Takes the next record of the log. Returns `None` if it doesn't fit those before it.
+    pub fn replay(&mut self, at: Timestamp, record: &Record) -> Option<()> {
+        self.now = at;
+        if let Record::Rollout(name, RolloutRecord::Event(event)) = record {
+            self.rollout_mut(name)?.machine.replay_event(event)?;
+        }
+        self.apply(record)
+    }
+
+    /// Sets the time for the next inputs. `clock` begins at zero and never jumps.
+    pub fn set_time(&mut self, now: Timestamp, clock: Duration) {
+        (self.now, self.clock) = (now, clock);
+    }
+
+    /// Begins a term of this server, after the whole log has been replayed.
+    pub fn lead(&mut self, server: &str, lease: Term) {
+        let term = self.terms.next(lease, self.now);
+        if term.timeline != self.terms.current.timeline {
+            self.census_until = self.clock + SILENCE;
+        }
+        self.record(Record::Led { server: line(server), term });
+        for rollout in 0..self.rollouts.len() {
+            self.tell(rollout, Input::Lead(term));
+        }
+    }
+
+    /// The records since the last call. Store them in one transaction.
+    pub fn take_records(&mut self) -> Vec<Record> {
+        std::mem::take(&mut self.records)
+    }
+
+    /// The bundle with this SHA-256.
+    pub fn bundle(&self, digest: &str) -> Option<&Bundle> {
+        self.bundles.get(digest)
+    }
+
+    /// Records that the caller has stored a bundle, or more statements about it.
+    pub fn uploaded(&mut self, by: &str, digest: &str, bundle: Bundle) {
+        if self.bundle(digest).is_none_or(|known| known.statements != bundle.statements) {
+            let (by, title) = (by.to_owned(), line(&bundle.title));
+            self.record(Record::Uploaded {
+                by,
+                bundle: digest.to_owned(),
+                statements: bundle.statements,
+                title,
+            });
+        }
+    }
+
+    fn rollout_mut(&mut self, name: &str) -> Option<&mut GatedRollout> {
+        self.rollouts.iter_mut().rfind(|rollout| rollout.name == name)
+    }
+
+    fn record(&mut self, record: Record) {
+        self.apply(&record).expect("inputs are checked before they become records");
+        self.records.push(record);
+    }
+
+    fn record_about(&mut self, rollout: usize, record: RolloutRecord) {
+        self.record(Record::Rollout(self.rollouts[rollout].name.clone(), record));
+    }
+
+    /// The caller records the events.
+    fn step(&mut self, rollout: usize, input: Input) -> Result<Vec<Event>, Refusal> {
+        self.rollouts[rollout].machine.step(self.now, input)
+    }
+
+    /// Gives a rollout an input that it may ignore.
+    fn tell(&mut self, rollout: usize, input: Input) {
+        let stage = self.rollouts[rollout].state().stage();
+        let events = self.step(rollout, input).unwrap_or_default();
+        self.record_events(rollout, stage, events);
+    }
+
+    /// Records the events of a step that began in `stage`, and the verdicts with which that stage ends.
+    fn record_events(&mut self, rollout: usize, stage: usize, events: Vec<Event>) {
+        for event in events {
+            if event == Event::Completed || event == Event::StageStarted(stage + 1) {
+                for gate in self.rollouts[rollout].gates.views() {
+                    self.record_about(
+                        rollout,
+                        RolloutRecord::Judged { gate: gate.name, text: line(&gate.text) },
+                    );
+                }
+            }
+            self.record_about(rollout, RolloutRecord::Event(event));
+        }
+    }
+
+    /// Changes everything but the state machines of rollouts, which apply their own events.
+    fn apply(&mut self, record: &Record) -> Option<()> {
+        match record {
+            Record::Led { server, term } => self.terms.begin(server, *term),
+            Record::EntriesLost(_, term) => _ = self.terms.lost.insert(*term),
+            Record::Acted { by, act, .. } => self.apply_act(by, act)?,
+            Record::Joined { token, key, .. } => self.nodes.enroll(token, key)?,
+            Record::Uploaded { bundle, statements, title, .. } => {
+                self.bundles
+                    .insert(bundle.clone(), Bundle { statements: statements.clone(), title: title.clone() });
+            }
+            Record::Audited { node, audit } => self.nodes.by_name.get_mut(node)?.audit = Some(audit.clone()),
+            Record::Draining { node, saved } => self.traffic.begin(node, saved, self.clock),
+            Record::Restored(node) => self.traffic.end(node),
+            Record::Rollout(name, RolloutRecord::Created(plan)) => {
+                let machine = Rollout::replay((**plan).clone(), self.facilities.zones.clone(), &[]).ok()?;
+                self.rollouts.push(GatedRollout::new(name, self.now, machine, &self.new_plan.take()?));
+            }
+            Record::Rollout(name, RolloutRecord::Event(event)) => self.rollout_mut(name)?.note(event),
+            Record::Rollout(..) | Record::Refused { .. } => {}
+        }
+        self.terms.size += 1;
+        self.note_changes(record);
+        Some(())
+    }
+
+    fn apply_act(&mut self, by: &str, act: &Act) -> Option<()> {
+        self.acts.insert((by.to_owned(), act.id.clone()), act.command.clone());
+        match &act.command {
+            Command::Create { plan, .. } => self.new_plan = Some(PlanFile::parse(plan).ok()?),
+            Command::Steer { rollout, request: Steering::Replace { plan, .. } } => {
+                self.rollout_mut(rollout)?.replace_file(&PlanFile::parse(plan).ok()?);
+            }
+            Command::Login | Command::Steer { .. } => {}
+            Command::Invite { node, token, expires } => self.nodes.invite(node, token, *expires),
+            Command::Label(node) => self.nodes.label(node)?,
+            Command::Revoke(node) => self.nodes.exclude(node, Standing::Revoked)?,
+            Command::Retire(node) => self.nodes.exclude(node, Standing::Retired)?,
+            Command::IssueToken { token, role, expires } => {
+                let (key, role) = (act.signature.as_ref()?.key.clone(), role.parse().ok()?);
+                self.tokens
+                    .insert(token.clone(), Token { principal: by.to_owned(), key, role, expires: *expires });
+            }
+            Command::RevokeTokens(principal) => {
+                // They stay known, so that nobody can issue them again.
+                let tokens = self.tokens.values_mut().filter(|token| token.principal == *principal);
+                tokens.for_each(|token| token.expires = Timestamp::MIN);
+            }
+            Command::Audit => self.audit = Some(act.id.clone()),
+        }
+        Some(())
+    }
+}

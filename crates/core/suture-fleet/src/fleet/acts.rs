@@ -1,0 +1,136 @@
+//! Checks who sent an act, and carries it out once.
+
+use jiff::{SignedDuration, Timestamp};
+use suture_fleet_api::ApiError;
+use suture_fleet_api::ErrorKind::{BadInput, Conflict, Forbidden, NotFound, Unauthenticated};
+use suture_fleet_api::act::{Act, Command, Credentials, digest};
+use suture_fleet_api::record::Record;
+use suture_fleet_api::view::Identity;
+
+use super::steering::Missing;
+use super::{Bundle, Fleet};
+use crate::access::{Access, Sender};
+use crate::limits::{check_digest, check_name, check_node, check_reason, check_size, require};
+
+const TOKEN_LIFE_MAX: SignedDuration = SignedDuration::from_hours(366 * 24);
+
+impl Fleet {
+    fn bearer(&self, access: &Access<'_>, secret: &str) -> Result<Sender, ApiError> {
+        access.bearer(self.tokens.get(&digest(secret.as_bytes())), self.now)
+    }
+
+    /// Who sent a request, if they may read.
+    pub fn identify(&mut self, access: &Access<'_>, credentials: &Credentials) -> Result<Identity, ApiError> {
+        let sender = match credentials {
+            Credentials::Token(secret) => self.bearer(access, secret),
+            Credentials::Login(act) if act.command == Command::Login => access.signer(act, self.now),
+            // The log shows other signed acts to every reader.
+            Credentials::Login(_) => Err(Unauthenticated.because("the signed act is no login; sign one")),
+        };
+        let sender = sender.inspect_err(|error| self.refuse_stranger("read", error))?;
+        access.permit(&sender, "read").inspect_err(|error| self.refuse(&sender.name, "read", None, error))?;
+        Ok(access.identity(&sender))
+    }
+
+    /// Carries out an act that is signed or comes with a token. `missing` says what keeps the bundle
+    /// with a SHA-256 from being rolled out.
+    pub fn act(
+        &mut self,
+        access: &Access<'_>,
+        token: Option<&str>,
+        act: &Act,
+        mut missing: impl FnMut(&str, &Bundle) -> Vec<String>,
+    ) -> Result<(), ApiError> {
+        let sender = match token {
+            Some(secret) if act.signature.is_none() => self.bearer(access, secret),
+            _ => access.signer(act, self.now),
+        };
+        let command = act.command.name();
+        let sender = sender.inspect_err(|error| self.refuse_stranger(command, error))?;
+        self.carry_out(access, &sender, act, &mut missing)
+            .inspect_err(|error| self.refuse(&sender.name, command, act.command.rollout(), error))
+    }
+
+    fn carry_out(
+        &mut self,
+        access: &Access<'_>,
+        sender: &Sender,
+        act: &Act,
+        missing: Missing<'_>,
+    ) -> Result<(), ApiError> {
+        // Who may make tokens may revoke their own.
+        let is_own = matches!(&act.command, Command::RevokeTokens(principal) if *principal == sender.name);
+        let role = access.permit(sender, if is_own { "issue-token" } else { act.command.name() })?;
+        check_name("the id of an act", &act.id)?;
+        check_reason(&act.reason)?;
+        check_size("the request", act)?;
+        if let Some(earlier) = self.acts.get(&(sender.name.clone(), act.id.clone())) {
+            return require(*earlier == act.command, || {
+                Conflict.because("another act had this id; make a new one")
+            });
+        }
+        let acted = Record::Acted { by: sender.name.clone(), role: role.to_string(), act: act.clone() };
+        match &act.command {
+            Command::Login => {}
+            Command::Create { rollout, bundle, plan } => self.create(acted, rollout, bundle, plan)?,
+            Command::Steer { rollout, request } => {
+                let rollout = self.find(rollout)?;
+                let request = self.check_request(rollout, request, missing)?;
+                let signed =
+                    suture_rollout::Signed { by: sender.name.clone(), reason: act.reason.clone(), request };
+                self.steer(acted, rollout, signed)?;
+            }
+            Command::Invite { node, token, expires } => {
+                check_node(node)?;
+                self.check_token(token, *expires)?;
+                self.record(acted);
+            }
+            Command::Label(node) => {
+                check_node(node)?;
+                self.change_node(acted, &node.name)?;
+            }
+            Command::Revoke(node) | Command::Retire(node) => self.change_node(acted, node)?,
+            Command::IssueToken { token, role, expires } => {
+                require(act.signature.is_some(), || {
+                    Forbidden.because("a token can't make another; sign with your key")
+                })?;
+                require(role.parse().is_ok_and(|role| sender.roles.contains(&role)), || {
+                    Forbidden.because(format!(
+                        "{} doesn't have the role {role:?}; name one of theirs",
+                        sender.name
+                    ))
+                })?;
+                self.check_token(token, *expires)?;
+                self.record(acted);
+            }
+            Command::RevokeTokens(principal) => {
+                let has_tokens = self.tokens.values().any(|token| token.principal == *principal);
+                require(has_tokens || access.root.principal(principal).is_some(), || {
+                    NotFound
+                        .because(format!("there is no principal {principal:?}; see the server's trust root"))
+                })?;
+                self.record(acted);
+            }
+            Command::Audit => self.record(acted),
+        }
+        Ok(())
+    }
+
+    fn change_node(&mut self, acted: Record, name: &str) -> Result<(), ApiError> {
+        self.nodes.named(name)?;
+        self.record(acted);
+        self.introduce(name);
+        Ok(())
+    }
+
+    fn check_token(&self, token: &str, expires: Timestamp) -> Result<(), ApiError> {
+        check_digest(token)?;
+        require(self.now < expires && expires.duration_since(self.now) <= TOKEN_LIFE_MAX, || {
+            BadInput
+                .because(format!("the token would expire at {expires:.0}; give a time within the next year"))
+        })?;
+        require(!self.tokens.contains_key(token) && !self.nodes.invitations.contains_key(token), || {
+            Conflict.because("another token has this secret; make a random one")
+        })
+    }
+}

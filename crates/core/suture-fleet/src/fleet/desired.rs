@@ -1,0 +1,98 @@
+//! Derives what the server wants of each node, and notes whose desired state a record may change.
+
+use std::time::Duration;
+
+use suture_fleet_api::act::{Command, digest};
+use suture_fleet_api::node::{Assignment, DesiredState};
+use suture_fleet_api::record::{Record, RolloutRecord};
+use suture_rollout::{Event, Node};
+
+use super::Fleet;
+use crate::nodes::HEARTBEAT;
+
+/// The nodes of a moving rollout report each second, unless it has more than this many.
+const QUICK_NODES_MAX: usize = 500;
+const QUICK: Duration = Duration::from_secs(1);
+
+impl Fleet {
+    /// All that the server wants of a node.
+    #[expect(clippy::missing_panics_doc, reason = "every desired state can be written as JSON")]
+    pub fn desired(&self, node: &str) -> DesiredState {
+        let mut assignments = Vec::<Assignment>::new();
+        let mut every = HEARTBEAT;
+        for rollout in &self.rollouts {
+            let state = rollout.state();
+            if rollout.is_moving() && state.members().contains_key(node) {
+                let is_small = state.members().len() <= QUICK_NODES_MAX;
+                every = every.min(if is_small { QUICK } else { QUICK.max(state.plan().fresh_for / 3) });
+            }
+            let Some(member) = rollout.assigned(node) else { continue };
+            every = every.min(QUICK.max(state.plan().fresh_for / 3));
+            // A node can fit two plans for one bundle. It stays with the one that has patched it.
+            if let Some(first) = assignments.iter().position(|other| other.bundle == rollout.bundle()) {
+                if member.is_unpatched() {
+                    continue;
+                }
+                assignments.remove(first);
+            }
+            let is_withheld = rollout.needs_drain(member) && !self.traffic.is_idle(node);
+            assignments.push(Assignment {
+                rollout: rollout.name.clone(),
+                bundle: rollout.bundle().to_owned(),
+                statements: self.bundles[rollout.bundle()].statements.clone(),
+                order: state.order(node).filter(|_| !is_withheld),
+            });
+        }
+        let (report_every_ms, audit) = (every.as_millis() as u32, self.due_audit(node).cloned());
+        let mut desired = DesiredState { version: String::new(), report_every_ms, assignments, audit };
+        // The term is part of it, so that each node answers a new leader at once.
+        let content = serde_json::to_vec(&(self.terms.current, &desired)).expect("it has no maps");
+        desired.version = format!("{:.16}", digest(&content));
+        desired
+    }
+
+    pub(super) fn due_audit(&self, node: &str) -> Option<&String> {
+        let last = self.nodes.by_name.get(node)?.audit.as_ref();
+        self.audit.as_ref().filter(|id| last.is_none_or(|last| last.id != **id))
+    }
+
+    /// The nodes whose desired state or certificate may have changed since the last call.
+    pub fn take_changed(&mut self) -> Vec<String> {
+        let changed = std::mem::take(&mut self.changed);
+        if std::mem::take(&mut self.all_changed) {
+            self.nodes.by_name.keys().cloned().collect()
+        } else {
+            changed.into_iter().collect()
+        }
+    }
+
+    pub(super) fn note_changes(&mut self, record: &Record) {
+        let node = match record {
+            Record::Joined { node, .. } | Record::Audited { node, .. } | Record::Restored(node) => Some(node),
+            Record::Acted { act, .. } => match &act.command {
+                Command::Revoke(node) | Command::Retire(node) => Some(node),
+                Command::Audit => None,
+                _ => return,
+            },
+            Record::Rollout(_, RolloutRecord::Event(event)) => match event {
+                Event::Joined(Node { name: node, .. }) | Event::Ordered(node, _) | Event::Confirmed(node) => {
+                    Some(node)
+                }
+                Event::Accepted(_)
+                | Event::RollbackStarted(_)
+                | Event::RollbackFinished
+                | Event::Completed => None,
+                _ => return,
+            },
+            Record::Led { .. } | Record::Uploaded { .. } => None,
+            Record::Rollout(..)
+            | Record::Refused { .. }
+            | Record::Draining { .. }
+            | Record::EntriesLost(..) => return,
+        };
+        match node {
+            Some(node) if !self.all_changed => _ = self.changed.insert(node.clone()),
+            _ => self.all_changed = true,
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Lets nodes join, and passes their reports to the rollouts.
+
+use suture_fleet_api::ApiError;
+use suture_fleet_api::ErrorKind::Unavailable;
+use suture_fleet_api::act::digest;
+use suture_fleet_api::node::{MemoryAudit, NodeReport, PatchReport, Peer, Receipt};
+use suture_fleet_api::record::{Record, RolloutRecord, SERVER};
+use suture_rollout::{Event, Input, Report, Request, Signed, Term};
+
+use super::Fleet;
+use crate::limits::{require, trim};
+use crate::nodes::patch_of;
+
+const REPORTS_PER_SECOND_MAX: u32 = 50;
+
+impl Fleet {
+    /// Redeems a join token for the machine whose public key has this SHA-256.
+    pub fn join(&mut self, secret: &str, key: &str) -> Result<Peer, ApiError> {
+        let token = digest(secret.as_bytes());
+        let (node, is_new) = self
+            .nodes
+            .invitation(&token, key, self.now)
+            .map(|invitation| (invitation.node.name.clone(), invitation.key.is_none()))
+            .inspect_err(|error| self.refuse_stranger("join", error))?;
+        if is_new {
+            self.record(Record::Joined { node: node.clone(), token: token.clone(), key: key.to_owned() });
+            self.history.forget(&node);
+            self.introduce(&node);
+        }
+        Ok(Peer { node, enrollment: token })
+    }
+
+    /// Refuses a certificate that has been revoked.
+    pub fn admit(&mut self, peer: &Peer) -> Result<(), ApiError> {
+        self.nodes.of_peer(peer).map(drop)
+    }
+
+    /// Tells the rollouts that a node has joined, changed or retired.
+    pub(super) fn introduce(&mut self, name: &str) {
+        let machine = &self.nodes.by_name[name];
+        let (node, exists) = (machine.node.clone(), machine.exists());
+        if !exists {
+            self.history.forget(name);
+        }
+        for rollout in 0..self.rollouts.len() {
+            if self.rollouts[rollout].concerns(&node) {
+                self.tell(
+                    rollout,
+                    if exists { Input::Join(node.clone()) } else { Input::Retire(name.to_owned()) },
+                );
+            }
+        }
+    }
+
+    /// Takes the report of a node.
+    pub fn report(&mut self, peer: &Peer, mut report: NodeReport) -> Result<Receipt, ApiError> {
+        let (node, second) = (peer.node.as_str(), self.clock.as_secs());
+        let machine = self.nodes.of_peer(peer)?;
+        machine.rate = (second, if machine.rate.0 == second { machine.rate.1.saturating_add(1) } else { 1 });
+        require(machine.rate.1 <= REPORTS_PER_SECOND_MAX, || {
+            Unavailable.because("the node reports too often; wait a second")
+        })?;
+        // After a silence any sequence counts: the machine may have been restored from a snapshot.
+        let is_late = machine.report(self.clock).is_some_and(|last| last.sequence >= report.sequence);
+        if self.terms.is_beyond_log(report.seen) {
+            self.note_loss(node, report.seen.term);
+        }
+        if !is_late {
+            trim(&mut report);
+            self.reports += 1;
+            self.history.add(node, self.clock, &std::mem::take(&mut report.samples));
+            self.take_audit(node, report.audit.take());
+            for rollout in 0..self.rollouts.len() {
+                let patch = patch_of(&report, &self.rollouts[rollout].name);
+                self.take_patch(rollout, node, patch.unwrap_or(&PatchReport::default()));
+            }
+            self.nodes.of_peer(peer)?.last = Some((self.clock, report));
+        }
+        Ok(Receipt { position: self.terms.sealed_position() })
+    }
+
+    fn take_audit(&mut self, node: &str, audit: Option<MemoryAudit>) {
+        if let Some(audit) = audit.filter(|audit| self.due_audit(node) == Some(&audit.id)) {
+            self.record(Record::Audited { node: node.to_owned(), audit });
+        }
+    }
+
+    fn take_patch(&mut self, rollout: usize, node: &str, patch: &PatchReport) {
+        let state = self.rollouts[rollout].state();
+        let Some(member) = state.members().get(node) else { return };
+        let (order, stage) = (member.order, state.stage());
+        let is_of_earlier_timeline = patch.generation.term.timeline < self.terms.current.timeline;
+        if state.covers(member) && patch.generation > order.generation && is_of_earlier_timeline {
+            self.pause_after_loss(rollout);
+        }
+        let report = Report {
+            sequence: self.reports,
+            generation: patch.generation,
+            observed: patch.observed,
+            can_roll_back: patch.ready,
+            error: patch.error.clone(),
+            harm: patch.harm.clone(),
+        };
+        // A node that names an order which no server gave counts as silent.
+        let events = self.step(rollout, Input::Report(node.to_owned(), report)).unwrap_or_default();
+        if matches!(events.first(), Some(Event::Confirmed(_))) {
+            let (node, notes) = (node.to_owned(), patch.notes.clone());
+            self.record_about(
+                rollout,
+                RolloutRecord::Operated { node, desired: order.desired, pause_us: patch.pause_us, notes },
+            );
+        }
+        self.record_events(rollout, stage, events);
+    }
+
+    fn note_loss(&mut self, node: &str, term: Term) {
+        if self.terms.lost.contains(&term) {
+            return;
+        }
+        self.record(Record::EntriesLost(node.to_owned(), term));
+        if term.timeline >= self.terms.current.timeline {
+            // The database was restored from a backup. Nodes obey only orders above those that they know.
+            self.lead(&self.terms.leader.clone(), Term { timeline: term.timeline + 1, ..term });
+        }
+        (0..self.rollouts.len()).for_each(|rollout| self.pause_after_loss(rollout));
+    }
+
+    /// A pause or a rollback may be among the lost entries.
+    fn pause_after_loss(&mut self, rollout: usize) {
+        let state = self.rollouts[rollout].state();
+        if state.phase().patches_nodes() && !state.is_paused() {
+            let reason = "the database has lost entries, so repeat the last decisions".to_owned();
+            self.tell(
+                rollout,
+                Input::Request(Signed { by: SERVER.to_owned(), reason, request: Request::Pause }),
+            );
+        }
+    }
+}

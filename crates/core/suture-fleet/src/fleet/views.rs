@@ -1,0 +1,143 @@
+//! Shows the fleet and its rollouts to people.
+
+use suture_fleet_api::ApiError;
+use suture_fleet_api::node::{PatchReport, Position};
+use suture_fleet_api::view::{
+    Approvals, FleetView, MemberView, RolloutState, RolloutSummary, RolloutView, StageView,
+};
+use suture_rollout::{Blocker, Member, Scope, Status, Summary};
+
+use super::{Bundle, Fleet};
+use crate::gated::GatedRollout;
+use crate::nodes::patch_of;
+
+const BLOCKERS_MAX: usize = 20;
+
+impl Fleet {
+    /// All nodes and rollouts.
+    pub fn view(&self) -> FleetView {
+        FleetView {
+            leader: self.terms.leader.clone(),
+            position: Position { term: self.terms.current, size: self.terms.size, seal: None },
+            nodes: self.nodes.by_name.values().map(|machine| machine.view(self.clock)).collect(),
+            rollouts: self
+                .rollouts
+                .iter()
+                .rev()
+                .map(|rollout| self.summary(rollout, &rollout.machine.status()))
+                .collect(),
+        }
+    }
+
+    /// One rollout. `approvals` asks the policy about the bundle with a SHA-256.
+    pub fn rollout_view(
+        &self,
+        name: &str,
+        approvals: impl FnOnce(&str, &Bundle) -> Approvals,
+    ) -> Result<RolloutView, ApiError> {
+        let rollout = &self.rollouts[self.find(name)?];
+        let (state, status) = (rollout.state(), rollout.machine.status());
+        let plan = state.plan();
+        let stages = plan.stages.iter().enumerate().map(|(index, stage)| StageView {
+            scope: scope(&stage.scope),
+            soak: plan.soak(index).as_secs(),
+            needs_approval: stage.needs_approval,
+            promoted_by: rollout.promotions.get(&index).cloned(),
+        });
+        let members = state.members().values().filter(|member| state.covers(member) && !member.retired);
+        Ok(RolloutView {
+            summary: self.summary(rollout, &status),
+            bundle: plan.bundle.clone(),
+            plan: plan.digest(),
+            soak_left: match status.summary {
+                Summary::Soaking(left) => Some(left.as_millis().div_ceil(1000) as u64),
+                _ => None,
+            },
+            blockers: self.blockers(rollout, &status),
+            alarms: state.alarms().cloned().collect(),
+            stages: stages.collect(),
+            gates: rollout.gates.views(),
+            nodes: members.map(|member| self.member(rollout, &status, member)).collect(),
+            approvals: approvals(&plan.bundle, &self.bundles[&plan.bundle]),
+        })
+    }
+
+    fn summary(&self, rollout: &GatedRollout, status: &Status) -> RolloutSummary {
+        RolloutSummary {
+            name: rollout.name.clone(),
+            title: self.bundles[rollout.bundle()].title.clone(),
+            created: rollout.created,
+            state: match status.summary {
+                Summary::Planned => RolloutState::Planned,
+                Summary::WaitingForWindow => RolloutState::WaitingForWindow,
+                Summary::Running => RolloutState::Running,
+                Summary::Soaking(_) => RolloutState::Soaking,
+                Summary::Paused => RolloutState::Paused,
+                Summary::Blocked => RolloutState::Blocked,
+                Summary::RollingBack => RolloutState::RollingBack,
+                Summary::RolledBack => RolloutState::RolledBack,
+                Summary::Completed => RolloutState::Completed,
+                Summary::Aborted => RolloutState::Aborted,
+            },
+            stage: status.stage + 1,
+            patched: status.patched,
+            targets: status.targets,
+        }
+    }
+
+    /// What a node says about a rollout, unless it is silent.
+    fn patch(&self, rollout: &GatedRollout, node: &str) -> Option<PatchReport> {
+        let report = self.nodes.by_name.get(node)?.report(self.clock)?;
+        Some(patch_of(report, &rollout.name).cloned().unwrap_or_default())
+    }
+
+    fn blockers(&self, rollout: &GatedRollout, status: &Status) -> Vec<String> {
+        let error = |node: &str| self.patch(rollout, node)?.error;
+        let own = status.blockers.iter().map(|blocker| match blocker {
+            Blocker::CannotRollBack(node) => error(node).map_or_else(
+                || format!("{node} has yet to check the bundle"),
+                |why| format!("{node} isn't ready ({why}); repair or skip it"),
+            ),
+            Blocker::Differs(node) if let Some(why) = error(node) => format!("{blocker} ({why})"),
+            _ => blocker.to_string(),
+        });
+        let is_open = |node: &str| {
+            self.traffic.is_drained(node) || rollout.assigned(node).is_some_and(|member| !member.skipped)
+        };
+        let problems = self.traffic.problems.iter().filter(|(node, _)| rollout.drains && is_open(node));
+        let mut all =
+            problems.map(|(node, why)| format!("the load balancer failed for {node}: {why}")).chain(own);
+        let mut shown: Vec<_> = all.by_ref().take(BLOCKERS_MAX).collect();
+        let more = all.count();
+        shown.extend((more > 0).then(|| format!("and {more} more")));
+        shown
+    }
+
+    fn member(&self, rollout: &GatedRollout, status: &Status, member: &Member) -> MemberView {
+        let name = &member.node.name;
+        let patch = self.patch(rollout, name);
+        MemberView {
+            name: name.clone(),
+            stage: member.stage.map(|stage| stage + 1),
+            desired: member.order.desired,
+            observed: patch.as_ref().map(|patch| patch.observed),
+            unavailable: rollout.assigned(name).is_some() && status.unavailable.binary_search(name).is_ok(),
+            skipped: member.skipped,
+            drained: self.traffic.is_drained(name),
+            problem: patch.and_then(|patch| patch.harm.or(patch.error)),
+        }
+    }
+}
+
+fn scope(scope: &Scope) -> String {
+    match scope {
+        Scope::Count(1) => "1 node".to_owned(),
+        Scope::Count(count) => format!("{count} nodes"),
+        Scope::Percent(percent) => format!("{percent} %"),
+        Scope::Labels(labels) => {
+            labels.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(", ")
+        }
+        Scope::Cohort(names) if names.len() > 3 => format!("{} named nodes", names.len()),
+        Scope::Cohort(names) => names.iter().map(String::as_str).collect::<Vec<_>>().join(", "),
+    }
+}

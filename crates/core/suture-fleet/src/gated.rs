@@ -1,0 +1,106 @@
+//! A rollout together with its plan file and its gates.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use suture_gates::{Arms, Gates, PlanFile};
+use suture_rollout::{Event, Member, Node, Phase, Request, Rollout, Signed, State};
+
+pub(crate) struct GatedRollout {
+    pub(crate) name: String,
+    pub(crate) created: Timestamp,
+    pub(crate) machine: Rollout,
+    pub(crate) gates: Gates,
+    pub(crate) drains: bool,
+    /// Whether the gates have changed since they were saved.
+    pub(crate) is_unsaved: bool,
+    /// Who promoted each stage.
+    pub(crate) promotions: BTreeMap<usize, String>,
+}
+
+impl GatedRollout {
+    pub(crate) fn new(name: &str, created: Timestamp, machine: Rollout, file: &PlanFile) -> Self {
+        Self {
+            name: name.to_owned(),
+            created,
+            machine,
+            gates: Gates::new(file),
+            drains: file.drains(),
+            is_unsaved: false,
+            promotions: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn replace_file(&mut self, file: &PlanFile) {
+        (self.gates, self.drains) = (Gates::new(file), file.drains());
+    }
+
+    pub(crate) fn note(&mut self, event: &Event) {
+        match event {
+            Event::Accepted(Signed { by, request: Request::Promote(stage), .. }) => {
+                self.promotions.insert(*stage, by.clone());
+            }
+            Event::StageStarted(stage) => self.promotions.retain(|promoted, _| promoted < stage),
+            _ => {}
+        }
+    }
+
+    pub(crate) fn state(&self) -> &State {
+        self.machine.state()
+    }
+
+    pub(crate) fn bundle(&self) -> &str {
+        &self.state().plan().bundle
+    }
+
+    /// The name under which the state of its gates is stored.
+    pub(crate) fn gates_key(&self) -> String {
+        format!("gates/{}/{}", self.name, self.state().plan().digest())
+    }
+
+    pub(crate) fn is_moving(&self) -> bool {
+        self.state().phase().is_in_stage() || self.state().phase() == Phase::RollingBack
+    }
+
+    /// Whether it will never patch a node again.
+    fn is_over(&self) -> bool {
+        matches!(self.state().phase(), Phase::RolledBack | Phase::Aborted)
+    }
+
+    /// Whether it has to know of a node. Those outside the plan count for their groups.
+    pub(crate) fn concerns(&self, node: &Node) -> bool {
+        self.state().members().contains_key(&node.name)
+            || !self.is_over() && (node.has(&self.state().plan().labels) || !node.groups.is_empty())
+    }
+
+    /// The node, if it has the patch or may get it.
+    pub(crate) fn assigned(&self, node: &str) -> Option<&Member> {
+        let member = self.state().members().get(node)?;
+        (!member.is_unpatched() || !self.is_over() && self.state().covers(member)).then_some(member)
+    }
+
+    /// Whether a node gets its order only without traffic. A rollback never waits for that.
+    pub(crate) fn needs_drain(&self, member: &Member) -> bool {
+        self.drains && member.is_ordered_on() && member.in_flight
+    }
+
+    /// A node or a group that both rollouts work on.
+    pub(crate) fn shared_with(&self, other: &Self) -> Option<String> {
+        self.places().intersection(&other.places()).next().map(|(kind, name)| format!("{kind} {name}"))
+    }
+
+    fn places(&self) -> BTreeSet<(&'static str, &String)> {
+        let nodes = || self.state().targets().map(|member| &member.node);
+        let groups = nodes().flat_map(|node| &node.groups).map(|group| ("group", group));
+        nodes().map(|node| ("node", &node.name)).chain(groups).collect()
+    }
+}
+
+/// The nodes that gates compare.
+pub(crate) fn arms(state: &State, has_traffic: impl Fn(&str) -> bool) -> Arms<'_> {
+    let side = |is_in: fn(&Member) -> bool| {
+        let names = state.targets().filter(|member| is_in(member)).map(|member| member.node.name.as_str());
+        names.filter(|name| has_traffic(name)).collect()
+    };
+    Arms { stage: state.stage(), canary: side(Member::is_patched), control: side(Member::is_unpatched) }
+}

@@ -1,0 +1,97 @@
+//! Bounds what operators and nodes send, so that every record fits into an entry of the log.
+
+use suture_fleet_api::ApiError;
+use suture_fleet_api::ErrorKind::BadInput;
+use suture_fleet_api::node::NodeReport;
+use suture_rollout::Node;
+
+/// An entry has 64 KiB, and escaping can double the JSON of a record.
+const JSON_BYTES_MAX: usize = 28 << 10;
+const NAME_BYTES_MAX: usize = 253;
+const LABELS_MAX: usize = 64;
+const REASON_BYTES_MAX: usize = 1000;
+const PATCHES_MAX: usize = 1000;
+const SENTENCES_MAX: usize = 16;
+const SENTENCE_BYTES_MAX: usize = 400;
+const TEXT_BYTES_MAX: usize = 2000;
+const VERSION_BYTES_MAX: usize = 64;
+
+pub(crate) fn require(holds: bool, otherwise: impl FnOnce() -> ApiError) -> Result<(), ApiError> {
+    if holds { Ok(()) } else { Err(otherwise()) }
+}
+
+/// Names stand in URLs, certificates, queries and commands of load balancers.
+pub(crate) fn check_name(what: &str, name: &str) -> Result<(), ApiError> {
+    let is_plain = name.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+    require(is_plain && name.len() <= NAME_BYTES_MAX, || {
+        BadInput.because(format!(
+            "`{}` can't be {what}; use up to {NAME_BYTES_MAX} letters, digits and . _ -, first a letter or digit",
+            clip(name, NAME_BYTES_MAX)
+        ))
+    })
+}
+
+pub(crate) fn check_node(node: &Node) -> Result<(), ApiError> {
+    check_name("the name of a node", &node.name)?;
+    let mut texts = node.labels.keys().chain(node.labels.values()).chain(&node.groups).chain([&node.region]);
+    let are_plain = texts.all(|text| text.len() <= NAME_BYTES_MAX && !text.contains(char::is_control));
+    require(are_plain && node.labels.len() + node.groups.len() <= LABELS_MAX, || {
+        BadInput.because(format!(
+            "give at most {LABELS_MAX} labels and groups, each one line of up to {NAME_BYTES_MAX} bytes"
+        ))
+    })
+}
+
+pub(crate) fn check_digest(text: &str) -> Result<(), ApiError> {
+    let is_hex = text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+    require(is_hex && text.len() == 64, || {
+        BadInput
+            .because("`token` is not a SHA-256; give the digest of the secret in small hexadecimal digits")
+    })
+}
+
+pub(crate) fn check_reason(reason: &str) -> Result<(), ApiError> {
+    require(reason.len() <= REASON_BYTES_MAX, || {
+        BadInput.because(format!("the reason is longer than {REASON_BYTES_MAX} bytes; shorten it"))
+    })
+}
+
+pub(crate) fn check_size(what: &str, value: &impl serde::Serialize) -> Result<(), ApiError> {
+    require(serde_json::to_vec(value).is_ok_and(|json| json.len() <= JSON_BYTES_MAX), || {
+        BadInput
+            .because(format!("{what} takes more than {} KiB in the log; shorten it", JSON_BYTES_MAX >> 10))
+    })
+}
+
+fn clip(text: &str, bytes: usize) -> String {
+    let kept = text[..text.floor_char_boundary(bytes)].replace(char::is_control, " ");
+    if text.len() > bytes { kept + "…" } else { kept }
+}
+
+/// One line of bounded length.
+pub(crate) fn line(text: &str) -> String {
+    clip(text, TEXT_BYTES_MAX)
+}
+
+fn clip_all(sentences: &mut Vec<String>) {
+    let more = sentences.len().saturating_sub(SENTENCES_MAX);
+    let kept = sentences.iter().take(SENTENCES_MAX).map(|text| clip(text, SENTENCE_BYTES_MAX));
+    *sentences = kept.chain((more > 0).then(|| format!("and {more} more"))).collect();
+}
+
+/// Shortens a report. Refusing it could hide a crash.
+pub(crate) fn trim(report: &mut NodeReport) {
+    report.version = clip(&report.version, VERSION_BYTES_MAX);
+    report.patches.retain(|patch| patch.rollout.len() <= NAME_BYTES_MAX);
+    report.patches.truncate(PATCHES_MAX);
+    for patch in &mut report.patches {
+        patch.error = patch.error.as_deref().map(line);
+        patch.harm = patch.harm.as_deref().map(line);
+        clip_all(&mut patch.notes);
+    }
+    if let Some(audit) = &mut report.audit {
+        clip_all(&mut audit.drift);
+        clip_all(&mut audit.unchecked);
+    }
+}

@@ -1,0 +1,171 @@
+//! The machines of a fleet: who is invited, whose certificates count, and what each reported last.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use suture_fleet_api::ApiError;
+use suture_fleet_api::ErrorKind::{NotFound, Unauthenticated};
+use suture_fleet_api::node::{MemoryAudit, NodeReport, PatchReport, Peer};
+use suture_fleet_api::view::{NodeState, NodeView};
+use suture_rollout::{Node, Observed};
+
+/// The longest time between two reports.
+pub(crate) const HEARTBEAT: Duration = Duration::from_secs(5);
+/// A node is silent when it has missed three reports.
+pub(crate) const SILENCE: Duration = HEARTBEAT.saturating_mul(3);
+
+#[derive(Default)]
+pub(crate) struct Nodes {
+    pub(crate) by_name: BTreeMap<String, Machine>,
+    /// By the SHA-256 of the token's secret.
+    pub(crate) invitations: BTreeMap<String, Invitation>,
+}
+
+pub(crate) struct Invitation {
+    pub(crate) node: Node,
+    expires: Timestamp,
+    /// The public key of the machine that has used it.
+    pub(crate) key: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) enum Standing {
+    #[default]
+    Invited,
+    /// Certificates count if they name this token.
+    Enrolled(String),
+    Revoked,
+    Retired,
+}
+
+#[derive(Default)]
+pub(crate) struct Machine {
+    pub(crate) node: Node,
+    pub(crate) standing: Standing,
+    /// The token that can still be used.
+    invitation: Option<String>,
+    pub(crate) has_joined: bool,
+    pub(crate) audit: Option<MemoryAudit>,
+    /// The last report, and when it arrived.
+    pub(crate) last: Option<(Duration, NodeReport)>,
+    /// The current second, and the number of reports in it.
+    pub(crate) rate: (u64, u32),
+}
+
+impl Machine {
+    pub(crate) fn report(&self, clock: Duration) -> Option<&NodeReport> {
+        let (arrived, report) = self.last.as_ref()?;
+        (clock.saturating_sub(*arrived) <= SILENCE).then_some(report)
+    }
+
+    /// Whether rollouts count it.
+    pub(crate) fn exists(&self) -> bool {
+        self.has_joined && self.standing != Standing::Retired
+    }
+
+    pub(crate) fn state(&self, clock: Duration) -> NodeState {
+        match self.standing {
+            Standing::Invited => NodeState::Invited,
+            Standing::Enrolled(_) if self.report(clock).is_some() => NodeState::Online,
+            Standing::Enrolled(_) => NodeState::Silent,
+            Standing::Revoked => NodeState::Revoked,
+            Standing::Retired => NodeState::Retired,
+        }
+    }
+
+    pub(crate) fn view(&self, clock: Duration) -> NodeView {
+        let report = self.last.as_ref().map(|(_, report)| report);
+        let patches = report.into_iter().flat_map(|report| &report.patches);
+        NodeView {
+            node: self.node.clone(),
+            state: self.state(clock),
+            version: report.map(|report| report.version.clone()),
+            patches: patches
+                .filter(|patch| patch.observed == Observed::On)
+                .map(|patch| patch.rollout.clone())
+                .collect(),
+            audit: self.audit.clone(),
+        }
+    }
+}
+
+/// The part of a report that is about one rollout.
+pub(crate) fn patch_of<'a>(report: &'a NodeReport, rollout: &str) -> Option<&'a PatchReport> {
+    report.patches.iter().find(|patch| patch.rollout == rollout)
+}
+
+impl Nodes {
+    pub(crate) fn named(&self, name: &str) -> Result<&Machine, ApiError> {
+        self.by_name.get(name).ok_or_else(|| {
+            NotFound.because(format!("there is no node {name:?}; `suture fleet nodes` lists them"))
+        })
+    }
+
+    pub(crate) fn of_peer(&mut self, peer: &Peer) -> Result<&mut Machine, ApiError> {
+        let machine = self.by_name.get_mut(&peer.node);
+        machine
+            .filter(
+                |machine| matches!(&machine.standing, Standing::Enrolled(token) if *token == peer.enrollment),
+            )
+            .ok_or_else(|| {
+                Unauthenticated.because(format!(
+                    "the certificate of {} is revoked; give it a new token from `suture fleet invite`",
+                    peer.node
+                ))
+            })
+    }
+
+    /// The invitation that the machine with this key may use, or has used already.
+    pub(crate) fn invitation(&self, token: &str, key: &str, now: Timestamp) -> Result<&Invitation, ApiError> {
+        let counts = |invitation: &&Invitation| {
+            self.by_name[&invitation.node.name].invitation.as_deref() == Some(token)
+                && now < invitation.expires
+                && invitation.key.as_ref().is_none_or(|first| first == key)
+        };
+        self.invitations.get(token).filter(counts).ok_or_else(|| {
+            Unauthenticated
+                .because("the join token is unknown, used or expired; make one with `suture fleet invite`")
+        })
+    }
+
+    pub(crate) fn invite(&mut self, node: &Node, token: &str, expires: Timestamp) {
+        let machine = self.by_name.entry(node.name.clone()).or_default();
+        machine.invitation = Some(token.to_owned());
+        if !machine.has_joined {
+            (machine.node, machine.standing) = (node.clone(), Standing::Invited);
+        }
+        self.invitations.insert(token.to_owned(), Invitation { node: node.clone(), expires, key: None });
+    }
+
+    pub(crate) fn enroll(&mut self, token: &str, key: &str) -> Option<()> {
+        let invitation = self.invitations.get_mut(token)?;
+        invitation.key = Some(key.to_owned());
+        let machine = Machine {
+            node: invitation.node.clone(),
+            standing: Standing::Enrolled(token.to_owned()),
+            invitation: Some(token.to_owned()),
+            has_joined: true,
+            ..Machine::default()
+        };
+        self.by_name.insert(invitation.node.name.clone(), machine).map(drop)
+    }
+
+    pub(crate) fn label(&mut self, node: &Node) -> Option<()> {
+        let machine = self.by_name.get_mut(&node.name)?;
+        machine.node = node.clone();
+        if let Some(token) = &machine.invitation {
+            self.invitations.get_mut(token)?.node = node.clone();
+        }
+        Some(())
+    }
+
+    pub(crate) fn exclude(&mut self, name: &str, standing: Standing) -> Option<()> {
+        let machine = self.by_name.get_mut(name)?;
+        (machine.invitation, machine.last) = (None, None);
+        if machine.standing != Standing::Retired {
+            machine.standing = standing;
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,69 @@
+//! The leaders that the log knows. A node that has seen more than that shows a loss of entries.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hmac::{Hmac, Mac as _};
+use jiff::Timestamp;
+use sha2::Sha256;
+use suture_fleet_api::node::Position;
+use suture_rollout::Term;
+
+pub(crate) struct Terms {
+    key: Hmac<Sha256>,
+    pub(crate) leader: String,
+    pub(crate) current: Term,
+    /// The number of entries in the log.
+    pub(crate) size: u64,
+    /// The size of the log at the end of each earlier term.
+    ends: BTreeMap<Term, u64>,
+    /// The terms whose loss has been recorded.
+    pub(crate) lost: BTreeSet<Term>,
+}
+
+impl Terms {
+    pub(crate) fn new(secret: &[u8]) -> Self {
+        Self {
+            key: Hmac::new_from_slice(secret).expect("HMAC takes keys of any length"),
+            leader: String::new(),
+            current: Term::default(),
+            size: 0,
+            ends: BTreeMap::new(),
+            lost: BTreeSet::new(),
+        }
+    }
+
+    /// A term above the current one, and not below `least`. Its epoch is at least the time, so that a
+    /// database that is restored from a backup doesn't use one twice.
+    pub(crate) fn next(&self, least: Term, now: Timestamp) -> Term {
+        let time = u64::try_from(now.as_millisecond()).unwrap_or_default();
+        Term {
+            timeline: self.current.timeline.max(least.timeline),
+            epoch: (self.current.epoch + 1).max(least.epoch).max(time),
+        }
+    }
+
+    pub(crate) fn begin(&mut self, leader: &str, term: Term) {
+        self.ends.insert(self.current, self.size);
+        (self.leader, self.current) = (leader.to_owned(), term);
+    }
+
+    fn mac(&self, term: Term, size: u64) -> Hmac<Sha256> {
+        self.key
+            .clone()
+            .chain_update([term.timeline.into(), term.epoch, size].map(u64::to_be_bytes).as_flattened())
+    }
+
+    pub(crate) fn sealed_position(&self) -> Position {
+        let seal = self.mac(self.current, self.size).finalize().into_bytes().first_chunk().copied();
+        Position { term: self.current, size: self.size, seal }
+    }
+
+    /// Whether a server gave out `seen`, and the log doesn't reach it.
+    pub(crate) fn is_beyond_log(&self, seen: Position) -> bool {
+        let end = if seen.term == self.current { Some(&self.size) } else { self.ends.get(&seen.term) };
+        end.is_none_or(|end| seen.size > *end)
+            && seen
+                .seal
+                .is_some_and(|seal| self.mac(seen.term, seen.size).verify_truncated_left(&seal).is_ok())
+    }
+}
