@@ -9,17 +9,21 @@
 //! ```
 //!
 //! The agent itself only examines processes. Workers change them and parse untrusted files, so that
-//! a crash there does not take the agent down.
+//! a crash there does not take the agent down. In a fleet, the threads of `link` talk to the server.
 
 mod catalog;
 mod checks;
 mod child;
 mod control;
+mod data;
 mod driver;
+mod duties;
 mod inputs;
+mod link;
 mod messages;
 mod metrics;
 mod observe;
+mod permit;
 mod problems;
 mod run;
 mod settings;
@@ -28,6 +32,7 @@ mod workers;
 
 pub(crate) use control::{retry, status};
 pub(crate) use run::run;
+pub(crate) use settings::SettingsFile;
 pub(crate) use worker::run as work;
 
 use std::path::{Path, PathBuf};
@@ -56,6 +61,21 @@ impl StateDirectory {
     /// The files fetched from the channel.
     fn fetched(&self) -> PathBuf {
         self.0.join("channel")
+    }
+
+    /// All that belongs to the membership in a fleet. Only the agent's user can enter it.
+    fn fleet(&self) -> PathBuf {
+        self.0.join("fleet")
+    }
+
+    /// The bundles and statements from the server.
+    fn assigned(&self) -> PathBuf {
+        self.fleet().join("bundles")
+    }
+
+    /// The checkpoints made before the bundle with this digest.
+    fn checkpoints(&self, bundle: &str) -> PathBuf {
+        self.fleet().join("checkpoints").join(bundle)
     }
 
     /// The datastore of the TUF client.

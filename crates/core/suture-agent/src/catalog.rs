@@ -13,6 +13,29 @@ pub struct Bundle {
     pub deltas: Vec<Delta>,
     /// Whether it may run here.
     pub verdict: Verdict,
+    /// What its dossier says about data. Only agents in a fleet read it.
+    #[serde(default)]
+    pub data: DataBoundary,
+}
+
+/// What a patch does to the data of a service.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DataBoundary {
+    /// Whether the new code writes data differently, so that a rollback has to restore it.
+    pub modifies: bool,
+    /// The paths that must stay as they are.
+    pub untouched: Vec<String>,
+}
+
+impl DataBoundary {
+    /// Reads the answers of a dossier. Of `untouched`, only absolute paths can be compared.
+    pub fn of(modified: &[String], untouched: &[String]) -> Self {
+        let paths = untouched.iter().map(|answer| answer.trim()).filter(|answer| answer.starts_with('/'));
+        Self {
+            modifies: modified.iter().any(|answer| !answer.trim().eq_ignore_ascii_case("none")),
+            untouched: paths.map(str::to_owned).collect(),
+        }
+    }
 }
 
 /// One delta of a bundle.
@@ -143,6 +166,30 @@ impl Bundle {
         })
     }
 
+    /// Whether this bundle replaces each delta of `older` that is not on in a process.
+    pub(crate) fn covers(&self, older: &Self, process: &Process) -> bool {
+        older.concerned_deltas(process).all(|other| {
+            process.patches.iter().any(|(id, state)| *id == other.id && *state == PatchState::On)
+                || self
+                    .concerned_deltas(process)
+                    .any(|own| own.old == other.old && !own.bases.contains(&other.id))
+        })
+    }
+
+    /// Whether `other` has one of its base patches.
+    pub(crate) fn is_based_on(&self, other: &Self) -> bool {
+        let mut bases = self.deltas.iter().flat_map(|delta| &delta.bases);
+        self.digest != other.digest && bases.any(|base| other.deltas.iter().any(|delta| delta.id == *base))
+    }
+
+    /// A base patch that neither the process nor the bundle itself has.
+    pub(crate) fn missing_base(&self, process: &Process) -> Option<String> {
+        let present =
+            || process.patches.iter().map(|(id, _)| id).chain(self.deltas.iter().map(|delta| &delta.id));
+        let mut bases = self.concerned_deltas(process).flat_map(|delta| &delta.bases);
+        bases.find(|base| present().all(|id| id != *base)).cloned()
+    }
+
     fn concerned_deltas(&self, process: &Process) -> impl Iterator<Item = &Delta> {
         self.deltas.iter().filter(|delta| delta.concerns(process))
     }
@@ -184,6 +231,7 @@ mod tests {
             digest: String::new(),
             deltas: Vec::new(),
             verdict: Verdict::Allowed,
+            data: DataBoundary::default(),
         };
         let names =
             ["fix-2.bundle", "fix-02a.bundle", "fix-10.bundle", "fix-2026-9.bundle", "fix-2026-12.bundle"];

@@ -11,10 +11,14 @@
 //! The agent is a step machine without access to a clock, files or processes. The caller executes
 //! its effects and feeds the results back as inputs. The target processes are the source of truth.
 //! Only [`Memory`] survives a restart. Without it, the agent retries bundles that have failed.
+//!
+//! In a fleet, a [`member::Member`] stands between the caller and the agent.
 
 mod catalog;
 mod health;
+mod link;
 mod machine;
+pub mod member;
 mod messages;
 mod probation;
 mod saved_state;
@@ -22,11 +26,15 @@ mod settings;
 mod signals;
 mod status;
 
-pub use catalog::{Bundle, Delta, PatchState, Process, Verdict};
+pub use catalog::{Bundle, DataBoundary, Delta, PatchState, Process, Verdict};
 pub use health::{Check, Probe};
+pub use link::{Sequence, reconnect_delay, renewal_delay, report_interval};
 pub use machine::Agent;
 pub use messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
 pub use saved_state::{Memory, MemoryError};
-pub use settings::{PatchRule, SETTINGS_BYTES_MAX, Settings, SettingsError, Source, Wanted};
+pub use settings::{
+    CheckpointMethod, CheckpointSettings, PatchRule, SETTINGS_BYTES_MAX, ServerOptions, ServerSettings,
+    Settings, SettingsError, Source, Wanted,
+};
 pub use signals::{Metric, SignalSettings, SignalSource};
 pub use status::{BundleStatus, Probation, ProcessStatus, Status};

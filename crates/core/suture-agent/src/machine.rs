@@ -1,11 +1,14 @@
 //! The step machine: an input, the time, and the effects that follow.
 
+mod directed;
+mod goals;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::catalog::{Bundle, PatchState, Process, Verdict};
+use crate::catalog::{Bundle, Process, Verdict};
 use crate::messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
-use crate::probation::Trial;
+use crate::probation::{Blame, Trial};
 use crate::saved_state::{CRASHES_MAX, Memory};
 use crate::settings::{Settings, Wanted};
 
@@ -14,17 +17,17 @@ const CRASH_WINDOW: Duration = Duration::from_secs(30);
 /// Delay before the first retry after a refusal. It doubles with each attempt.
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_mins(10);
+/// A fleet waits for each node that rolls back.
+const RETRY_ROLLBACK_MAX: Duration = Duration::from_secs(10);
 /// The refusal code for a process that has exited in the meantime.
 const GONE: &str = "gone";
-/// Limit on concurrent orders. Orders that switch off or revert a patch are exempt.
-const ORDERS_MAX: usize = 8;
 
 /// The agent's record of one process.
 #[derive(Debug, Clone)]
 pub(crate) struct TrackedProcess {
     pub(crate) process: Process,
     /// Its pending order. It gets no new order until it has been inspected again.
-    order: Option<u64>,
+    pub(crate) order: Option<u64>,
     /// Bundles that it has refused.
     pub(crate) refusals: BTreeMap<String, Refused>,
     /// Since when the new code of each bundle runs in it.
@@ -49,8 +52,12 @@ pub struct Agent {
     pub(crate) memory: Memory,
     /// When a program last crashed soon after it was patched, by bundle.
     last_crashes: BTreeMap<(String, String), Duration>,
-    orders: BTreeMap<u64, Order>,
+    pub(crate) orders: BTreeMap<u64, Order>,
     last_order: u64,
+    /// In a fleet, the wanted state of each bundle. One without an entry is left as it is.
+    directions: Option<BTreeMap<String, Wanted>>,
+    /// In a fleet, the bundles that have done harm since this was last emptied, with the reason.
+    pub(crate) harms: Vec<(String, String)>,
 }
 
 impl Agent {
@@ -91,10 +98,13 @@ impl Agent {
         let settings = self.settings.as_ref()?;
         let candidates = self.catalog.iter().filter(|bundle| {
             bundle.verdict == Verdict::Allowed
-                && self.memory.failure(&bundle.digest).is_none()
-                && settings.any_rule(bundle).is_some_and(|rule| rule.state != Wanted::Removed)
+                && settings.any_rule(bundle).is_some_and(|rule| match self.wanted(bundle, rule) {
+                    None | Some(Wanted::On) => true,
+                    Some(Wanted::Off) => !self.in_fleet(),
+                    Some(Wanted::Removed) => false,
+                })
         });
-        candidates.max_by_key(|bundle| bundle.order())
+        candidates.reduce(|one, other| if self.is_newer(one, other) { one } else { other })
     }
 
     /// How many orders are being carried out.
@@ -110,7 +120,7 @@ impl Agent {
             Input::Settings(settings) => {
                 self.settings = Some(settings);
                 // Running probations keep their checks. Those not yet started use the new settings.
-                self.trials.retain(|_, trial| trial.is_watched());
+                self.trials.retain(|digest, trial| trial.is_watched() && !self.memory.has_passed(digest));
                 self.processes.values_mut().for_each(|known| known.refusals.clear());
             }
             Input::Catalog(catalog) => self.take_catalog(catalog),
@@ -124,14 +134,16 @@ impl Agent {
             Input::Unseen(pid) => drop(self.processes.remove(&pid)),
             Input::Operated { order, outcomes } => self.operated(order, outcomes, now, &mut effects),
             Input::Checked { bundle, check, answer } => {
+                let blame = self.blame(&bundle);
                 let trial = self.trials.get_mut(&bundle);
-                if let Some(why) = trial.and_then(|trial| trial.answer(check, answer, now)) {
-                    self.fail(&bundle, &why, &mut effects);
+                if let Some(why) = trial.and_then(|trial| trial.answer(check, answer, blame, now)) {
+                    self.harm(&bundle, &why, &mut effects);
                 }
             }
             Input::Retry(name) => self.retry(&name, &mut effects),
             Input::Tick => {}
         }
+        self.excuse_older_patches();
         self.pass_probation(now, &mut effects);
         self.forget_crashes(now, &mut effects);
         self.order(concerned, now, &mut effects);
@@ -172,6 +184,11 @@ impl Agent {
         // A snapshot taken during an order is about to be outdated, so keep the order pending.
         let order =
             known.as_ref().and_then(|known| known.order).filter(|order| self.orders.contains_key(order));
+        // The server is not told of the states in the middle of an operation.
+        if order.is_some() && self.in_fleet() {
+            self.processes.extend(known.map(|known| (process.pid, known)));
+            return;
+        }
         let (refusals, mut on_since) = match known {
             // Earlier refusals count only while the pid runs the same program.
             Some(known) if known.process.program == process.program => (known.refusals, known.on_since),
@@ -198,16 +215,24 @@ impl Agent {
             End::Crashed(how) => format!("{} ({pid}) has crashed: {how}", known.process.name),
             End::Unknown => format!("{} ({pid}) has ended", known.process.name),
         };
+        if self.in_fleet() {
+            let newest = self.newest_in(&known).map(|bundle| bundle.digest.clone());
+            known.on_since.retain(|digest, _| Some(digest) == newest.as_ref());
+        }
         for (digest, since) in known.on_since {
-            let is_on_probation = self.trials.get(&digest).is_some_and(Trial::is_watched);
-            if is_on_probation && matches!(end, End::Crashed(_)) {
-                self.fail(&digest, &how, effects);
-            } else if since + CRASH_WINDOW > now {
+            let is_watched = self.in_fleet() || self.trials.get(&digest).is_some_and(Trial::is_watched);
+            if is_watched && matches!(end, End::Crashed(_)) {
+                self.harm(&digest, &how, effects);
+            }
+            if self.memory.failure(&digest).is_none() && since + CRASH_WINDOW > now {
                 let program = &known.process.program;
                 let count = self.memory.crash(program, &digest);
                 self.last_crashes.insert((program.clone(), digest.clone()), now);
                 effects.push(Effect::Remember);
                 if count == CRASHES_MAX {
+                    if self.in_fleet() {
+                        self.harm(&digest, &format!("{how}, {count} times in a row"), effects);
+                    }
                     let file = self.file(&digest);
                     report(
                         effects,
@@ -223,6 +248,8 @@ impl Agent {
 
     fn operated(&mut self, order: u64, outcomes: Vec<Outcome>, now: Duration, effects: &mut Vec<Effect>) {
         let Some(order) = self.orders.remove(&order) else { return };
+        let is_awaited = self.in_fleet() && !matches!(order.goal, Goal::Apply { .. });
+        let pause_max = if is_awaited { RETRY_ROLLBACK_MAX } else { RETRY_MAX };
         let mut is_done = false;
         for Outcome { pid, refusal } in outcomes {
             let Some(known) = self.processes.get_mut(&pid) else { continue };
@@ -245,7 +272,7 @@ impl Agent {
                     format!("{} ({pid}) refuses `{}`: {}", known.process.name, order.file, refusal.why);
                 report(effects, true, text);
             }
-            let pause = RETRY_FIRST.saturating_mul(1 << attempts.min(16)).min(RETRY_MAX);
+            let pause = RETRY_FIRST.saturating_mul(1 << attempts.min(16)).min(pause_max);
             let refused = Refused { refusal, attempts: attempts.saturating_add(1), until: now + pause };
             known.refusals.insert(order.bundle.clone(), refused);
         }
@@ -291,10 +318,16 @@ impl Agent {
     }
 
     fn pass_probation(&mut self, now: Duration, effects: &mut Vec<Effect>) {
-        let passed = self.trials.iter().filter(|(_, trial)| trial.is_passed(now));
+        let passed = self.trials.iter().filter(|(digest, trial)| {
+            !self.memory.has_passed(digest)
+                && (trial.is_passed(now) || self.blame(digest) == Blame::NewerPatch)
+        });
         let passed: Vec<String> = passed.map(|(digest, _)| digest.clone()).collect();
         for digest in passed {
-            self.trials.remove(&digest);
+            // In a fleet, the checks go on for as long as the patch is on.
+            if !self.in_fleet() {
+                self.trials.remove(&digest);
+            }
             self.memory.pass(&digest);
             effects.push(Effect::Remember);
             report(effects, false, format!("`{}` has passed its probation", self.file(&digest)));
@@ -319,128 +352,13 @@ impl Agent {
         }
     }
 
-    /// Issues orders for processes that are not in the wanted state. `None` means all processes.
-    fn order(&mut self, concerned: Option<Vec<i32>>, now: Duration, effects: &mut Vec<Effect>) {
-        let mut bundles: Vec<usize> = (0..self.catalog.len()).collect();
-        // Base patches come first.
-        bundles.sort_by_key(|index| self.catalog[*index].depth());
-        let pids = concerned.unwrap_or_else(|| self.processes.keys().copied().collect());
-        let mut wanted: BTreeMap<(Goal, usize), Vec<i32>> = BTreeMap::new();
-        for pid in pids {
-            let goals = bundles.iter().filter_map(|index| Some((self.goal(*index, pid, now)?, *index)));
-            // One order per process. Switching off and reverting take priority.
-            if let Some(first) = goals.min_by_key(|(goal, _)| *goal) {
-                wanted.entry(first).or_default().push(pid);
-            }
-        }
-        for ((goal, index), pids) in wanted {
-            // Postpone this order until a running one has finished.
-            if self.orders.len() >= ORDERS_MAX && matches!(goal, Goal::Apply { .. }) {
-                continue;
-            }
-            let bundle = &self.catalog[index];
-            self.last_order += 1;
-            let id = self.last_order;
-            let order = Order { id, file: bundle.file.clone(), bundle: bundle.digest.clone(), goal, pids };
-            for pid in &order.pids {
-                if let Some(known) = self.processes.get_mut(pid) {
-                    known.order = Some(id);
-                }
-            }
-            self.orders.insert(id, order.clone());
-            effects.push(Effect::Operate(order));
-        }
-    }
-
-    /// The next operation for a bundle in a process, if any.
-    fn goal(&mut self, index: usize, pid: i32, now: Duration) -> Option<Goal> {
-        let bundle = &self.catalog[index];
-        let known = self.processes.get(&pid).filter(|known| known.order.is_none())?;
-        if !bundle.concerns(&known.process)
-            || known.refusals.get(&bundle.digest).is_some_and(|refused| refused.until > now)
-        {
-            return None;
-        }
-        let rule = self.settings.as_ref()?.rule(bundle, &known.process)?;
-        let is_failed = self.memory.failure(&bundle.digest).is_some();
-        let (state, runs) = (bundle.state_in(&known.process), bundle.runs_in(&known.process));
-        match if is_failed { Wanted::Removed } else { rule.state } {
-            Wanted::Removed if state == PatchState::Absent => None,
-            Wanted::Removed if runs && is_failed => Some(Goal::Off),
-            Wanted::Removed => Some(Goal::Revert),
-            Wanted::Off if runs => Some(Goal::Off),
-            Wanted::Off if state == PatchState::Off => None,
-            Wanted::On if state == PatchState::On => {
-                // Somebody else, or an earlier run of the agent, has applied it.
-                if !self.memory.has_passed(&bundle.digest) {
-                    let trial = self.trials.entry(bundle.digest.clone());
-                    trial.or_insert_with(|| Trial::new(rule, now)).begin(now);
-                }
-                None
-            }
-            wanted => {
-                if !self.may_run(bundle, known) || self.is_replaced(index, known, now) {
-                    return None;
-                }
-                if wanted == Wanted::On && !self.memory.has_passed(&bundle.digest) {
-                    let trial = self.trials.entry(bundle.digest.clone());
-                    if !trial.or_insert_with(|| Trial::new(rule, now)).allows_apply() {
-                        return None;
-                    }
-                }
-                let dark = wanted == Wanted::Off;
-                Some(Goal::Apply { dark, replace: !dark && self.replaces_older(index, known) })
-            }
-        }
-    }
-
-    /// Whether the policy and the recorded failures and crashes allow applying a bundle.
-    fn may_run(&self, bundle: &Bundle, known: &TrackedProcess) -> bool {
-        bundle.verdict == Verdict::Allowed
-            && self.memory.failure(&bundle.digest).is_none()
-            && !self.memory.is_crash_looping(&known.process.program, &bundle.digest)
-    }
-
-    /// Whether a newer bundle replaces this one or is about to. The newest is the last by name. A
-    /// newer bundle does not count while the process refuses it or its checks have yet to pass.
-    fn is_replaced(&self, index: usize, known: &TrackedProcess, now: Duration) -> bool {
-        let (bundle, process) = (&self.catalog[index], &known.process);
-        let Some(settings) = &self.settings else { return false };
-        self.catalog.iter().any(|newer| {
-            let is_refused = known.refusals.get(&newer.digest).is_some_and(|refused| refused.until > now);
-            let is_ready = self.memory.has_passed(&newer.digest)
-                || self.trials.get(&newer.digest).is_some_and(Trial::allows_apply);
-            newer.order() > bundle.order()
-                && newer.replaces(bundle, process)
-                && settings.rule(newer, process).is_some_and(|rule| rule.state == Wanted::On)
-                && self.may_run(newer, known)
-                && (newer.state_in(process) == PatchState::On || (is_ready && !is_refused))
-        })
-    }
-
-    /// Whether this bundle should replace older ones. Patches outside the catalog are never
-    /// removed.
-    fn replaces_older(&self, index: usize, known: &TrackedProcess) -> bool {
-        let (bundle, process) = (&self.catalog[index], &known.process);
-        let mut others = self.catalog.iter().filter(|other| other.digest != bundle.digest);
-        others.any(|other| other.has_patch_in(process) && bundle.replaces(other, process))
-            && process.patches.iter().all(|(id, _)| {
-                self.catalog.iter().flat_map(|known| &known.deltas).any(|delta| delta.id == *id)
-            })
-    }
-
     /// Starts the health checks that are due.
     fn start_due_checks(&mut self, now: Duration, effects: &mut Vec<Effect>) {
-        for (digest, trial) in &mut self.trials {
-            let due = trial.due(now);
-            if due.is_empty() {
-                continue;
-            }
-            let bundle = self.catalog.iter().find(|bundle| bundle.digest == *digest);
-            let concerned = self
-                .processes
-                .values()
-                .filter(|known| bundle.is_some_and(|bundle| bundle.concerns(&known.process)));
+        let due = self.trials.iter_mut().map(|(digest, trial)| (digest, trial.due(now)));
+        let due: Vec<_> =
+            due.filter(|(_, due)| !due.is_empty()).map(|(digest, due)| (digest.clone(), due)).collect();
+        for (digest, due) in due {
+            let concerned = self.bundle(&digest).into_iter().flat_map(|bundle| self.concerned(bundle));
             let pids: Vec<i32> = concerned.map(|known| known.process.pid).collect();
             effects.extend(due.into_iter().map(|(check, question)| Effect::Check {
                 bundle: digest.clone(),

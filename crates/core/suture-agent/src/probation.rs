@@ -8,6 +8,15 @@ use crate::settings::PatchRule;
 /// Delay before repeating a check that fails without the patch.
 const BASELINE_EVERY: Duration = Duration::from_secs(10);
 
+/// What a failed check counts against.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Blame {
+    ThisPatch,
+    NewerPatch,
+    /// No process runs the patch.
+    Nothing,
+}
+
 /// A bundle on probation.
 #[derive(Debug, Clone)]
 pub(crate) struct Trial {
@@ -27,6 +36,8 @@ struct ScheduledCheck {
     /// The last answer.
     answer: Option<Result<(), String>>,
     bad_in_a_row: u32,
+    /// Whether it has to pass once before failures count again.
+    is_excused: bool,
 }
 
 impl Trial {
@@ -37,6 +48,7 @@ impl Trial {
             is_running: false,
             answer: None,
             bad_in_a_row: 0,
+            is_excused: false,
         };
         Self { checks: rule.checks.iter().map(scheduled).collect(), probation: rule.probation, until: None }
     }
@@ -90,11 +102,19 @@ impl Trial {
         .collect()
     }
 
+    /// Ignores the failures of each check until it has passed again.
+    pub(crate) fn excuse(&mut self) {
+        for scheduled in &mut self.checks {
+            scheduled.is_excused = true;
+        }
+    }
+
     /// Records the result of a check. Returns the reason if the probation has now failed.
     pub(crate) fn answer(
         &mut self,
         index: usize,
         answer: Result<(), String>,
+        blame: Blame,
         now: Duration,
     ) -> Option<String> {
         let is_watched = self.is_watched();
@@ -102,7 +122,9 @@ impl Trial {
         scheduled.is_running = false;
         scheduled.next =
             now + if is_watched || answer.is_ok() { scheduled.check.every } else { BASELINE_EVERY };
-        scheduled.bad_in_a_row = if answer.is_ok() { 0 } else { scheduled.bad_in_a_row + 1 };
+        scheduled.is_excused &= answer.is_err();
+        let counts = answer.is_err() && blame == Blame::ThisPatch && !scheduled.is_excused;
+        scheduled.bad_in_a_row = if counts { scheduled.bad_in_a_row.saturating_add(1) } else { 0 };
         let is_over = is_watched && scheduled.bad_in_a_row >= scheduled.check.failures;
         let why = answer.as_ref().err().filter(|_| is_over);
         let why = why.map(|why| format!("{} failed: {why}", scheduled.check.probe.name()));

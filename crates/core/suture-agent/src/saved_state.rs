@@ -119,6 +119,11 @@ impl Memory {
         self.crashes.values().any(|count| *count < CRASHES_MAX)
     }
 
+    /// Forgets how a bundle has fared. Returns whether anything changed.
+    pub(crate) fn forget(&mut self, bundle: &str) -> bool {
+        self.passed.remove(bundle) | self.clear_failures(bundle)
+    }
+
     /// Clears a bundle's failure and crash counts. Returns whether there were any.
     pub(crate) fn clear_failures(&mut self, bundle: &str) -> bool {
         let crashes = self.crashes.len();

@@ -1,5 +1,7 @@
 //! `agent.toml`: which patches this machine is to have, as a person writes it.
 
+mod fleet;
+
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -8,8 +10,10 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+pub use self::fleet::{CheckpointMethod, CheckpointSettings, ServerOptions, ServerSettings};
 use crate::catalog::{Bundle, Process};
 use crate::health::{Check, Probe};
+use crate::signals::SignalSettings;
 
 /// Longest settings that are read, in bytes.
 pub const SETTINGS_BYTES_MAX: usize = 1 << 20;
@@ -42,6 +46,8 @@ pub struct Settings {
     pub worker_timeout: Duration,
     /// The rules. The first that matches a bundle and a process applies.
     pub patches: Vec<PatchRule>,
+    /// What is measured for the server of a fleet.
+    pub signals: Vec<SignalSettings>,
 }
 
 /// Where bundles come from.
@@ -49,6 +55,8 @@ pub struct Settings {
 pub enum Source {
     /// A directory that somebody else fills.
     Folder(PathBuf),
+    /// The server of a fleet, which also says when they run.
+    Server(ServerSettings),
     /// A channel, which is fetched.
     Channel {
         /// Its address.
@@ -74,6 +82,8 @@ pub struct PatchRule {
     pub probation: Duration,
     /// The health checks that run during probation.
     pub checks: Vec<Check>,
+    /// How the data of these processes is saved before a patch, in a fleet.
+    pub checkpoint: Option<CheckpointSettings>,
 }
 
 /// The wanted state of a patch.
@@ -101,13 +111,18 @@ pub struct SettingsError {
 }
 
 impl PatchRule {
+    /// Names the processes of the rule. It identifies the rule when other settings have changed.
+    pub(crate) fn scope(&self) -> String {
+        format!("names = {:?}, units = {:?}", self.names, self.units)
+    }
+
     /// Whether the rule matches this bundle.
-    fn names_bundle(&self, bundle: &Bundle) -> bool {
+    pub(crate) fn names_bundle(&self, bundle: &Bundle) -> bool {
         self.bundle.is_match(&bundle.file)
     }
 
     /// Whether the rule matches this process. A rule without names and units matches all.
-    fn is_for(&self, process: &Process) -> bool {
+    pub(crate) fn is_for(&self, process: &Process) -> bool {
         let everybody = self.names.is_empty() && self.units.is_empty();
         let program = process.program.rsplit('/').next().unwrap_or_default();
         let named = || self.names.iter().any(|name| *name == process.name || name == program);
@@ -121,11 +136,13 @@ struct File {
     version: toml::Spanned<i64>,
     folder: Option<PathBuf>,
     channel: Option<Channel>,
+    server: Option<toml::Spanned<ServerOptions>>,
     trust: Option<PathBuf>,
     metrics: Option<String>,
     worker_timeout: Option<toml::Spanned<String>>,
+    unverified: Option<toml::Spanned<bool>>,
     #[serde(default)]
-    unverified: bool,
+    signal: Vec<SignalSettings>,
     #[serde(default)]
     patch: Vec<Patch>,
 }
@@ -153,6 +170,22 @@ struct Patch {
     probation: Option<toml::Spanned<String>>,
     #[serde(default)]
     check: Vec<toml::Spanned<CheckTable>>,
+    checkpoint: Option<toml::Spanned<fleet::CheckpointTable>>,
+}
+
+impl Patch {
+    /// The rule of a node in a fleet whose settings have none.
+    fn for_everything() -> Self {
+        Self {
+            bundle: toml::Spanned::new(0..0, "*".to_owned()),
+            state: Wanted::On,
+            names: Vec::new(),
+            units: Vec::new(),
+            probation: None,
+            check: Vec::new(),
+            checkpoint: None,
+        }
+    }
 }
 
 #[derive(Deserialize)]
@@ -178,11 +211,19 @@ impl Settings {
     /// # Errors
     /// The first error, with line and column.
     pub fn parse(text: &str) -> Result<Self, SettingsError> {
+        Self::parse_with(text, &ServerOptions::default())
+    }
+
+    /// Like [`Self::parse`], with `options` from the command line in place of the keys of `[server]`.
+    ///
+    /// # Errors
+    /// The first error, with line and column.
+    pub fn parse_with(text: &str, options: &ServerOptions) -> Result<Self, SettingsError> {
         let at = |offset: usize, what: String| SettingsError::at(text, offset, what);
         if text.len() > SETTINGS_BYTES_MAX {
             return Err(at(0, format!("the file is longer than {} MiB", SETTINGS_BYTES_MAX >> 20)));
         }
-        let file: File = toml::from_str(text).map_err(|error| {
+        let mut file: File = toml::from_str(text).map_err(|error| {
             let message = suture_text::mistake(error.message()).replace('\n', " ");
             at(error.span().unwrap_or_default().start, message)
         })?;
@@ -197,6 +238,10 @@ impl Settings {
             None => Ok(default),
             Some(given) => duration(given.as_ref()).map_err(|what| at(given.span().start, what)),
         };
+        let server = fleet::server(&file, options).map_err(|(offset, what)| at(offset, what))?;
+        if server.is_some() && file.patch.is_empty() {
+            file.patch.push(Patch::for_everything());
+        }
         let source = match (file.folder, file.channel) {
             (Some(folder), None) => Source::Folder(folder),
             (None, Some(channel)) => Source::Channel {
@@ -206,8 +251,9 @@ impl Settings {
                 identities: channel.identities,
             },
             (None, None) => {
-                let what = "nothing says where bundles come from: name a `folder`, or a `[channel]`";
-                return Err(at(0, what.to_owned()));
+                let what =
+                    "nothing says where bundles come from: name a `folder`, a `[channel]` or a `[server]`";
+                Source::Server(server.ok_or_else(|| at(0, what.to_owned()))?)
             }
             (Some(_), Some(_)) => {
                 let what = "bundles come from a `folder` or from a `[channel]`, not from both";
@@ -224,11 +270,16 @@ impl Settings {
                     failures: failures.unwrap_or(CHECK_FAILURES).max(1),
                 })
             };
+            let checkpoint = patch.checkpoint.map(|table| {
+                let start = table.span().start;
+                table.into_inner().settings().map_err(|what| at(start, what))
+            });
             let bundle = Glob::new(patch.bundle.as_ref())
                 .map_err(|error| at(patch.bundle.span().start, error.kind().to_string()))?;
             Ok(PatchRule {
                 bundle: bundle.compile_matcher(),
                 state: patch.state,
+                checkpoint: checkpoint.transpose()?,
                 names: patch.names,
                 units: patch.units.iter().map(|unit| unit.trim_end_matches(".service").to_owned()).collect(),
                 probation: span(patch.probation.as_ref(), PROBATION)?,
@@ -239,7 +290,8 @@ impl Settings {
         Ok(Self {
             source,
             trust: file.trust,
-            unverified: file.unverified,
+            unverified: file.unverified.is_some_and(toml::Spanned::into_inner),
+            signals: file.signal,
             metrics: file.metrics,
             worker_timeout: span(file.worker_timeout.as_ref(), WORKER_TIMEOUT)?,
             patches,

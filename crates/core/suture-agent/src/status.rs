@@ -131,11 +131,11 @@ impl Agent {
                 (why.map(|why| format!("a check fails already without the patch: {why}")), help)
             }
         };
-        let concerned = self.processes.values().filter(|known| bundle.concerns(&known.process));
+        let concerned = self.concerned(bundle);
         BundleStatus {
             file: bundle.file.clone(),
             digest: bundle.digest.clone(),
-            wanted: rule.map(|rule| rule.state),
+            wanted: rule.and_then(|rule| self.ordered(bundle, rule)),
             probation,
             why,
             help,

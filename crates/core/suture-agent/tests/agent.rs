@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use suture_agent::{
-    Agent, Bundle, Delta, Effect, End, Goal, Input, Memory, Outcome, PatchState, Probation, Process,
-    ProcessRefusal, Settings, Verdict,
+    Agent, Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Memory, Outcome, PatchState, Probation,
+    Process, ProcessRefusal, Settings, Verdict,
 };
 
 const OLD: &str = "aaaa";
@@ -45,6 +45,7 @@ fn bundle() -> Bundle {
         digest: "b1".to_owned(),
         deltas: vec![delta],
         verdict: Verdict::Allowed,
+        data: DataBoundary::default(),
     }
 }
 

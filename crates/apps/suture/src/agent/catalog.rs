@@ -17,6 +17,7 @@ const FILES_MAX: usize = 10_000;
 pub(super) fn directory(settings: &Settings, state: &StateDirectory) -> PathBuf {
     match &settings.source {
         Source::Folder(folder) => folder.clone(),
+        Source::Server(_) => state.assigned(),
         Source::Channel { .. } => state.fetched().join("bundles"),
     }
 }

@@ -126,7 +126,9 @@ fn text(running: &Running, look: &Look) -> String {
     for warning in &running.problems {
         page.prose(0, "warning:", Tone::Bad, warning);
     }
-    if running.status.bundles.is_empty() {
+    if let Some(link) = &running.fleet {
+        link.show(&running.source, &mut page);
+    } else if running.status.bundles.is_empty() {
         page.line(&format!("there are no bundles in {}", running.source));
     }
     for bundle in &running.status.bundles {

@@ -1,36 +1,41 @@
 //! The agent's event loop: feeds inputs to the step machine and executes its effects.
 
-use std::path::{Path, PathBuf};
+mod fleet;
+mod sources;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 
 use sd_notify::NotifyState;
 use serde::de::DeserializeOwned;
+use suture_agent::member::Event;
 use suture_agent::{Agent, Effect, End, Goal, Input, Memory, Order, Settings, Source};
-use suture_host::files;
+use suture_host::{Failure, files};
 use suture_process::ProcessEvent;
 
+use self::fleet::Fleet;
 use super::control::Query;
 use super::inputs::Fingerprint;
 use super::messages::{Message, Running, end, outcomes};
 use super::observe::{Look, Observer};
+use super::permit::Trust;
 use super::problems::Problems;
-use super::settings::read_settings;
+use super::settings::SettingsFile;
 use super::worker::{Operation, Prepare, Request};
 use super::workers::Workers;
-use super::{StateDirectory, catalog, checks, child};
+use super::{StateDirectory, catalog, checks};
 
 /// How often settings, bundles and trust files are checked for changes.
 const FILES_EVERY: Duration = Duration::from_secs(2);
 /// How often all processes are listed, with and without process events from the kernel.
 const PROCESSES_EVERY: Duration = Duration::from_secs(10);
 const PROCESSES_EVERY_NO_EVENTS: Duration = Duration::from_secs(1);
-/// How often the policy is evaluated again for unchanged files: rules may depend on the time.
-const RULES_EVERY: Duration = Duration::from_mins(5);
+/// How long the event with the exit status may take, once a process is gone.
+const EXIT_EVENT_WITHIN: Duration = Duration::from_secs(1);
 /// How often the standby worker is replaced, so that its authorization never expires.
 const READY_EVERY: Duration = Duration::from_secs(50);
-/// A fetch that takes longer is killed, so that the next one can start.
-const FETCH_TIMEOUT: Duration = Duration::from_hours(1);
 /// Delays after `exec` at which a process is examined again if libraries are to be patched. It
 /// loads them in the meantime.
 const LIBRARIES_AFTER: [Duration; 3] =
@@ -57,8 +62,9 @@ enum Events {
 /// The step machine, and the state needed to execute its effects.
 pub(super) struct Driver {
     agent: Agent,
+    fleet: Option<Fleet>,
     state: StateDirectory,
-    settings_file: PathBuf,
+    settings_file: SettingsFile,
     settings: Settings,
     sender: Sender<Message>,
     observer: Observer,
@@ -68,6 +74,8 @@ pub(super) struct Driver {
     looks: Vec<(Duration, i32)>,
     /// Processes to check for newly loaded libraries, and when.
     library_looks: Vec<(Duration, i32)>,
+    /// Processes that are gone, and until when their exit status is waited for.
+    gone: BTreeMap<i32, Duration>,
     due: Due,
     settings_seen: Fingerprint,
     catalog_seen: Fingerprint,
@@ -82,14 +90,19 @@ impl Driver {
     pub(super) fn new(
         memory: Memory,
         state: &StateDirectory,
-        settings_file: &Path,
+        settings_file: SettingsFile,
         settings: Settings,
         sender: Sender<Message>,
-    ) -> Self {
+    ) -> Result<Self, Failure> {
+        let mut agent = Agent::new(memory);
+        let fleet = match &settings.source {
+            Source::Server(server) => Some(Fleet::start(server, state, &mut agent, sender.clone())?),
+            Source::Folder(_) | Source::Channel { .. } => None,
+        };
         let mut driver = Self {
-            agent: Agent::new(memory),
+            agent,
+            fleet,
             state: state.clone(),
-            settings_file: settings_file.to_owned(),
             settings,
             sender,
             observer: Observer::default(),
@@ -97,8 +110,10 @@ impl Driver {
             begun: Instant::now(),
             looks: Vec::new(),
             library_looks: Vec::new(),
+            gone: BTreeMap::new(),
             due: Due::default(),
-            settings_seen: Fingerprint::of([settings_file]),
+            settings_seen: Fingerprint::of([settings_file.path.as_path()]),
+            settings_file,
             catalog_seen: Fingerprint::default(),
             is_cataloging: false,
             is_fetching: false,
@@ -106,7 +121,7 @@ impl Driver {
             problems: Problems::default(),
         };
         driver.step(Input::Settings(driver.settings.clone()));
-        driver
+        Ok(driver)
     }
 
     fn now(&self) -> Duration {
@@ -122,10 +137,18 @@ impl Driver {
         notify_systemd(NotifyState::Ready);
         loop {
             self.do_what_is_due();
+            self.publish();
             let now = self.now();
             let Due { files, processes, ready, .. } = self.due;
             let looks = self.looks.iter().chain(&self.library_looks).map(|(at, _)| *at);
-            let next = [files, processes, ready].into_iter().chain(self.agent.wake(now)).chain(looks).min();
+            let machines =
+                self.agent.wake(now).into_iter().chain(self.fleet.as_ref().and_then(|fleet| fleet.wake(now)));
+            let next = [files, processes, ready]
+                .into_iter()
+                .chain(machines)
+                .chain(looks)
+                .chain(self.gone.values().copied())
+                .min();
             let message = match receiver.recv_timeout(next.unwrap_or(now).saturating_sub(now)) {
                 Ok(message) => message,
                 Err(RecvTimeoutError::Timeout) => {
@@ -170,6 +193,7 @@ impl Driver {
             Message::Process(ProcessEvent::Exec(pid)) => self.started(pid),
             Message::Process(ProcessEvent::Exit { pid, status }) => {
                 self.observer.ended(pid);
+                self.gone.remove(&pid);
                 if self.agent.processes().any(|known| known == pid) {
                     self.step(Input::Ended { pid, end: end(status) });
                 }
@@ -187,34 +211,17 @@ impl Driver {
                 self.problems.set("events", Some(text));
             }
             Message::Operated { order, results, pids } => {
+                self.note_pause(order, results.as_deref().unwrap_or_default());
                 let outcomes = outcomes(results, &pids);
                 self.step(Input::Operated { order, outcomes });
                 // A child that the target has forked meanwhile may or may not have the patch.
                 self.due.processes = Duration::ZERO;
                 self.due.ready = Duration::ZERO;
             }
-            Message::Cataloged(bundles) => {
-                self.is_cataloging = false;
-                match bundles {
-                    Ok(bundles) => {
-                        self.problems.set("catalog", None);
-                        let before: Vec<String> =
-                            self.agent.builds().into_iter().map(str::to_owned).collect();
-                        self.step(Input::Catalog(bundles));
-                        // Processes may have loaded libraries since they were examined.
-                        if self.agent.watches_libraries()
-                            || !self.agent.builds().into_iter().eq(before.iter().map(String::as_str))
-                        {
-                            self.observer.forget_processes();
-                        }
-                        self.due.processes = Duration::ZERO;
-                        self.due.ready = Duration::ZERO;
-                    }
-                    Err(why) => {
-                        self.problems.set("catalog", Some(format!("the bundles can't be verified: {why}")));
-                    }
-                }
-            }
+            Message::Cataloged(bundles) => self.take_catalog(bundles),
+            Message::Link(news) => self.take_news(news),
+            Message::Data { bundle, result } => self.step_member(Event::Data { bundle, result }),
+            Message::Audited(audit) => self.take_audit(audit),
             Message::Checked { bundle, check, answer } => self.step(Input::Checked { bundle, check, answer }),
             Message::Fetched(fetched) => {
                 self.is_fetching = false;
@@ -259,22 +266,17 @@ impl Driver {
             if self.problems.has("memory") {
                 self.remember();
             }
+            if self.problems.has("orders") {
+                self.store_duties();
+            }
+        }
+        let lost: Vec<_> = self.gone.extract_if(.., |_, until| *until <= now).collect();
+        for (pid, _) in lost {
+            // An exit event that was lost in a burst is not evidence of a crash.
+            self.step(Input::Ended { pid, end: End::Well });
         }
         if self.due.processes <= now {
-            self.due.processes =
-                now + if self.has_events() { PROCESSES_EVERY } else { PROCESSES_EVERY_NO_EVENTS };
-            let (new, ended) = self.observer.sweep(self.events != Events::Complete);
-            if self.has_events() {
-                self.events = Events::Complete;
-            }
-            for pid in ended {
-                if self.agent.processes().any(|known| known == pid) {
-                    // An exit event that was lost in a burst is not evidence of a crash.
-                    let end = if self.has_events() { End::Well } else { End::Unknown };
-                    self.step(Input::Ended { pid, end });
-                }
-            }
-            self.look(&new);
+            self.survey(now);
         }
         let due: Vec<i32> = self.looks.iter().filter(|(at, _)| *at <= now).map(|(_, pid)| *pid).collect();
         if !due.is_empty() {
@@ -300,62 +302,37 @@ impl Driver {
         }
     }
 
-    fn look_at_files(&mut self, now: Duration) {
-        let seen = Fingerprint::of([self.settings_file.as_path()]);
-        if seen != self.settings_seen {
-            self.settings_seen = seen;
-            match read_settings(&self.settings_file) {
-                Ok(settings) => {
-                    self.problems.set("settings", None);
-                    self.settings = settings.clone();
-                    self.due.fetch = Duration::ZERO;
-                    self.step(Input::Settings(settings));
-                    tracing::info!("the settings were read again");
-                }
-                // The previous settings stay in force.
-                Err(failure) => self.problems.set("settings", Some(failure.in_one_line())),
-            }
+    /// Looks at new processes. In a fleet, reports need a fresh look at the known ones too.
+    fn survey(&mut self, now: Duration) {
+        let (mut pids, ended) = self.observer.sweep(self.events != Events::Complete);
+        if self.has_events() {
+            self.events = Events::Complete;
         }
-        self.fetch(now);
-        let directory = self.directory();
-        let seen = catalog::fingerprint(&directory, &self.settings);
-        if !self.is_cataloging && (seen != self.catalog_seen || self.due.rules <= now) {
-            match catalog::files(&directory, &self.settings) {
-                Ok(files) => {
-                    self.problems.set("bundles", None);
-                    self.catalog_seen = seen;
-                    self.due.rules = now + RULES_EVERY;
-                    self.catalog(files);
-                }
-                Err(failure) => self.problems.set("bundles", Some(failure.in_one_line())),
-            }
+        for pid in ended {
+            self.lose(pid);
         }
+        if self.fleet.is_some() {
+            pids.extend(self.agent.own_processes());
+            pids.extend(self.looks.drain(..).map(|(_, pid)| pid));
+            pids.sort_unstable();
+            pids.dedup();
+        }
+        self.look(&pids);
+        self.due.processes =
+            now + if self.has_events() { PROCESSES_EVERY } else { PROCESSES_EVERY_NO_EVENTS };
+        self.step_member(Event::Surveyed);
     }
 
-    /// Has a worker read and authorize the bundles.
-    fn catalog(&mut self, files: Vec<PathBuf>) {
-        let request = Request::Catalog(self.prepare(files));
-        self.is_cataloging = true;
-        self.work_on(&request, Message::Cataloged);
-    }
-
-    fn fetch(&mut self, now: Duration) {
-        let Source::Channel { url, root, every, identities } = &self.settings.source else { return };
-        if self.is_fetching || self.due.fetch > now {
+    fn lose(&mut self, pid: i32) {
+        if !self.agent.processes().any(|known| known == pid) {
             return;
         }
-        self.due.fetch = now + *every;
-        self.is_fetching = true;
-        let mut command = std::process::Command::new("/proc/self/exe");
-        command.arg("fetch").arg(url).arg("--root").arg(root);
-        command.arg("--datastore").arg(self.state.datastore()).arg("--out").arg(self.state.fetched());
-        for identity in identities {
-            command.arg("--identity").arg(identity);
+        if self.has_events() {
+            let until = self.now() + EXIT_EVENT_WITHIN;
+            self.gone.entry(pid).or_insert(until);
+        } else {
+            self.step(Input::Ended { pid, end: End::Unknown });
         }
-        let agent = self.sender.clone();
-        std::thread::spawn(move || {
-            let _ = agent.send(Message::Fetched(child::run(&mut command, FETCH_TIMEOUT)));
-        });
     }
 
     fn directory(&self) -> PathBuf {
@@ -363,7 +340,7 @@ impl Driver {
     }
 
     fn prepare(&self, files: Vec<PathBuf>) -> Prepare {
-        Prepare { files, trust: self.settings.trust.clone(), unverified: self.settings.unverified }
+        Prepare { files, trust: Trust::of(&self.settings) }
     }
 
     fn look(&mut self, pids: &[i32]) {
@@ -375,12 +352,13 @@ impl Driver {
             let is_known = self.agent.processes().any(|known| known == pid);
             match look {
                 Look::Seen(process) => seen.push(process),
-                // With process events, the kernel reports the exit status later.
-                Look::Gone if is_known && !self.has_events() => {
-                    self.step(Input::Ended { pid, end: End::Unknown });
+                Look::Gone => self.lose(pid),
+                // It may still have a patch, so the server must not be told that it has none.
+                Look::Unseen if is_known && self.fleet.is_some() && self.observer.is_unexamined(pid) => {
+                    self.looks.push((self.now() + PROCESSES_EVERY_NO_EVENTS, pid));
                 }
                 Look::Unseen if is_known => self.step(Input::Unseen(pid)),
-                Look::Gone | Look::Unseen => {}
+                Look::Unseen => {}
             }
         }
         if !seen.is_empty() {
@@ -389,22 +367,29 @@ impl Driver {
     }
 
     fn step(&mut self, input: Input) {
+        if self.fleet.is_some() {
+            return self.step_member(Event::Local(input));
+        }
+        for effect in self.agent.step(input, self.begun.elapsed()) {
+            self.execute(effect);
+        }
+    }
+
+    fn execute(&mut self, effect: Effect) {
         let now = self.now();
-        for effect in self.agent.step(input, now) {
-            match effect {
-                Effect::Operate(order) => self.operate(&order),
-                Effect::Check { bundle, check, question, pids } => {
-                    let agent = self.sender.clone();
-                    std::thread::spawn(move || {
-                        let answer = checks::ask(&question, &pids);
-                        let _ = agent.send(Message::Checked { bundle, check, answer });
-                    });
-                }
-                Effect::Look(pids) => self.looks.extend(pids.into_iter().map(|pid| (now, pid))),
-                Effect::Remember => self.remember(),
-                Effect::Tell(report) if report.is_warning => tracing::warn!("{}", report.text),
-                Effect::Tell(report) => tracing::info!("{}", report.text),
+        match effect {
+            Effect::Operate(order) => self.operate(&order),
+            Effect::Check { bundle, check, question, pids } => {
+                let agent = self.sender.clone();
+                std::thread::spawn(move || {
+                    let answer = checks::ask(&question, &pids);
+                    let _ = agent.send(Message::Checked { bundle, check, answer });
+                });
             }
+            Effect::Look(pids) => self.looks.extend(pids.into_iter().map(|pid| (now, pid))),
+            Effect::Remember => self.remember(),
+            Effect::Tell(report) if report.is_warning => tracing::warn!("{}", report.text),
+            Effect::Tell(report) => tracing::info!("{}", report.text),
         }
     }
 
@@ -422,8 +407,7 @@ impl Driver {
             goal: order.goal.into(),
             replace: matches!(order.goal, Goal::Apply { replace: true, .. }),
             pids: order.pids.clone(),
-            trust: self.settings.trust.clone(),
-            unverified: self.settings.unverified,
+            trust: Trust::of(&self.settings),
         };
         let (order, pids) = (order.id, order.pids.clone());
         self.work_on(&Request::Operate(operation), move |results| Message::Operated { order, results, pids });
@@ -435,7 +419,9 @@ impl Driver {
         request: &Request,
         message: impl FnOnce(Result<T, String>) -> Message + Send + 'static,
     ) {
-        let (job, timeout) = (self.workers.begin(request), self.settings.worker_timeout);
+        let more =
+            if let Request::Data(_, job) = request { super::data::time_limit(job) } else { Duration::ZERO };
+        let (job, timeout) = (self.workers.begin(request), self.settings.worker_timeout + more);
         let agent = self.sender.clone();
         // Sending fails only if the event loop has ended.
         let deliver = move |answer| drop(agent.send(message(answer)));
@@ -449,13 +435,21 @@ impl Driver {
         let source = match &self.settings.source {
             Source::Folder(folder) => folder.display().to_string(),
             Source::Channel { url, .. } => url.clone(),
+            Source::Server(server) => server.urls.join(", "),
         };
+        let link = self.fleet.as_ref().map(|fleet| &fleet.link);
         Running {
             status: self.agent.status(),
             source,
             told_by_kernel: self.has_events(),
             unexamined: self.observer.unexamined(),
-            problems: self.problems.texts().chain(self.observer.unexamined_warning()).collect(),
+            problems: self
+                .problems
+                .texts()
+                .chain(self.observer.unexamined_warning())
+                .chain(link.iter().flat_map(|link| link.problems()))
+                .collect(),
+            fleet: link.map(|link| link.status()),
         }
     }
 }

@@ -4,10 +4,13 @@ use std::sync::mpsc::Sender;
 
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
+use suture_agent::member::DataResult;
 use suture_agent::{Bundle, End, Outcome, ProcessRefusal, Status};
+use suture_fleet_api::node::MemoryAudit;
 use suture_process::ProcessEvent;
 
 use super::control::Query;
+use super::link::{LinkStatus, News};
 use super::worker::ProcessResult;
 
 /// A message from another thread to the event loop.
@@ -28,6 +31,13 @@ pub(super) enum Message {
         answer: Result<(), String>,
     },
     Fetched(Result<(), String>),
+    /// News from the server.
+    Link(News),
+    Data {
+        bundle: String,
+        result: Result<DataResult, String>,
+    },
+    Audited(MemoryAudit),
     Query(Query, Sender<String>),
     Stop,
 }
@@ -45,6 +55,9 @@ pub(super) struct Running {
     pub(super) unexamined: Vec<i32>,
     /// Problems that keep the agent from working.
     pub(super) problems: Vec<String>,
+    /// The link to the server of a fleet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) fleet: Option<LinkStatus>,
 }
 
 /// Converts a worker's results. A failed worker counts as a refusal for all `pids`.

@@ -147,6 +147,11 @@ impl Observer {
         pids
     }
 
+    /// Whether the last attempt to examine a process has failed.
+    pub(super) fn is_unexamined(&self, pid: i32) -> bool {
+        self.inaccessible.contains_key(&pid)
+    }
+
     /// Returns a warning if some processes can't be examined.
     pub(super) fn unexamined_warning(&self) -> Option<String> {
         let why = self.inaccessible.values().next()?;

@@ -14,15 +14,15 @@ use suture_process::ProcessEvents;
 
 use super::driver::Driver;
 use super::messages::Message;
-use super::settings::read_settings;
+use super::settings::{SettingsFile, read_settings};
 use super::{StateDirectory, control, metrics};
 use crate::exit::Exit;
 
 /// Runs the agent until `SIGINT` or `SIGTERM`. Patches stay applied afterwards.
-pub(crate) fn run(settings_file: &Path, state: &StateDirectory) -> Result<Exit, Failure> {
+pub(crate) fn run(settings_file: SettingsFile, state: &StateDirectory) -> Result<Exit, Failure> {
     std::fs::create_dir_all(&state.0).map_err(|error| files::unwritable(&state.0, &error))?;
     let _lock = lock(state)?;
-    let settings = read_settings(settings_file)?;
+    let settings = read_settings(&settings_file)?;
     let memory = read_memory(state)?;
     let (sender, receiver) = channel();
     let failed = |error: io::Error| Failure::unexpected("signals can't be watched").why(&error);
@@ -36,9 +36,8 @@ pub(crate) fn run(settings_file: &Path, state: &StateDirectory) -> Result<Exit, 
         })?;
     }
     listen_to_kernel(sender.clone());
-    let mut driver = Driver::new(memory, state, settings_file, settings, sender);
-    tracing::info!("the agent keeps patches as `{}` says", settings_file.display());
-    driver.work(&receiver);
+    tracing::info!("the agent keeps patches as `{}` says", settings_file.path.display());
+    Driver::new(memory, state, settings_file, settings, sender)?.work(&receiver);
     Ok(Exit::Done)
 }
 

@@ -1,20 +1,37 @@
 //! Reads `agent.toml`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use suture_agent::{SETTINGS_BYTES_MAX, Settings};
+use suture_agent::{SETTINGS_BYTES_MAX, ServerOptions, Settings};
 use suture_host::{Failure, files};
 
 use super::others_may_write;
 
+/// The file with the settings, and the options that replace some of them.
+pub(crate) struct SettingsFile {
+    pub(crate) path: PathBuf,
+    /// Whether the options are enough if there is no such file.
+    pub(crate) is_optional: bool,
+    pub(crate) options: ServerOptions,
+}
+
 /// Reads the settings. Refuses them if other users can write to the file or its directory.
-pub(super) fn read_settings(path: &Path) -> Result<Settings, Failure> {
+pub(super) fn read_settings(file: &SettingsFile) -> Result<Settings, Failure> {
+    let path = file.path.as_path();
+    if file.is_optional && !files::may_exist(path) {
+        return Settings::parse_with("version = 1", &file.options)
+            .map_err(|error| Failure::usage(error.what));
+    }
     let unusable = || Failure::usage(format!("the settings `{}` can't be used", path.display()));
     let text = files::read_text_up_to(path, "the settings", SETTINGS_BYTES_MAX as u64)?;
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     if let Some(why) = others_may_write(path).or_else(|| others_may_write(directory)) {
         return Err(unusable().with_code("unsafe-settings").why(&why).help("let root alone write to it"));
     }
-    Settings::parse(&text)
-        .map_err(|error| unusable().why(&error).help("`suture help agent-settings` describes them"))
+    let settings = Settings::parse_with(&text, &file.options)
+        .map_err(|error| unusable().why(&error).help("`suture help agent-settings` describes them"))?;
+    if !settings.signals.is_empty() {
+        suture_signals::Sampler::new(&settings.signals).map_err(|error| unusable().why(&error))?;
+    }
+    Ok(settings)
 }

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
-use suture_agent::{Bundle, Delta, Goal, Verdict};
-use suture_authorization::{Patch, Use};
+use suture_agent::member::DataJob;
+use suture_agent::{Bundle, DataBoundary, Delta, Goal, Verdict};
+use suture_authorization::Patch;
 use suture_delta::model::BuildKind;
 use suture_host::Failure;
 use suture_host::audit::Act;
@@ -16,14 +17,14 @@ use suture_host::operation::operate::{self, OperationRequest, StopOptions, Targe
 use suture_host::operation::patch_name::PatchName;
 use suture_host::operation::processes::Selection;
 use suture_host::operation::row::Row;
-use suture_host::trust::permission::{self, Terms};
-use suture_host::trust::{freshness, trust_dir};
+use suture_host::trust::{freshness, permission, trust_dir};
 use suture_livepatch::operation as livepatch;
 use suture_livepatch::outcome::End;
 use suture_livepatch::switch::Direction;
 use suture_process::{Readiness, TargetProcess};
 
-use super::{OPERATION_TIMEOUT, inputs, others_may_write};
+use super::permit::{Trust, permit};
+use super::{OPERATION_TIMEOUT, data, inputs};
 use crate::console::Console;
 use crate::exit::Exit;
 
@@ -44,14 +45,17 @@ pub(super) enum Request {
     Catalog(Prepare),
     /// Operate on processes.
     Operate(Operation),
+    /// Work on the data of services, with the checkpoints in this directory.
+    Data(PathBuf, DataJob),
+    /// Compare the code of these processes with their builds and these bundles.
+    Audit(Vec<PathBuf>, Vec<i32>),
 }
 
 /// Bundle files, and the trust settings for authorizing them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Prepare {
     pub(super) files: Vec<PathBuf>,
-    pub(super) trust: Option<PathBuf>,
-    pub(super) unverified: bool,
+    pub(super) trust: Trust,
 }
 
 /// An operation with one bundle.
@@ -66,8 +70,7 @@ pub(super) struct Operation {
     /// Whether it replaces older patches.
     pub(super) replace: bool,
     pub(super) pids: Vec<i32>,
-    pub(super) trust: Option<PathBuf>,
-    pub(super) unverified: bool,
+    pub(super) trust: Trust,
 }
 
 /// The state that the patch should reach.
@@ -96,6 +99,7 @@ impl From<Goal> for Target {
 pub(super) struct ProcessResult {
     pub(super) pid: i32,
     pub(super) refusal: Option<Reason>,
+    pub(super) pause_us: u64,
 }
 
 /// Why something was not done.
@@ -132,6 +136,14 @@ pub(crate) fn run(console: &Console) -> Result<Exit, Failure> {
                 answer(console, &bundles)?;
                 break;
             }
+            Request::Data(directory, job) => {
+                answer(console, &data::work(&directory, &job))?;
+                break;
+            }
+            Request::Audit(bundles, pids) => {
+                answer(console, &suture_host::drift::audit(&bundles, &pids))?;
+                break;
+            }
             Request::Operate(operation) => {
                 answer(console, &operated(&operation, ready.take()))?;
                 break;
@@ -157,9 +169,9 @@ struct Ready {
 
 impl Ready {
     fn new(file: &Path, request: &Prepare) -> Option<Self> {
-        let inputs = inputs::of_patch(file, request.trust.as_deref());
+        let inputs = inputs::of_patch(file, request.trust.directory.as_deref());
         let patch = permission::read_patch(file).ok()?;
-        permit(&patch, file, request.trust.as_deref(), request.unverified, false).ok()?;
+        permit(&patch, file, &request.trust, false).ok()?;
         // Warm up: examining any process pages in the code that the operation will need.
         let _ = TargetProcess::examine(std::os::unix::process::parent_id() as i32);
         Some(Self { file: file.to_owned(), patch, inputs, since: Instant::now() })
@@ -171,42 +183,15 @@ impl Ready {
             && self.patch.digest.to_string() == operation.bundle
             && self.since.elapsed() < PERMISSION_AGE_MAX
             && is_fresh(operation)
-            && self.inputs == inputs::of_patch(&operation.file, operation.trust.as_deref());
+            && self.inputs == inputs::of_patch(&operation.file, operation.trust.directory.as_deref());
         is_same.then_some(self.patch)
     }
 }
 
 /// Whether the files fetched from a channel, if any, have not expired.
 fn is_fresh(operation: &Operation) -> bool {
-    trust_dir::find(operation.trust.as_deref())
+    trust_dir::find(operation.trust.directory.as_deref())
         .is_none_or(|directory| freshness::require(&directory, &operation.file).is_ok())
-}
-
-/// Refuses a patch that the policy forbids. Without a trust root, it requires `unverified` and a
-/// file that other users can't write to.
-fn permit(
-    patch: &Patch,
-    file: &Path,
-    trust: Option<&Path>,
-    unverified: bool,
-    dark: bool,
-) -> Result<(), Failure> {
-    if trust_dir::find(trust).is_none() && !unverified {
-        return Err(Failure::refused(format!("nobody can say whether `{}` may run", file.display()))
-            .with_code("no-trust-root")
-            .why("this machine has no trust root")
-            .help("set one up (`suture help trust-root-format`), or write `unverified = true` into the settings"));
-    }
-    if trust_dir::find(trust).is_none()
-        && let Some(why) = others_may_write(file)
-    {
-        return Err(Failure::refused(format!("`{}` may not run", file.display()))
-            .with_code("unsafe-bundle")
-            .why(&format!("{why}, and no trust root verifies it"))
-            .help("let only root write to it, or set up a trust root"));
-    }
-    let terms = Terms { trust, case: None };
-    permission::require(patch, file, terms, &Use::Run { dark }, &|text| tracing::debug!("{text}"))
 }
 
 /// Describes a bundle file, and decides whether it may run.
@@ -216,8 +201,9 @@ fn bundle(file: &Path, request: &Prepare) -> Bundle {
         let Reason { code, why, help } = failure.into();
         Verdict::Refused { code, why, help }
     };
-    let patch = match permission::read_patch(file) {
-        Ok(patch) => patch,
+    let boundary = || if request.trust.in_fleet { data::boundary(file) } else { Ok(DataBoundary::default()) };
+    let (patch, data) = match permission::read_patch(file).and_then(|patch| Ok((patch, boundary()?))) {
+        Ok(read) => read,
         Err(failure) => {
             // An unreadable bundle has no digest, so its file name identifies it.
             return Bundle {
@@ -225,10 +211,11 @@ fn bundle(file: &Path, request: &Prepare) -> Bundle {
                 file: name,
                 deltas: Vec::new(),
                 verdict: refused(&failure),
+                data: DataBoundary::default(),
             };
         }
     };
-    let permitted = permit(&patch, file, request.trust.as_deref(), request.unverified, false);
+    let permitted = permit(&patch, file, &request.trust, false);
     let deltas = patch.deltas.iter().map(|(delta, facts)| Delta {
         id: facts.id.clone(),
         is_for_library: delta.meta.old.kind == BuildKind::SharedLibrary,
@@ -240,6 +227,7 @@ fn bundle(file: &Path, request: &Prepare) -> Bundle {
         file: name,
         digest: patch.digest.to_string(),
         deltas: deltas.collect(),
+        data,
         verdict: permitted.map_or_else(|failure| refused(&failure), |()| Verdict::Allowed),
     }
 }
@@ -250,7 +238,8 @@ fn operated(operation: &Operation, ready: Option<Ready>) -> Vec<ProcessResult> {
     match operate(operation, ready) {
         Ok(results) => results,
         Err(failure) => {
-            let result = |pid: &i32| ProcessResult { pid: *pid, refusal: Some((&failure).into()) };
+            let result =
+                |pid: &i32| ProcessResult { pid: *pid, refusal: Some((&failure).into()), pause_us: 0 };
             operation.pids.iter().map(result).collect()
         }
     }
@@ -324,7 +313,7 @@ fn patches(
         Ok(patch) => {
             if !is_rollback {
                 let dark = operation.goal == Target::Dark;
-                permit(&patch, &operation.file, operation.trust.as_deref(), operation.unverified, dark)?;
+                permit(&patch, &operation.file, &operation.trust, dark)?;
             }
             Ok(vec![PatchName::File(Box::new(patch))])
         }
@@ -346,5 +335,5 @@ fn result(row: &Row) -> ProcessResult {
             })
         }
     };
-    ProcessResult { pid: row.pid, refusal }
+    ProcessResult { pid: row.pid, refusal, pause_us: row.outcome.pause_us }
 }

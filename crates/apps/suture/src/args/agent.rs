@@ -4,11 +4,16 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueHint};
 
+pub(crate) const DEFAULT_SETTINGS: &str = "/etc/suture/agent.toml";
+
 /// Keep the patches of this machine as its settings say
 ///
 /// The agent applies the bundles of a folder or of a channel to all processes that need them, as far as
 /// the policy of this machine allows it, and again when a program is restarted. A patch that is new here
 /// is on probation: if a check fails or the program crashes, the agent takes it back.
+///
+/// With --server, it joins a fleet. The server says which bundles to switch on and off, and the trust
+/// root of this machine still decides whether they may run.
 ///
 /// Without a command, it runs until it is told to stop. Patches stay in place then.
 #[derive(Debug, Args)]
@@ -17,8 +22,20 @@ pub(crate) struct AgentArgs {
     pub(crate) command: Option<AgentCommand>,
 
     /// The settings (`suture help agent-settings`)
-    #[arg(long, value_name = "FILE", default_value = "/etc/suture/agent.toml", value_hint = ValueHint::FilePath)]
+    #[arg(long, value_name = "FILE", default_value = DEFAULT_SETTINGS, value_hint = ValueHint::FilePath)]
     pub(crate) settings: PathBuf,
+
+    /// Join the fleet of this server; commas separate its replicas
+    #[arg(long, value_name = "URL", value_delimiter = ',', value_hint = ValueHint::Url)]
+    pub(crate) server: Vec<String>,
+
+    /// The server's `ca.pem`
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(crate) ca: Option<PathBuf>,
+
+    /// The file with the token from `suture fleet invite`
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(crate) token_file: Option<PathBuf>,
 
     /// The directory for the agent's persistent state
     #[arg(long, value_name = "DIR", default_value = "/var/lib/suture/agent", global = true, value_hint = ValueHint::DirPath)]

@@ -1,0 +1,95 @@
+//! Fetches bundles and their statements by digest. Statements are only ever added, so the server
+//! can't take back a refusal.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::time::Duration;
+
+use suture_agent::member::{Files, bundle_file};
+use suture_host::trust::statement_file;
+use suture_host::{Failure, files};
+use suture_trust::{Digest, Envelope, read_lines};
+
+use super::{Link, News, Retry};
+
+/// How often it is checked that the bundles are still on disk.
+const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// Above this size of the directory, nothing more is fetched.
+const DIRECTORY_BYTES_MAX: u64 = 2 << 30;
+
+struct Downloads<'a> {
+    directory: &'a Path,
+    /// Statements that didn't fit on the disk, by bundle. They are written before newer ones are asked for.
+    unwritten: BTreeMap<String, Vec<Envelope>>,
+}
+
+pub(super) fn keep(link: &Link, directory: &Path) {
+    let mut downloads = Downloads { directory, unwritten: BTreeMap::new() };
+    let (mut done, mut retry) = (BTreeSet::<Files>::new(), Retry::default());
+    let get = |digest: &str| link.client().file(digest).map_err(|why| Failure::unexpected(why.message));
+    loop {
+        let wanted = link.lock().outbox.files.clone();
+        done.retain(|files| wanted.contains(files) && directory.join(bundle_file(&files.bundle)).exists());
+        for files in &wanted {
+            if !done.contains(files) {
+                let result = downloads.fetch(files, &get).map_err(|failure| failure.in_one_line());
+                done.extend(result.is_ok().then(|| files.clone()));
+                (link.tell)(News::Fetched(files.clone(), result));
+            }
+        }
+        let pause = if done.len() < wanted.len() {
+            retry.delay()
+        } else {
+            retry = Retry::default();
+            LOOK_EVERY
+        };
+        drop(link.wait(pause, |shared| shared.outbox.files != wanted));
+    }
+}
+
+impl Downloads<'_> {
+    /// `get` returns the content with a digest, and has checked it.
+    fn fetch(
+        &mut self,
+        wanted: &Files,
+        get: &dyn Fn(&str) -> Result<Vec<u8>, Failure>,
+    ) -> Result<(), Failure> {
+        self.require_room()?;
+        let path = self.directory.join(bundle_file(&wanted.bundle));
+        if !files::read_bundle(&path).is_ok_and(|bytes| Digest::of(&bytes).to_string() == wanted.bundle) {
+            files::write(&path, &get(&wanted.bundle)?)?;
+        }
+        self.write_statements(&wanted.bundle, &path)?;
+        if wanted.statements == Digest::of(b"").to_string() {
+            return Ok(());
+        }
+        let unusable = || Failure::refused("the server's statements can't be used");
+        let lines = read_lines(&get(&wanted.statements)?).map_err(|why| unusable().why(&why))?;
+        self.unwritten
+            .insert(wanted.bundle.clone(), lines.envelopes.into_iter().map(|(_, line)| line).collect());
+        self.write_statements(&wanted.bundle, &path)?;
+        // A damaged line may be a refusal.
+        lines.unread.first().map_or(Ok(()), |why| Err(unusable().why(why)))
+    }
+
+    fn write_statements(&mut self, bundle: &str, path: &Path) -> Result<(), Failure> {
+        if let Some(envelopes) = self.unwritten.get(bundle) {
+            statement_file::append(&statement_file::beside(path), envelopes)?;
+            self.unwritten.remove(bundle);
+        }
+        Ok(())
+    }
+
+    fn require_room(&self) -> Result<(), Failure> {
+        let entries = self.directory.read_dir().into_iter().flatten().flatten();
+        if entries.filter_map(|entry| entry.metadata().ok()).map(|file| file.len()).sum::<u64>()
+            > DIRECTORY_BYTES_MAX
+        {
+            let (directory, most) = (self.directory.display(), DIRECTORY_BYTES_MAX >> 30);
+            return Err(Failure::refused(format!(
+                "`{directory}` holds more than {most} GiB; delete old bundles"
+            )));
+        }
+        Ok(())
+    }
+}

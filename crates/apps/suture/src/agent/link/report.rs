@@ -1,0 +1,145 @@
+//! Measures the signals each second, and sends the reports.
+
+use std::collections::VecDeque;
+use std::path::Path;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use suture_agent::{Sequence, report_interval};
+use suture_fleet_api::ErrorKind;
+use suture_fleet_api::node::{NodeReport, Position};
+use suture_fleet_api::signal::Sample;
+use suture_host::files;
+use suture_signals::Sampler;
+
+use super::{Link, REQUEST_GAP, Retry};
+
+const SAMPLE_EVERY: Duration = Duration::from_secs(1);
+/// How many samples wait for a server that is away.
+const SAMPLES_MAX: usize = 120;
+/// The least time between two writes of the server's position.
+const STORE_EVERY: Duration = Duration::from_secs(5);
+
+/// `link.json`.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+struct Counters {
+    fleet: String,
+    block: u64,
+    seen: Position,
+}
+
+struct Reporter<'a> {
+    link: &'a Link,
+    path: &'a Path,
+    stored: Counters,
+    stored_at: Instant,
+    sequence: Sequence,
+    seen: Position,
+    /// The samples without a receipt, and when they were taken.
+    samples: VecDeque<(Instant, Sample)>,
+}
+
+pub(super) fn keep(link: &Link, path: &Path) {
+    // Without the file, the clock keeps the numbers rising.
+    let text = files::read_text(path, "the counters").unwrap_or_default();
+    let stored: Counters = serde_json::from_str(&text).unwrap_or_default();
+    let sequence = Sequence::after(stored.block, Timestamp::now());
+    let seen = if stored.fleet == link.fleet { stored.seen } else { Position::default() };
+    Reporter { link, path, stored, stored_at: Instant::now(), sequence, seen, samples: VecDeque::new() }
+        .run();
+}
+
+impl Reporter<'_> {
+    fn run(&mut self) {
+        let (mut retry, mut pause) = (Retry::default(), report_interval(0));
+        loop {
+            drop(self.link.wait(pause, |shared| shared.is_report_due));
+            let client = self.link.client();
+            let Some(report) = self.report() else { continue };
+            self.store();
+            let sent = Instant::now();
+            let answer = client.report(&report);
+            self.link
+                .problem("report", answer.as_ref().err().map(|why| format!("no reports can be sent: {why}")));
+            // Samples that the server refuses must not keep the rest of a report from it.
+            if !answer.as_ref().is_err_and(|why| why.code != ErrorKind::BadInput) {
+                self.samples.clear();
+            }
+            sleep(REQUEST_GAP.saturating_sub(sent.elapsed()));
+            pause = if let Ok(receipt) = answer {
+                (retry, self.seen) = (Retry::default(), self.seen.max(receipt.position));
+                let mut shared = self.link.lock();
+                shared.last_report = Some(sent);
+                report_interval(shared.report_every_ms).saturating_sub(sent.elapsed())
+            } else {
+                retry.delay()
+            };
+        }
+    }
+
+    fn report(&mut self) -> Option<NodeReport> {
+        let mut shared = self.link.lock();
+        shared.is_report_due = false;
+        for (taken, signals) in shared.samples.drain(..) {
+            self.samples.push_back((taken, Sample { sequence: self.sequence.take(), age_ms: 0, signals }));
+        }
+        self.samples.drain(..self.samples.len().saturating_sub(SAMPLES_MAX));
+        let aged = |(taken, sample): &(Instant, Sample)| Sample {
+            age_ms: u32::try_from(taken.elapsed().as_millis()).unwrap_or(u32::MAX),
+            ..sample.clone()
+        };
+        Some(NodeReport {
+            patches: shared.outbox.patches.clone()?,
+            sequence: self.sequence.take(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            seen: self.seen,
+            samples: self.samples.iter().map(aged).collect(),
+            audit: shared.outbox.audit.clone(),
+        })
+    }
+
+    /// A failure doesn't hold up the report.
+    fn store(&mut self) {
+        let counters =
+            Counters { fleet: self.link.fleet.clone(), block: self.sequence.block(), seen: self.seen };
+        if counters.block != self.stored.block
+            || counters != self.stored && self.stored_at.elapsed() >= STORE_EVERY
+        {
+            let written = files::write(self.path, &serde_json::to_vec(&counters).unwrap_or_default());
+            if written.is_ok() {
+                (self.stored, self.stored_at) = (counters, Instant::now());
+            }
+            self.link.problem("counters", written.err().map(|failure| failure.in_one_line()));
+        }
+    }
+}
+
+pub(super) fn sample(link: &Link) {
+    let mut settings = Vec::new();
+    let mut sampler = Sampler::new(&settings);
+    let mut next = Instant::now();
+    loop {
+        let shared = link.wait(SAMPLE_EVERY, |shared| shared.outbox.patches.is_some());
+        let (wanted, pids) = (shared.outbox.signals.clone(), shared.outbox.pids.clone());
+        drop(shared);
+        if wanted != settings {
+            (sampler, settings) = (Sampler::new(&wanted), wanted);
+        }
+        let taken = Instant::now();
+        let problems = match &mut sampler {
+            Ok(sampler) => {
+                let (signals, problems) = sampler.sample(&pids);
+                let samples = &mut link.lock().samples;
+                samples.push_back((taken, signals));
+                samples.drain(..samples.len().saturating_sub(SAMPLES_MAX));
+                problems
+            }
+            Err(why) => vec![why.to_string()],
+        };
+        link.problem("signals", (!problems.is_empty()).then(|| problems.join("; ")));
+        next = (next + SAMPLE_EVERY).max(taken + SAMPLE_EVERY / 2);
+        sleep(next.saturating_duration_since(Instant::now()));
+    }
+}

@@ -1,0 +1,187 @@
+//! An agent as a member of a fleet: turns the server's orders into wanted states, and the agent's
+//! view into reports.
+//!
+//! ```text
+//!  idle ─ on: fetch, check, checkpoint, store ─► started ─ off, or harm on probation ─► returning
+//!   ▲                                                                                      │
+//!   └────────────────────────── the old code runs: compare, restore ───────────────────────┘
+//! ```
+//!
+//! An order begins and ends only right after a survey of all processes. Switching off waits for nothing.
+
+mod duty;
+mod messages;
+mod progress;
+mod view;
+
+use std::time::Duration;
+
+use suture_fleet_api::node::PatchReport;
+
+pub use self::duty::{Duties, bundle_file};
+pub use self::messages::{Baseline, Checkpoint, DataJob, DataResult, Event, Files, Task};
+use self::view::View;
+use crate::machine::Agent;
+use crate::messages::{Effect, Goal, Input, Report};
+use crate::probation::{Blame, Trial};
+
+/// The step machine around an [`Agent`] in a fleet.
+#[derive(Debug)]
+pub struct Member {
+    duties: Duties,
+    /// Whether the duties have changed since the last [`Task::Store`].
+    is_dirty: bool,
+    /// Why the duties couldn't be stored.
+    unstored: Option<String>,
+    has_surveyed: bool,
+}
+
+impl Member {
+    /// Resumes the stored `duties`. From now on, the agent gets its inputs through [`Self::step`].
+    pub fn new(duties: Duties, agent: &mut Agent) -> Self {
+        let member = Self { duties, is_dirty: false, unstored: None, has_surveyed: false };
+        agent.catalog = member.duties.catalog();
+        member.direct(agent);
+        member
+    }
+
+    /// The state to keep across restarts.
+    pub fn duties(&self) -> &Duties {
+        &self.duties
+    }
+
+    /// Handles one event. The caller executes the tasks in their order.
+    pub fn step(&mut self, agent: &mut Agent, event: Event, now: Duration) -> Vec<Task> {
+        let mut tasks = Vec::new();
+        let is_survey = matches!(event, Event::Surveyed);
+        let input = self.take(agent, event, now, &mut tasks);
+        self.direct(agent);
+        tasks.extend(agent.step(input, now).into_iter().map(Task::Local));
+        loop {
+            self.take_harms(agent, &mut tasks);
+            self.watch_data(agent);
+            if self.direct(agent) {
+                tasks.extend(agent.step(Input::Tick, now).into_iter().map(Task::Local));
+            }
+            let next = self.views(agent).enumerate().find_map(|(at, view)| Some((at, view.next_step(now)?)));
+            let Some((at, step)) = next else { break };
+            if !is_survey {
+                tasks.push(Task::Survey);
+                break;
+            }
+            self.advance(agent, at, step, now, &mut tasks);
+        }
+        if std::mem::take(&mut self.is_dirty) {
+            tasks.insert(0, Task::Store);
+        }
+        tasks
+    }
+
+    /// When a tick is due if nothing happens before.
+    pub fn wake(&self, now: Duration) -> Option<Duration> {
+        self.duties.list.iter().map(|duty| duty.work.not_before).filter(|time| *time > now).min()
+    }
+
+    /// The state of each patch. There is none before the processes have been looked at.
+    pub fn report(&self, agent: &Agent) -> Option<Vec<PatchReport>> {
+        let is_listed =
+            |name: &str| self.duties.list.iter().any(|duty| duty.is_listed && duty.rollout == name);
+        let views = self
+            .views(agent)
+            .filter(|View { duty, .. }| duty.is_listed || duty.is_live() && !is_listed(&duty.rollout));
+        self.has_surveyed.then(|| views.map(View::report).collect())
+    }
+
+    fn views<'a>(&'a self, agent: &'a Agent) -> impl Iterator<Item = View<'a>> {
+        self.duties.list.iter().map(move |duty| View { member: self, agent, duty })
+    }
+
+    fn direct(&self, agent: &mut Agent) -> bool {
+        let directions =
+            self.views(agent).filter_map(|view| Some((view.bundle()?.digest.clone(), view.direction()?)));
+        agent.direct(directions.collect())
+    }
+
+    /// Takes note of an event, and returns the agent's input.
+    fn take(&mut self, agent: &mut Agent, event: Event, now: Duration, tasks: &mut Vec<Task>) -> Input {
+        match event {
+            Event::Desired(assignments) => {
+                let before = self.duties.to_json();
+                tasks.extend(self.duties.assign(&assignments).map(warning));
+                self.is_dirty |= before != self.duties.to_json();
+                agent.catalog = self.duties.catalog();
+            }
+            Event::Local(Input::Catalog(bundles)) => {
+                self.duties.describe(&bundles);
+                let catalog = self.duties.catalog();
+                self.is_dirty |= agent.catalog != catalog;
+                agent.catalog = catalog;
+            }
+            Event::Local(Input::Retry(name)) => {
+                for duty in &mut self.duties.list {
+                    if duty.described.as_ref().is_some_and(|bundle| bundle.is_called(&name)) {
+                        duty.work.not_before = now;
+                        self.is_dirty |= duty.harm.take().is_some();
+                    }
+                }
+                return Input::Retry(name);
+            }
+            Event::Local(input) => return input,
+            Event::Fetched(files, result) => {
+                if let Some(duty) = self.duties.get(&files.bundle) {
+                    duty.work.fetched = Some((files.statements, result));
+                }
+            }
+            Event::Stored(result) => {
+                self.unstored = result.err();
+                for duty in &mut self.duties.list {
+                    duty.work.awaits_store &= self.unstored.is_some();
+                }
+            }
+            Event::Paused { order, micros } => self.take_pause(agent, order, micros),
+            Event::Data { bundle, result } => self.take_data(agent, &bundle, result, now, tasks),
+            Event::Surveyed => self.has_surveyed = true,
+        }
+        Input::Tick
+    }
+
+    fn take_pause(&mut self, agent: &Agent, order: u64, micros: u32) {
+        let Some(order) = agent.orders.get(&order) else { return };
+        let replaces = matches!(order.goal, Goal::Apply { replace: true, .. });
+        for duty in self.duties.list.iter_mut().filter(|duty| !duty.is_finished()) {
+            if duty.files.bundle == order.bundle || replaces && !duty.is_ordered_on() {
+                duty.current.pause_us = duty.current.pause_us.max(Some(micros));
+            }
+        }
+    }
+
+    fn take_harms(&mut self, agent: &mut Agent, tasks: &mut Vec<Task>) {
+        for (digest, why) in std::mem::take(&mut agent.harms) {
+            if let Some(duty) = self.duties.get(&digest).filter(|duty| duty.harm.is_none()) {
+                tasks.push(warning(format!("the patch of `{}` does harm: {why}", duty.rollout)));
+                duty.harm = Some(why);
+                self.is_dirty = true;
+            }
+        }
+    }
+
+    /// Notes what the present state of the processes means for the data.
+    fn watch_data(&mut self, agent: &Agent) {
+        // What a newer patch writes is not the fault of an older one.
+        for duty in self.duties.list.iter_mut().filter(|duty| !duty.is_proven && duty.is_ordered_on()) {
+            duty.is_proven = agent.blame(&duty.files.bundle) == Blame::NewerPatch;
+        }
+        for duty in self.duties.list.iter_mut().filter(|duty| duty.work.has_never_run) {
+            let runs = duty
+                .described
+                .iter()
+                .any(|bundle| agent.concerned(bundle).any(|known| bundle.runs_in(&known.process)));
+            let was_applied = agent.trials.get(&duty.files.bundle).is_some_and(Trial::is_watched);
+            duty.work.has_never_run = !runs && !was_applied && duty.harm.is_none();
+        }
+    }
+}
+
+fn warning(text: String) -> Task {
+    Task::Local(Effect::Tell(Report { is_warning: true, text }))
+}

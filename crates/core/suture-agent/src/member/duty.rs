@@ -1,0 +1,275 @@
+//! What a node has been told about each bundle, and how far it has got. This survives restarts.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use suture_fleet_api::node::Assignment;
+use suture_rollout::{Desired, Generation};
+
+use super::messages::{Baseline, Files};
+use crate::catalog::{Bundle, DataBoundary, Verdict};
+
+const SCHEMA: u32 = 1;
+const DUTIES_MAX: usize = 1024;
+/// How many earlier rollouts of one bundle are remembered.
+const EARLIER_MAX: usize = 32;
+const NAME_BYTES_MAX: usize = 256;
+
+/// All duties of a node, the oldest first.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Duties {
+    schema: u32,
+    /// Identifies the fleet whose generations these are.
+    fleet: String,
+    #[serde(rename = "duties")]
+    pub(super) list: Vec<Duty>,
+}
+
+/// The part of a node in the rollout of one bundle.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Duty {
+    pub(super) rollout: String,
+    pub(super) files: Files,
+    /// Whether the server's last message had it.
+    pub(super) is_listed: bool,
+    pub(super) desired: Option<Desired>,
+    /// The highest order, and the last one that is finished.
+    pub(super) current: Progress,
+    pub(super) finished: Progress,
+    /// The highest generation of each earlier rollout of the bundle.
+    earlier: BTreeMap<String, Generation>,
+    /// With this, the patch can be found and taken back without its file.
+    pub(super) described: Option<Bundle>,
+    pub(super) phase: Phase,
+    pub(super) baseline: Baseline,
+    pub(super) harm: Option<String>,
+    /// Whether untouched paths were compared after the probation, which is the last time.
+    pub(super) is_proven: bool,
+    #[serde(skip)]
+    pub(super) work: Work,
+}
+
+/// An order, and what was done for it.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Progress {
+    pub(super) generation: Generation,
+    pub(super) pause_us: Option<u32>,
+    pub(super) notes: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Phase {
+    #[default]
+    Idle,
+    /// The baseline is taken, and the patch may run.
+    Started,
+    /// The patch is being taken back.
+    Returning,
+}
+
+/// What a restart forgets.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Work {
+    /// The digest of the statements that were last fetched, with the result.
+    pub(super) fetched: Option<(String, Result<(), String>)>,
+    /// The running job on data: when it began, and for which order.
+    pub(super) job: Option<(Duration, Generation)>,
+    /// Why the last job failed.
+    pub(super) error: Option<String>,
+    /// The earliest time for the next job.
+    pub(super) not_before: Duration,
+    pub(super) awaits_store: bool,
+    /// Whether untouched paths were compared in this phase.
+    pub(super) is_compared: bool,
+    /// Whether it is certain that the new code has not run since the checkpoint.
+    pub(super) has_never_run: bool,
+}
+
+/// The name of the file in which a node keeps a bundle.
+pub fn bundle_file(digest: &str) -> String {
+    format!("{digest}.bundle")
+}
+
+/// Digests become file names, and the rollout's name appears in logs.
+fn is_valid(rollout: &str, bundle: &str, statements: &str) -> bool {
+    let is_digest =
+        |text: &str| text.len() == 64 && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+    is_digest(bundle)
+        && is_digest(statements)
+        && rollout.len() <= NAME_BYTES_MAX
+        && !rollout.contains(char::is_control)
+}
+
+impl Duties {
+    /// No duties, in the fleet with this id.
+    pub fn new(fleet: &str) -> Self {
+        Self { schema: SCHEMA, fleet: fleet.to_owned(), list: Vec::new() }
+    }
+
+    /// Reads what [`Self::to_json`] has written. A bundle stays ordered on only if `is_on` agrees:
+    /// a later order may not have fitted on the disk.
+    ///
+    /// # Errors
+    /// The text is damaged, or of a later release.
+    pub fn parse(text: &str, fleet: &str, is_on: impl Fn(&str) -> bool) -> Result<Self, String> {
+        let mut stored: Self = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        if stored.schema != SCHEMA {
+            return Err(format!("schema {} is unknown here; this release reads {SCHEMA}", stored.schema));
+        }
+        for duty in &mut stored.list {
+            if !is_valid(&duty.rollout, &duty.files.bundle, &duty.files.statements) {
+                return Err("a digest or a name is malformed".to_owned());
+            }
+            if duty.is_ordered_on() && !is_on(&duty.files.bundle) {
+                duty.want(Desired::Off);
+            }
+            if stored.fleet != fleet {
+                (duty.current, duty.finished, duty.earlier) = Default::default();
+            }
+        }
+        Ok(Self { list: stored.list, ..Self::new(fleet) })
+    }
+
+    /// One line of JSON.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
+
+    /// The digest of each bundle, and whether it is ordered on.
+    pub fn bundles(&self) -> impl Iterator<Item = (&str, bool)> {
+        self.list.iter().map(|duty| (duty.files.bundle.as_str(), duty.is_ordered_on()))
+    }
+
+    /// The files to get from the server.
+    pub fn files(&self) -> Vec<Files> {
+        self.list.iter().filter(|duty| duty.is_listed).map(|duty| duty.files.clone()).collect()
+    }
+
+    pub(super) fn get(&mut self, bundle: &str) -> Option<&mut Duty> {
+        self.list.iter_mut().find(|duty| duty.files.bundle == bundle)
+    }
+
+    pub(super) fn catalog(&self) -> Vec<Bundle> {
+        self.list.iter().filter_map(|duty| duty.described.clone()).collect()
+    }
+
+    /// Takes the server's assignments. Returns a warning if some can't be used.
+    pub(super) fn assign(&mut self, assignments: &[Assignment]) -> Option<String> {
+        for duty in &mut self.list {
+            duty.is_listed = false;
+        }
+        let mut places = Vec::new();
+        for assignment in assignments {
+            if let Some(place) = self.place_for(assignment) {
+                self.list[place].assign(assignment);
+                places.push(place);
+            }
+        }
+        // The listed duties take the server's order. The others keep their places.
+        let listed: Vec<Duty> = places.iter().map(|place| std::mem::take(&mut self.list[*place])).collect();
+        let ignored = assignments.len() - places.len();
+        places.sort_unstable();
+        for (place, duty) in places.into_iter().zip(listed) {
+            self.list[place] = duty;
+        }
+        // A duty that is over is kept while there is room, so that a late order for it is ignored.
+        while self.list.len() > DUTIES_MAX
+            && let Some(oldest) = self.list.iter().position(|duty| !duty.is_live())
+        {
+            self.list.remove(oldest);
+        }
+        (ignored > 0)
+            .then(|| format!("{ignored} of the server's assignments are malformed, repeated or too many"))
+    }
+
+    fn place_for(&mut self, assignment: &Assignment) -> Option<usize> {
+        if !is_valid(&assignment.rollout, &assignment.bundle, &assignment.statements) {
+            return None;
+        }
+        if let Some(place) = self.list.iter().position(|duty| duty.files.bundle == assignment.bundle) {
+            return (!self.list[place].is_listed).then_some(place);
+        }
+        (self.list.iter().filter(|duty| duty.is_live()).count() < DUTIES_MAX).then(|| {
+            self.list.push(Duty { rollout: assignment.rollout.clone(), ..Duty::default() });
+            self.list.len() - 1
+        })
+    }
+
+    /// Takes what a worker has found in the files.
+    pub(super) fn describe(&mut self, bundles: &[Bundle]) {
+        for duty in self.list.iter_mut().filter(|duty| duty.is_live()) {
+            let (file, digest) = (bundle_file(&duty.files.bundle), duty.files.bundle.clone());
+            let verdict = match bundles.iter().find(|bundle| bundle.file == file) {
+                Some(bundle) if bundle.digest == digest => {
+                    duty.described = Some(bundle.clone());
+                    continue;
+                }
+                Some(unreadable) if unreadable.deltas.is_empty() => unreadable.verdict.clone(),
+                None if duty.described.is_none() => continue,
+                _ => Verdict::Refused {
+                    code: "gone".to_owned(),
+                    why: format!("the file `{file}` is missing or has changed"),
+                    help: None,
+                },
+            };
+            duty.described = Some(match duty.described.take() {
+                Some(known) => Bundle { verdict, ..known },
+                None => Bundle { file, digest, deltas: Vec::new(), verdict, data: DataBoundary::default() },
+            });
+        }
+    }
+}
+
+impl Duty {
+    pub(super) fn is_live(&self) -> bool {
+        self.is_listed || self.described.is_some()
+    }
+
+    pub(super) fn is_ordered_on(&self) -> bool {
+        self.desired == Some(Desired::On)
+    }
+
+    pub(super) fn is_finished(&self) -> bool {
+        self.finished.generation == self.current.generation
+    }
+
+    pub(super) fn enter(&mut self, phase: Phase) {
+        self.phase = phase;
+        self.is_proven = false;
+        (self.work.error, self.work.not_before, self.work.is_compared) = Default::default();
+    }
+
+    fn assign(&mut self, assignment: &Assignment) {
+        self.is_listed = true;
+        self.files = Files { bundle: assignment.bundle.clone(), statements: assignment.statements.clone() };
+        if self.rollout != assignment.rollout {
+            if self.earlier.len() >= EARLIER_MAX {
+                self.earlier.pop_first();
+            }
+            let name = std::mem::replace(&mut self.rollout, assignment.rollout.clone());
+            let highest = self.earlier.entry(name).or_default();
+            *highest = self.current.generation.max(*highest);
+            (self.current, self.finished) = Default::default();
+        }
+        if let Some(order) = assignment.order
+            && order.generation > self.current.generation
+            && self.earlier.get(&self.rollout).is_none_or(|highest| order.generation >= *highest)
+        {
+            self.current.generation = order.generation;
+            self.want(order.desired);
+        }
+    }
+
+    fn want(&mut self, desired: Desired) {
+        match self.phase {
+            Phase::Idle => self.enter(Phase::Idle),
+            Phase::Started if desired != Desired::On => self.enter(Phase::Returning),
+            Phase::Started | Phase::Returning => {}
+        }
+        self.desired = Some(desired);
+    }
+}

@@ -1,0 +1,102 @@
+//! The events and tasks of a member of a fleet.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use suture_fleet_api::node::Assignment;
+
+use crate::messages::{Effect, Input};
+use crate::settings::CheckpointSettings;
+
+/// Something that has happened.
+#[derive(Debug, Clone)]
+pub enum Event {
+    /// An input for the agent.
+    Local(Input),
+    /// The server has sent its assignments.
+    Desired(Vec<Assignment>),
+    /// These files are on disk and the catalog has been made again since, or why they are not.
+    Fetched(Files, Result<(), String>),
+    /// The answer to [`Task::Store`].
+    Stored(Result<(), String>),
+    /// All processes have just been looked at.
+    Surveyed,
+    /// An operation has stopped processes. This comes before its [`Input::Operated`].
+    Paused {
+        /// The id of the operation.
+        order: u64,
+        /// The longest stop.
+        micros: u32,
+    },
+    /// The answer to [`Task::Data`].
+    Data {
+        /// The digest of the bundle.
+        bundle: String,
+        /// What the job found, or why it failed.
+        result: Result<DataResult, String>,
+    },
+}
+
+/// An action for the caller to execute.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Task {
+    /// An effect of the agent.
+    Local(Effect),
+    /// Store the duties, and answer before any other event. After a failure, repeat it now and then.
+    Store,
+    /// Look for new processes and at all known ones, and answer with [`Event::Surveyed`].
+    Survey,
+    /// Work on the data of the services that the bundle with this digest concerns.
+    Data(String, DataJob),
+    /// Delete the bundle with this digest and its checkpoints, but not its statements.
+    Discard(String),
+}
+
+/// The digests of a bundle and of its statements.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Files {
+    /// The bundle.
+    pub bundle: String,
+    /// Its statements.
+    pub statements: String,
+}
+
+/// The data as it was before a patch.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Baseline {
+    /// One for each rule of the settings that asks for it.
+    pub checkpoints: Vec<Checkpoint>,
+    /// The digest of each path that must stay as it is.
+    pub untouched: BTreeMap<String, String>,
+}
+
+/// A saved copy of the data of a service.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checkpoint {
+    /// Names the rule of the settings.
+    pub scope: String,
+    /// The SHA-256 of the copy.
+    pub digest: String,
+}
+
+/// Work on the data of services.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DataJob {
+    /// Make a checkpoint for each scope, and then take the digests of the paths.
+    Save(BTreeMap<String, CheckpointSettings>, Vec<String>),
+    /// Compare the paths with these digests.
+    Compare(BTreeMap<String, String>),
+    /// Restore those of the checkpoints that have not been restored yet.
+    Restore(Vec<(Checkpoint, CheckpointSettings)>),
+}
+
+/// The result of a [`DataJob`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DataResult {
+    /// The baseline, and a note on each checkpoint.
+    Saved(Baseline, Vec<String>),
+    /// The paths that differ.
+    Compared(Vec<String>),
+    /// All checkpoints are restored.
+    Restored,
+}

@@ -1,0 +1,241 @@
+//! Moves a duty forward: checkpoint, start, comparison, restore, and the end of an order.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use suture_rollout::{Desired, Observed};
+
+use super::duty::{Duty, Phase, Progress, Work};
+use super::messages::{Baseline, Checkpoint, DataJob, DataResult, Task};
+use super::view::View;
+use super::{Member, warning};
+use crate::machine::Agent;
+use crate::messages::Effect;
+use crate::probation::Blame;
+
+/// The time after which a failed job is repeated.
+const RETRY: Duration = Duration::from_secs(10);
+/// The least time between two comparisons. A slow one waits for ten times its own duration.
+const COMPARE_EVERY: Duration = Duration::from_secs(2);
+const NOTES_MAX: usize = 16;
+
+pub(super) enum Step {
+    Enter(Phase),
+    /// A job, or why it can't be made.
+    Run(Result<DataJob, String>),
+    Finish,
+    Discard,
+}
+
+impl View<'_> {
+    pub(super) fn next_step(self, now: Duration) -> Option<Step> {
+        let duty = self.duty;
+        let step = match duty.phase {
+            Phase::Idle => self.step_when_idle(),
+            Phase::Started => self.step_when_started(),
+            Phase::Returning => self.step_when_returning(),
+        };
+        let may_run = duty.work.job.is_none() && duty.work.not_before <= now;
+        step.filter(|step| may_run || !matches!(step, Step::Run(_)))
+            .or_else(|| (!duty.is_finished() && self.is_quiet() && self.is_done()).then_some(Step::Finish))
+    }
+
+    fn step_when_idle(self) -> Option<Step> {
+        let (duty, bundle) = (self.duty, self.bundle()?);
+        if !duty.is_ordered_on() {
+            let is_over = !duty.is_listed && duty.work.job.is_none() && self.is_quiet() && !self.is_applied();
+            return is_over.then_some(Step::Discard);
+        }
+        if self.unfetched().is_some() || self.obstacle().is_some() {
+            return None;
+        }
+        let checkpoints = self.rules().filter_map(|rule| Some((rule.scope(), rule.checkpoint.clone()?)));
+        let checkpoints: BTreeMap<_, _> = checkpoints.collect();
+        Some(if checkpoints.is_empty() && bundle.data.untouched.is_empty() {
+            Step::Enter(Phase::Started)
+        } else {
+            Step::Run(Ok(DataJob::Save(checkpoints, bundle.data.untouched.clone())))
+        })
+    }
+
+    fn step_when_started(self) -> Option<Step> {
+        if self.withheld().is_some() {
+            return Some(Step::Enter(Phase::Returning));
+        }
+        self.comparison().filter(|_| self.is_compared_while_on())
+    }
+
+    fn is_compared_while_on(self) -> bool {
+        let Duty { files, baseline, is_proven, .. } = self.duty;
+        !is_proven && !baseline.untouched.is_empty() && self.agent.blame(&files.bundle) == Blame::ThisPatch
+    }
+
+    fn step_when_returning(self) -> Option<Step> {
+        let Duty { work, baseline, .. } = self.duty;
+        if self.runs() || !self.is_quiet() || work.job.is_some() {
+            return None;
+        }
+        let modifies = self.bundle().is_some_and(|bundle| bundle.data.modifies);
+        let restores = modifies && !baseline.checkpoints.is_empty() && !work.has_never_run;
+        self.comparison()
+            .or_else(|| Some(if restores { Step::Run(self.restore()) } else { Step::Enter(Phase::Idle) }))
+    }
+
+    fn comparison(self) -> Option<Step> {
+        let untouched = &self.duty.baseline.untouched;
+        (!untouched.is_empty()).then(|| Step::Run(Ok(DataJob::Compare(untouched.clone()))))
+    }
+
+    /// Uses today's settings, so that a wrong command can be corrected.
+    fn restore(self) -> Result<DataJob, String> {
+        let with_settings = |checkpoint: &Checkpoint| {
+            let rules = self.agent.settings.iter().flat_map(|settings| &settings.patches);
+            let rules = rules.filter(|rule| {
+                rule.scope() == checkpoint.scope
+                    && self.bundle().is_some_and(|bundle| rule.names_bundle(bundle))
+            });
+            let how = rules.filter_map(|rule| rule.checkpoint.clone()).find(|how| how.restore.is_some());
+            let missing =
+                || format!("the settings no longer have `restore` in a [[patch]] with {}", checkpoint.scope);
+            Ok((checkpoint.clone(), how.ok_or_else(missing)?))
+        };
+        self.duty
+            .baseline
+            .checkpoints
+            .iter()
+            .map(with_settings)
+            .collect::<Result<_, _>>()
+            .map(DataJob::Restore)
+    }
+
+    /// Whether the work on the order is over. A rollback is never given up.
+    fn is_done(self) -> bool {
+        let Duty { desired, phase, work, .. } = self.duty;
+        match (desired, phase) {
+            (Some(Desired::Off), _) => !self.runs(),
+            (Some(Desired::Removed) | None, _) => *phase == Phase::Idle && !self.is_applied(),
+            (Some(Desired::On), Phase::Started) if self.observed() == Observed::On => {
+                work.is_compared || !self.is_compared_while_on()
+            }
+            (Some(Desired::On), Phase::Idle) if self.unfetched().is_some() => false,
+            (Some(Desired::On), _) => self.obstacle().is_some() || self.failure().is_some(),
+        }
+    }
+}
+
+impl Member {
+    pub(super) fn advance(
+        &mut self,
+        agent: &mut Agent,
+        at: usize,
+        step: Step,
+        now: Duration,
+        tasks: &mut Vec<Task>,
+    ) {
+        let duty = &mut self.duties.list[at];
+        let digest = duty.files.bundle.clone();
+        self.is_dirty |= !matches!(step, Step::Run(_));
+        match step {
+            Step::Enter(Phase::Started) => duty.start(Baseline::default()),
+            Step::Enter(phase) => duty.enter(phase),
+            Step::Run(Ok(job)) => {
+                duty.work.job = Some((now, duty.current.generation));
+                tasks.push(Task::Data(digest, job));
+            }
+            Step::Run(Err(why)) => duty.fail_job(why, now, tasks),
+            Step::Finish => {
+                let next = Progress { generation: duty.current.generation, ..Progress::default() };
+                duty.finished = std::mem::replace(&mut duty.current, next);
+                if duty.desired == Some(Desired::Removed) {
+                    duty.harm = None;
+                    tasks.extend(agent.memory.forget(&digest).then_some(Task::Local(Effect::Remember)));
+                }
+            }
+            Step::Discard => {
+                (duty.described, duty.work) = (None, Work::default());
+                agent.catalog = self.duties.catalog();
+                tasks.push(Task::Discard(digest));
+            }
+        }
+    }
+
+    pub(super) fn take_data(
+        &mut self,
+        agent: &mut Agent,
+        bundle: &str,
+        result: Result<DataResult, String>,
+        now: Duration,
+        tasks: &mut Vec<Task>,
+    ) {
+        let Some(duty) = self.duties.get(bundle) else { return };
+        let Some((begun, generation)) = duty.work.job.take() else { return };
+        let is_current = generation == duty.current.generation && duty.is_ordered_on();
+        self.is_dirty = true;
+        match (duty.phase, result) {
+            (Phase::Idle, _) if !is_current => {}
+            (Phase::Idle, Ok(DataResult::Saved(baseline, notes))) => {
+                duty.start(baseline);
+                notes.into_iter().for_each(|note| duty.note(note));
+            }
+            (Phase::Started, Ok(DataResult::Compared(changed))) if !duty.is_proven => {
+                let text = duty.comparison(&changed);
+                if !changed.is_empty() {
+                    let mut effects = Vec::new();
+                    agent.harm(bundle, &text, &mut effects);
+                    tasks.extend(effects.into_iter().map(Task::Local));
+                }
+                if !duty.is_finished() {
+                    duty.note(text);
+                }
+                duty.is_proven = agent.memory.has_passed(bundle);
+                (duty.work.is_compared, duty.work.error) = (true, None);
+                duty.work.not_before = now + COMPARE_EVERY.max(now.saturating_sub(begun) * 10);
+            }
+            (Phase::Returning, Ok(DataResult::Compared(changed))) => {
+                duty.note(duty.comparison(&changed));
+                duty.baseline.untouched.clear();
+            }
+            // A comparison never holds up the way back.
+            (Phase::Returning, Err(why)) if !duty.baseline.untouched.is_empty() => {
+                duty.note(why);
+                duty.baseline.untouched.clear();
+            }
+            (Phase::Returning, Ok(DataResult::Restored)) => {
+                for checkpoint in std::mem::take(&mut duty.baseline.checkpoints) {
+                    duty.note(format!("restored the checkpoint sha256:{}", checkpoint.digest));
+                }
+            }
+            (_, Err(why)) => duty.fail_job(why, now, tasks),
+            (_, Ok(_)) => {}
+        }
+    }
+}
+
+impl Duty {
+    fn start(&mut self, baseline: Baseline) {
+        self.enter(Phase::Started);
+        self.baseline = baseline;
+        (self.work.awaits_store, self.work.has_never_run) = (true, true);
+    }
+
+    fn note(&mut self, note: String) {
+        let notes = &mut self.current.notes;
+        if notes.len() < NOTES_MAX && !notes.contains(&note) {
+            notes.push(note);
+        }
+    }
+
+    fn fail_job(&mut self, why: String, now: Duration, tasks: &mut Vec<Task>) {
+        tasks.extend((self.work.error.as_ref() != Some(&why)).then(|| warning(why.clone())));
+        (self.work.error, self.work.not_before) = (Some(why), now + RETRY);
+    }
+
+    fn comparison(&self, changed: &[String]) -> String {
+        if changed.is_empty() {
+            let paths: Vec<&str> = self.baseline.untouched.keys().map(String::as_str).collect();
+            format!("declared untouched, and unchanged: {}", paths.join(", "))
+        } else {
+            format!("declared untouched, but changed: {}", changed.join(", "))
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! Reads the state of one duty from the agent: what runs, and what is in the way.
+
+use suture_fleet_api::node::PatchReport;
+use suture_rollout::{Desired, Observed};
+
+use super::Member;
+use super::duty::{Duty, Phase};
+use crate::catalog::{Bundle, PatchState, Verdict};
+use crate::machine::{Agent, TrackedProcess};
+use crate::probation::Trial;
+use crate::settings::{PatchRule, Wanted};
+
+/// The longest text in a report, in bytes.
+const TEXT_MAX: usize = 1000;
+
+/// A duty together with the processes.
+#[derive(Clone, Copy)]
+pub(super) struct View<'a> {
+    pub(super) member: &'a Member,
+    pub(super) agent: &'a Agent,
+    pub(super) duty: &'a Duty,
+}
+
+impl<'a> View<'a> {
+    pub(super) fn bundle(self) -> Option<&'a Bundle> {
+        self.duty.described.as_ref()
+    }
+
+    pub(super) fn concerned(self) -> impl Iterator<Item = (&'a Bundle, &'a TrackedProcess)> {
+        self.bundle()
+            .into_iter()
+            .flat_map(|bundle| self.agent.concerned(bundle).map(move |known| (bundle, known)))
+    }
+
+    /// The processes that run neither the patch nor a newer one in its place.
+    pub(super) fn unprotected(self) -> impl Iterator<Item = (&'a Bundle, &'a TrackedProcess)> {
+        self.concerned().filter(move |(bundle, TrackedProcess { process, .. })| {
+            let mut running =
+                self.agent.catalog.iter().filter(|other| other.state_in(process) == PatchState::On);
+            !running.any(|other| {
+                other.digest == bundle.digest
+                    || self.agent.is_newer(other, bundle) && other.covers(bundle, process)
+            })
+        })
+    }
+
+    pub(super) fn rules(self) -> impl Iterator<Item = &'a PatchRule> {
+        self.concerned().filter_map(move |(bundle, known)| self.agent.rule(bundle, known))
+    }
+
+    /// How many processes the bundle concerns, or run a build with its fix.
+    fn processes(self) -> usize {
+        let Some(bundle) = self.bundle() else { return 0 };
+        let fixed = self.agent.processes.values().filter(|known| bundle.is_fixed_in(&known.process));
+        self.concerned().count() + fixed.filter(|known| self.agent.rule(bundle, known).is_some()).count()
+    }
+
+    pub(super) fn runs(self) -> bool {
+        self.concerned().any(|(bundle, known)| bundle.runs_in(&known.process))
+    }
+
+    pub(super) fn is_applied(self) -> bool {
+        self.concerned().any(|(bundle, known)| bundle.has_patch_in(&known.process))
+    }
+
+    /// Whether each process has been looked at since its last operation.
+    pub(super) fn is_quiet(self) -> bool {
+        self.concerned().all(|(_, known)| known.order.is_none())
+    }
+
+    /// A replacement counts only while the patch is wanted, or a rollback could never end.
+    pub(super) fn observed(self) -> Observed {
+        let is_wanted = self.duty.phase == Phase::Started && self.processes() > 0;
+        match self.runs() {
+            runs if (runs || is_wanted) && self.unprotected().next().is_none() => Observed::On,
+            true => Observed::Partial,
+            false if self.is_applied() => Observed::Off,
+            false => Observed::Removed,
+        }
+    }
+
+    /// The state that the agent is to keep.
+    pub(super) fn direction(self) -> Option<Wanted> {
+        match (self.duty.desired?, self.duty.phase) {
+            (Desired::Removed, _) => Some(Wanted::Removed),
+            _ if self.withheld().is_some() => Some(Wanted::Removed),
+            (Desired::Off, _) | (_, Phase::Returning) => Some(Wanted::Off),
+            (Desired::On, Phase::Started) if !self.duty.work.awaits_store => Some(Wanted::On),
+            (Desired::On, _) => None,
+        }
+    }
+
+    /// Why the node takes the patch back whatever the server says.
+    pub(super) fn withheld(self) -> Option<String> {
+        let bundle = self.bundle()?;
+        self.withheld_itself().or_else(|| {
+            let mut bases = self
+                .member
+                .views(self.agent)
+                .filter(|view| view.bundle().is_some_and(|other| bundle.is_based_on(other)));
+            let is_leaving = |base: &Self| {
+                base.duty.desired.is_some_and(|desired| desired != Desired::On)
+                    || base.withheld_itself().is_some()
+            };
+            let base = bases.find(is_leaving)?;
+            Some(format!("its base patch, of the rollout `{}`, was taken back", base.duty.rollout))
+        })
+    }
+
+    fn withheld_itself(self) -> Option<String> {
+        if let Some(why) = self.agent.memory.failure(&self.duty.files.bundle) {
+            return Some(format!("the node has taken the patch back: {why}"));
+        }
+        let is_vetoed = self.rules().any(|rule| rule.state != Wanted::On);
+        is_vetoed.then(|| "the `state` of a [[patch]] in the node's settings forbids it".to_owned())
+    }
+
+    /// Why the policy has not decided on the newest statements yet.
+    pub(super) fn unfetched(self) -> Option<String> {
+        match self
+            .duty
+            .work
+            .fetched
+            .as_ref()
+            .filter(|(statements, _)| *statements == self.duty.files.statements)
+        {
+            Some((_, Ok(()))) if self.bundle().is_some() => None,
+            Some((_, Err(why))) => Some(format!("the bundle can't be fetched: {why}")),
+            _ => Some("the bundle is being fetched and checked".to_owned()),
+        }
+    }
+
+    /// Why the patch can't be switched on.
+    pub(super) fn obstacle(self) -> Option<String> {
+        let bundle = self.bundle()?;
+        if let Verdict::Refused { why, .. } = &bundle.verdict {
+            return Some(why.clone());
+        }
+        if self.processes() == 0 {
+            return Some(
+                "no process that the node's settings cover runs a build that the bundle is for".to_owned(),
+            );
+        }
+        let is_begun = self.duty.phase == Phase::Started && !self.duty.work.awaits_store;
+        self.withheld().or_else(|| self.obstacle_to_start(bundle).filter(|_| !is_begun))
+    }
+
+    fn obstacle_to_start(self, bundle: &Bundle) -> Option<String> {
+        let can_restore =
+            |rule: &PatchRule| rule.checkpoint.as_ref().is_some_and(|how| how.restore.is_some());
+        if bundle.data.modifies && !self.rules().all(can_restore) {
+            let why =
+                "the patch modifies data, and the node's settings have no [patch.checkpoint] with `restore`";
+            return Some(why.to_owned());
+        }
+        let base = self.unprotected().find_map(|(_, known)| bundle.missing_base(&known.process));
+        base.map(|base| format!("its base patch {base} is not applied"))
+            .or_else(|| self.member.unstored.clone())
+    }
+
+    /// Why the work on the order has failed so far.
+    pub(super) fn failure(self) -> Option<String> {
+        let digest = &self.duty.files.bundle;
+        let refusal = self.concerned().find_map(|(_, TrackedProcess { process, refusals, .. })| {
+            let is_looping = self.agent.memory.is_crash_looping(&process.program, digest);
+            let why = refusals.get(digest).map(|refused| refused.refusal.why.as_str());
+            let why = why.or(is_looping.then_some("it crashes again and again with the patch"))?;
+            Some(format!("{} ({}): {why}", process.name, process.pid))
+        });
+        let check = self.agent.trials.get(digest).and_then(Trial::baseline_failure);
+        let check = check.map(|why| format!("a check fails already without the patch: {why}"));
+        self.duty.work.error.clone().or(refusal).or(check)
+    }
+
+    pub(super) fn report(self) -> PatchReport {
+        let Duty { rollout, finished, harm, phase, .. } = self.duty;
+        let unready = self.unfetched().filter(|_| *phase == Phase::Idle).or_else(|| self.obstacle());
+        let short = |text: &String| text[..text.floor_char_boundary(TEXT_MAX)].to_owned();
+        PatchReport {
+            rollout: rollout.clone(),
+            generation: finished.generation,
+            observed: self.observed(),
+            ready: unready.is_none(),
+            error: self.failure().or(unready).as_ref().map(short),
+            harm: harm.as_ref().map(short),
+            processes: u32::try_from(self.processes()).unwrap_or(u32::MAX),
+            pause_us: finished.pause_us,
+            notes: finished.notes.iter().map(short).collect(),
+        }
+    }
+}
