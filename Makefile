@@ -69,7 +69,7 @@ bench: setup ## the figures that the documents quote (about ten minutes; the fir
 	  $$bench agent; \
 	  $$bench audit --directory $${CARGO_TARGET_DIR:-target}
 	$(CARGO) bench --quiet --package suture-policy --bench decision
-	$(CARGO) bench --quiet --package suture-rollout --bench judge
+	$(CARGO) bench --quiet --package suture-gates --bench judge
 
 rollouts: ## twenty thousand simulated rollouts with faults, for each property (some minutes)
 	SUTURE_TEST_SEEDS=20000 $(CARGO) test --release --package suture-rollout --test rollout faults

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Split;
 
 /// How many times the bound the true ratio may be, and the weight of each guess. The weights sum to 1.
-const ALTERNATIVES: [(f64, f64); 5] = [(1.2, 0.1), (1.5, 0.35), (2.0, 0.35), (3.0, 0.1), (10.0, 0.1)];
+const ALTERNATIVES: [(f64, f64); 5] = [(1.2, 0.04), (1.5, 0.3), (1.9, 0.5), (3.0, 0.1), (10.0, 0.06)];
 /// The weight of harm that begins later than the first sample.
 const LATER: f64 = 0.15;
 /// Half of that weight is spent after this many samples.

@@ -10,6 +10,16 @@ use super::{SIGNIFICANT, Sample};
 const RATIO_MAX: f64 = 4.0;
 /// In fewer samples, one stall of the control looks like a canary that has always been better.
 const SAMPLES_TO_TIGHTEN: usize = 30;
+/// The assumed standard deviation of the logarithm of the ratio between two nodes.
+const NODES_DIFFER: f64 = 0.3;
+/// The standard deviations that are added to a likely ratio. More would slow the detection of harm.
+const MARGIN: f64 = 0.25;
+
+/// A difference that noise may have caused can still be real. The more noise, the less of it counts.
+fn likely_ratio(difference: f64, error: f64) -> f64 {
+    let trust = 1.0 / (1.0 + (error / NODES_DIFFER).powi(2));
+    (trust * difference + MARGIN * NODES_DIFFER * (1.0 - trust).sqrt()).exp()
+}
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Usual {
@@ -30,7 +40,7 @@ impl Usual {
         let bound = if difference.abs() > SIGNIFICANT * error && (difference > 0.0 || is_long) {
             (difference + SIGNIFICANT * error).exp() * tolerated_ratio
         } else {
-            tolerated_ratio
+            tolerated_ratio.max(likely_ratio(difference, error))
         };
         Self { bound, floor, dispersion: tally.dispersion() }
     }

@@ -1,7 +1,7 @@
 //! Prints and plots how often and how soon the judge and two common rules roll a patch back.
 
 mod rules;
-#[path = "../../tests/judge/traces.rs"]
+#[path = "../../tests/gates/traces.rs"]
 mod traces;
 
 use std::error::Error;
@@ -16,18 +16,17 @@ const RUNS: u32 = 2000;
 /// The tests use lower seeds.
 const FIRST_SEED: u32 = 1_000_000;
 const RULES: [(&str, Rule, RGBColor); 3] = [
-    ("Suture", traces::judge, RGBColor(0, 114, 178)),
+    ("Suture", traces::gates, RGBColor(0, 114, 178)),
     ("Mann-Whitney", rules::mann_whitney, RGBColor(230, 159, 0)),
     ("threshold", rules::threshold, RGBColor(150, 150, 150)),
 ];
 const PLOT: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/judge.svg");
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let page = SVGBackend::new(PLOT, (1280, 1260)).into_drawing_area();
+    let page = SVGBackend::new(PLOT, (1280, 1460)).into_drawing_area();
     page.fill(&WHITE)?;
     let (upper, lower) = page.split_vertically(830);
-    let good = [&traces::GOOD[..], &traces::HIDDEN_BIAS].concat();
-    for (kind, scenarios, area) in [("good", &good[..], upper), ("bad", &traces::BAD, lower)] {
+    for (kind, scenarios, area) in [("good", &traces::GOOD[..], upper), ("bad", &traces::BAD, lower)] {
         println!("| {kind} patch | {} |\n| --- | --- | --- | --- |", RULES.map(|rule| rule.0).join(" | "));
         let title = format!("Percent of {kind} patches rolled back, by seconds since the patch");
         let panels = area.titled(&title, ("sans-serif", 24))?.split_evenly((scenarios.len().div_ceil(4), 4));
@@ -49,9 +48,13 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// For each rule, the seconds until each rollback, ascending.
 fn measure(scenario: &Scenario) -> [Vec<usize>; 3] {
-    let traces: Vec<Trace> = (0..RUNS).map(|run| scenario.trace(FIRST_SEED + run)).collect();
-    RULES.map(|(_, rule, _)| {
-        let mut seconds: Vec<usize> = traces.iter().filter_map(rule).collect();
+    let outcomes = |run| {
+        let trace = scenario.trace(FIRST_SEED + run);
+        RULES.map(|(_, rule, _)| rule(&trace))
+    };
+    let runs: Vec<_> = (0..RUNS).map(outcomes).collect();
+    std::array::from_fn(|rule| {
+        let mut seconds: Vec<usize> = runs.iter().filter_map(|run| run[rule]).collect();
         seconds.sort_unstable();
         seconds
     })

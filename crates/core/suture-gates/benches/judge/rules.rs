@@ -6,10 +6,19 @@
 
 use suture_rollout::judge::{Counts, Sample};
 
-use crate::traces::Trace;
+use crate::traces::{SECONDS, Trace};
 
 /// Seconds between two checks.
 const INTERVAL: usize = 10;
+
+/// The scenario's own signal before the patch, and in the first stage.
+fn sides(trace: &Trace) -> [Vec<Sample>; 2] {
+    let sample = |&[canary, b, c]: &[Counts; 3]| Sample {
+        canary,
+        control: Counts { requests: b.requests + c.requests, bad: b.bad + c.bad },
+    };
+    [0, SECONDS].map(|first| trace.own[first..first + SECONDS].iter().map(sample).collect())
+}
 
 fn rate(samples: &[Sample], side: fn(&Sample) -> Counts) -> f64 {
     let sum = |part: fn(Counts) -> u32| f64::from(samples.iter().map(side).map(part).sum::<u32>());
@@ -18,8 +27,9 @@ fn rate(samples: &[Sample], side: fn(&Sample) -> Counts) -> f64 {
 
 /// As Flagger and Argo Rollouts: five checks above a fixed limit, here 1.5 times the usual rate.
 pub(crate) fn threshold(trace: &Trace) -> Option<usize> {
-    let limit = 1.5 * rate(&trace.before, |sample| sample.control);
-    let checks = trace.after.chunks(INTERVAL).zip(1..);
+    let [before, after] = sides(trace);
+    let limit = 1.5 * rate(&before, |sample| sample.control);
+    let checks = after.chunks(INTERVAL).zip(1..);
     checks
         .filter(|(samples, _)| rate(samples, |sample| sample.canary) > limit)
         .nth(4)
@@ -29,7 +39,8 @@ pub(crate) fn threshold(trace: &Trace) -> Option<usize> {
 /// As Kayenta, at each check: the 98 % interval of the shift lies above a quarter of its estimate.
 pub(crate) fn mann_whitney(trace: &Trace) -> Option<usize> {
     const Z: f64 = 2.326_348;
-    let rates = |side| trace.after.chunks(INTERVAL).map(|samples| rate(samples, side)).collect::<Vec<_>>();
+    let [_, after] = sides(trace);
+    let rates = |side| after.chunks(INTERVAL).map(|samples| rate(samples, side)).collect::<Vec<_>>();
     let (canary, control) = (rates(|sample| sample.canary), rates(|sample| sample.control));
     let is_worse = |&n: &usize| {
         let mut shifts: Vec<f64> =

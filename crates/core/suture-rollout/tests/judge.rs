@@ -1,20 +1,8 @@
-//! The judge on generated traffic, and at its edges. All times are simulated.
-
-mod traces;
+//! The judge at its edges. `suture-gates` tries it on generated traffic.
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use suture_rollout::judge::{Counts, Judge, Limits, Sample, Verdict};
-use traces::Scenario;
-
-const RUNS: u32 = 200;
-
-/// The seconds until each failure, ascending.
-fn failures(scenario: &Scenario) -> Vec<usize> {
-    let mut seconds: Vec<_> = (0..RUNS).filter_map(|seed| traces::judge(&scenario.trace(seed))).collect();
-    seconds.sort_unstable();
-    seconds
-}
 
 fn sample(canary: u32, control: u32) -> Sample {
     Sample { canary: Counts { requests: 100, bad: canary }, control: Counts { requests: 100, bad: control } }
@@ -24,30 +12,6 @@ fn verdict(before: &[Sample], after: &[(usize, Sample)]) -> Verdict {
     let mut judge = Judge::new(Limits::default(), before).unwrap();
     after.iter().flat_map(|(times, sample)| vec![*sample; *times]).for_each(|sample| judge.add(sample));
     judge.verdict("errors")
-}
-
-#[test]
-fn good_patches_rarely_fail() {
-    // A true rate of 1 % gives more than 5 of 200 in one case of sixty.
-    for (scenarios, most) in [(&traces::GOOD[..], 5), (&traces::HIDDEN_BIAS, 15)] {
-        for scenario in scenarios {
-            assert!(failures(scenario).len() <= most, "{}: {:?}", scenario.name, failures(scenario));
-        }
-    }
-}
-
-#[test]
-fn bad_patches_are_found_soon() {
-    let expected =
-        [(198, 60), (200, 10), (130, 400), (180, 300), (190, 450), (200, 30), (190, 150), (200, 350)];
-    for (scenario, (least, median)) in traces::BAD.iter().zip(expected) {
-        let seconds = failures(scenario);
-        assert!(
-            seconds.len() >= least && seconds[seconds.len() / 2] <= median,
-            "{}: {seconds:?}",
-            scenario.name
-        );
-    }
 }
 
 #[test]
@@ -99,6 +63,24 @@ fn an_outage_never_passes_while_its_evidence_grows() {
             Sample { canary: Counts { requests, bad: requests }, control: Counts { requests: 1000, bad } };
         assert!(matches!(verdict(&[], &[(samples, outage)]), Verdict::Unsure(_)));
     }
+}
+
+#[test]
+fn an_old_difference_within_the_noise_counts_in_part() {
+    let before = [vec![sample(10, 0); 80], vec![sample(0, 10); 60]].concat();
+    let bound = Judge::new(Limits::default(), &before).unwrap().tolerated(1.0);
+    assert!((1.2..1.33).contains(&bound), "{bound}");
+}
+
+#[test]
+fn a_short_past_does_not_tighten_the_bound() {
+    assert!(matches!(verdict(&[sample(1, 90)], &[(600, sample(5, 5))]), Verdict::Pass(_)));
+}
+
+#[test]
+fn a_few_errors_long_ago_do_not_hold_a_rollout_for_ever() {
+    assert!(matches!(verdict(&[], &[(9, sample(1, 0)), (299, sample(0, 0))]), Verdict::Unsure(_)));
+    assert!(matches!(verdict(&[], &[(9, sample(1, 0)), (300, sample(0, 0))]), Verdict::Pass(_)));
 }
 
 #[test]

@@ -1,0 +1,8 @@
+//! Plan files, and their gates on made-up fleets. All times are simulated.
+
+mod comparisons;
+mod fleet;
+mod limits;
+mod plans;
+mod statistics;
+mod traces;

@@ -1,0 +1,84 @@
+//! Plan files, right and wrong.
+
+use std::time::Duration;
+
+use suture_gates::{PLAN_BYTES_MAX, PlanFile};
+use suture_rollout::{Action, Scope};
+
+use crate::fleet::STAGES;
+
+#[test]
+fn the_examples_of_the_manual_make_one_plan() {
+    let page = include_str!("../../../../../docs/reference/formats/plan.md");
+    let text: String = page.split("```").filter_map(|block| block.strip_prefix("toml")).collect();
+    let plan = PlanFile::parse(&text).unwrap().plan("b", Some("p".into()));
+    assert_eq!((plan.bundle.as_str(), plan.parent.as_deref(), plan.gates.len()), ("b", Some("p"), 6));
+    assert_eq!((&plan.stages[1].scope, plan.stages[1].needs_approval), (&Scope::Percent(25), true));
+    assert_eq!((&plan.windows[0].days, plan.windows[0].to.hour()), (&[1, 2, 3, 4].into(), 4));
+    assert_eq!((plan.gates["errors"].action, plan.gates["memory"].action), (Action::RollBack, Action::Hold));
+}
+
+#[test]
+fn each_setting_reaches_the_plan() {
+    let settings = "drain = true\nmax_unavailable = 4\nattempts = 5\ngroup_limits = { db = 6 }\n\
+        attempt_timeout = '7s'\nfresh_for = '8s'\nmissing_data = { after = '9s', action = 'roll-back' }\n\
+        emergency_soak = '10s'\ndeadline = { at = 1970-01-01T01:00:11+01:00, action = 'hold' }";
+    let file = PlanFile::parse(&format!("{STAGES}{settings}")).unwrap();
+    let plan = file.plan("", None);
+    assert_eq!(
+        (file.drains(), plan.max_unavailable, plan.attempts, plan.group_limits["db"]),
+        (true, 4, 5, 6)
+    );
+    let times = [plan.attempt_timeout, plan.fresh_for, plan.missing_data.0, plan.soak(0)];
+    assert_eq!((times, plan.missing_data.1), ([7, 8, 9, 10].map(Duration::from_secs), Action::RollBack));
+    assert_eq!(plan.deadline.map(|(at, action)| (at.as_second(), action)), Some((11, Action::Hold)));
+}
+
+#[track_caller]
+fn refused(text: &str, line: usize, part: &str) {
+    let error = PlanFile::parse(text).unwrap_err();
+    assert!(error.line == line && error.what.contains(part), "{text}: {error}");
+}
+
+#[test]
+fn mistakes_name_their_line() {
+    refused("", 1, "`version`");
+    refused("new = 1\nversion = 2", 2, "version 2 is unknown");
+    refused("version = 1", 1, "give a canary stage");
+    refused(&"#".repeat(PLAN_BYTES_MAX + 1), 1, "16 KiB");
+    refused(&STAGES.replace("100", "356"), 2, "stage 3: give 1 to 100");
+    refused(&STAGES.replace("count = 2", "count = 2, percent = 5"), 2, "a stage has one of");
+    let window = "window = [{ region = 'eu', zone = 'UTC', from = 09:00:00, ";
+    for (line, part) in [
+        ("colour = 1", "unknown field `colour`"),
+        ("attempts = 0", "above zero"),
+        ("group_limits = { 'a b' = 0 }", "group a b"),
+        ("fresh_for = '-1s'", "not a time"),
+        ("missing_data = { after = '1s' }", "as long as fresh_for"),
+        ("deadline = { at = 2030-01-01 }", "an offset"),
+        (&format!("{window}to = '25:00' }}]"), "time of day"),
+        (&format!("{window}to = '17:00', days = ['m'] }}]"), "not a day"),
+        ("gate = [{ name = 'a', alerts = {} }, { name = 'a', alerts = {} }]", "already"),
+    ] {
+        refused(&format!("{STAGES}{line}"), 3, part);
+    }
+}
+
+#[test]
+fn a_gate_that_could_never_work_is_refused() {
+    for (keys, part) in [
+        ("", "give one of"),
+        ("compare = 'a'\nslo = 'a'", "give one of"),
+        ("compare = \"\\u001b\"", "`\\u{1b}` is not a name"),
+        ("compare = 'a'\nmax = 1", "`max` means nothing"),
+        ("compare = 'a'\ntolerated_ratio = nan", "from 1 to 100"),
+        ("threshold = 'a'", "give `max`"),
+        ("threshold = 'a'\nmax = inf", "finite"),
+        ("threshold = 'a'\nmax = 1\nquantile = 99", "between 0 and 1"),
+        ("promql = 'a'\nmax = 1\nmin = 2", "above `max`"),
+        ("slo = 'a'\nobjective = 0.999", "such as 99.9"),
+        ("slo = 'a'\nobjective = 90", "below 10.0"),
+    ] {
+        refused(&format!("{STAGES}[[gate]]\nname = 'g'\n{keys}"), 3, part);
+    }
+}
