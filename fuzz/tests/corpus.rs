@@ -111,6 +111,16 @@ fn home_read() {
 }
 
 #[test]
+fn plan_read() {
+    check("plan_read", suture_fuzz::gates::plan_read);
+}
+
+#[test]
+fn signal_texts() {
+    check("signal_texts", suture_fuzz::gates::signal_texts);
+}
+
+#[test]
 fn policy() {
     check("policy", suture_fuzz::policy);
 }

@@ -1,6 +1,7 @@
 //! Prints and plots how often and how soon the judge and two common rules roll a patch back.
 
 mod rules;
+mod scale;
 #[path = "../../tests/gates/traces.rs"]
 mod traces;
 
@@ -23,6 +24,7 @@ const RULES: [(&str, Rule, RGBColor); 3] = [
 const PLOT: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/judge.svg");
 
 fn main() -> Result<(), Box<dyn Error>> {
+    scale::print();
     let page = SVGBackend::new(PLOT, (1280, 1460)).into_drawing_area();
     page.fill(&WHITE)?;
     let (upper, lower) = page.split_vertically(830);

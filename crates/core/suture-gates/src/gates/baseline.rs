@@ -60,7 +60,6 @@ impl Baseline {
                     .collect()
             }
             (true, false) if is_old => control().collect(),
-            // With only a part of the canary in it, a baseline would mislead.
             _ => return,
         };
         (self.has_begun, self.taken) = (true, moment.clock);
@@ -80,18 +79,18 @@ impl Baseline {
 
     /// How the present arms did before the patch.
     pub(super) fn samples(&self, moment: &Moment<'_>) -> Vec<Sample> {
-        let sums = |arm: &[Member<'_>]| {
-            let mut total = Vec::new();
-            for own in arm.iter().filter_map(|node| self.nodes.get(node.name)) {
-                total.resize(own.len(), Sum::default());
-                total.iter_mut().zip(own).for_each(|(total, own)| *total = total.plus(*own));
-            }
-            total.into_iter().map(Sum::counts)
+        let known = |node: &Member<'_>| self.nodes.get(node.name);
+        let control: Vec<_> = moment.control.iter().filter_map(known).collect();
+        // A node that joined later counts as one of the control, so it inherits no other canary's past.
+        let mut substitutes = control.iter().copied().cycle();
+        let canary: Vec<_> =
+            moment.canary.iter().filter_map(|node| known(node).or_else(|| substitutes.next())).collect();
+        let sample = |interval| {
+            let [canary, control] = [&canary, &control]
+                .map(|arm| arm.iter().filter_map(|own| own.get(interval)).copied().sum::<Sum>().counts());
+            Sample { canary, control }
         };
-        sums(&moment.canary)
-            .zip(sums(&moment.control))
-            .map(|(canary, control)| Sample { canary, control })
-            .collect()
+        (0..control.first().map_or(0, |own| own.len())).map(sample).collect()
     }
 }
 

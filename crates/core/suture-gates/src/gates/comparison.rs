@@ -6,7 +6,7 @@ use suture_rollout::judge::{Judge, Limits, Sample, Verdict};
 use super::baseline::Baseline;
 use super::moment::{Moment, NO_CANARY, NO_CONTROL};
 use crate::chart::Chart;
-use crate::history::{Bad, Series};
+use crate::history::{Bad, Series, Sum};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Comparison {
@@ -16,6 +16,9 @@ pub(super) struct Comparison {
     /// Whether that stage has yet to patch a node.
     is_stage_new: bool,
     patched: usize,
+    /// The last second, if a side had no requests in it.
+    #[serde(skip)]
+    unpaired: [Sum; 2],
 }
 
 impl Comparison {
@@ -31,7 +34,8 @@ impl Comparison {
         let words = bad.words(signal);
         chart.unit = format!("% {words}");
         self.follow_arms(limits, baseline, moment);
-        for (second, [canary, control]) in moment.sums(signal, bad) {
+        for (second, sums) in moment.sums(signal, bad) {
+            let [canary, control] = self.pair(sums);
             let bound = self.judge.as_mut().and_then(|judge| {
                 judge.add(Sample { canary: canary.counts(), control: control.counts() });
                 Some(judge.tolerated(control.share()?))
@@ -44,6 +48,17 @@ impl Comparison {
             Some(judge) if judge.has_failed() => judge.verdict(&words),
             Some(judge) => lack(signal, bad, moment).map_or_else(|| judge.verdict(&words), Verdict::Wait),
         }
+    }
+
+    /// A slow source delivers every other second, and the sides may take turns.
+    fn pair(&mut self, sums: [Sum; 2]) -> [Sum; 2] {
+        let earlier = std::mem::take(&mut self.unpaired);
+        let filled = [0, 1].map(|arm| if sums[arm].0 > 0 { sums[arm] } else { earlier[arm] });
+        if filled.iter().all(|sum| sum.0 > 0) {
+            return filled;
+        }
+        self.unpaired = sums;
+        sums
     }
 
     fn follow_arms(&mut self, limits: Limits, baseline: &Baseline, moment: &Moment<'_>) {

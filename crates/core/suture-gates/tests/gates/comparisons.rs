@@ -56,6 +56,13 @@ fn an_old_difference_is_excused_in_a_later_stage_after_a_restart_and_a_child_pla
 }
 
 #[test]
+fn a_late_node_need_not_be_as_good_as_the_first_canary() {
+    let mut fleet = fleet(&[errors(1), NOTHING, errors(6)]);
+    fleet.patched = 2;
+    says(&fleet.run(300, &[errors(1), errors(6)]), "Pass", "");
+}
+
+#[test]
 fn harm_never_becomes_the_baseline() {
     let (mut fleet, harm) = (fleet(&[errors(2)]), [errors(8), errors(2)]);
     says(&fleet.run(700, &harm), "Fail", "");
@@ -116,6 +123,17 @@ fn no_doubt_stays_when_the_control_is_gone() {
     says(&fleet.run(12, &[errors(2), errors(1)]), "Unsure", "");
     fleet.patched = 3;
     says(&fleet.run(1, &[errors(1)]), "Wait", "no unpatched node is left");
+}
+
+#[test]
+fn sides_that_deliver_in_turns_are_compared() {
+    let mut fleet = fleet(&[errors(1)]);
+    fleet.tick();
+    for _ in 0..10 {
+        fleet.run(1, &[NOTHING, errors(1)]);
+        fleet.run(1, &[errors(1), NOTHING]);
+    }
+    says(&fleet.tick(), "Pass", "10 errors in 1000 requests and the control 20 in 2000");
 }
 
 #[test]

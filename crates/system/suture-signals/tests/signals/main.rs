@@ -1,0 +1,6 @@
+//! Signals of real processes, files and servers.
+
+mod endpoints;
+mod local;
+mod rig;
+mod servers;

@@ -1,0 +1,101 @@
+//! Samplers made from settings, and the servers that they measure.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use suture_agent::SignalSettings;
+use suture_fleet_api::signal::Reading;
+use suture_signals::Sampler;
+use tempfile::TempDir;
+
+pub(crate) fn parse(text: &str) -> Result<Sampler, String> {
+    let file: BTreeMap<String, Vec<SignalSettings>> =
+        toml::from_str(text).map_err(|error| error.message().to_owned())?;
+    Sampler::new(&file["signal"]).map_err(|error| error.to_string())
+}
+
+/// A sampler with one patient source.
+pub(crate) fn sampler(keys: &str) -> Sampler {
+    parse(&format!("[[signal]]\ntimeout = '5s'\n{keys}")).unwrap()
+}
+
+#[track_caller]
+pub(crate) fn until<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
+    let begun = Instant::now();
+    loop {
+        if let Some(result) = attempt() {
+            return result;
+        }
+        assert!(begun.elapsed() < Duration::from_mins(1), "it didn't happen");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// The next sample that has readings.
+#[track_caller]
+pub(crate) fn next(sampler: &mut Sampler) -> BTreeMap<String, Reading> {
+    until(|| Some(sampler.sample(&[]).0).filter(|readings| !readings.is_empty()))
+}
+
+#[track_caller]
+pub(crate) fn complains(sampler: &mut Sampler, part: &str) {
+    let problems = until(|| Some(sampler.sample(&[]).1).filter(|problems| !problems.is_empty()));
+    assert!(problems[0].contains(part), "{problems:?}");
+}
+
+pub(crate) fn counts(requests: u32, bad: u32) -> Reading {
+    Reading::Counts { requests, bad }
+}
+
+/// Answers each request with the next page, and then with the last one. Returns its URL.
+pub(crate) fn serve(pages: Vec<String>) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/metrics", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for (index, mut stream) in listener.incoming().flatten().enumerate() {
+            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+            let _ = write!(stream, "HTTP/1.0 200 OK\r\n\r\n{}", pages[index.min(pages.len() - 1)]);
+        }
+    });
+    url
+}
+
+/// A process in a folder of its own. It is killed when this is dropped.
+pub(crate) struct Daemon {
+    child: Child,
+    pub(crate) folder: TempDir,
+    pub(crate) address: String,
+}
+
+impl Daemon {
+    /// `settings` is written to `conf`. In both texts, `PORT` becomes a free port.
+    pub(crate) fn start(command: &str, settings: &str) -> Self {
+        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let [command, settings] =
+            [command, settings].map(|text| text.replace("PORT", &address.port().to_string()));
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("conf"), settings).unwrap();
+        let words: Vec<_> = command.split(' ').collect();
+        let child =
+            Command::new(words[0]).args(&words[1..]).current_dir(&folder).stdout(Stdio::null()).spawn();
+        Self { child: child.expect("`make setup` installs it"), folder, address: address.to_string() }
+    }
+
+    pub(crate) fn pid(&self) -> i32 {
+        self.child.id().cast_signed()
+    }
+
+    pub(crate) fn url(&self, path: &str) -> String {
+        format!("http://{}{path}", self.address)
+    }
+}
+
+impl Drop for Daemon {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}

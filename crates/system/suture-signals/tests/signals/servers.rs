@@ -1,0 +1,134 @@
+//! Real servers: Redis, nginx, Prometheus and Alertmanager.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+
+use reqwest::blocking::Client;
+use serde_json::json;
+use suture_fleet_api::signal::{Query, Reading};
+use suture_signals::Monitoring;
+
+use crate::rig::{Daemon, complains, counts, next, sampler, until};
+
+/// Returns when the server has closed the connection.
+fn talk(server: &Daemon, text: &str) {
+    let mut stream = until(|| TcpStream::connect(&server.address).ok());
+    stream.write_all(text.as_bytes()).unwrap();
+    stream.read_to_end(&mut Vec::new()).unwrap();
+}
+
+/// The requests in the buckets that end above `seconds`.
+fn above(reading: &Reading, seconds: f64) -> u32 {
+    let Reading::Histogram { edges, counts } = reading else { panic!("{reading:?}") };
+    counts[edges.partition_point(|edge| *edge <= seconds)..].iter().sum()
+}
+
+#[test]
+fn redis_counts_the_commands_of_others() {
+    let settings = "bind 127.0.0.1\nport PORT\nunixsocket socket\nrequirepass secret\nenable-debug-command yes\n\
+                    user reader on >secret +info";
+    let redis = Daemon::start("redis-server conf", settings);
+    let [password, socket] =
+        ["password", "socket"].map(|name| redis.folder.path().join(name).display().to_string());
+    std::fs::write(&password, "secret\r\n").unwrap();
+    let preset = |address: &str, user| {
+        sampler(&format!(
+            "preset = 'redis'\naddress = '{address}'\npassword_file = '{password}'\nuser = '{user}'"
+        ))
+    };
+    let mut full = preset(&redis.address, "default");
+    assert_eq!(next(&mut full)["errors"], counts(0, 0));
+    talk(&redis, "AUTH secret\r\nSET a b\r\nINCR a\r\nGET\r\nDEBUG SLEEP 0.05\r\nQUIT\r\n");
+    let readings = next(&mut full);
+    assert_eq!((&readings["errors"], &readings["rejections"]), (&counts(5, 2), &counts(5, 1)));
+    assert_eq!(above(&readings["latency"], 0.0), 4);
+    assert!((1..4).contains(&above(&readings["latency"], 0.05)));
+
+    let limited = next(&mut preset(&socket, "reader"));
+    assert_eq!((&limited["errors"], limited.get("latency")), (&counts(0, 0), None));
+    complains(&mut preset(&socket, "nobody"), "refuses the user");
+    complains(&mut sampler(&format!("preset = 'redis'\naddress = '{socket}'")), "NOAUTH");
+}
+
+#[test]
+fn nginx_is_read_from_its_log_and_probed() {
+    let settings = r#"daemon off; master_process off; pid pid; events {}
+        http {
+            client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
+            log_format timed '$remote_addr - $remote_user [$time_local] "$request" $status $body_bytes_sent '
+                             '"$http_referer" "$http_user_agent" $request_time';
+            access_log timed.log timed; access_log plain.log;
+            server {
+                listen 127.0.0.1:PORT;
+                location / { return 200; } location /bad { return 502; } location /busy { return 429; }
+            }
+        }"#;
+    let nginx = Daemon::start("/usr/sbin/nginx -p . -c conf -e stderr", settings);
+    let [mut timed, mut plain] = ["timed", "plain"].map(|name| {
+        let mut log = sampler(&format!(
+            "preset = 'nginx'\nname = '{name}'\nlog = '{}/{name}.log'",
+            nginx.folder.path().display()
+        ));
+        next(&mut log);
+        log
+    });
+    for path in ["/", "/bad", "/bad", "/busy"] {
+        talk(&nginx, &format!("GET {path}?\"500\" HTTP/1.0\r\nUser-Agent: \" 500 9.9\r\n\r\n"));
+    }
+    let (timed, plain) = (next(&mut timed), next(&mut plain));
+    assert_eq!((&timed["timed_errors"], &timed["timed_rejections"]), (&counts(4, 2), &counts(4, 1)));
+    assert_eq!(above(&timed["timed_latency"], 0.0), 4);
+    assert_eq!((&plain["plain_errors"], plain.get("plain_latency")), (&counts(4, 2), None));
+    for (path, bad) in [("/", 0), ("/bad", 1)] {
+        let readings = next(&mut sampler(&format!("name = 'x'\nhttp = '{}'", nginx.url(path))));
+        assert_eq!((&readings["x"], above(&readings["x_latency"], 0.0)), (&counts(1, bad), 1));
+    }
+}
+
+#[test]
+fn prometheus_answers_queries_and_is_scraped_itself() {
+    let server = Daemon::start(
+        "prometheus --config.file=conf --storage.tsdb.path=data --web.listen-address=127.0.0.1:PORT",
+        "",
+    );
+    let monitoring = Monitoring::new(Some(&server.url("/")), None).unwrap();
+    let ask = |query: &str| monitoring.ask(&Query::Prometheus(query.into()));
+    assert_eq!(until(|| ask("1 + 1").ok()), [(String::new(), 2.0)]);
+    let labelled = r#"label_replace(vector(3), "n", "a.b&", "", "")"#;
+    let matched = format!(r#"label_replace({labelled}, "n", "yes", "n", "(?:a[.]b\\x{{26}}|c)")"#);
+    assert_eq!(ask(&matched), Ok(vec![("{n=\"yes\"}".into(), 3.0)]));
+    assert_eq!(ask("nothing"), Ok(vec![]));
+    assert!(ask("vector(0) / 0").unwrap()[0].1.is_nan());
+    assert!(ask("up[1m]").unwrap_err().contains("no instant vector"));
+    assert!(ask("up{").unwrap_err().contains("parse error"));
+    assert!(monitoring.ask(&Query::Alerts([].into())).unwrap_err().contains("set `alertmanager`"));
+
+    let metric = r#"prometheus_http_request_duration_seconds{handler="/metrics"}"#;
+    let mut own = sampler(&format!("name = 'x'\nurl = '{}'\nhistogram = '{metric}'", server.url("/metrics")));
+    until(|| (above(&next(&mut own)["x"], 0.0) == 1).then_some(()));
+}
+
+#[test]
+fn silenced_and_inhibited_alerts_do_not_count() {
+    let server = Daemon::start(
+        "prometheus-alertmanager --config.file=conf --storage.path=data --cluster.listen-address= --web.listen-address=127.0.0.1:PORT",
+        "route: {receiver: none}\nreceivers: [{name: none}]\n\
+         inhibit_rules: [{source_matchers: [alertname=Cause], target_matchers: [alertname=Effect]}]",
+    );
+    let monitoring = Monitoring::new(None, Some(&server.url(""))).unwrap();
+    let firing = || monitoring.ask(&Query::Alerts([("team".into(), "web".into())].into())).ok();
+    assert_eq!(until(firing), []);
+    let client = Client::builder().no_proxy().build().unwrap();
+    let post =
+        |path, body| client.post(server.url(path)).json(&body).send().unwrap().error_for_status().unwrap();
+    let alert = |name, team| json!({ "labels": { "alertname": name, "team": team } });
+    post("/api/v2/alerts", json!([alert("Real", "web"), alert("Known", "web"), alert("Effect", "web")]));
+    until(|| firing().filter(|alerts| alerts.len() == 3));
+    post("/api/v2/alerts", json!([alert("Cause", "db")]));
+    let silence = json!({
+        "matchers": [{ "name": "alertname", "value": "Known", "isRegex": false }],
+        "startsAt": "2000-01-01T00:00:00Z", "endsAt": "2100-01-01T00:00:00Z", "createdBy": "a", "comment": "b",
+    });
+    post("/api/v2/silences", silence);
+    assert_eq!(until(|| firing().filter(|alerts| alerts.len() < 2)), [("Real{team=\"web\"}".into(), 1.0)]);
+}
