@@ -9,15 +9,19 @@ mod bundle;
 pub(crate) mod case;
 pub(crate) mod channel;
 mod choices;
+pub(crate) mod connection;
 mod data_choice;
 mod dossier;
 mod duration;
+pub(crate) mod fleet;
 mod key;
 pub(crate) mod leak_check;
 mod policy;
 mod processes;
 mod rehearse;
+pub(crate) mod report;
 mod reproduce;
+pub(crate) mod rollout;
 pub(crate) mod server;
 mod sign;
 mod signer;
@@ -64,7 +68,7 @@ Exit codes:
   1  an unexpected failure
   2  the command line is wrong, or a file can't be used
   3  the change can't be a hot patch
-  4  the process refused, and nothing was changed in it
+  4  the process or the rollout refused, and nothing was changed in it
   5  a policy or a signature refused
 
 Environment:
@@ -75,6 +79,9 @@ Environment:
   SUTURE_AUDIT_KEY        the private key of the audit log, a file or agent:NAME;
                           without it, the key that its `log.toml` names
   SUTURE_PASSPHRASE_FILE  a file whose first line is the passphrase of private keys
+  SUTURE_SERVER           the URL of a fleet's server
+  SUTURE_SERVER_CA        the file with the CA certificate of that fleet
+  SUTURE_TOKEN            a token of `suture fleet token`, used if no key is given
   SSH_AUTH_SOCK           the socket of ssh-agent
   NO_COLOR                print without colours";
 
@@ -115,6 +122,9 @@ pub(crate) enum Command {
     Revert(RevertArgs),
     Agent(agent::AgentArgs),
     Server(server::ServerArgs),
+    Fleet(fleet::FleetArgs),
+    Rollout(rollout::RolloutArgs),
+    Report(report::ReportArgs),
     Case(Box<case::CaseArgs>),
     Policy(PolicyArgs),
     Key(KeyArgs),

@@ -70,8 +70,12 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         | Command::Build(_)
         | Command::Inspect(_)
         | Command::RehearsalSandbox
+        | Command::Report(_)
         | Command::Ps(_)
         | Command::Doctor(_)
+        // The server records these in the fleet's log.
+        | Command::Fleet(_)
+        | Command::Rollout(_)
         // The agent records each of its operations separately.
         | Command::Agent(_)
         // The server has a log of its own.
@@ -157,6 +161,7 @@ fn audit(command: &AuditCommand) -> Option<&'static str> {
         | AuditCommand::Show(_)
         | AuditCommand::Verify(_)
         | AuditCommand::Export(_)
+        | AuditCommand::Fleet(_)
         | AuditCommand::Prove(_)
         | AuditCommand::Consistency(_)
         | AuditCommand::Witness(_)

@@ -12,10 +12,12 @@ mod case;
 mod channel;
 mod comparison;
 mod completions;
+mod connection;
 mod diff;
 mod doctor;
 mod dossier;
 mod fetch;
+mod fleet;
 mod inspect;
 mod key;
 mod leak_check;
@@ -25,8 +27,10 @@ mod outcomes;
 mod policy;
 mod ps;
 mod rehearse;
+mod report;
 mod reproduce;
 mod revert;
+mod rollout;
 mod secrets;
 mod server;
 mod sign;
@@ -77,6 +81,9 @@ pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exi
         Command::Audit(args) => audit::run(args, console),
         Command::Channel(args) => channel::run(args, act, console),
         Command::Fetch(args) => fetch::run(args, act, console),
+        Command::Fleet(args) => fleet::run(args, console),
+        Command::Rollout(args) => rollout::run(args, console),
+        Command::Report(args) => report::run(args, console),
         Command::Completions(args) => completions::run(args),
         Command::ManPages(args) => man_pages::run(args),
     }

@@ -118,7 +118,8 @@ impl Console {
         let _ = writeln!(stderr.lock(), "{word} {}", clean(text));
     }
 
-    fn look(&self) -> Look {
+    /// The width and colours of stdout.
+    pub(crate) fn look(&self) -> Look {
         let stdout = io::stdout();
         let width =
             terminal_size::terminal_size_of(&stdout).map(|(width, _)| usize::from(width.0).min(WIDTH_MAX));
@@ -167,7 +168,8 @@ impl Drop for Progress {
     }
 }
 
-fn in_one_line(document: &impl Serialize) -> Result<String, Failure> {
+/// A JSON document as `--json` prints it.
+pub(crate) fn in_one_line(document: &impl Serialize) -> Result<String, Failure> {
     let mut json = serde_json::to_string(document)
         .map_err(|error| Failure::unexpected("the answer can't be written as JSON").why(&error))?;
     json.push('\n');

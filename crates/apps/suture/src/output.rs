@@ -37,6 +37,8 @@ pub(crate) enum Kind {
     Advisory,
     /// A dossier or a runbook, rendered.
     Paper,
+    /// The report on a rollout, or one of its plots.
+    Report,
 }
 
 impl Kind {
@@ -51,6 +53,7 @@ impl Kind {
             Self::EntryProof | Self::ConsistencyProof => "a proof from an audit log",
             Self::Advisory => "a rendered advisory",
             Self::Paper => "a rendered dossier",
+            Self::Report => "a report on a rollout",
         }
     }
 
@@ -59,7 +62,7 @@ impl Kind {
         const HEAD: u64 = 4096;
         match self {
             Self::Delta => format::FILE_BYTES_MAX as u64,
-            Self::Advisory | Self::Paper => TEXT_BYTES_MAX,
+            Self::Advisory | Self::Paper | Self::Report => TEXT_BYTES_MAX,
             _ => HEAD,
         }
     }
@@ -85,6 +88,7 @@ impl Kind {
                 "<h2>Which versions",
             ]),
             Self::Paper => has(&["content=\"suture\"", "# Runbook: ", "| Consensus class |"]),
+            Self::Report => has(&[suture_report::MARK, "\"time_to_protect\":["]),
         }
     }
 }
@@ -167,13 +171,14 @@ mod tests {
 
     #[test]
     fn each_kind_knows_its_own_files_and_no_others() {
-        let samples: [(Kind, &[u8]); 7] = [
+        let samples: [(Kind, &[u8]); 8] = [
             (Kind::Build, b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0\x03\0"),
             (Kind::LogExport, b"suture-audit-log@v1\n"),
             (Kind::Checkpoint, "example.org/log\n3\nabc=\n\n\u{2014} example.org/log abc=\n".as_bytes()),
             (Kind::EntryProof, b"c2sp.org/tlog-proof@v1\nindex 3\n"),
             (Kind::ConsistencyProof, b"old 3\nabc=\n"),
             (Kind::Advisory, b"# A hole\n\n## Which versions\n"),
+            (Kind::Report, b"# Report\n<!-- suture report -->\n"),
             (Kind::Paper, b"# Runbook: a fix\n"),
         ];
         let others: [&[u8]; 4] =

@@ -1,8 +1,12 @@
 //! The arguments of `suture audit`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueHint};
+
+use super::connection::{ConnectionArgs, Reason};
+use super::duration;
 
 /// Keep and check the log of all operations
 ///
@@ -34,6 +38,26 @@ pub(crate) enum AuditCommand {
     Witness(WitnessArgs),
     #[command(name = "add-cosignature", visible_alias = "receive")]
     Receive(ReceiveArgs),
+    Fleet(AuditFleetArgs),
+}
+
+/// Have every node of a fleet compare the code in memory with its builds and patches
+///
+/// The answer names each difference, what couldn't be compared, and the nodes that didn't answer. A
+/// newer build that claims a fix is checked for it.
+///
+/// The exit code is 5 if there is a difference, and otherwise 1 if the audit is incomplete.
+#[derive(Debug, Args)]
+pub(crate) struct AuditFleetArgs {
+    /// How long to wait for the nodes
+    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::patience)]
+    pub(crate) wait: Duration,
+
+    #[command(flatten)]
+    pub(crate) reason: Reason,
+
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
 }
 
 /// Create an empty log

@@ -2,12 +2,13 @@
 
 mod consistency;
 mod export;
+mod fleet;
 mod init;
 mod prove;
 mod receive;
 mod show;
 mod unrecorded;
-mod verify;
+pub(super) mod verify;
 mod witness;
 
 use std::path::{Path, PathBuf};
@@ -28,6 +29,7 @@ pub(super) fn run(args: &AuditArgs, console: &Console) -> Result<Exit, Failure> 
         AuditCommand::Show(args) => show::run(args, console),
         AuditCommand::Verify(args) => verify::run(args, console),
         AuditCommand::Export(args) => export::run(args, console),
+        AuditCommand::Fleet(args) => fleet::run(args, console),
         AuditCommand::Prove(args) => prove::run(args, console),
         AuditCommand::Consistency(args) => consistency::run(args, console),
         AuditCommand::Witness(args) => witness::run(args, console),

@@ -98,10 +98,22 @@ pub(super) fn run(args: &VerifyArgs, console: &Console) -> Result<Exit, Failure>
     }
 }
 
-fn refuse(finding: &Finding, path: &Path, console: &Console) -> Result<Exit, Failure> {
-    let failure = Failure::refused(format!("`{}` does not match its signatures", path.display()))
+/// Refuses an export unless all of its entries are as they were signed.
+pub(crate) fn require_signed(path: &Path, bytes: &[u8], policy: &Policy) -> Result<(), Failure> {
+    export(path, bytes, policy, Vec::new()).map(drop).map_err(|error| match error {
+        NotVerified::Found(finding) => mismatch(&finding, path),
+        NotVerified::Failure(failure) => failure,
+    })
+}
+
+fn mismatch(finding: &Finding, path: &Path) -> Failure {
+    Failure::refused(format!("`{}` does not match its signatures", path.display()))
         .why(finding)
-        .help(finding.help());
+        .help(finding.help())
+}
+
+fn refuse(finding: &Finding, path: &Path, console: &Console) -> Result<Exit, Failure> {
+    let failure = mismatch(finding, path);
     if !console.is_json() {
         return Err(failure);
     }
@@ -117,7 +129,7 @@ fn refuse(finding: &Finding, path: &Path, console: &Console) -> Result<Exit, Fai
     Ok(Exit::of(&failure))
 }
 
-fn trust(args: &LogTrustArgs) -> Result<Policy, Failure> {
+pub(crate) fn trust(args: &LogTrustArgs) -> Result<Policy, Failure> {
     match (&args.key, &args.policy) {
         (_, Some(path)) => policy(path),
         (Some(key), None) => log_key(key).map(Policy::of_log),

@@ -1,0 +1,171 @@
+//! The arguments of `suture rollout`.
+
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, Subcommand, ValueHint};
+
+use super::connection::{ConnectionArgs, Reason};
+
+/// Roll a bundle out over a fleet in stages, and steer the rollout
+///
+/// A command ends when the server has stored the request. `suture rollout watch` waits for the nodes.
+///
+/// The exit code is 4 if the request doesn't fit the state of the rollout, and 5 if your role or the
+/// policy doesn't allow it.
+#[derive(Debug, Args)]
+pub(crate) struct RolloutArgs {
+    #[command(subcommand)]
+    pub(crate) command: RolloutCommand,
+
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+}
+
+/// What to do with a rollout.
+#[derive(Debug, Subcommand)]
+pub(crate) enum RolloutCommand {
+    /// Check a plan without a server, and show its stages, gates and limits
+    Check {
+        /// The plan file
+        #[arg(value_hint = ValueHint::FilePath)]
+        plan: PathBuf,
+    },
+    Create(CreateArgs),
+    /// Send a bundle and its statements to the server, for example after a late approval
+    Upload {
+        /// The bundle
+        #[arg(value_hint = ValueHint::FilePath)]
+        bundle: PathBuf,
+
+        /// The file of signed statements [default: BUNDLE.intoto.jsonl]
+        #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+        statements: Option<PathBuf>,
+    },
+    /// List the rollouts, the newest first
+    List,
+    /// Show the stages, gates, nodes and approvals of a rollout, and what it waits for
+    Status(RolloutName),
+    /// Follow a rollout until it ends
+    ///
+    /// A terminal gets a live screen, and a pipe one line for each change. With --json, only the last
+    /// status is printed. If the server goes away, the command waits for 10 minutes, or for --timeout.
+    ///
+    /// The exit code is 0 if the rollout completed, and 4 if it was rolled back or aborted.
+    Watch(RolloutName),
+    #[command(flatten)]
+    Steer(SteerCommand),
+}
+
+/// What a rollout can be told.
+#[derive(Debug, Subcommand)]
+pub(crate) enum SteerCommand {
+    /// Begin with the first stage
+    Start(SteerArgs),
+    /// Patch no more nodes
+    Pause(SteerArgs),
+    /// Finish the current stage, and don't begin the next
+    Hold(SteerArgs),
+    /// End a pause or a hold, and acknowledge the alarms
+    Resume(SteerArgs),
+    /// Approve a stage, or end its soak early
+    Promote {
+        #[command(flatten)]
+        args: SteerArgs,
+
+        /// Refuse unless the rollout is in this stage [default: the current one]
+        #[arg(long, value_name = "NUMBER", value_parser = stage)]
+        stage: Option<usize>,
+    },
+    /// Patch the nodes of the current stage although a gate lacks data
+    Waive {
+        #[command(flatten)]
+        args: SteerArgs,
+
+        /// The name of the gate
+        gate: String,
+    },
+    /// Stop for good; patched nodes keep the patch
+    Abort(SteerArgs),
+    /// Take the patch back
+    Rollback {
+        #[command(flatten)]
+        args: SteerArgs,
+
+        /// Leave earlier stages patched, and pause at this one; 1 ends the rollout
+        #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = stage)]
+        from_stage: usize,
+    },
+    /// Leave a node out, and take its patch back; needs --reason
+    Skip(MemberArgs),
+    /// Try a node again that was skipped or has used up its attempts
+    Retry(MemberArgs),
+    /// Go on with a changed plan; the current stage begins anew
+    Replace {
+        #[command(flatten)]
+        args: SteerArgs,
+
+        /// The new plan file; it must keep the labels, and the stages that have passed
+        #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+        plan: PathBuf,
+    },
+}
+
+/// Which rollout.
+#[derive(Debug, Args)]
+pub(crate) struct RolloutName {
+    /// The name of the rollout
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) name: String,
+}
+
+/// Which rollout, and why.
+#[derive(Debug, Args)]
+pub(crate) struct SteerArgs {
+    #[command(flatten)]
+    pub(crate) rollout: RolloutName,
+
+    #[command(flatten)]
+    pub(crate) reason: Reason,
+}
+
+/// Which node of which rollout, and why.
+#[derive(Debug, Args)]
+pub(crate) struct MemberArgs {
+    #[command(flatten)]
+    pub(crate) args: SteerArgs,
+
+    /// The name of the node
+    pub(crate) node: String,
+}
+
+/// Upload a bundle with its statements, and plan its rollout
+///
+/// The answer lists the approvals that are present and missing. The rollout can't start while one is
+/// missing.
+#[derive(Debug, Args)]
+pub(crate) struct CreateArgs {
+    /// The bundle
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(crate) bundle: PathBuf,
+
+    /// The plan file
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(crate) plan: PathBuf,
+
+    /// The file of signed statements [default: BUNDLE.intoto.jsonl]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(crate) statements: Option<PathBuf>,
+
+    /// Start the rollout at once
+    #[arg(long)]
+    pub(crate) start: bool,
+
+    #[command(flatten)]
+    pub(crate) steer: SteerArgs,
+}
+
+fn stage(text: &str) -> Result<usize, &'static str> {
+    text.parse().map(NonZeroUsize::get).map_err(|_| "give the number of a stage; the first is 1")
+}

@@ -1,0 +1,92 @@
+//! `suture rollout …`: dispatches the subcommands, and steers rollouts.
+
+mod create;
+mod gates;
+mod plan;
+mod status;
+mod watch;
+
+use serde_json::json;
+use suture_fleet_api::act::{Command, Steering};
+use suture_fleet_api::view::RolloutView;
+use suture_host::Failure;
+use suture_transport::OperatorClient;
+
+use super::connection::{Connection, document};
+use crate::args::rollout::{MemberArgs, RolloutArgs, RolloutCommand, RolloutName, SteerCommand};
+use crate::console::Console;
+use crate::exit::Exit;
+
+pub(super) fn run(args: &RolloutArgs, console: &Console) -> Result<Exit, Failure> {
+    let connect = || Connection::new(&args.connection, console);
+    match &args.command {
+        RolloutCommand::Check { plan } => plan::check(plan, console),
+        RolloutCommand::Create(args) => create::run(&connect()?, args, console),
+        RolloutCommand::Upload { bundle, statements } => {
+            create::upload(&connect()?, bundle, statements.as_deref(), console)
+        }
+        RolloutCommand::List => {
+            let rollouts = connect()?.ask(OperatorClient::fleet)?.rollouts;
+            console
+                .answer(&document(json!({ "rollouts": rollouts })), |look| status::list(&rollouts, look))?;
+            Ok(Exit::Done)
+        }
+        RolloutCommand::Status(rollout) => {
+            let view = view(&connect()?, rollout)?;
+            console.answer(&document(&view), |look| status::text(&view, look, status::Detail::Full))?;
+            Ok(Exit::Done)
+        }
+        RolloutCommand::Watch(rollout) => watch::run(connect()?, rollout, args.connection.timeout, console),
+        RolloutCommand::Steer(command) => steer(&connect()?, command),
+    }
+}
+
+fn view(server: &Connection<'_>, rollout: &RolloutName) -> Result<RolloutView, Failure> {
+    server.ask(|client, login| client.rollout(login, &rollout.name))
+}
+
+fn steer(server: &Connection<'_>, command: &SteerCommand) -> Result<Exit, Failure> {
+    let (args, request) = match command {
+        SteerCommand::Start(args) => (args, Steering::Start),
+        SteerCommand::Pause(args) => (args, Steering::Pause),
+        SteerCommand::Hold(args) => (args, Steering::Hold),
+        SteerCommand::Resume(args) => (args, Steering::Resume),
+        SteerCommand::Abort(args) => (args, Steering::Abort),
+        SteerCommand::Promote { args, stage: Some(stage) } => (args, Steering::Promote(*stage)),
+        SteerCommand::Promote { args, stage: None } => {
+            (args, Steering::Promote(view(server, &args.rollout)?.summary.stage))
+        }
+        SteerCommand::Waive { args, gate } => (args, Steering::Waive(gate.clone())),
+        SteerCommand::Rollback { args, from_stage } => (args, Steering::RollBack(*from_stage)),
+        SteerCommand::Skip(MemberArgs { args, .. }) if args.reason.text.trim().is_empty() => {
+            return Err(Failure::usage("a node is skipped only with a reason").help("give --reason TEXT"));
+        }
+        SteerCommand::Skip(MemberArgs { args, node }) => (args, Steering::Skip(node.clone())),
+        SteerCommand::Retry(MemberArgs { args, node }) => (args, Steering::Retry(node.clone())),
+        SteerCommand::Replace { args, plan } => {
+            let (plan, _) = plan::read(plan)?;
+            (args, Steering::Replace { parent: view(server, &args.rollout)?.plan, plan })
+        }
+    };
+    let rollout = args.rollout.name.clone();
+    let done = done(&rollout, &request);
+    server.act_and_answer(Command::Steer { rollout, request }, &args.reason, &done)
+}
+
+fn done(name: &str, request: &Steering) -> String {
+    let follow = format!("follow it with `suture rollout watch {name}`");
+    match request {
+        Steering::Start => format!("{name} has started; {follow}"),
+        Steering::Pause => format!("{name} is paused"),
+        Steering::Hold => format!("{name} stops after the current stage"),
+        Steering::Resume => format!("{name} is resumed"),
+        Steering::Promote(stage) => format!("stage {stage} of {name} is promoted"),
+        Steering::Waive(gate) => format!("{name} patches the current stage without gate {gate}"),
+        Steering::Abort => format!("{name} is aborted; patched nodes keep the patch"),
+        Steering::RollBack(1) => format!("{name} is rolling back; {follow}"),
+        Steering::RollBack(stage) => format!("{name} is rolling back from stage {stage}, and pauses there"),
+        Steering::Skip(node) => format!("{name} leaves {node} out"),
+        Steering::Retry(node) => format!("{name} tries {node} again"),
+        Steering::Replace { .. } => format!("{name} has the new plan"),
+    }
+}

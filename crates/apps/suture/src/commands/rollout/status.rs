@@ -1,0 +1,171 @@
+//! Shows rollouts as text: the list of all, and the status of one.
+
+use std::time::Duration;
+
+use suture_fleet_api::view::{Approvals, MemberView, RolloutState, RolloutSummary, RolloutView, StageView};
+use suture_report::words;
+use suture_rollout::Observed;
+use suture_text::page::{Cell, Column, INDENT, Look, Page, Tone, clean, counted, grouped, listed, paint};
+
+use super::gates;
+
+/// How much room the status may take.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Detail {
+    Full,
+    /// For a small screen.
+    Brief,
+}
+
+impl Detail {
+    fn items(self) -> usize {
+        if self == Self::Full { 10 } else { 2 }
+    }
+
+    fn heading(self, page: &mut Page, words: &str) {
+        match self {
+            Self::Full => page.heading(words),
+            Self::Brief => page.line(&paint(page.look(), words, Tone::Strong)),
+        }
+    }
+
+    fn list(self, page: &mut Page, mark: &str, tone: Tone, items: &[String]) {
+        for item in items.iter().take(self.items()) {
+            page.prose(INDENT, mark, tone, item);
+        }
+        if items.len() > self.items() {
+            page.prose(INDENT, mark, tone, &format!("{} more; --json has all", items.len() - self.items()));
+        }
+    }
+}
+
+pub(super) fn list(rollouts: &[RolloutSummary], look: &Look) -> String {
+    if rollouts.is_empty() {
+        return "there are no rollouts; `suture rollout create` plans one\n".to_owned();
+    }
+    let head = ["ROLLOUT", "STATE", "STAGE", "PATCHED", "PLANNED", "TITLE"]
+        .map(|word| (word.to_owned(), Tone::Faint));
+    let rows = rollouts.iter().map(|rollout| {
+        vec![
+            (rollout.name.clone(), Tone::Plain),
+            (words::state(rollout.state).to_owned(), tone(rollout.state)),
+            (rollout.stage.to_string(), Tone::Plain),
+            (format!("{}/{}", rollout.patched, rollout.targets), Tone::Plain),
+            (format!("{:.0}", rollout.created), Tone::Plain),
+            (rollout.title.clone(), Tone::Plain),
+        ]
+    });
+    let mut page = Page::new(*look);
+    let columns = [Column::Left, Column::Left, Column::Right, Column::Right, Column::Left, Column::Name];
+    page.table(&columns, [head.to_vec()].into_iter().chain(rows).collect());
+    page.finish()
+}
+
+fn tone(state: RolloutState) -> Tone {
+    match state {
+        RolloutState::Completed => Tone::Good,
+        RolloutState::Planned | RolloutState::Running | RolloutState::Soaking => Tone::Strong,
+        RolloutState::WaitingForWindow | RolloutState::Paused | RolloutState::Blocked => Tone::Warn,
+        RolloutState::RollingBack | RolloutState::RolledBack | RolloutState::Aborted => Tone::Bad,
+    }
+}
+
+/// Where a rollout stands, in one line.
+pub(super) fn headline(view: &RolloutView) -> String {
+    let RolloutSummary { name, state, stage, patched, targets, .. } = &view.summary;
+    let stage = match state {
+        RolloutState::Planned
+        | RolloutState::Completed
+        | RolloutState::RollingBack
+        | RolloutState::RolledBack => String::new(),
+        _ => format!(" in stage {stage} of {}", view.stages.len()),
+    };
+    let (state, patched) = (words::state(*state), grouped(*patched as u64));
+    clean(&format!("{name} is {state}{stage}: {patched} of {} patched", counted(*targets, "node")))
+}
+
+pub(super) fn text(view: &RolloutView, look: &Look, detail: Detail) -> String {
+    let mut page = Page::new(*look);
+    page.line(&paint(*look, &headline(view), tone(view.summary.state)));
+    if detail == Detail::Full {
+        let about = format!("{} (bundle {:.12}, plan {:.12})", view.summary.title, view.bundle, view.plan);
+        page.prose(0, "", Tone::Plain, &about);
+    }
+    let mut alarms = view.alarms.clone();
+    alarms.retain(|alarm| !view.blockers.iter().any(|blocker| blocker.starts_with(alarm)));
+    detail.list(&mut page, "alarm:", Tone::Bad, &alarms);
+    detail.list(&mut page, "waits:", Tone::Warn, &view.blockers);
+    detail.heading(&mut page, "Stages");
+    let rows = view.stages.iter().zip(1..).map(|(stage, number)| stage_row(view, stage, number)).collect();
+    page.table(&[Column::Right, Column::Name, Column::Left, Column::Right, Column::Left, Column::Left], rows);
+    if !view.gates.is_empty() {
+        detail.heading(&mut page, "Gates");
+        match detail {
+            Detail::Full => gates::full(&mut page, &view.gates),
+            Detail::Brief => gates::brief(&mut page, &view.gates),
+        }
+    }
+    nodes(&mut page, &view.nodes, detail);
+    approvals(&mut page, &view.approvals, detail);
+    page.finish()
+}
+
+fn stage_row(view: &RolloutView, stage: &StageView, number: usize) -> Vec<Cell> {
+    let (state, current) = (view.summary.state, view.summary.stage);
+    let seconds = |count| words::time(Duration::from_secs(count));
+    let members = || view.nodes.iter().filter(|node| node.stage == Some(number));
+    let is_taken_back =
+        matches!(state, RolloutState::RollingBack | RolloutState::RolledBack) && members().count() > 0;
+    let progress = if state == RolloutState::Completed || number < current {
+        ("passed".to_owned(), Tone::Good)
+    } else if is_taken_back || (number == current && state != RolloutState::Planned) {
+        let left = view.soak_left.map(|left| format!(", {} left", seconds(left)));
+        (format!("{}{}", words::state(state), left.unwrap_or_default()), tone(state))
+    } else {
+        ("not begun".to_owned(), Tone::Faint)
+    };
+    let approval = match &stage.promoted_by {
+        Some(by) => format!("promoted by {by}"),
+        None if stage.needs_approval => "needs an approval".to_owned(),
+        None => String::new(),
+    };
+    let patched = members().filter(|node| node.observed == Some(Observed::On)).count();
+    vec![
+        (number.to_string(), Tone::Plain),
+        (stage.scope.clone(), Tone::Plain),
+        (format!("soak {}", seconds(stage.soak)), Tone::Faint),
+        (format!("{patched} patched"), Tone::Plain),
+        progress,
+        (approval, Tone::Plain),
+    ]
+}
+
+/// Groups the nodes by state, so that a large fleet takes no more lines than a small one.
+fn nodes(page: &mut Page, nodes: &[MemberView], detail: Detail) {
+    detail.heading(page, if nodes.is_empty() { "No node has the labels of the plan" } else { "Nodes" });
+    let mut group = |word: &str, tone, is_in: fn(&MemberView) -> bool| {
+        let names: Vec<_> = nodes.iter().filter(|node| is_in(node)).map(|node| node.name.clone()).collect();
+        if !names.is_empty() {
+            page.prose(INDENT, word, tone, &listed(&names, detail.items().max(4)));
+        }
+    };
+    group("patched:", Tone::Good, |node| node.observed == Some(Observed::On));
+    group("partly patched:", Tone::Bad, |node| node.observed == Some(Observed::Partial));
+    group("unpatched:", Tone::Plain, |node| matches!(node.observed, Some(Observed::Off | Observed::Removed)));
+    group("silent:", Tone::Bad, |node| node.observed.is_none());
+    group("counted as unavailable:", Tone::Warn, |node| node.unavailable);
+    group("drained:", Tone::Warn, |node| node.drained);
+    group("skipped:", Tone::Warn, |node| node.skipped);
+    detail.list(page, "problem:", Tone::Bad, &problems(nodes));
+}
+
+pub(super) fn problems(nodes: &[MemberView]) -> Vec<String> {
+    nodes.iter().filter_map(|node| Some(format!("{}: {}", node.name, node.problem.as_ref()?))).collect()
+}
+
+pub(super) fn approvals(page: &mut Page, approvals: &Approvals, detail: Detail) {
+    detail.heading(page, "Approvals");
+    let present = if approvals.present.is_empty() { "none".to_owned() } else { approvals.present.join(", ") };
+    page.prose(INDENT, "present:", Tone::Plain, &present);
+    detail.list(page, "missing:", Tone::Bad, &approvals.missing);
+}
