@@ -5,6 +5,7 @@
 mod master;
 pub mod upstreams;
 
+use std::cell::RefCell;
 use std::fmt::Display;
 use std::fs;
 use std::io::Write as _;
@@ -29,6 +30,9 @@ pub struct Nginx {
     command: Vec<String>,
     #[serde(default)]
     servers: ServerNames,
+    /// The file at the last reload, if that has worked.
+    #[serde(skip)]
+    loaded: RefCell<Option<String>>,
 }
 
 fn default_command() -> Vec<String> {
@@ -64,13 +68,20 @@ impl Nginx {
         Master { command: &self.command, pid_file: &self.pid_file }
     }
 
-    /// Reloads also if the file has this text already, because a crash may have come between the two.
+    /// The file alone doesn't tell what nginx runs, because a crash may have come before the reload.
     fn load(&self, text: &str) -> Result<()> {
-        self.write(text)?;
+        if self.read()? != text {
+            self.write(text)?;
+        } else if self.loaded.borrow().as_deref() == Some(text) {
+            return Ok(());
+        }
+        self.loaded.replace(None);
         if !self.master().test().map_err(|error| self.failed(error))?.contains(text) {
             return Err(self.failed("its configuration doesn't include this file"));
         }
-        self.master().reload().map_err(|error| self.failed(error))
+        self.master().reload().map_err(|error| self.failed(error))?;
+        self.loaded.replace(Some(text.to_owned()));
+        Ok(())
     }
 }
 

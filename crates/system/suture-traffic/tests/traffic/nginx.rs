@@ -103,3 +103,19 @@ fn a_restore_can_be_repeated_and_keeps_the_changes_of_others() {
     assert_eq!(nginx.upstreams(), before.replace("weight=3", "weight=4"));
     assert!((0..20).any(|_| get(nginx.front, "/") == "a"));
 }
+
+#[test]
+fn a_repeated_drain_reloads_only_after_a_restart() {
+    let nginx = Nginx::start(&Nodes::start());
+    let workers_after_drain = |balancer: &dyn suture_traffic::Balancer| {
+        balancer.drain("a").unwrap();
+        let workers =
+            || fs::read_to_string(format!("/proc/{0}/task/{0}/children", nginx.master.id())).unwrap();
+        wait_until(|| workers().split_whitespace().count() == 2);
+        workers()
+    };
+    let balancer = open(&nginx.settings);
+    let first = workers_after_drain(&*balancer);
+    assert_eq!(workers_after_drain(&*balancer), first);
+    assert_ne!(workers_after_drain(&*open(&nginx.settings)), first);
+}
