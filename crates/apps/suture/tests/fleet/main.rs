@@ -4,10 +4,16 @@
 #[path = "../governance/fixture.rs"]
 mod fixture;
 mod harness;
+mod notifications;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../bundle/patch.rs"]
 mod patch;
+#[path = "../../../../system/suture-traffic/tests/traffic/real_haproxy.rs"]
+mod real_haproxy;
+#[path = "../../../../system/suture-notify/tests/notify/receiver.rs"]
+mod receiver;
 mod rollouts;
+mod traffic;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../cli/transcript.rs"]
 mod transcript;
