@@ -1,4 +1,4 @@
-//! Tests the agent against simulated processes and a simulated clock.
+//! An agent without a server.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
