@@ -86,6 +86,11 @@ fn advisory_read() {
 }
 
 #[test]
+fn agent_texts() {
+    check("agent_texts", suture_fuzz::agent::texts);
+}
+
+#[test]
 fn case_read() {
     check("case_read", suture_fuzz::case_read);
 }

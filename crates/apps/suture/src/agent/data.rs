@@ -153,3 +153,39 @@ fn run(words: &[String], checkpoint: &Path, timeout: Duration) -> Attempt<()> {
     let ran = child::run(command.env(VARIABLE, checkpoint), timeout);
     Ok(ran.map_err(|why| format!("`{}`: {why}", command.get_program().display()))?)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn saving(script: &str) -> BTreeMap<String, CheckpointSettings> {
+        let method = CheckpointMethod::Command(["sh", "-ec", script].map(str::to_owned).into());
+        let restore = Some(vec!["true".to_owned()]);
+        [(String::new(), CheckpointSettings { method, restore, timeout: Duration::from_mins(1) })].into()
+    }
+
+    #[test]
+    fn a_failed_checkpoint_leaves_nothing() {
+        let directory = tempfile::tempdir().unwrap();
+        for (script, why) in
+            [("true", "has written nothing"), ("mkdir $SUTURE_CHECKPOINT; exit 3", "`sh`: exit status: 3")]
+        {
+            assert!(save(directory.path(), &saving(script)).unwrap_err().to_string().contains(why));
+            assert_eq!(directory.path().read_dir().unwrap().count(), 0);
+        }
+    }
+
+    #[test]
+    fn a_changed_checkpoint_is_not_restored() {
+        let directory = tempfile::tempdir().unwrap();
+        let wanted =
+            saving("mkdir $SUTURE_CHECKPOINT; cd $SUTURE_CHECKPOINT; echo 1 > a; ln -s a b; mkfifo c");
+        for change in ["touch a", "echo 2 > a", "mv a A", "ln -sf c b", "rm c"] {
+            let (mut saved, _) = save(directory.path(), &wanted).unwrap();
+            let path = artefact(directory.path(), 0).unwrap();
+            assert!(Command::new("sh").args(["-c", change]).current_dir(path).status().unwrap().success());
+            let restored = restore(directory.path(), &[(saved.remove(0), wanted[""].clone())]);
+            assert_eq!(restored.is_ok(), change == "touch a", "{change}: {restored:?}");
+        }
+    }
+}

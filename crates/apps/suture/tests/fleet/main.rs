@@ -1,9 +1,12 @@
 //! A real server, real agents and real processes: rollouts from end to end.
 
+mod agents;
+mod checkpoints;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../governance/fixture.rs"]
 mod fixture;
 mod harness;
+mod isolation;
 mod notifications;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../bundle/patch.rs"]

@@ -77,6 +77,18 @@ impl View<'_> {
         }
         let modifies = self.bundle().is_some_and(|bundle| bundle.data.modifies);
         let restores = modifies && !baseline.checkpoints.is_empty() && !work.has_never_run;
+        // The oldest checkpoint of a service is restored last.
+        let is_same_service =
+            |other: &Checkpoint| baseline.checkpoints.iter().any(|own| own.scope == other.scope);
+        let mut newer =
+            self.member.duties.list.iter().rev().take_while(|other| other.files != self.duty.files);
+        if restores
+            && newer.any(|other| {
+                other.phase == Phase::Returning && other.baseline.checkpoints.iter().any(is_same_service)
+            })
+        {
+            return None;
+        }
         self.comparison()
             .or_else(|| Some(if restores { Step::Run(self.restore()) } else { Step::Enter(Phase::Idle) }))
     }

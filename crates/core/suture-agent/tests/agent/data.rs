@@ -84,3 +84,14 @@ fn a_changed_path_is_harm_until_the_probation_is_over() {
         assert_eq!(node.report("a").harm.as_deref(), harm);
     }
 }
+
+#[test]
+fn the_older_checkpoint_is_restored_last() {
+    let mut node = Node::new(RESTORE);
+    (node.bundles[0].data.modifies, node.bundles[1].data.modifies) = (true, true);
+    node.order(&[("a", 1, On)]);
+    node.order(&[("a", 1, On), ("b", 1, On)]);
+    node.order(&[("a", 2, Removed), ("b", 2, Removed)]);
+    let first = node.reports.iter().find(|report| report.generation.serial == 2).unwrap();
+    assert_eq!((first.rollout.as_str(), node.state("a")), ("b", (2, Observed::Removed)));
+}

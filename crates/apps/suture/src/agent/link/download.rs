@@ -93,3 +93,37 @@ impl Downloads<'_> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    fn statement(payload: &str) -> String {
+        format!(
+            r#"{{"payloadType":"application/vnd.in-toto+json","payload":"{payload}","signatures":[{{"keyid":"k","sig":"AAAA"}}]}}"#
+        )
+    }
+
+    #[test]
+    fn no_statement_is_lost_to_a_shorter_file_a_damaged_one_or_a_failed_write() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut downloads = Downloads { directory: directory.path(), unwritten: BTreeMap::new() };
+        let bundle = Digest::of(b"bundle").to_string();
+        let stored = statement_file::beside(&directory.path().join(bundle_file(&bundle)));
+        let mut fetch = |lines: &str| {
+            let files =
+                Files { bundle: bundle.clone(), statements: Digest::of(lines.as_bytes()).to_string() };
+            downloads.fetch(&files, &|digest| Ok(if digest == bundle { "bundle" } else { lines }.into()))
+        };
+        fs::create_dir(&stored).unwrap();
+        fetch(&statement("AAAA")).unwrap_err();
+        fs::remove_dir(&stored).unwrap();
+        fetch(&format!("{}\ndamaged", statement("BBBB"))).unwrap_err();
+        for lines in [statement("CCCC"), statement("CCCC"), String::new()] {
+            fetch(&lines).unwrap();
+        }
+        assert_eq!(read_lines(&fs::read(stored).unwrap()).unwrap().envelopes.len(), 3);
+    }
+}
