@@ -4,7 +4,7 @@ SHELL := /bin/bash
 CARGO ?= cargo
 CACHE ?= target/real
 
-.PHONY: help setup check test-programs test every-call real demo agent-demo bench soak rollouts package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
+.PHONY: help setup check test-programs test every-call real demo agent-demo bench soak rollouts fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -73,6 +73,9 @@ bench: setup ## the figures that the documents quote (about ten minutes; the fir
 
 rollouts: ## twenty thousand simulated rollouts with faults, for each property (some minutes)
 	SUTURE_TEST_SEEDS=20000 $(CARGO) test --release --package suture-rollout --test rollout faults
+
+fleet-kills: setup test-programs ## two hundred rollouts whose server, agents, targets and database are killed at random (some minutes)
+	SUTURE_TEST_SEEDS=200 $(CARGO) test --release --package suture --test fleet kills -- --nocapture --test-threads 2
 
 soak: ## ten thousand times apply and revert on threads that sleep and on threads that run (about an hour)
 	$(CARGO) build --quiet --release --package suture --package suture-bench

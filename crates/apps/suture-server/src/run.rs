@@ -28,6 +28,10 @@ fn cannot_start(error: impl std::fmt::Display) -> Failure {
     Failure::unexpected("the server can't start").why(&error)
 }
 
+fn no_database(error: impl std::fmt::Display) -> Failure {
+    Failure::usage("the database can't be used").why(&error).help("check `database` in the settings")
+}
+
 /// Runs a replica with the settings at `path`, until it gets `SIGTERM` or `SIGINT`.
 pub fn run(path: &Path) -> Result<(), Failure> {
     let settings = Settings::read(path)?;
@@ -48,11 +52,7 @@ pub fn run(path: &Path) -> Result<(), Failure> {
     let mut replica = Replica {
         holder: holder(bound).unwrap_or_else(|_| suture_transport::secret()),
         address: settings.advertise.clone().unwrap_or_else(|| reachable(bound)),
-        store: Store::open(&settings.database).map_err(|error| {
-            Failure::usage("the database can't be opened")
-                .why(&error)
-                .help("check `database` in the settings")
-        })?,
+        store: Store::open(&settings.database).map_err(no_database)?,
         key,
         trust,
         facilities: Facilities {
@@ -64,6 +64,7 @@ pub fn run(path: &Path) -> Result<(), Failure> {
         bundles: Bundles::default(),
         confirmed: Vec::new(),
     };
+    replica.lease().map_err(no_database)?;
     for signal in [SIGTERM, SIGINT] {
         signal_hook::flag::register(signal, engine.handle.stop.clone()).map_err(cannot_start)?;
     }

@@ -32,7 +32,8 @@ impl GatedRollout {
     }
 
     pub(crate) fn replace_file(&mut self, file: &PlanFile) {
-        (self.gates, self.drains) = (Gates::new(file), file.drains());
+        self.gates.replace(file);
+        (self.drains, self.is_unsaved) = (file.drains(), true);
     }
 
     pub(crate) fn note(&mut self, event: &Event) {

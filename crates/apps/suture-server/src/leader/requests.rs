@@ -6,7 +6,7 @@ use suture_authorization::Patch;
 use suture_fleet::Bundle;
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{Forbidden, NotFound};
-use suture_fleet_api::act::{Act, Credentials};
+use suture_fleet_api::act::{Act, Command, Credentials, Steering};
 use suture_fleet_api::node::{DesiredState, Peer};
 use suture_fleet_api::view::{Approvals, Identity, RolloutView};
 use tokio::sync::watch;
@@ -49,7 +49,12 @@ impl Leader<'_> {
         self.fleet.act(&trust.access(), token, act, |digest, bundle| {
             bundles.forget_decisions();
             bundles.approvals(store, &trust.authority, digest, bundle).missing
-        })
+        })?;
+        if matches!(act.command, Command::Steer { request: Steering::Start | Steering::Replace { .. }, .. }) {
+            // A baseline can't be measured again once nodes are patched.
+            self.save_gates().map_err(|error| database_failed(&error))?;
+        }
+        Ok(())
     }
 
     pub(crate) fn rollout(&mut self, name: &str) -> Result<RolloutView, ApiError> {

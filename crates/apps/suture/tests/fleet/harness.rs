@@ -151,6 +151,20 @@ impl Fleet {
         self.server = Some(Running::start(&mut command, &self.here.join("server.log")));
     }
 
+    /// Starts another replica. Returns it with its URL.
+    pub(crate) fn replica(&self) -> (Running, String) {
+        let first = self.endpoint.urls[0].trim_start_matches("https://");
+        let (address, settings) = (free_address(), fs::read_to_string(self.here.join("server/server.toml")));
+        fs::write(self.here.join("server/replica.toml"), settings.unwrap().replace(first, &address)).unwrap();
+        let mut command = suture(&self.here, &["server", "--settings", "server/replica.toml"]);
+        (Running::start(&mut command, &self.here.join("replica.log")), format!("https://{address}"))
+    }
+
+    /// How many entries of the log have this name.
+    pub(crate) fn count(&self, kind: &str) -> usize {
+        self.records().iter().filter(|record| record.kind() == kind).count()
+    }
+
     /// Makes [`Self::token`] count.
     pub(crate) fn log_in(&self) {
         let info = answered(|| self.client.info()).unwrap();

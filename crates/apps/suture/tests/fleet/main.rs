@@ -3,11 +3,20 @@
 mod agents;
 mod checkpoints;
 #[expect(dead_code, reason = "shared with other tests")]
+#[path = "../../../../system/suture-fleet-store/tests/store/cluster.rs"]
+mod cluster;
+mod databases;
+mod environment;
+#[expect(dead_code, reason = "shared with other tests")]
 #[path = "../governance/fixture.rs"]
 mod fixture;
 mod harness;
 mod isolation;
 mod notifications;
+mod kills;
+#[expect(dead_code, reason = "shared with other tests")]
+#[path = "../governance/other_clock.rs"]
+mod other_clock;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../bundle/patch.rs"]
 mod patch;
@@ -17,6 +26,7 @@ mod real_haproxy;
 mod receiver;
 mod rollouts;
 mod traffic;
+mod server;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../cli/transcript.rs"]
 mod transcript;

@@ -26,7 +26,7 @@ fn a_fix_goes_out_in_stages_reaches_a_late_node_and_is_rolled_back() {
     fleet.steer("fix", Steering::RollBack(1)).unwrap();
     fleet.await_state("fix", RolledBack);
     assert_eq!((running(&mut nodes, "old"), late.runs().as_str()), (3, "old"));
-    assert_eq!(fleet.records().iter().filter(|record| record.kind() == "rollout.operated").count(), 4 * 3);
+    assert_eq!(fleet.count("rollout.operated"), 4 * 3);
 }
 
 #[test]

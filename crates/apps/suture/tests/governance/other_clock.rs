@@ -19,10 +19,15 @@ pub(crate) fn clocked(here: &Path, years: i64, arguments: &[&str]) -> Command {
     if years == 0 {
         return suture(here, arguments);
     }
-    let program = here.join(format!("suture.{years}"));
+    clocked_by_seconds(here, years * YEAR_S, arguments)
+}
+
+/// The same in seconds.
+pub(crate) fn clocked_by_seconds(here: &Path, seconds: i64, arguments: &[&str]) -> Command {
+    let program = here.join(format!("suture.{seconds}"));
     if !program.exists() {
         let mut bytes = fs::read(env!("CARGO_BIN_EXE_suture")).unwrap();
-        let code = clock_ahead_by(years * YEAR_S);
+        let code = clock_ahead_by(seconds);
         let start = place_of(&bytes, "clock_gettime", code.len());
         bytes[start..start + code.len()].copy_from_slice(&code);
         fs::write(&program, bytes).unwrap();
@@ -33,11 +38,16 @@ pub(crate) fn clocked(here: &Path, years: i64, arguments: &[&str]) -> Command {
 
 /// Lets the clock of a running [`clocked`] program jump, and that of the children that it has now.
 pub(crate) fn jump(pid: u32, years: i64) {
+    jump_to_seconds(pid, years * YEAR_S);
+}
+
+/// The same in seconds.
+pub(crate) fn jump_to_seconds(pid: u32, seconds: i64) {
     let bytes = fs::read(env!("CARGO_BIN_EXE_suture")).unwrap();
     let address = object::File::parse(&*bytes).unwrap().symbol_by_name("clock_gettime").unwrap().address();
     let write = |pid: &str| {
         let memory = fs::File::options().write(true).open(format!("/proc/{pid}/mem"))?;
-        memory.write_all_at(&clock_ahead_by(years * YEAR_S), address)
+        memory.write_all_at(&clock_ahead_by(seconds), address)
     };
     write(&pid.to_string()).unwrap();
     for child in fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap().split_whitespace() {

@@ -147,10 +147,14 @@ impl Fleet {
     }
 
     pub(super) fn steer(&mut self, acted: Record, rollout: usize, signed: Signed) -> Result<(), ApiError> {
-        let stage = self.rollouts[rollout].state().stage();
+        let (stage, starts) = (self.rollouts[rollout].state().stage(), signed.request == Request::Start);
         let events = self.step(rollout, Input::Request(signed)).map_err(|refusal| refused(&refusal))?;
         self.record(acted);
         self.record_events(rollout, stage, events);
+        if starts {
+            // The gates take their baseline before any node has the patch.
+            self.judge(rollout);
+        }
         Ok(())
     }
 }

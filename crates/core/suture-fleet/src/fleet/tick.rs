@@ -42,7 +42,7 @@ impl Fleet {
         }
     }
 
-    fn judge(&mut self, index: usize) {
+    pub(super) fn judge(&mut self, index: usize) {
         let rollout = &mut self.rollouts[index];
         let arms = arms(rollout.machine.state(), |node| !self.traffic.is_drained(node));
         rollout.is_unsaved = true;
