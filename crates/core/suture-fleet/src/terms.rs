@@ -47,6 +47,10 @@ impl Terms {
         (self.leader, self.current) = (leader.to_owned(), term);
     }
 
+    pub(crate) fn is_before_fail_over(&self, term: Term) -> bool {
+        term.timeline < self.current.timeline && term != Term::default() && self.ends.contains_key(&term)
+    }
+
     fn mac(&self, term: Term, size: u64) -> Hmac<Sha256> {
         self.key
             .clone()

@@ -1,5 +1,7 @@
 //! What a rollout is told, and why it refuses a request.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -20,6 +22,8 @@ pub enum Input {
     Retire(String),
     /// The node with this name reports.
     Report(String, Report),
+    /// These nodes have no traffic now. Each counts as unavailable, and its stage doesn't soak.
+    Drained(BTreeSet<String>),
     /// The gate with this name has judged the nodes as they are now.
     Verdict(String, Verdict),
     /// An operator asks for something.

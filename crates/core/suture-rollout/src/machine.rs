@@ -70,6 +70,7 @@ impl Rollout {
                 }
             }
             Input::Report(node, report) => self.take_report(&node, &report)?,
+            Input::Drained(nodes) => self.seen.drained = nodes,
             Input::Verdict(gate, verdict) => self.take_verdict(gate, verdict)?,
             Input::Request(signed) => self.take_request(signed)?,
         }

@@ -89,7 +89,7 @@ impl Fleet {
         let state = self.rollouts[rollout].state();
         let Some(member) = state.members().get(node) else { return };
         let (order, stage) = (member.order, state.stage());
-        let is_of_earlier_timeline = patch.generation.term.timeline < self.terms.current.timeline;
+        let is_of_earlier_timeline = self.terms.is_before_fail_over(patch.generation.term);
         if state.covers(member) && patch.generation > order.generation && is_of_earlier_timeline {
             self.pause_after_loss(rollout);
         }

@@ -37,6 +37,7 @@ impl Fleet {
                 self.judge(rollout);
             }
             if self.census_until.is_zero() && (is_new_second || self.rollouts[rollout].is_moving()) {
+                self.tell(rollout, Input::Drained(self.traffic.drained()));
                 self.tell(rollout, Input::Tick);
             }
         }

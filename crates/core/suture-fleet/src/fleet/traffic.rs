@@ -1,6 +1,6 @@
 //! Decides when nodes are drained and restored. The log has a node's old state before that changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use suture_fleet_api::record::Record;
@@ -44,6 +44,10 @@ impl Traffic {
         self.drains.remove(node);
     }
 
+    pub(super) fn drained(&self) -> BTreeSet<String> {
+        self.drains.keys().cloned().collect()
+    }
+
     pub(super) fn is_drained(&self, node: &str) -> bool {
         self.drains.contains_key(node)
     }
@@ -54,27 +58,24 @@ impl Traffic {
 }
 
 impl Fleet {
-    /// The next task for each node. No node is drained while another waits to be restored, or more
-    /// would be without traffic than the plan allows.
+    /// The next task for each node.
     pub fn traffic_tasks(&mut self) -> Vec<(String, TrafficTask)> {
         let mut wanted = BTreeMap::new();
         for rollout in self.rollouts.iter().filter(|rollout| rollout.drains) {
             let members = rollout.state().members().iter().filter(|(_, member)| rollout.needs_drain(member));
             wanted.extend(members.map(|(node, _)| (node, rollout.state().plan().attempt_timeout / 3)));
         }
-        let (mut tasks, mut is_restoring) = (Vec::new(), false);
+        let mut tasks = Vec::new();
         for (node, drain) in &mut self.traffic.drains {
             if let Some(patience) = wanted.remove(node) {
                 drain.patience = patience;
                 tasks.extend((!drain.is_idle).then(|| (node.clone(), TrafficTask::Drain)));
             } else {
-                (drain.is_idle, is_restoring) = (false, true);
+                drain.is_idle = false;
                 tasks.push((node.clone(), TrafficTask::Restore(drain.saved.clone())));
             }
         }
-        if !is_restoring {
-            tasks.extend(wanted.into_keys().map(|node| (node.clone(), TrafficTask::Save)));
-        }
+        tasks.extend(wanted.into_keys().map(|node| (node.clone(), TrafficTask::Save)));
         tasks
     }
 

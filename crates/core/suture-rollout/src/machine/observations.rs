@@ -1,6 +1,6 @@
 //! What a rollout knows only while it runs: the last reports and verdicts, and its timers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -23,6 +23,7 @@ pub(super) struct Observations {
     /// A report from before a jump has no time of arrival.
     pub(super) reports: BTreeMap<String, (Option<Duration>, Report)>,
     pub(super) verdicts: BTreeMap<String, (Duration, Verdict)>,
+    pub(super) drained: BTreeSet<String>,
     ordered_at: BTreeMap<String, Duration>,
     pub(super) missing_since: BTreeMap<Blocker, Duration>,
     pub(super) last_tick: Duration,

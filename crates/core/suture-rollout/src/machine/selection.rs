@@ -28,16 +28,20 @@ impl Rollout {
 
     pub(super) fn is_stage_full(&self) -> bool {
         let (members, size) = self.candidates();
-        members.iter().filter(|member| member.is_patched()).count() >= size
+        members.iter().filter(|member| member.is_patched() && !self.is_at_work(member)).count() >= size
+    }
+
+    pub(super) fn is_at_work(&self, member: &Member) -> bool {
+        member.in_flight || self.seen.drained.contains(&member.node.name)
     }
 
     fn is_unavailable(&self, member: &Member) -> bool {
-        !member.retired && (member.in_flight || self.doubt(member).is_some())
+        !member.retired && (self.is_at_work(member) || self.doubt(member).is_some())
     }
 
     /// Whether a node counts against `max_unavailable`. A skipped one does only while it is at work.
     pub(super) fn holds_fleet_place(&self, member: &Member) -> bool {
-        let is_at_work = || member.in_flight && self.fresh_report(member).is_some();
+        let is_at_work = || self.is_at_work(member) && self.fresh_report(member).is_some();
         self.is_unavailable(member) && (self.state.is_target(member) || is_at_work())
     }
 
@@ -66,7 +70,7 @@ impl Rollout {
         for member in members.into_iter().filter(|member| !member.is_ordered_on()) {
             let is_full = |group: &&String| groups.holders(group).len() >= plan.group_limit(group);
             let mut keeps_turn = !member.failures.is_empty();
-            if member.in_flight {
+            if self.is_at_work(member) {
                 selection.blockers.extend(self.obstacle(member));
             } else if let Some(blocker) = self.obstacle(member) {
                 selection.blockers.insert(blocker);

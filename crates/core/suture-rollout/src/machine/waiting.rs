@@ -181,7 +181,8 @@ impl Rollout {
             return (Summary::Blocked, blockers);
         }
         let selection = self.select();
-        let is_moving = !selection.nodes.is_empty() || self.state.targets().any(|member| member.in_flight);
+        let is_moving =
+            !selection.nodes.is_empty() || self.state.targets().any(|member| self.is_at_work(member));
         let summary = if is_moving || selection.blockers.is_empty() {
             Summary::Running
         } else if selection.blockers.iter().all(|blocker| matches!(blocker, Blocker::Window(_))) {

@@ -1,0 +1,6 @@
+//! The server's state machine with invented operators and nodes.
+
+mod nodes;
+mod operators;
+mod rollouts;
+mod world;

@@ -1,0 +1,247 @@
+//! A fleet with its log. When a test ends, replaying the log must give the same orders.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ed25519_dalek::{Signer as _, SigningKey};
+use jiff::Timestamp;
+use suture_audit_log::{Entry, Time};
+use suture_fleet::{Access, Bundle, Facilities, Fleet, Roles};
+use suture_fleet_api::ApiError;
+use suture_fleet_api::act::{Act, Command, Credentials, Steering, digest};
+use suture_fleet_api::node::{NodeReport, PatchReport, Peer, Receipt};
+use suture_fleet_api::record::Record;
+use suture_fleet_api::view::{Approvals, Identity, RolloutView};
+use suture_rollout::{Desired, Node, Observed, Term};
+use suture_trust::{PublicKey, SignError, Signer, TrustRoot};
+
+pub(crate) const FLEET: &str = "this fleet";
+pub(crate) const HOUR: Duration = Duration::from_hours(1);
+const STAGES: &str = "[[stage]]\ncount = 1\nsoak = \"5s\"\n[[stage]]\npercent = 100\nsoak = \"0s\"\n";
+
+/// The key of a principal. Each is named after their role.
+pub(crate) struct Key(SigningKey, PublicKey);
+
+impl Key {
+    pub(crate) fn of(name: &str) -> Self {
+        let key = SigningKey::from_bytes(&[name.as_bytes()[0]; 32]);
+        let public = PublicKey::from_bytes(key.verifying_key().as_bytes(), name).unwrap();
+        Self(key, public)
+    }
+}
+
+impl Signer for Key {
+    fn public_key(&self) -> &PublicKey {
+        &self.1
+    }
+
+    fn sign(&self, message: &[u8]) -> Result<[u8; 64], SignError> {
+        Ok(self.0.sign(message).to_bytes())
+    }
+}
+
+pub(crate) struct World {
+    pub(crate) fleet: Fleet,
+    pub(crate) root: TrustRoot,
+    pub(crate) peers: BTreeMap<String, Peer>,
+    clock: Duration,
+    log: Vec<Record>,
+    count: u64,
+}
+
+pub(crate) fn replayed(log: &[Record]) -> Fleet {
+    let facilities =
+        Facilities { zones: jiff::tz::db().clone(), balancer: true, prometheus: false, alertmanager: false };
+    let mut fleet = Fleet::new(facilities, b"secret");
+    for record in log {
+        let bytes = record.draft().at(Time::from_unix_ms(0).unwrap()).encode().unwrap();
+        fleet
+            .replay(Timestamp::UNIX_EPOCH, &Record::of(&Entry::parse(&bytes).unwrap()).unwrap().unwrap())
+            .unwrap();
+    }
+    fleet
+}
+
+/// `more` is added to the table of each key.
+pub(crate) fn root(more: &str) -> TrustRoot {
+    let people = ["commander", "operator", "reviewer"].map(|name| {
+        format!(
+            "[[principal]]\nname = '{name}'\nteam = '{name}'\nroles = ['{name}']\n[[principal.key]]\npublic = '{}'\n\
+             valid_from = 2020-01-01T00:00:00Z\nvalid_until = 2099-01-01T00:00:00Z\n{more}\n",
+            Key::of(name).1
+        )
+    });
+    TrustRoot::parse(&format!("schema = 1\n{}", people.concat())).unwrap()
+}
+
+impl World {
+    /// Each node has the label `name`, and is in the group `ring`.
+    pub(crate) fn new(nodes: &[&str]) -> Self {
+        let (fleet, peers) = (replayed(&[]), BTreeMap::new());
+        let mut world =
+            Self { fleet, root: root(""), peers, clock: Duration::ZERO, log: Vec::new(), count: 0 };
+        world.restart(0, 1);
+        for name in nodes {
+            let token = world.invite(name);
+            world.peers.insert((*name).to_owned(), world.fleet.join(&token, "key").unwrap());
+        }
+        world
+    }
+
+    /// A new leader on `timeline`, whose database lacks the last `lost` entries.
+    pub(crate) fn restart(&mut self, lost: usize, timeline: u32) {
+        let kept = self.log().len() - lost;
+        self.log.truncate(kept);
+        self.fleet = replayed(&self.log);
+        self.pass(Duration::from_secs(1));
+        self.fleet.lead("server", Term { timeline, epoch: 1 });
+    }
+
+    pub(crate) fn log(&mut self) -> &[Record] {
+        self.log.extend(self.fleet.take_records());
+        &self.log
+    }
+
+    pub(crate) fn texts(&mut self, kind: &str) -> Vec<String> {
+        self.log()
+            .iter()
+            .filter(|record| record.kind() == kind)
+            .map(|record| record.text().unwrap_or_default())
+            .collect()
+    }
+
+    pub(crate) fn now(&self) -> Timestamp {
+        Timestamp::constant(1_900_000_000, 0) + self.clock
+    }
+
+    pub(crate) fn pass(&mut self, time: Duration) {
+        self.clock += time;
+        self.fleet.set_time(self.now(), self.clock);
+    }
+
+    pub(crate) fn unsigned(&mut self, command: Command) -> Act {
+        self.count += 1;
+        Act { id: self.count.to_string(), reason: String::new(), command, signature: None }
+    }
+
+    pub(crate) fn signed(&mut self, by: &str, command: Command) -> Act {
+        self.unsigned(command).sign(FLEET, self.now(), &Key::of(by)).unwrap()
+    }
+
+    pub(crate) fn send(&mut self, token: Option<&str>, act: &Act) -> Result<(), ApiError> {
+        self.fleet.act(
+            &Access { fleet: FLEET, root: &self.root, roles: &Roles::default() },
+            token,
+            act,
+            |_, _| Vec::new(),
+        )
+    }
+
+    pub(crate) fn identify(&mut self, credentials: &Credentials) -> Result<Identity, ApiError> {
+        self.fleet.identify(&Access { fleet: FLEET, root: &self.root, roles: &Roles::default() }, credentials)
+    }
+
+    pub(crate) fn act(&mut self, by: &str, command: Command) -> Result<(), ApiError> {
+        let act = self.signed(by, command);
+        self.send(None, &act)
+    }
+
+    pub(crate) fn invite(&mut self, name: &str) -> String {
+        let (labels, groups) = ([("name".to_owned(), name.to_owned())].into(), ["ring".to_owned()].into());
+        let (node, secret) =
+            (Node { name: name.to_owned(), region: String::new(), labels, groups }, self.count.to_string());
+        self.act(
+            "operator",
+            Command::Invite { node, token: digest(secret.as_bytes()), expires: self.now() + HOUR },
+        )
+        .unwrap();
+        secret
+    }
+
+    /// `keys` stand before the stages of the plan.
+    pub(crate) fn create(&mut self, name: &str, bundle: &str, keys: &str) -> Result<(), ApiError> {
+        self.fleet.uploaded(
+            "operator",
+            bundle,
+            Bundle { statements: "statements".to_owned(), title: "a fix".to_owned() },
+        );
+        let plan = format!("version = 1\n{keys}\n{STAGES}");
+        self.act("operator", Command::Create { rollout: name.to_owned(), bundle: bundle.to_owned(), plan })
+    }
+
+    pub(crate) fn start(&mut self, name: &str, keys: &str) -> Result<(), ApiError> {
+        self.create(name, name, keys)?;
+        self.steer(name, Steering::Start)
+    }
+
+    pub(crate) fn steer(&mut self, name: &str, request: Steering) -> Result<(), ApiError> {
+        self.act("commander", Command::Steer { rollout: name.to_owned(), request })
+    }
+
+    /// A node reports that it has carried out its orders, unless `edit` changes that.
+    pub(crate) fn report(
+        &mut self,
+        node: &str,
+        edit: impl FnOnce(&mut NodeReport),
+    ) -> Result<Receipt, ApiError> {
+        let patches = self.fleet.desired(node).assignments.into_iter().map(|assignment| {
+            let order = assignment.order.unwrap_or_default();
+            let observed = if order.desired == Desired::On { Observed::On } else { Observed::Removed };
+            PatchReport {
+                rollout: assignment.rollout,
+                generation: order.generation,
+                observed,
+                ready: true,
+                ..PatchReport::default()
+            }
+        });
+        self.count += 1;
+        let mut report =
+            NodeReport { sequence: self.count, patches: patches.collect(), ..NodeReport::default() };
+        edit(&mut report);
+        self.fleet.report(&self.peers[node], report)
+    }
+
+    /// All nodes report each second. Each change of a desired state must be announced.
+    pub(crate) fn run(&mut self, seconds: u32) {
+        for _ in 0..seconds {
+            self.fleet.take_changed();
+            let before: Vec<_> =
+                self.peers.keys().map(|node| (node.clone(), self.fleet.desired(node))).collect();
+            self.pass(Duration::from_secs(1));
+            for (node, _) in &before {
+                self.report(node, |_| {}).unwrap();
+            }
+            self.fleet.tick();
+            let changed = self.fleet.take_changed();
+            assert!(
+                before
+                    .iter()
+                    .all(|(node, desired)| changed.contains(node) || self.fleet.desired(node) == *desired)
+            );
+        }
+    }
+
+    pub(crate) fn order(&self, node: &str) -> Option<Desired> {
+        Some(self.fleet.desired(node).assignments.last()?.order?.desired)
+    }
+
+    pub(crate) fn view(&self, name: &str) -> RolloutView {
+        self.fleet.rollout_view(name, |_, _| Approvals::default()).unwrap()
+    }
+}
+
+impl Drop for World {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            let mut again = replayed(self.log());
+            assert_eq!(again.view().position, self.fleet.view().position);
+            for (node, peer) in &self.peers {
+                assert_eq!(
+                    (again.desired(node), again.admit(peer)),
+                    (self.fleet.desired(node), self.fleet.admit(peer))
+                );
+            }
+        }
+    }
+}
