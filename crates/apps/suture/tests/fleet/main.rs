@@ -14,6 +14,7 @@ mod harness;
 mod isolation;
 mod notifications;
 mod kills;
+mod notifications;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../governance/other_clock.rs"]
 mod other_clock;
@@ -25,8 +26,8 @@ mod real_haproxy;
 #[path = "../../../../system/suture-notify/tests/notify/receiver.rs"]
 mod receiver;
 mod rollouts;
-mod traffic;
 mod server;
+mod traffic;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../cli/transcript.rs"]
 mod transcript;

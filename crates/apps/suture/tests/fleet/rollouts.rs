@@ -22,7 +22,8 @@ fn a_fix_goes_out_in_stages_reaches_a_late_node_and_is_rolled_back() {
     assert_eq!(running(&mut nodes, "fixed"), 3);
 
     let [mut late] = fleet.nodes(["d"], "");
-    until("the late node's patch", || late.runs(), |code| code == "fixed");
+    fleet.await_view("fix", |view| view.summary.patched == 4);
+    assert_eq!(late.runs(), "fixed");
     fleet.steer("fix", Steering::RollBack(1)).unwrap();
     fleet.await_state("fix", RolledBack);
     assert_eq!((running(&mut nodes, "old"), late.runs().as_str()), (3, "old"));
@@ -35,7 +36,7 @@ fn a_patch_that_crashes_the_canary_is_taken_back_and_the_earlier_fix_stays() {
     let mut nodes = fleet.nodes(["a", "b"], "");
     fleet.roll_out("fix", QUICK);
     fleet.await_state("fix", Completed);
-    fleet.bundle("bad", "*(char *volatile *)0", str::to_owned);
+    fleet.bundle("bad", "(char *)8", str::to_owned);
     fleet.roll_out("bad", APPROVED);
     let view = fleet.await_blocker("bad", "approval");
     let canary = view.nodes.iter().position(|node| node.stage.is_some()).unwrap();

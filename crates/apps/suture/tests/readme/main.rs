@@ -55,13 +55,20 @@ fn the_example_of_the_readme_patches_a_program() {
 }
 
 #[test]
-fn first_patches_and_a_governed_release() {
-    run(&["docs/getting-started.md", "docs/guides/build-a-patch.md", "docs/guides/governed-release.md"]);
+fn first_patches_a_governed_release_and_a_fleet() {
+    run(&[
+        "docs/getting-started.md",
+        "docs/guides/build-a-patch.md",
+        "docs/guides/governed-release.md",
+        "docs/guides/fleet.md",
+    ]);
     let greeting = "hello, fixed, still counting: ";
     for (log, fixed) in [
         ("greet.log", greeting),
         ("twice.log", greeting),
         ("governed.log", greeting),
+        ("govern/greet-1/output", greeting),
+        ("govern/greet-2/output", greeting),
         ("tick.log", "tick, fixed: "),
     ] {
         let log = std::fs::read_to_string(root().join("target/first").join(log)).unwrap();

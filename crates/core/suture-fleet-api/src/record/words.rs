@@ -83,7 +83,9 @@ impl RolloutRecord {
                     Desired::Off => "switched the patch off",
                     Desired::Removed => "removed the patch",
                 };
-                let pause = pause_us.map(|us| format!(", after a pause of {:.2} ms", f64::from(us) / 1000.0));
+                let pause = pause_us
+                    .filter(|us| *us > 0)
+                    .map(|us| format!(", after a pause of {:.2} ms", f64::from(us) / 1000.0));
                 let first = format!("{node} {done}{}", pause.unwrap_or_default());
                 Some([&[first], notes.as_slice()].concat().join("; "))
             }
