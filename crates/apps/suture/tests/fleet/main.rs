@@ -10,6 +10,7 @@ mod environment;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../governance/fixture.rs"]
 mod fixture;
+mod gates;
 mod harness;
 mod isolation;
 mod notifications;
