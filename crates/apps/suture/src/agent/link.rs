@@ -160,7 +160,7 @@ impl Link {
             if version.is_empty() || version != desired.version {
                 version.clone_from(&desired.version);
                 self.change(|shared| {
-                    (shared.is_report_due, shared.report_every_ms) = (true, desired.report_every_ms)
+                    (shared.is_report_due, shared.report_every_ms) = (true, desired.report_every_ms);
                 });
                 (self.tell)(News::Desired(desired));
             }

@@ -187,7 +187,9 @@ impl Member {
             (Phase::Idle, _) if !is_current => {}
             (Phase::Idle, Ok(DataResult::Saved(baseline, notes))) => {
                 duty.start(baseline);
-                notes.into_iter().for_each(|note| duty.note(note));
+                for note in notes {
+                    duty.note(note);
+                }
             }
             (Phase::Started, Ok(DataResult::Compared(changed))) if !duty.is_proven => {
                 let text = duty.comparison(&changed);

@@ -131,9 +131,9 @@ pub(super) fn sample(link: &Link) {
         let problems = match &mut sampler {
             Ok(sampler) => {
                 let (signals, problems) = sampler.sample(&pids);
-                let samples = &mut link.lock().samples;
-                samples.push_back((taken, signals));
-                samples.drain(..samples.len().saturating_sub(SAMPLES_MAX));
+                let queue = &mut link.lock().samples;
+                queue.push_back((taken, signals));
+                queue.drain(..queue.len().saturating_sub(SAMPLES_MAX));
                 problems
             }
             Err(why) => vec![why.to_string()],
