@@ -5,6 +5,7 @@ mod checkpoints;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../../../../system/suture-fleet-store/tests/store/cluster.rs"]
 mod cluster;
+mod commands;
 mod databases;
 mod environment;
 #[expect(dead_code, reason = "shared with other tests")]
@@ -13,8 +14,8 @@ mod fixture;
 mod gates;
 mod harness;
 mod isolation;
-mod notifications;
 mod kills;
+mod notifications;
 mod notifications;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../governance/other_clock.rs"]
