@@ -172,6 +172,20 @@ fn a_build_that_claims_the_fix_must_have_it() {
 }
 
 #[test]
+fn a_true_fix_with_cold_parts_or_another_code_model_is_no_drift() {
+    let here = project("drift-shapes", "");
+    let fix = fixed().replace("{ return printf", "{ if (!*name) __builtin_abort(); return printf");
+    for model in ["-mcmodel=small", "-mcmodel=medium -mlarge-data-threshold=1", "-mcmodel=large"] {
+        library(&here, "old.so", LIBRARY, model);
+        library(&here, "libcheck.so", &fix, model);
+        done(&here, &["diff", "--old", "old.so", "--new", "libcheck.so", "-o", "one"]);
+        let found = audit(&here, &Server::start(&here, "server"), &["one"]);
+        assert_lines(&found.drift, &[]);
+        assert!(found == clean() || !model.ends_with("small"), "{found:?}");
+    }
+}
+
+#[test]
 fn a_fix_of_the_same_length_is_proven_only_with_symbols() {
     let here = directory("drift-stripped");
     patch::delta(&here, "server", "fix", "count %x");

@@ -16,11 +16,14 @@ use super::findings::Findings;
 const CONSTANT: &str = ".Lconstant.";
 
 /// Whether a build has one part of a fix.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Proof {
-    Present,
     Absent,
     Open(&'static str),
+    Present,
 }
+
+const REWRITTEN: Proof = Proof::Open("the delta has no plain copy of this function");
 
 /// Checks each module that claims the fix of one of `deltas`.
 pub(super) fn compare(target: &TargetProcess, deltas: &BTreeMap<String, Delta>, found: &mut Findings) {
@@ -47,11 +50,7 @@ fn proofs<'d>(delta: &'d Delta, build: &Build<'_>) -> Vec<(&'d str, Proof)> {
     let changed = report.changed.iter().map(|f| (&f.name, &f.symbol, f.old_size, f.new_size));
     let new = report.new.iter().map(|f| (&f.name, &f.symbol, 0, f.size));
     let functions = changed.chain(new).map(|(name, symbol, old_size, size)| {
-        let mut symbols = delta.symbols.iter();
-        let piece =
-            symbols.find(|own| own.name == *symbol && own.size == size).and_then(|own| Piece::of(delta, own));
-        let rewritten = Proof::Open("the delta has no plain copy of this function");
-        (name.as_str(), piece.map_or(rewritten, |piece| piece.function(build, symbol, old_size)))
+        (name.as_str(), function(delta, build, symbol, (old_size, size)).unwrap_or(REWRITTEN))
     });
     let objects = delta.meta.overwrites.iter().map(|object| {
         let piece = delta.symbols.get(object.content as usize).and_then(|own| Piece::of(delta, own));
@@ -61,6 +60,21 @@ fn proofs<'d>(delta: &'d Delta, build: &Build<'_>) -> Vec<(&'d str, Proof)> {
         (object.name.as_str(), proof.unwrap_or(Proof::Open("this object can't be compared")))
     });
     functions.chain(objects).collect()
+}
+
+/// The weakest proof among a function and its cold parts. The sizes include those.
+fn function(delta: &Delta, build: &Build<'_>, symbol: &str, (old_size, size): (u64, u64)) -> Option<Proof> {
+    let is_part = |own: &&Symbol| {
+        own.name.strip_prefix(symbol).is_some_and(|rest| rest.is_empty() || rest.starts_with(".cold"))
+    };
+    let parts = || delta.symbols.iter().filter(is_part);
+    if parts().map(|part| part.size).sum::<u64>() != size {
+        return None;
+    }
+    let proof = |part| {
+        Piece::of(delta, part).map_or(REWRITTEN, |piece| piece.code(build, &part.name, old_size == size))
+    };
+    parts().map(proof).min()
 }
 
 /// A function or object of a delta.
@@ -91,14 +105,16 @@ impl<'d> Piece<'d> {
         (!bytes.is_empty()).then_some(Self { delta, bytes, gaps })
     }
 
-    fn function(&self, build: &Build<'_>, symbol: &str, old_size: u64) -> Proof {
+    fn code(&self, build: &Build<'_>, symbol: &str, has_old_size: bool) -> Proof {
         let named = addresses(build, symbol);
         let places = if named.is_empty() { self.search(build) } else { named };
         let is_here = |address: &u64| self.is_at(build, *address) && self.has_constants(build, *address);
         match places.into_iter().find(is_here) {
+            // In the larger code models, the delta has distances of the old build in place of gaps.
+            None if self.delta.offset_table().is_some() => REWRITTEN,
             None => Proof::Absent,
             // The old function may differ only in what its gaps lead to.
-            Some(address) if old_size == self.bytes.len() as u64 && !self.has_names(build, address) => {
+            Some(address) if has_old_size && !self.has_names(build, address) => {
                 Proof::Open("its symbols don't show what this function refers to")
             }
             Some(_) => Proof::Present,
