@@ -193,6 +193,13 @@ pub fn bundle_read(file: &[u8]) {
     }
 }
 
+/// Any text is a rehearsal file, or is refused in one line.
+pub fn rehearsal_read(text: &[u8]) {
+    if let Err(why) = suture_rehearsal::Settings::parse(&String::from_utf8_lossy(text)) {
+        check_sentence(&why);
+    }
+}
+
 /// Parses, lints, renders and redrafts a dossier.
 ///
 /// # Panics

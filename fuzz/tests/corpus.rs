@@ -151,6 +151,11 @@ fn bundle_read() {
 }
 
 #[test]
+fn rehearsal_read() {
+    check("rehearsal_read", suture_fuzz::rehearsal_read);
+}
+
+#[test]
 fn dossier_read() {
     check("dossier_read", suture_fuzz::dossier_read);
 }
