@@ -89,9 +89,9 @@ fn a_token_works_once_and_a_revoked_node_keeps_its_patch_until_it_joins_again() 
 fn the_trust_root_of_the_node_decides_whatever_the_server_orders() {
     let fleet = Fleet::start("own-root", "");
     let mut node = fleet.prepare_node("a", "");
-    let (path, strangers) = (node.here.join("agent.toml"), open("fleet-strangers").join("trust"));
+    let (path, other) = (node.here.join("agent.toml"), open("fleet-other-root").join("trust"));
     let trusting = fs::read_to_string(&path).unwrap();
-    let doubting = trusting.replace("../trust", strangers.to_str().unwrap());
+    let doubting = trusting.replace("../trust", other.to_str().unwrap());
     fs::write(&path, &doubting).unwrap();
     node.start_agent();
     await_status(&node, "/fleet/connected", "true");
