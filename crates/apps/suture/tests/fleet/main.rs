@@ -16,7 +16,6 @@ mod harness;
 mod isolation;
 mod kills;
 mod notifications;
-mod notifications;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../governance/other_clock.rs"]
 mod other_clock;
