@@ -28,7 +28,7 @@ pub(crate) struct RolloutArgs {
 pub(crate) enum RolloutCommand {
     /// Check a plan without a server, and show its stages, gates and limits
     Check {
-        /// The plan file
+        /// The plan file; see `suture help plan-format`
         #[arg(value_hint = ValueHint::FilePath)]
         plan: PathBuf,
     },
@@ -150,7 +150,7 @@ pub(crate) struct CreateArgs {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) bundle: PathBuf,
 
-    /// The plan file
+    /// The plan file; see `suture help plan-format`
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) plan: PathBuf,
 

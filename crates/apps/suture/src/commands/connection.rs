@@ -106,8 +106,9 @@ impl<'c> Connection<'c> {
         reason: &Reason,
         done: &str,
     ) -> Result<Exit, Failure> {
-        let id = self.act(command.clone(), reason)?;
-        let answer = document(serde_json::json!({ "id": id, "command": command }));
+        let asked = serde_json::json!(command);
+        let id = self.act(command, reason)?;
+        let answer = document(serde_json::json!({ "id": id, "command": asked }));
         self.console.answer(&answer, |_| clean(done) + "\n")?;
         Ok(Exit::Done)
     }

@@ -134,6 +134,10 @@ fn log(
         Some(from) => server.log_from(rollout, from)?,
         None => server.ask(|client, login| client.log(login, rollout, None))?,
     };
+    if let Some(name) = rollout.filter(|_| lines.is_empty()) {
+        // A mistyped name gets an error.
+        server.ask(|client, login| client.rollout(login, name))?;
+    }
     let text = |line: &LogLine| {
         let about = line.rollout.as_ref().filter(|_| rollout.is_none()).map(|name| format!("{name}: "));
         clean(&format!("{:>6}  {:.0}  {}{}", line.index, line.at, about.unwrap_or_default(), line.text))

@@ -91,6 +91,7 @@ fn nodes_are_invited_changed_and_retired() {
     }
     let log = says(&fleet, "fleet log", 0, "cora (commander) retired web: stolen");
     assert_eq!(says(&fleet, "fleet log --from 0", 0, ""), log);
+    says(&fleet, "fleet log --rollout typo", 2, "no rollout");
     says(&fleet, "fleet export -o cora", 2, "is not overwritten");
     says(&fleet, "fleet export -o export", 0, "is in export");
     says(&fleet, "audit verify export --key server/log.vkey", 0, "as they were signed");
@@ -237,7 +238,7 @@ fn a_terminal_shows_a_rollback_within_its_size() {
     let mut nodes = fleet.nodes(["a", "b"], "");
     write_plan(&fleet, &format!("{QUICK}approval = true\n{GATE}"));
     says(&fleet, "rollout create fix --bundle fix.bundle --plan plan.toml --start", 0, "present:");
-    let size = nix::pty::Winsize { ws_row: 20, ws_col: 80, ws_xpixel: 0, ws_ypixel: 0 };
+    let size = nix::pty::Winsize { ws_row: 24, ws_col: 80, ws_xpixel: 0, ws_ypixel: 0 };
     let terminal = nix::pty::openpty(&size, None).unwrap();
     let (mut screen, mut copy) =
         (File::from(terminal.master), File::create(fleet.here.join("screen")).unwrap());
@@ -245,17 +246,18 @@ fn a_terminal_shows_a_rollback_within_its_size() {
     let mut watch = command(&fleet, "rollout watch fix --color never");
     let watch =
         Running::start(watch.env("TERM", "xterm").stdout(terminal.slave), &fleet.here.join("watch.log"));
+    await_text(&fleet, "screen", "█");
     await_text(&fleet, "screen", "2 of 2 nodes patched");
     says(&fleet, "rollout rollback fix --from-stage 2", 0, "pauses there");
     fleet.await_state("fix", RolloutState::Paused);
     assert_eq!(running(&mut nodes, "fixed"), 1);
     says(&fleet, "rollout rollback fix", 0, "is rolling back");
     assert_eq!((exit_of(watch), running(&mut nodes, "old")), (Some(4), 2));
-    let shown = await_text(&fleet, "screen", "fix is rolled back");
-    assert!(shown.contains('█') && shown.contains("the rollback finished"), "{shown:?}");
+    let shown = await_text(&fleet, "screen", "the rollback finished");
+    assert!(shown.contains("Approvals"), "{shown:?}");
     for frame in shown.split("\x1b[H\x1b[?7l").skip(1).map(|frame| frame.replace("\x1b[K", "")) {
         assert!(
-            frame.lines().count() <= 20 && frame.lines().all(|line| line.chars().count() <= 80),
+            frame.lines().count() <= 24 && frame.lines().all(|line| line.chars().count() <= 80),
             "{frame:?}"
         );
     }

@@ -348,3 +348,18 @@ fn read_only_commands_are_not_logged() {
         assert!(log.new_entries().is_empty(), "{arguments:?}");
     }
 }
+
+#[test]
+fn commands_of_a_fleet_are_left_to_its_own_log() {
+    let log = Log::begin(&open("govern-acts-fleet"));
+    for (line, exit) in [
+        ("server init server --trust trust", 0),
+        ("fleet invite a --ca gone", 2),
+        ("rollout rollback fix --ca gone", 2),
+        ("audit fleet --ca gone", 2),
+        ("report fix --log gone", 2),
+    ] {
+        assert_eq!(log.run(&line.split(' ').collect::<Vec<_>>()).status.code(), Some(exit), "{line}");
+        assert!(log.new_entries().is_empty(), "{line}");
+    }
+}

@@ -78,7 +78,7 @@ impl Stages {
                 (self.state, self.current, self.ended) = (RolloutState::RollingBack, *stage, None);
             }
             Event::RollbackFinished if self.current == 0 => {
-                self.end(at, RolloutState::RolledBack, "rolled back")
+                self.end(at, RolloutState::RolledBack, "rolled back");
             }
             Event::RollbackFinished => self.begin_run(at, self.current),
             Event::Completed => self.end(at, RolloutState::Completed, "passed"),

@@ -16,7 +16,10 @@ use crate::exit::Exit;
 /// The text of a plan file that a rollout would accept, and its plan without a bundle.
 pub(super) fn read(path: &Path) -> Result<(String, Plan), Failure> {
     let text = files::read_text(path, "the plan")?;
-    let unusable = || Failure::usage(format!("the plan `{}` can't be used", path.display()));
+    let unusable = || {
+        Failure::usage(format!("the plan `{}` can't be used", path.display()))
+            .help("see `suture help plan-format`")
+    };
     let plan = PlanFile::parse(&text).map_err(|error| unusable().why(&error))?.plan("", None);
     Rollout::new(plan.clone(), jiff::tz::db().clone()).map_err(|error| unusable().why(&error))?;
     Ok((text, plan))

@@ -72,16 +72,16 @@ fn tone(state: RolloutState) -> Tone {
 
 /// Where a rollout stands, in one line.
 pub(super) fn headline(view: &RolloutView) -> String {
-    let RolloutSummary { name, state, stage, patched, targets, .. } = &view.summary;
-    let stage = match state {
+    let RolloutSummary { name, state, stage: number, patched, targets, .. } = &view.summary;
+    let place = match state {
         RolloutState::Planned
         | RolloutState::Completed
         | RolloutState::RollingBack
         | RolloutState::RolledBack => String::new(),
-        _ => format!(" in stage {stage} of {}", view.stages.len()),
+        _ => format!(" in stage {number} of {}", view.stages.len()),
     };
     let (state, patched) = (words::state(*state), grouped(*patched as u64));
-    clean(&format!("{name} is {state}{stage}: {patched} of {} patched", counted(*targets, "node")))
+    clean(&format!("{name} is {state}{place}: {patched} of {} patched", counted(*targets, "node")))
 }
 
 pub(super) fn text(view: &RolloutView, look: &Look, detail: Detail) -> String {
@@ -110,7 +110,7 @@ pub(super) fn text(view: &RolloutView, look: &Look, detail: Detail) -> String {
     page.finish()
 }
 
-fn stage_row(view: &RolloutView, stage: &StageView, number: usize) -> Vec<Cell> {
+fn stage_row(view: &RolloutView, planned: &StageView, number: usize) -> Vec<Cell> {
     let (state, current) = (view.summary.state, view.summary.stage);
     let seconds = |count| words::time(Duration::from_secs(count));
     let members = || view.nodes.iter().filter(|node| node.stage == Some(number));
@@ -124,16 +124,16 @@ fn stage_row(view: &RolloutView, stage: &StageView, number: usize) -> Vec<Cell> 
     } else {
         ("not begun".to_owned(), Tone::Faint)
     };
-    let approval = match &stage.promoted_by {
+    let approval = match &planned.promoted_by {
         Some(by) => format!("promoted by {by}"),
-        None if stage.needs_approval => "needs an approval".to_owned(),
+        None if planned.needs_approval => "needs an approval".to_owned(),
         None => String::new(),
     };
     let patched = members().filter(|node| node.observed == Some(Observed::On)).count();
     vec![
         (number.to_string(), Tone::Plain),
-        (stage.scope.clone(), Tone::Plain),
-        (format!("soak {}", seconds(stage.soak)), Tone::Faint),
+        (planned.scope.clone(), Tone::Plain),
+        (format!("soak {}", seconds(planned.soak)), Tone::Faint),
         (format!("{patched} patched"), Tone::Plain),
         progress,
         (approval, Tone::Plain),

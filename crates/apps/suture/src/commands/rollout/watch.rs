@@ -92,11 +92,10 @@ impl Watch {
 
     fn show(&mut self, look: &Look) -> Result<(), Failure> {
         let Some(rows) = screen_rows() else { return write(&self.news()) };
+        // The last screen leaves room for a prompt, which would push the outcome off the top.
+        let rows = rows.saturating_sub(if self.exit().is_some() { 3 } else { 1 }).max(1);
         // Overwrites the screen from the top, without wrapping. No mode stays set, so Ctrl-C needs no cleanup.
-        write(&format!(
-            "\x1b[H\x1b[?7l\x1b[K{}\n\x1b[J\x1b[?7h",
-            self.screen(look, rows - 1).join("\n\x1b[K")
-        ))
+        write(&format!("\x1b[H\x1b[?7l\x1b[K{}\n\x1b[J\x1b[?7h", self.screen(look, rows).join("\n\x1b[K")))
     }
 
     fn outage(&self) -> Option<&'static str> {
@@ -163,7 +162,7 @@ impl Watch {
 /// The height of the terminal, if stdout is one that can move its cursor.
 fn screen_rows() -> Option<usize> {
     let (_, height) = terminal_size::terminal_size_of(io::stdout())?;
-    std::env::var_os("TERM").is_none_or(|terminal| terminal != "dumb").then_some(usize::from(height.0).max(2))
+    std::env::var_os("TERM").is_none_or(|terminal| terminal != "dumb").then_some(usize::from(height.0))
 }
 
 /// A closed pipe is an error here: it ends the command, and the outcome of the rollout is unknown.
