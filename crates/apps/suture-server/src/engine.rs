@@ -127,7 +127,7 @@ impl Engine {
                         ));
                 }
                 Err(Interruption::Passing(error)) if complaints.is_due() => {
-                    tracing::error!(error, "this server can't lead")
+                    tracing::error!(error, "this server can't lead");
                 }
                 _ => {}
             }

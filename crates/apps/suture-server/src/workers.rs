@@ -1,6 +1,5 @@
 //! Threads that talk to slow services, so that the leader never waits for one.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -18,22 +17,17 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
 
 /// Drains and restores nodes.
 pub(crate) fn steer_traffic(engine: &Handle, balancer: &dyn Balancer) -> ! {
-    // A drain may reload the load balancer, so it isn't repeated while requests end.
-    let mut draining = BTreeSet::new();
     loop {
-        let earlier = std::mem::take(&mut draining);
         for (node, task) in engine.wait_for(|leader| leader.fleet.traffic_tasks()).unwrap_or_default() {
             let reported = match task {
                 TrafficTask::Save => report(engine, balancer.save(&node), node, Fleet::traffic_saved),
                 TrafficTask::Drain => {
-                    let drained = if earlier.contains(&node) { Ok(()) } else { balancer.drain(&node) };
-                    draining.extend(drained.is_ok().then(|| node.clone()));
-                    let is_idle = drained.and_then(|()| balancer.is_idle(&node));
+                    let is_idle = balancer.drain(&node).and_then(|()| balancer.is_idle(&node));
                     report(engine, is_idle, node, Fleet::traffic_drained)
                 }
                 TrafficTask::Restore(saved) => {
                     report(engine, balancer.restore(&node, &saved), node, |fleet, node, ()| {
-                        fleet.traffic_restored(node)
+                        fleet.traffic_restored(node);
                     })
                 }
             };

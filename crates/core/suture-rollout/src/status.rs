@@ -79,6 +79,7 @@ pub enum Blocker {
 impl fmt::Display for Blocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Operator(by, reason) if reason.is_empty() => write!(f, "{by} has stopped it; resume it"),
             Self::Operator(by, reason) => write!(f, "{by} has stopped it ({reason}); resume it"),
             Self::Alarm(text) => write!(f, "{text}; resume or roll back"),
             Self::Approval => write!(f, "the stage needs an approval; promote it"),

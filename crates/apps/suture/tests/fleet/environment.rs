@@ -1,7 +1,6 @@
 //! A network that is cut, a disk that is full, and clocks that jump.
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 
 use suture_fleet_api::ErrorKind;
@@ -10,32 +9,8 @@ use suture_fleet_api::view::NodeState::Online;
 use suture_fleet_api::view::RolloutState::{Completed, RolledBack, RollingBack, Soaking};
 
 use crate::harness::{APPROVED, Fleet, Running, answered, running, until};
+use crate::isolation::{is_isolated, shell};
 use crate::other_clock::{clocked_by_seconds, jump_to_seconds};
-
-fn shell(here: &Path, script: &str) {
-    assert!(
-        Command::new("sh").args(["-ec", script]).current_dir(here).status().unwrap().success(),
-        "{script}"
-    );
-}
-
-/// Runs the current test again with a network and mounts of its own. Returns whether this is that run.
-fn is_isolated() -> bool {
-    const MARK: &str = "SUTURE_TEST_ISOLATED";
-    if std::env::var_os(MARK).is_some() {
-        shell(Path::new("/"), "ip link set lo up");
-        return true;
-    }
-    if nix::unistd::geteuid().is_root() {
-        let mut again = Command::new("unshare");
-        again.args(["--net", "--mount"]).arg(std::env::current_exe().unwrap()).env(MARK, "1");
-        let output = again.args(["--exact", std::thread::current().name().unwrap()]).output().unwrap();
-        assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
-    } else {
-        eprintln!("left out: namespaces need root");
-    }
-    false
-}
 
 #[test]
 fn the_network_is_cut_before_during_and_after_the_patch() {

@@ -2,7 +2,6 @@
 
 mod agents;
 mod checkpoints;
-#[expect(dead_code, reason = "shared with other tests")]
 #[path = "../../../../system/suture-fleet-store/tests/store/cluster.rs"]
 mod cluster;
 mod commands;
@@ -28,6 +27,7 @@ mod real_haproxy;
 mod receiver;
 mod rollouts;
 mod server;
+mod stolen;
 mod traffic;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../cli/transcript.rs"]

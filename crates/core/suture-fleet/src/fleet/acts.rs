@@ -27,7 +27,7 @@ impl Fleet {
             // The log shows other signed acts to every reader.
             Credentials::Login(_) => Err(Unauthenticated.because("the signed act is no login; sign one")),
         };
-        let sender = sender.inspect_err(|error| self.refuse_stranger("read", error))?;
+        let sender = sender.inspect_err(|error| self.refuse_unknown("read", error))?;
         access.permit(&sender, "read").inspect_err(|error| self.refuse(&sender.name, "read", None, error))?;
         Ok(access.identity(&sender))
     }
@@ -46,7 +46,7 @@ impl Fleet {
             _ => access.signer(act, self.now),
         };
         let command = act.command.name();
-        let sender = sender.inspect_err(|error| self.refuse_stranger(command, error))?;
+        let sender = sender.inspect_err(|error| self.refuse_unknown(command, error))?;
         self.carry_out(access, &sender, act, &mut missing)
             .inspect_err(|error| self.refuse(&sender.name, command, act.command.rollout(), error))
     }

@@ -1,4 +1,4 @@
-//! Records refusals. Those of unknown senders are counted, so that strangers can't fill the log.
+//! Records refusals. Those of unknown senders are counted, so that they can't fill the log.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ impl Fleet {
         });
     }
 
-    pub(super) fn refuse_stranger(&mut self, command: &'static str, error: &ApiError) {
+    pub(super) fn refuse_unknown(&mut self, command: &'static str, error: &ApiError) {
         self.anonymous.count += 1;
         self.anonymous.last = Some((command, line(&error.message)));
         self.summarize_refusals();

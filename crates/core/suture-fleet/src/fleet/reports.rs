@@ -21,7 +21,7 @@ impl Fleet {
             .nodes
             .invitation(&token, key, self.now)
             .map(|invitation| (invitation.node.name.clone(), invitation.key.is_none()))
-            .inspect_err(|error| self.refuse_stranger("join", error))?;
+            .inspect_err(|error| self.refuse_unknown("join", error))?;
         if is_new {
             self.record(Record::Joined { node: node.clone(), token: token.clone(), key: key.to_owned() });
             self.history.forget(&node);
@@ -86,11 +86,11 @@ impl Fleet {
     }
 
     fn take_patch(&mut self, rollout: usize, node: &str, patch: &PatchReport) {
-        let state = self.rollouts[rollout].state();
-        let Some(member) = state.members().get(node) else { return };
-        let (order, stage) = (member.order, state.stage());
+        let before = self.rollouts[rollout].state();
+        let Some(member) = before.members().get(node) else { return };
+        let (order, stage) = (member.order, before.stage());
         let is_of_earlier_timeline = self.terms.is_before_fail_over(patch.generation.term);
-        if state.covers(member) && patch.generation > order.generation && is_of_earlier_timeline {
+        if before.covers(member) && patch.generation > order.generation && is_of_earlier_timeline {
             self.pause_after_loss(rollout);
         }
         let report = Report {

@@ -31,7 +31,7 @@ fn a_signature_counts_only_for_its_act_fleet_and_time() {
         again("another fleet", now, "commander"),
         again(FLEET, now - HOUR, "commander"),
         again(FLEET, now + HOUR, "commander"),
-        again(FLEET, now, "stranger"),
+        again(FLEET, now, "unknown"),
     ] {
         assert_eq!(world.send(None, &bad).unwrap_err().code, Unauthenticated, "{bad:?}");
     }
