@@ -4,7 +4,7 @@ SHELL := /bin/bash
 CARGO ?= cargo
 CACHE ?= target/real
 
-.PHONY: help setup check test-programs test every-call real demo agent-demo bench soak rollouts fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
+.PHONY: help setup check test-programs test every-call real demo agent-demo fleet-demo test-dashboard bench soak rollouts fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -26,6 +26,7 @@ test: setup test-programs ## all tests; after a change of the code that patches,
 	  $(CARGO) test --release --workspace; \
 	fi
 	@demo/run --short
+	@scripts/test-dashboard
 
 every-call: setup test-programs ## kills patchers after each of their system calls, and notes that this code has been tried so (ten minutes)
 	SUTURE_TEST_EVERY_CALL=1 $(CARGO) test --release --package suture --test livepatch -- killed interruption
@@ -52,6 +53,12 @@ try-deploy: package ## runs the tarball on Debian 11 and 13, builds and runs the
 
 agent-demo: setup ## the agent on a redis that is killed, started again and given a bad fix (five minutes, the first time)
 	@demo/run --agent
+
+fleet-demo: setup ## rolls a fix out over six redis servers under load, takes a bad patch back, and shows both on a page (two minutes after the builds)
+	@demo/run --fleet
+
+test-dashboard: setup ## drives the fleet demo through its page in Chromium; screenshots go to demo/out/fleet
+	@scripts/test-dashboard
 
 bench: setup ## the figures that the documents quote (about ten minutes; the first time ten more, for builds)
 	$(CARGO) build --quiet --release --package suture --package suture-bench

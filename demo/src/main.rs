@@ -14,6 +14,7 @@
 
 mod agent;
 mod figures;
+mod fleet;
 mod latency;
 mod patching;
 mod plot;
@@ -26,7 +27,7 @@ mod watched;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 
 /// Patches a real security fix into a redis under load, and takes it back.
 #[derive(Debug, Parser)]
@@ -55,6 +56,17 @@ struct Arguments {
     /// What the agent does, with the servers in --redis
     #[arg(long, requires = "redis")]
     agent: bool,
+    /// Two rollouts over a fleet of the servers in --redis, and who starts and promotes them
+    #[arg(long, requires = "redis", conflicts_with = "agent")]
+    fleet: Option<Operator>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Operator {
+    /// The demo, with commands
+    Demo,
+    /// A person, on the dashboard
+    Person,
 }
 
 /// Why the demo ended: something did not hold, or could not be done.
@@ -64,6 +76,9 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let told = match &arguments.redis {
         Some(redis) if arguments.agent => agent::tell(&arguments.suture, redis),
+        Some(redis) if let Some(operator) = arguments.fleet => {
+            fleet::tell(&arguments.suture, redis, &arguments.out, operator == Operator::Person)
+        }
         _ => scenario::tell(&arguments),
     };
     match told {

@@ -1,9 +1,11 @@
 //! The server and the load on it: programs that end with the demo, whatever ends the demo.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::Failure;
@@ -42,6 +44,12 @@ impl Running {
     }
 }
 
+impl From<Child> for Running {
+    fn from(child: Child) -> Self {
+        Self { child }
+    }
+}
+
 impl Drop for Running {
     fn drop(&mut self) {
         // The process may have exited already.
@@ -50,9 +58,15 @@ impl Drop for Running {
     }
 }
 
-/// A port that nobody listens to now.
+/// A port that nobody listens to now, and that no earlier call has returned.
 pub(crate) fn free_port() -> io::Result<u16> {
-    Ok(TcpListener::bind(("127.0.0.1", 0))?.local_addr()?.port())
+    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    loop {
+        let port = TcpListener::bind(("127.0.0.1", 0))?.local_addr()?.port();
+        if GIVEN.lock().unwrap_or_else(PoisonError::into_inner).insert(port) {
+            return Ok(port);
+        }
+    }
 }
 
 /// Starts `program` as a server without persistence. Returns it and its port.
@@ -84,7 +98,7 @@ pub(crate) fn load(program: &Path, port: u16) -> io::Result<Running> {
 }
 
 /// The kernel ends it when the demo is killed.
-fn ending_with_us(program: &Path) -> Command {
+pub(crate) fn ending_with_us(program: &Path) -> Command {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL"]).arg(program).stdin(Stdio::null());
     command

@@ -4,7 +4,7 @@
 
 const ANSWER_MAX_MS = 30_000;
 /** The server keeps an idle stream alive with comments. A longer silence means that it is gone. */
-const SILENCE_MAX_MS = 40_000;
+const SILENCE_MAX_MS = 15_000;
 const RETRY_MIN_MS = 500;
 const RETRY_MAX_MS = 8000;
 

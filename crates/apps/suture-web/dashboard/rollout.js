@@ -21,6 +21,7 @@ export function rolloutView(rollout, log, choice, may) {
   return [
     h("header.heading", {}, title(rollout), controls(rollout, may)),
     notice("bad", "Alarms", rollout.alarms),
+    notice("warn", "The policy still needs", rollout.approvals.missing),
     h("ol.stages", { "aria-label": "Stages" }, stages),
     notice("warn", "Waiting", rollout.blockers),
     rollout.gates.length > 0 && h("div.gates", {}, rollout.gates.map(gateCard)),

@@ -1,0 +1,160 @@
+// The page before a scripted server, for what the demo lacks: 5,000 nodes, outages and refusals.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import { json } from "node:stream/consumers";
+import { test } from "node:test";
+import { begin, button, hasFocus, heading, inspect, MARKUP, open, region, sees, visit } from "./chromium.mjs";
+
+const AT = "2026-01-02T03:04:05.123456789Z";
+const LONG = "long".repeat(40);
+const TYPES = { html: "text/html", css: "text/css", js: "text/javascript", svg: "image/svg+xml" };
+const line = (index, text) => ({ index, at: AT, kind: "rollout.stage", rollout: "large", text });
+
+function views() {
+  const names = Array.from({ length: 5000 }, (_, index) => `web-${String(index).padStart(4, "0")}`);
+  const summary = {
+    name: "large",
+    title: LONG,
+    created: AT,
+    state: "soaking",
+    stage: 2,
+    patched: 4999,
+    targets: 5000,
+  };
+  const machine = { region: "east", labels: { note: MARKUP }, groups: [], state: "online", patches: [] };
+  const nodes = names.map((name, index) => ({ name, stage: index ? 2 : 1, desired: "on", observed: "on" }));
+  Object.assign(nodes[4321], { observed: null, unavailable: true, problem: MARKUP });
+  const gate = { action: "hold", verdict: "wait", text: MARKUP, unit: "" };
+  const rollout = {
+    ...summary,
+    bundle: "a".repeat(64),
+    plan: "b".repeat(64),
+    soak_left: 4000,
+    blockers: names,
+    alarms: [LONG],
+    stages: ["1 node", LONG].map((scope) => ({ scope, soak: 7200 })),
+    gates: [
+      { ...gate, name: "empty", points: [] },
+      { ...gate, name: "zero", points: [{ at: AT, canary: 0, control: null, bound: 0 }] },
+    ],
+    nodes,
+    approvals: { present: [MARKUP], missing: [] },
+  };
+  const fleet = { leader: "one", nodes: names.map((name) => ({ name, ...machine })), rollouts: [summary] };
+  return { fleet, rollout, log: [line(7, "first")] };
+}
+
+/** Serves the page's files and the views. While `failure` holds a status, the API answers with it. */
+async function serve(t) {
+  const server = { views: views(), acts: [], failure: null, stream: null };
+  server.send = (event, data) =>
+    server.stream.write(`:\n\nevent: ${event}\ndata: ${JSON.stringify(data)}\n\n`);
+  const http = createServer(async (request, response) => {
+    const { pathname, searchParams } = new URL(request.url, server.url);
+    if (!pathname.startsWith("/v1/")) {
+      const file = pathname === "/" ? "/dashboard/index.html" : pathname;
+      response.setHeader("content-type", TYPES[file.split(".").pop()]);
+      return response.end(await readFile(new URL(`../..${file}`, import.meta.url)));
+    }
+    if (pathname === "/v1/acts") server.acts.push(await json(request));
+    const failure = request.headers.authorization === "Bearer secret" ? server.failure : 401;
+    if (failure) return response.writeHead(failure).end(JSON.stringify({ message: `failure ${failure}` }));
+    if (pathname !== "/v1/events") {
+      return response.end(JSON.stringify({ name: "otto", roles: ["operator"], may: ["pause", "roll-back"] }));
+    }
+    server.stream = response;
+    for (const [event, data] of Object.entries(server.views)) {
+      if (event !== "rollout" || searchParams.has(event)) server.send(event, data);
+    }
+  }).listen(0, "127.0.0.1");
+  await once(http, "listening");
+  const keepAlive = setInterval(() => server.stream?.write(":\n\n"), 1000);
+  t.after(() => {
+    clearInterval(keepAlive);
+    http.close().closeAllConnections();
+  });
+  return Object.assign(server, { url: `http://127.0.0.1:${http.address().port}` });
+}
+
+test("the page before a scripted server", async (t) => {
+  const server = await serve(t);
+  const { page, errors } = await open(t);
+  const nodes = region(page, "Nodes");
+  const enter = async (token) => {
+    await page.getByLabel("Token").fill(token);
+    await button(page, "Log in").click();
+  };
+
+  await t.test("a wrong token is explained, and a right one logs in", async () => {
+    await page.goto(server.url);
+    await enter("“secret”");
+    await sees(page, "not a token");
+    await enter("wrong");
+    await sees(page, "failure 401");
+    await inspect(page, "login");
+    await enter(" secret ");
+    await sees(page, "5,000 of 5,000 online");
+  });
+
+  await t.test("5,000 nodes come in pages, and the one in trouble comes first", async () => {
+    await button(nodes, "Next").click();
+    await sees(nodes, "26 to 50 of 5,000");
+    await visit(page, "large");
+    await sees(page, "unavailable: web-4321");
+    await sees(nodes.getByRole("row").nth(1), MARKUP);
+    assert.ok((await page.locator("*").count()) < 1000);
+    assert.equal(await page.locator("main img, main b").count(), 0);
+    await inspect(page, "large");
+  });
+
+  await t.test("typing goes on through an update", async () => {
+    await page.getByLabel("Filter").fill("web-499");
+    server.send("rollout", { ...server.views.rollout, state: "running", alarms: [], blockers: [] });
+    await heading(page, "Running");
+    assert.ok(await hasFocus(page.getByLabel("Filter")));
+    await page.keyboard.type("7");
+    await nodes.getByText("web-4990").waitFor({ state: "detached" });
+    assert.deepEqual(await nodes.getByRole("rowheader").allTextContents(), ["web-4997"]);
+  });
+
+  await t.test("only the commands of the role are offered", async () => {
+    assert.deepEqual(await page.locator("[data-command]").allTextContents(), ["Pause", "Roll back"]);
+  });
+
+  await t.test("an outage shows, and doubles neither an act nor a line of the log", async () => {
+    server.failure = 503;
+    server.stream.destroy();
+    await sees(page, "Not live since");
+    const dialog = await begin(page, "Roll back", "why not");
+    await dialog.getByLabel("Stages").selectOption("2");
+    await button(dialog, "Roll back").click();
+    await sees(dialog, "failure 503");
+    await inspect(page, "outage");
+    server.views.log.push(line(9, "second"));
+    server.failure = null;
+    await button(dialog, "Roll back").click();
+    await dialog.waitFor({ state: "hidden" });
+    const command = { steer: { rollout: "large", request: { "roll-back": 2 } } };
+    const act = { id: server.acts[0].id, reason: "why not", command };
+    assert.deepEqual(server.acts, [act, act]);
+    await sees(page, /^Live$/);
+    await sees(region(page, "Log"), "second");
+    assert.equal(await region(page, "Log").getByRole("listitem").count(), 2);
+  });
+
+  await t.test("a revoked token leaves nothing behind", async () => {
+    server.failure = 401;
+    server.stream.destroy();
+    await heading(page, "Log in");
+    assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+    assert.doesNotMatch(await page.content(), /web-4/);
+  });
+
+  assert.deepEqual(
+    errors.filter((error) => !error.startsWith("Failed to load resource")),
+    [],
+  );
+});

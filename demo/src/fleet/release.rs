@@ -1,0 +1,133 @@
+//! The people of the demo, and the bundles that they make and sign.
+
+use std::fmt::Write as _;
+use std::fs;
+
+use sha2::{Digest as _, Sha256};
+
+use super::site::Site;
+use crate::probe::Hole;
+use crate::resp::Client;
+use crate::{Failure, server};
+
+/// Name, team and role.
+const PEOPLE: [[&str; 3]; 4] = [
+    ["ann", "core", "author"],
+    ["bot", "build", "rehearser"],
+    ["rob", "security", "reviewer"],
+    ["cora", "ops", "commander"],
+];
+const SOURCE: &str = "redis_7.0.15.orig.tar.gz";
+
+pub(super) struct Patch {
+    /// The name of its case, files and rollout.
+    pub(super) name: &'static str,
+    pub(super) title: &'static str,
+    /// What is at stake without it.
+    risk: &'static str,
+    cvss: &'static str,
+    /// The patch on top of which it goes.
+    base: Option<&'static str>,
+    /// The script that builds it, and the two files that this leaves.
+    script: &'static str,
+    build: &'static str,
+    source_patch: &'static str,
+}
+
+pub(super) const FIX: Patch = Patch {
+    name: "cve-2024-51741",
+    title: "Refuse ACL rules that crash the server",
+    risk: "A user who may set ACL rules can crash the server.",
+    cvss: "CVSS:3.1/AV:L/AC:L/PR:H/UI:N/S:U/C:N/I:N/A:H",
+    base: None,
+    script: "demo/build-redis",
+    build: "redis-server.new",
+    source_patch: "redis/debian/patches/0002-Fix-Read-Write-key-pattern-selector-CVE-2024-51741-1.patch",
+};
+
+pub(super) const BAD: Patch = Patch {
+    name: "check-values",
+    title: "Check each value before GET returns it",
+    risk: "Clients may get a damaged value.",
+    cvss: "CVSS:3.1/AV:L/AC:L/PR:H/UI:N/S:U/C:N/I:H/A:N",
+    base: Some(FIX.name),
+    script: "demo/build-bad-redis",
+    build: "redis-server.subtle",
+    source_patch: "redis-server.subtle.patch",
+};
+
+/// Makes everybody's key, and a trust root without rules of its own.
+pub(super) fn name_people(site: &Site) -> Result<(), Failure> {
+    let mut root = "schema = 1\n".to_owned();
+    for [name, team, role] in PEOPLE {
+        site.run(&format!("key new -o {name} --no-passphrase --comment {name}"))?;
+        writeln!(
+            root,
+            "[[principal]]\nname = '{name}'\nteam = '{team}'\nroles = ['{role}']\n[[principal.key]]\n\
+             public = '{}'\nvalid_from = 2020-01-01T00:00:00Z\nvalid_until = 2099-01-01T00:00:00Z",
+            site.read(&format!("{name}.pub"))?.trim()
+        )?;
+    }
+    fs::create_dir(site.path("trust"))?;
+    site.write("trust/root.toml", &root)
+}
+
+impl Patch {
+    /// Writes `NAME.bundle`, signed by its author and its rehearser. It still lacks a review.
+    pub(super) fn bundle(&self, site: &Site) -> Result<(), Failure> {
+        let Self { name, title, cvss, build, .. } = self;
+        site.write("suture.toml", "[critical]\nnone = 'the caches know nothing of each other'\n")?;
+        let base = self.base.map(|base| format!(" --base {base}.delta")).unwrap_or_default();
+        let [old, new] = ["redis-server.old", build].map(|file| site.redis.join(file).display().to_string());
+        site.run_with(&format!("diff -o {name}.delta{base}"), &["--old", &old, "--new", &new])?;
+        let case =
+            format!("case new {name} --program redis-server --cvss-v3 {cvss} --answer exposed=yes --by cora");
+        site.run_with(&case, &["--title", title])?;
+        let class = ["--class", "local:no other node sees the change"];
+        site.run_with(&format!("case classify {name} --delta {name}.delta --by ann"), &class)?;
+        self.dossier(site)?;
+        site.run(&format!("bundle create {name}.delta --dossier {name}.toml -o {name}.bundle"))?;
+        site.run(&format!("sign --role author --key ann {name}.bundle"))?;
+        self.rehearse(site)
+    }
+
+    /// `suture build` would record the origin. The demo reuses its builds, and so states it itself.
+    fn dossier(&self, site: &Site) -> Result<(), Failure> {
+        let (name, file) = (self.name, format!("{}.toml", self.name));
+        let answers = include_str!("../../fleet/answers.toml");
+        site.write(&file, &answers.replace("@TITLE@", self.title).replace("@RISK@", self.risk))?;
+        site.run(&format!("dossier new {name}.delta --case {name} --from {file} -o {file}"))?;
+        let digest = |file| fs::read(site.redis.join(file)).map(|bytes| hex::encode(Sha256::digest(bytes)));
+        let mut dossier: toml::Table = site.read(&file)?.parse()?;
+        let delta = &mut dossier["delta"][0];
+        delta["platform"] = "the caches of the demo".into();
+        delta["origin"] = toml::Value::try_from(serde_json::json!({
+            "source_revision": format!("{SOURCE} with the other patches of Debian"),
+            "builder": "https://ci.example.org",
+            "source_sha256": digest(SOURCE)?,
+            "patch_sha256": digest(self.source_patch)?,
+            "command": self.script,
+        }))?;
+        site.write(&file, &dossier.to_string())
+    }
+
+    /// A smoke test on a spare server. It is too shallow to find the flaw of the bad patch.
+    fn rehearse(&self, site: &Site) -> Result<(), Failure> {
+        let (spare, port) = server::start(&site.redis.join("redis-server.old"), &site.path("."))?;
+        for name in self.base.into_iter().chain([self.name]) {
+            site.run(&format!("apply {name}.bundle --pid {}", spare.pid()))?;
+        }
+        let mut client = Client::connect(port)?;
+        client.text(&["SET", "greeting", "hello"])?;
+        if client.text(&["GET", "greeting"])? != "hello" || Hole::Rule.is_open(port, 0)? {
+            return Err(format!("{} has failed its rehearsal", self.name).into());
+        }
+        let result = r#"{ "result": "PASSED", "configuration": [], "passedTests": ["set-get", "probe"] }"#;
+        site.write("rehearsal.json", result)?;
+        site.run(&format!(
+            "sign --role rehearser --key bot --predicate rehearsal.json {}.bundle",
+            self.name
+        ))?;
+        spare.end()
+    }
+}
