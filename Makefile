@@ -4,7 +4,7 @@ SHELL := /bin/bash
 CARGO ?= cargo
 CACHE ?= target/real
 
-.PHONY: help setup check test-programs test every-call real demo agent-demo fleet-demo test-dashboard bench soak rollouts fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
+.PHONY: help setup check test-programs test every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak rollouts fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -60,7 +60,7 @@ fleet-demo: setup ## rolls a fix out over six redis servers under load, takes a 
 test-dashboard: setup ## drives the fleet demo through its page in Chromium; screenshots go to demo/out/fleet
 	@scripts/test-dashboard
 
-bench: setup ## the figures that the documents quote (about ten minutes; the first time ten more, for builds)
+bench: setup ## the figures that the documents quote (about fifteen minutes; the first time ten more, for builds)
 	$(CARGO) build --quiet --release --package suture --package suture-bench
 	@programs=$${CARGO_TARGET_DIR:-target}/release; bench="$$programs/suture-bench --suture $$programs/suture"; \
 	  demo/build-redis $(CACHE) >/dev/null; \
@@ -74,9 +74,14 @@ bench: setup ## the figures that the documents quote (about ten minutes; the fir
 	  $$bench pauses; \
 	  $$bench cycles --count 200; \
 	  $$bench agent; \
+	  $$bench fleet --directory $${CARGO_TARGET_DIR:-target}; \
 	  $$bench audit --directory $${CARGO_TARGET_DIR:-target}
 	$(CARGO) bench --quiet --package suture-policy --bench decision
 	$(CARGO) bench --quiet --package suture-gates --bench judge
+
+bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes); PARTS="sizing bad-patches rollback restart"
+	$(CARGO) build --quiet --release --package suture --package suture-bench
+	@target=$${CARGO_TARGET_DIR:-target}; $$target/release/suture-bench --suture $$target/release/suture fleet --directory $$target $(PARTS)
 
 rollouts: ## twenty thousand simulated rollouts with faults, for each property (some minutes)
 	SUTURE_TEST_SEEDS=20000 $(CARGO) test --release --package suture-rollout --test rollout faults

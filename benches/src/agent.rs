@@ -109,7 +109,7 @@ fn at_rest(agent: &Agent) -> Result<(), Failure> {
 }
 
 /// Ticks of a hundredth of a second that a process and its ended children have used.
-fn cpu_ticks(pid: u32) -> Result<u64, Failure> {
+pub(crate) fn cpu_ticks(pid: u32) -> Result<u64, Failure> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let fields = stat.rsplit_once(')').ok_or("no name")?.1.split_whitespace().skip(11).take(4);
     Ok(fields.map(str::parse::<u64>).sum::<Result<u64, _>>()?)

@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 use std::path::Path;
-use std::process::Command;
 
 use crate::Failure;
 use crate::bundles::{answer, fastest_ms};
@@ -21,6 +20,8 @@ const SIGNERS: [(&str, &str); 10] = [
     ("commander", "response"),
     ("operator", "fleet"),
 ];
+/// The file with the key of the commander among them.
+pub(crate) const COMMANDER_KEY: &str = "key-8";
 /// Predicates of the rehearser and the builder.
 const REHEARSED: &str = r#"{ "result": "PASSED", "configuration": [], "passedTests": ["load"] }"#;
 const BUILT: &str = r#"{ "buildDefinition": { "buildType": "urn:suture:build:v1", "externalParameters": {} },
@@ -30,22 +31,29 @@ const BUILT: &str = r#"{ "buildDefinition": { "buildType": "urn:suture:build:v1"
 /// that of a `suture` that does nothing.
 pub(crate) fn measure(suture: &Path) -> Result<(), Failure> {
     let pair = Pair::build(suture)?;
+    sign_bundle(&pair)?;
+    let run = |arguments: &[&str]| pair.run(arguments).map(drop);
+    let decided = fastest_ms(|| run(&["policy", "check", "bundle", "--trust", "trust"]))?;
+    let nothing = fastest_ms(|| run(&["--version"]))?;
+    println!(
+        "verify a bundle with {} statements and decide by the default policy: {decided:.1} ms, of which {nothing:.1} ms to start",
+        SIGNERS.len()
+    );
+    Ok(())
+}
+
+/// Makes `bundle` with its statements, the keys, and the directory `trust` beside the builds.
+pub(crate) fn sign_bundle(pair: &Pair) -> Result<(), Failure> {
     let here = pair.directory();
-    let suture = suture.canonicalize()?;
-    let run = |arguments: &[&str]| -> Result<(), Failure> {
-        let output = Command::new(&suture).current_dir(here).args(arguments).output()?;
-        let why = || format!("{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-        if output.status.success() { Ok(()) } else { Err(why().into()) }
-    };
-    run(&["dossier", "new", "delta"])?;
+    pair.run(&["dossier", "new", "delta"])?;
     answer(&here.join("dossier.toml"))?;
-    run(&["bundle", "create", "delta", "--dossier", "dossier.toml", "-o", "bundle"])?;
+    pair.run(&["bundle", "create", "delta", "--dossier", "dossier.toml", "-o", "bundle"])?;
     std::fs::write(here.join("rehearsed.json"), REHEARSED)?;
     std::fs::write(here.join("built.json"), BUILT)?;
     let mut root = "schema = 1\n".to_owned();
     for (number, (role, team)) in SIGNERS.iter().enumerate() {
         let key = format!("key-{number}");
-        run(&["key", "new", "-o", &key, "--no-passphrase", "--comment", &key])?;
+        pair.run(&["key", "new", "-o", &key, "--no-passphrase", "--comment", &key])?;
         let public = std::fs::read_to_string(here.join(format!("{key}.pub")))?;
         write!(
             root,
@@ -58,15 +66,9 @@ pub(crate) fn measure(suture: &Path) -> Result<(), Failure> {
             "builder" => &["--predicate", "built.json"],
             _ => &[],
         };
-        run(&[&["sign", "--as", role, "--key", &key, "bundle"], predicate].concat())?;
+        pair.run(&[&["sign", "--as", role, "--key", &key, "bundle"], predicate].concat())?;
     }
     std::fs::create_dir(here.join("trust"))?;
     std::fs::write(here.join("trust/root.toml"), root)?;
-    let decided = fastest_ms(|| run(&["policy", "check", "bundle", "--trust", "trust"]))?;
-    let nothing = fastest_ms(|| run(&["--version"]))?;
-    println!(
-        "verify a bundle with {} statements and decide by the default policy: {decided:.1} ms, of which {nothing:.1} ms to start",
-        SIGNERS.len()
-    );
     Ok(())
 }

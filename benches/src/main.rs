@@ -1,7 +1,7 @@
 //! Measures the figures in the documentation.
 //!
 //! The machine is shared, so each figure is printed beside a baseline from the same run. Only the
-//! leak check (`cycles`) asserts anything.
+//! leak check (`cycles`) and the restarts of `fleet` assert anything.
 #![expect(clippy::cast_precision_loss, reason = "times that people read have no 53 bits")]
 
 mod agent;
@@ -11,6 +11,7 @@ mod bundles;
 mod calls;
 mod cycles;
 mod diffs;
+mod fleet;
 mod packages;
 mod pauses;
 mod program;
@@ -45,6 +46,8 @@ enum What {
     },
     /// What the agent needs, and how soon it patches a program that starts again
     Agent,
+    /// A server with simulated agents: its load, rollbacks, restarts and bad patches
+    Fleet(fleet::Options),
     /// What a call through a patched function costs
     Calls,
     /// Time to read and check a bundle of ten megabytes
@@ -85,7 +88,7 @@ enum What {
 }
 
 /// Why a measurement could not be made.
-type Failure = Box<dyn std::error::Error>;
+type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
@@ -93,6 +96,7 @@ fn main() -> ExitCode {
     let measured = match &arguments.what {
         What::Pauses { rounds, mode } => pauses::measure(suture, *rounds, mode.as_deref()),
         What::Agent => agent::measure(suture),
+        What::Fleet(options) => fleet::measure(suture, options),
         What::Calls => calls::measure(suture),
         What::Bundle => bundles::measure(suture),
         What::Authorization => authorization::measure(suture),

@@ -94,6 +94,18 @@ impl Pair {
         Ok(Operation { begin_ns, end_ns, pause_us: result["pause_us"].as_u64().unwrap_or(0) })
     }
 
+    /// A `suture` that runs in the directory of the builds.
+    pub(crate) fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new(&self.suture);
+        command.current_dir(self.directory()).args(arguments);
+        command
+    }
+
+    /// Runs it, and returns what it printed.
+    pub(crate) fn run(&self, arguments: &[&str]) -> Result<String, Failure> {
+        succeed(&mut self.command(arguments))
+    }
+
     fn suture(&self, words: &[&str]) -> Command {
         let mut command = Command::new(&self.suture);
         command.arg("--json").args(words).env("SUTURE_STATE_DIR", self.path("state"));
@@ -121,10 +133,10 @@ pub(crate) fn median(mut values: Vec<u64>) -> u64 {
     values.get(values.len() / 2).copied().unwrap_or(0)
 }
 
-fn succeed(command: &mut Command) -> Result<(), Failure> {
+fn succeed(command: &mut Command) -> Result<String, Failure> {
     let output = command.output()?;
     if output.status.success() {
-        return Ok(());
+        return Ok(String::from_utf8(output.stdout)?);
     }
     let said = [output.stdout, output.stderr].concat();
     Err(format!("{command:?} ended with {}: {}", output.status, String::from_utf8_lossy(&said)).into())
