@@ -44,6 +44,11 @@ impl Connections {
         Slot { all: self.clone(), number, close, owner: Mutex::new(Owner::Anonymous) }
     }
 
+    /// How many are open. The listener holds one reference, and each [`Slot`] another.
+    pub(crate) fn count(self: &Arc<Self>) -> usize {
+        Arc::strong_count(self) - 1
+    }
+
     /// Waits until fewer than `limit` connections are anonymous.
     pub(crate) async fn make_room(&self, limit: usize) {
         while lock(&self.open).get(&Owner::Anonymous).is_some_and(|open| open.len() >= limit) {

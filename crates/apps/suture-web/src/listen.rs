@@ -22,14 +22,26 @@ const ANONYMOUS_REQUESTS_MAX: usize = 16;
 const METRICS_CONNECTIONS_MAX: usize = 32;
 /// A whole fleet connects within seconds when its server returns.
 const BACKLOG: i32 = 4096;
+/// Connections leave these to the database, the trust directory and the notifications.
+const SPARE_FILES: usize = 128;
+
+/// How many connections a listener keeps open.
+struct Limits {
+    anonymous: usize,
+    all: usize,
+}
 
 /// Serves the API and the page over TLS, and never returns. It raises the limit of open files.
 pub async fn serve<B: Backend>(listener: TcpListener, tls: Arc<ServerConfig>, backend: Arc<B>) {
     let (routes, tls) = (backend.route(), TlsAcceptor::from(tls));
     let router = api::router(backend);
-    let anonymous_max = (raise_file_limit() / 4).clamp(1, ANONYMOUS_CONNECTIONS_MAX);
+    let files = raise_file_limit();
+    let limits = Limits {
+        anonymous: ANONYMOUS_CONNECTIONS_MAX.min(files / 4),
+        all: files - SPARE_FILES.min(files / 2),
+    };
     _ = SockRef::from(&listener).listen(BACKLOG);
-    listen(listener, anonymous_max, |stream, caller| {
+    listen(listener, limits, |stream, caller| {
         let (mut routes, tls, router) = (routes.clone(), tls.clone(), router.clone());
         async move {
             let route = routes.borrow().clone();
@@ -51,7 +63,7 @@ pub async fn serve<B: Backend>(listener: TcpListener, tls: Arc<ServerConfig>, ba
 /// Serves this replica's `/metrics` to anybody without TLS, and never returns.
 pub async fn serve_metrics<B: Backend>(listener: TcpListener, backend: Arc<B>) {
     let router = api::metrics_router(backend);
-    listen(listener, METRICS_CONNECTIONS_MAX, |stream, caller| {
+    listen(listener, Limits { anonymous: METRICS_CONNECTIONS_MAX, all: usize::MAX }, |stream, caller| {
         let router = router.clone();
         async move { connection::http(stream, router, &caller).await }
     })
@@ -66,7 +78,7 @@ fn raise_file_limit() -> usize {
 
 async fn listen<F>(
     listener: TcpListener,
-    anonymous_max: usize,
+    limits: Limits,
     serve: impl Fn(TcpStream, Arc<Caller>) -> F,
 ) -> Infallible
 where
@@ -79,21 +91,16 @@ where
             match listener.accept().await {
                 Ok((stream, address)) => {
                     _ = connection::tune(&stream);
-                    connections.make_room(anonymous_max).await;
+                    connections.make_room(limits.anonymous).await;
+                    while connections.count() >= limits.all {
+                        free_a_file(&connections, &refusals, "few files are left").await;
+                    }
                     let caller =
                         Arc::new(Caller::new(connections.admit(), address, refusals.clone(), turns.clone()));
                     tokio::spawn(until_evicted(Box::pin(serve(stream, caller.clone())), caller));
                 }
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
-                Err(error) => {
-                    refusals.note(
-                        "Accept",
-                        None,
-                        format_args!("{error}; allow two open files for each agent, and 2,000 more"),
-                    );
-                    connections.evict_or_wait().await;
-                    tokio::task::yield_now().await;
-                }
+                Err(error) => free_a_file(&connections, &refusals, &error.to_string()).await,
             }
         }
     };
@@ -101,6 +108,12 @@ where
         never = accept => never,
         never = refusals.sum_up() => never,
     }
+}
+
+async fn free_a_file(connections: &Connections, refusals: &Refusals, why: &str) {
+    refusals.note("Accept", None, format_args!("{why}; allow two open files for each agent, and 2,000 more"));
+    connections.evict_or_wait().await;
+    tokio::task::yield_now().await;
 }
 
 async fn until_evicted(served: impl Future<Output = ()>, caller: Arc<Caller>) {
