@@ -1,6 +1,7 @@
 //! A real server, real agents and real processes: rollouts from end to end.
 
 mod agents;
+mod api;
 mod checkpoints;
 #[path = "../../../../system/suture-fleet-store/tests/store/cluster.rs"]
 mod cluster;
