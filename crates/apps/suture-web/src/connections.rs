@@ -1,6 +1,6 @@
-//! Bounds the open connections of strangers and of each node, by closing the oldest.
+//! Bounds the open connections of anonymous clients and of each node, by closing the oldest.
 //!
-//! Addresses play no part: agents, operators and strangers may share one.
+//! Addresses play no part: agents, operators and anonymous clients may share one.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! Logs refusals. Frequent ones are counted instead, so strangers can't fill the disk.
+//! Logs refusals. Frequent ones are counted instead, so anonymous clients can't fill the disk.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

@@ -19,7 +19,7 @@ use crate::backend::Backend;
 use crate::caller::Caller;
 use crate::connections::Owner;
 
-/// The signature is in the body, so strangers can send this much.
+/// The signature is in the body, so anonymous clients can send this much.
 const ACT_BYTES_MAX: usize = 128 << 10;
 
 /// The id of the fleet, and the version and time of the server.

@@ -51,7 +51,7 @@ fn a_replica_passes_connections_on_until_the_route_changes() {
 }
 
 #[test]
-fn strangers_displace_only_strangers_and_a_node_only_itself() {
+fn anonymous_clients_displace_only_each_other_and_a_node_only_itself() {
     let server = Server::start();
     let certificate = server.certify(Timestamp::now(), DAY);
     let connect = |node, header| {
@@ -60,9 +60,9 @@ fn strangers_displace_only_strangers_and_a_node_only_itself() {
         connection
     };
     let (mut node, mut operator) = (connect(Some(&certificate), ""), connect(None, TOKEN));
-    let mut stranger = connect(None, "");
+    let mut anonymous = connect(None, "");
     let _idle: Vec<_> = iter::repeat_with(|| tcp(server.address)).take(1100).collect();
-    until(|| stranger.get("/v1/info").is_none());
+    until(|| anonymous.get("/v1/info").is_none());
     assert_eq!(node.get("/v1/desired"), Some(200));
     let _more: Vec<_> = iter::repeat_with(|| connect(Some(&certificate), "")).take(16).collect();
     until(|| node.get("/v1/desired").is_none());

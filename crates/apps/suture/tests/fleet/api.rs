@@ -1,4 +1,4 @@
-//! The server beside clients that misbehave: strangers, other versions, and an agent that lies.
+//! The server beside clients that misbehave: anonymous clients, other versions, and an agent that lies.
 
 use std::collections::VecDeque;
 use std::net::TcpStream;
@@ -106,10 +106,10 @@ fn agents_and_a_rollback_get_through_a_flood_from_their_own_address() {
         ("join", json!({ "token": "guessed", "csr": csr(&new_key().unwrap()).unwrap() })),
         ("report", json!({})),
     ];
-    let stranger = Raw::new(&fleet, None);
+    let anonymous = Raw::new(&fleet, None);
     let send = |(path, body)| {
-        let stranger = stranger.clone();
-        keep_doing(move || _ = stranger.post(path, &body))
+        let anonymous = anonymous.clone();
+        keep_doing(move || _ = anonymous.post(path, &body))
     };
     let _requests: Vec<_> = requests.into_iter().cycle().take(48).map(send).collect();
     let _idle = idle_connections(&fleet, 1500);
@@ -119,7 +119,7 @@ fn agents_and_a_rollback_get_through_a_flood_from_their_own_address() {
     fleet.roll_out("fix", QUICK);
     fleet.await_state("fix", RolloutState::Completed);
     assert_eq!(running(&mut nodes, "fixed"), 2);
-    // A new connection begins as anonymous as those of the strangers.
+    // A new connection begins as anonymous as those of the anonymous clients.
     fleet.client = OperatorClient::new(&fleet.endpoint).unwrap();
     fleet.steer("fix", Steering::RollBack(1)).unwrap();
     fleet.await_state("fix", RolloutState::RolledBack);
@@ -130,7 +130,7 @@ fn agents_and_a_rollback_get_through_a_flood_from_their_own_address() {
         log.contains(" forged line") && !log.contains("\nforged line") && !log.contains('\u{1b}'),
         "{log}"
     );
-    assert!(fleet.records().iter().filter(|record| record.kind() == "operator.refused").count() < 100, "strangers can't fill the audit log");
+    assert!(fleet.count("operator.refused") < 100, "anonymous clients can't fill the audit log");
 }
 
 #[test]
@@ -253,5 +253,5 @@ fn an_agent_that_lies_affects_no_other_rollout() {
     until("the promotion", || fleet.steer("fix", Steering::Promote(1)), Result::is_ok).unwrap();
     assert_eq!(fleet.await_state("fix", RolloutState::Completed).alarms, [""; 0]);
     assert_eq!(running(&mut nodes, "fixed"), 2);
-    assert_eq!(fleet.records().iter().filter(|record| record.kind() == "server.entries-lost").count(), 0);
+    assert_eq!(fleet.count("server.entries-lost"), 0);
 }
