@@ -43,7 +43,7 @@ pub struct Arms<'a> {
 pub struct Gates {
     file: PlanFile,
     /// In the order of the file.
-    gates: Vec<Gate>,
+    states: Vec<Gate>,
     timeline: Timeline,
 }
 
@@ -117,7 +117,7 @@ impl Gates {
     pub fn new(file: &PlanFile) -> Self {
         Self {
             file: file.clone(),
-            gates: file.gates.iter().map(Gate::new).collect(),
+            states: file.gates.iter().map(Gate::new).collect(),
             timeline: Timeline::default(),
         }
     }
@@ -135,13 +135,13 @@ impl Gates {
     ) -> Vec<(String, Verdict)> {
         let moment = self.timeline.advance(&self.file.plan, clock, now, history, arms);
         let mut weights = 0.0;
-        for (gate, rule) in self.gates.iter_mut().zip(&self.file.gates) {
+        for (gate, rule) in self.states.iter_mut().zip(&self.file.gates) {
             if let Rule::Compare(counted, _) = &rule.rule {
                 gate.baseline.update(counted, &moment, history);
                 weights += gate.weight();
             }
         }
-        let gates = self.gates.iter_mut().zip(&self.file.gates);
+        let gates = self.states.iter_mut().zip(&self.file.gates);
         gates.map(|(gate, rule)| (rule.name.clone(), gate.tick(&rule.rule, &moment, weights))).collect()
     }
 
@@ -153,19 +153,19 @@ impl Gates {
 
     /// Takes the answer to a gate's query.
     pub fn answer(&mut self, clock: Duration, gate: &str, answer: Answer) {
-        if let Some(gate) = self.gates.iter_mut().find(|known| known.name == gate) {
+        if let Some(gate) = self.states.iter_mut().find(|known| known.name == gate) {
             gate.answers.unread = Some((clock, answer));
         }
     }
 
     /// The last verdicts, and the charts.
     pub fn views(&self) -> Vec<GateView> {
-        self.gates.iter().zip(&self.file.gates).map(|(gate, rule)| gate.view(rule)).collect()
+        self.states.iter().zip(&self.file.gates).map(|(gate, rule)| gate.view(rule)).collect()
     }
 
     /// Baselines, evidence and charts, for [`Self::restore`].
     pub fn save(&self) -> Vec<u8> {
-        serde_json::to_vec(&self.gates).unwrap_or_default()
+        serde_json::to_vec(&self.states).unwrap_or_default()
     }
 
     /// Goes on from a state that was saved under the same plan. One that can't be read is ignored.
@@ -179,7 +179,7 @@ impl Gates {
 
     /// Goes on under a child plan. Gates keep their baselines and charts, and judge anew.
     pub fn replace(&mut self, file: &PlanFile) {
-        for old in std::mem::replace(self, Self::new(file)).gates {
+        for old in std::mem::replace(self, Self::new(file)).states {
             if let Some(gate) = self.successor(&old) {
                 (gate.baseline, gate.chart) = (old.baseline, old.chart);
             }
@@ -187,7 +187,7 @@ impl Gates {
     }
 
     fn successor(&mut self, old: &Gate) -> Option<&mut Gate> {
-        self.gates.iter_mut().find(|gate| gate.name == old.name && gate.subject == old.subject)
+        self.states.iter_mut().find(|gate| gate.name == old.name && gate.subject == old.subject)
     }
 }
 

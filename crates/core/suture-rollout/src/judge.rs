@@ -152,9 +152,13 @@ impl Judge {
         self.evidence.begin_stage(stages_left);
     }
 
+    fn bound(&self) -> f64 {
+        self.usual.bound(self.evidence.samples)
+    }
+
     /// The highest share of bad requests that is tolerated while the control has this one.
     pub fn tolerated(&self, control: f64) -> f64 {
-        self.usual.bound * (control + self.usual.floor)
+        self.bound() * (control + self.usual.floor)
     }
 
     /// Takes the next interval. Give an empty sample for one without data. A failure is final.
@@ -168,7 +172,7 @@ impl Judge {
         };
         self.gap = 0;
         self.clean = if sample.canary.bad == 0 { self.clean.saturating_add(1) } else { 0 };
-        let split = split.at_ratio(self.usual.bound);
+        let split = split.at_ratio(self.bound());
         self.after.add(sample, split);
         self.evidence.add(split, self.usual.dispersion.max(self.after.dispersion()));
     }
@@ -188,9 +192,9 @@ impl Judge {
     pub fn verdict(&self, bad: &str) -> Verdict {
         let Tally { canary, control, .. } = self.after;
         let least = self.limits.least_requests.max(1);
-        let added = 100.0 * self.usual.bound * self.usual.floor;
+        let added = 100.0 * self.bound() * self.usual.floor;
         let added = if added > 0.0 { format!(" plus {added:.3} percentage points") } else { String::new() };
-        let bound = format!("the tolerated {:.2} times the control's{added}", self.usual.bound);
+        let bound = format!("the tolerated {:.2} times the control's{added}", self.bound());
         let counts = format!(
             "the canary had {} {bad} in {} requests and the control {} in {}",
             canary.bad, canary.requests, control.bad, control.requests

@@ -66,10 +66,10 @@ fn an_outage_never_passes_while_its_evidence_grows() {
 }
 
 #[test]
-fn an_old_difference_within_the_noise_counts_in_part() {
+fn an_old_difference_within_the_noise_is_excused() {
     let before = [vec![sample(10, 0); 80], vec![sample(0, 10); 60]].concat();
-    let bound = Judge::new(Limits::default(), &before).unwrap().tolerated(1.0);
-    assert!((1.2..1.33).contains(&bound), "{bound}");
+    assert!(matches!(verdict(&before, &[(3000, sample(3, 2))]), Verdict::Pass(_)));
+    assert!(matches!(verdict(&before, &[(3000, sample(5, 2))]), Verdict::Fail(_)));
 }
 
 #[test]

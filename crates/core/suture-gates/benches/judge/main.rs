@@ -25,9 +25,9 @@ const PLOT: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/judge.svg");
 
 fn main() -> Result<(), Box<dyn Error>> {
     scale::print();
-    let page = SVGBackend::new(PLOT, (1280, 1460)).into_drawing_area();
+    let page = SVGBackend::new(PLOT, (1280, 1660)).into_drawing_area();
     page.fill(&WHITE)?;
-    let (upper, lower) = page.split_vertically(830);
+    let (upper, lower) = page.split_vertically(1030);
     for (kind, scenarios, area) in [("good", &traces::GOOD[..], upper), ("bad", &traces::BAD, lower)] {
         println!("| {kind} patch | {} |\n| --- | --- | --- | --- |", RULES.map(|rule| rule.0).join(" | "));
         let title = format!("Percent of {kind} patches rolled back, by seconds since the patch");

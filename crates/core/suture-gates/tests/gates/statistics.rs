@@ -24,7 +24,7 @@ fn good_patches_rarely_fail() {
 #[test]
 fn bad_patches_are_found_soon() {
     let expected =
-        [(40, 60), (40, 10), (22, 450), (33, 300), (36, 450), (40, 30), (40, 60), (36, 150), (40, 350)];
+        [(40, 60), (40, 10), (17, 450), (31, 300), (36, 450), (40, 30), (40, 60), (36, 150), (40, 350)];
     for (scenario, (least, median)) in traces::BAD.iter().zip(expected) {
         let seconds = failures(scenario);
         assert!(

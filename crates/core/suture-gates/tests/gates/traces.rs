@@ -67,7 +67,7 @@ const ERRORS: Scenario = Scenario {
 };
 const LATENCY: Scenario = Scenario { name: "latency: no change", latency: true, ..ERRORS };
 
-pub(crate) const GOOD: [Scenario; 16] = [
+pub(crate) const GOOD: [Scenario; 17] = [
     ERRORS,
     Scenario { name: "errors: both sides drift", drift: true, ..ERRORS },
     Scenario { name: "errors: day and night", day_and_night: true, ..ERRORS },
@@ -85,6 +85,7 @@ pub(crate) const GOOD: [Scenario; 16] = [
     Scenario { name: "errors: always 20 % more", bias: 1.2, ..ERRORS },
     Scenario { name: "errors: always 30 % more, bursts", bias: 1.3, burst: [10.0; 2], ..ERRORS },
     Scenario { name: "errors: always 45 % more, bursts", bias: 1.45, burst: [10.0; 2], ..ERRORS },
+    Scenario { name: "errors: always 60 % more, bursts", bias: 1.6, burst: [10.0; 2], ..ERRORS },
 ];
 
 pub(crate) const BAD: [Scenario; 9] = [

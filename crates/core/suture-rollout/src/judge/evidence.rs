@@ -25,7 +25,7 @@ const VALUE_MAX: f64 = 1e30;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Evidence {
     ratios: [f64; ALTERNATIVES.len()],
-    samples: f64,
+    pub(super) samples: f64,
     reserve: f64,
 }
 

@@ -17,7 +17,7 @@ pub(crate) fn parse(text: &str) -> Result<Sampler, String> {
     Sampler::new(&file["signal"]).map_err(|error| error.to_string())
 }
 
-/// A sampler with one patient source.
+/// A sampler with one source and the longest timeout.
 pub(crate) fn sampler(keys: &str) -> Sampler {
     parse(&format!("[[signal]]\ntimeout = '5s'\n{keys}")).unwrap()
 }
