@@ -89,7 +89,7 @@ impl Caller {
     pub(crate) fn refused(&self, cause: &'static str, why: impl Display) {
         match self.certificate.get() {
             Some((peer, _)) => {
-                self.refusals.note(cause, Some(self.address), format_args!("node {}: {why}", peer.node))
+                self.refusals.note(cause, Some(self.address), format_args!("node {}: {why}", peer.node));
             }
             None => self.refusals.note(cause, Some(self.address), why),
         }

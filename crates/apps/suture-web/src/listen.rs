@@ -33,7 +33,7 @@ struct Limits {
 
 /// Serves the API and the page over TLS, and never returns. It raises the limit of open files.
 pub async fn serve<B: Backend>(listener: TcpListener, tls: Arc<ServerConfig>, backend: Arc<B>) {
-    let (routes, tls) = (backend.route(), TlsAcceptor::from(tls));
+    let (changes, tls) = (backend.route(), TlsAcceptor::from(tls));
     let router = api::router(backend);
     let files = raise_file_limit();
     let limits = Limits {
@@ -42,9 +42,9 @@ pub async fn serve<B: Backend>(listener: TcpListener, tls: Arc<ServerConfig>, ba
     };
     _ = SockRef::from(&listener).listen(BACKLOG);
     listen(listener, limits, |stream, caller| {
-        let (mut routes, tls, router) = (routes.clone(), tls.clone(), router.clone());
+        let (mut changes, tls, router) = (changes.clone(), tls.clone(), router.clone());
         async move {
-            let route = routes.borrow().clone();
+            let route = changes.borrow().clone();
             let served = async {
                 match &route {
                     Route::Here => connection::https(stream, tls, router, &caller).await,
@@ -53,7 +53,7 @@ pub async fn serve<B: Backend>(listener: TcpListener, tls: Arc<ServerConfig>, ba
             };
             tokio::select! {
                 () = served => {}
-                Ok(_) = routes.wait_for(|now| *now != route) => {}
+                Ok(_) = changes.wait_for(|now| *now != route) => {}
             }
         }
     })

@@ -136,7 +136,7 @@ impl Server {
             suture_web::serve(api, tls, echo).await;
         };
         thread::spawn(|| {
-            tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(serve)
+            tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(serve);
         });
         Self {
             backend,
