@@ -38,7 +38,13 @@ function chart({ points, unit }) {
     [(Date.parse(at) - start) / (end - start || 1), (high - value) / (high - low)]
       .map((share) => (100 * share).toFixed(2))
       .join(" ");
-  const latest = series.map((name) => `${name} ${last[name] === null ? "–" : figure(last[name])}`);
+  // The result of a query need not be about the patched nodes.
+  const names = {
+    canary: series.includes("control") ? "canary" : "value",
+    control: "control",
+    bound: "bound",
+  };
+  const latest = series.map((name) => `${names[name]} ${last[name] === null ? "–" : figure(last[name])}`);
   const label = `Chart of ${unit || "the gate's value"}. Latest: ${latest.join(", ")}`;
   const ticks = [high, (high + low) / 2, low].map((value) => h("span", {}, figure(value)));
   const legend = series.map((name, index) => h(`span.${name}`, {}, latest[index]));

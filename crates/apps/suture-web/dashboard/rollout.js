@@ -49,6 +49,8 @@ function stageCard(rollout, stage, number) {
   const isCurrent = number === rollout.stage && state === rollout.state;
   const left = isCurrent ? rollout.soak_left : null;
   const soaked = left === null ? Number(state === "passed") : 1 - left / (stage.soak || 1);
+  // The server doesn't say how far the soak of a halted stage has come.
+  const isHalted = left === null && (state === "paused" || state === "blocked");
   const facts = [
     stage.soak > 0 ? `Soak ${duration(stage.soak)}` : "No soak",
     left && `${duration(left)} left`,
@@ -58,9 +60,9 @@ function stageCard(rollout, stage, number) {
     `li.card.${tone(state)}`,
     { "data-key": number, "aria-current": isCurrent && "step" },
     h("header", {}, h("h2", {}, `Stage ${number}`), h("span.muted", {}, stage.scope), badge(state)),
-    h("progress", { value: soaked, "aria-label": `Soak of stage ${number}` }),
+    h("progress", { value: !isHalted && soaked, "aria-label": `Soak of stage ${number}` }),
     h("p.muted", {}, facts.filter(Boolean).join(" · ")),
-    h("p.chips", {}, chips(members)),
+    members.length > 0 && h("p.chips", {}, chips(members)),
   );
 }
 

@@ -102,9 +102,8 @@ async function rollBackTheFix(page) {
   assert.equal(await page.getByText("by mistake").count(), 0);
 }
 
-async function drive(t, demo) {
+async function drive(demo, { page, errors }) {
   const [, address] = await demo.says(/dashboard +(https:\S+)/);
-  const { page, errors } = await open(t);
   await logIn(page, address);
   await visit(page, BAD);
   await sees(region(page, "Approvals"), /Missing.*review/);
@@ -128,6 +127,12 @@ async function drive(t, demo) {
 }
 
 test("an operator rolls a fix out, sees a bad patch taken back, and rolls back", async (t) => {
+  const browser = await open(t);
   const demo = startDemo(t);
-  await Promise.all([drive(t, demo), demo.ended]);
+  try {
+    await Promise.all([drive(demo, browser), demo.ended]);
+  } catch (error) {
+    console.log(browser.errors, await browser.page.locator("body").innerText());
+    throw error;
+  }
 });
