@@ -146,8 +146,10 @@ impl Demo<'_> {
             }
             Ok(matches!(state, "completed" | "rolled-back" | "aborted"))
         });
-        ended.map_err(|why| format!("{why}; {name} waits for {}", status["blockers"]))?;
-        Ok(status)
+        match (ended, status["blockers"][0].as_str()) {
+            (Err(why), Some(blocker)) => Err(format!("{why} ({name}: {blocker})").into()),
+            (ended, _) => ended.map(|()| status),
+        }
     }
 
     fn report(&self) -> Result<(), Failure> {

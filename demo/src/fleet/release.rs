@@ -31,7 +31,7 @@ pub(super) struct Patch {
     /// The script that builds it, and the two files that this leaves.
     script: &'static str,
     build: &'static str,
-    source_patch: &'static str,
+    diff: &'static str,
 }
 
 pub(super) const FIX: Patch = Patch {
@@ -42,7 +42,7 @@ pub(super) const FIX: Patch = Patch {
     base: None,
     script: "demo/build-redis",
     build: "redis-server.new",
-    source_patch: "redis/debian/patches/0002-Fix-Read-Write-key-pattern-selector-CVE-2024-51741-1.patch",
+    diff: "redis/debian/patches/0002-Fix-Read-Write-key-pattern-selector-CVE-2024-51741-1.patch",
 };
 
 pub(super) const BAD: Patch = Patch {
@@ -53,7 +53,7 @@ pub(super) const BAD: Patch = Patch {
     base: Some(FIX.name),
     script: "demo/build-bad-redis",
     build: "redis-server.subtle",
-    source_patch: "redis-server.subtle.patch",
+    diff: "redis-server.subtle.patch",
 };
 
 /// Makes everybody's key, and a trust root without rules of its own.
@@ -105,7 +105,7 @@ impl Patch {
             "source_revision": format!("{SOURCE} with the other patches of Debian"),
             "builder": "https://ci.example.org",
             "source_sha256": digest(SOURCE)?,
-            "patch_sha256": digest(self.source_patch)?,
+            "patch_sha256": digest(self.diff)?,
             "command": self.script,
         }))?;
         site.write(&file, &dossier.to_string())
