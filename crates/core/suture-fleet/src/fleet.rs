@@ -217,7 +217,10 @@ impl Fleet {
                 let machine = Rollout::replay((**plan).clone(), self.facilities.zones.clone(), &[]).ok()?;
                 self.rollouts.push(GatedRollout::new(name, self.now, machine, &self.new_plan.take()?));
             }
-            Record::Rollout(name, RolloutRecord::Event(event)) => self.rollout_mut(name)?.note(event),
+            Record::Rollout(name, RolloutRecord::Event(event)) => {
+                let clock = self.clock;
+                self.rollout_mut(name)?.note(event, clock);
+            }
             Record::Rollout(..) | Record::Refused { .. } => {}
         }
         self.terms.size += 1;

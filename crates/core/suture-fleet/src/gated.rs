@@ -1,6 +1,7 @@
 //! A rollout together with its plan file and its gates.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use jiff::Timestamp;
 use suture_gates::{Arms, Gates, PlanFile};
@@ -14,6 +15,8 @@ pub(crate) struct GatedRollout {
     pub(crate) drains: bool,
     /// Whether the gates have changed since they were saved.
     pub(crate) is_unsaved: bool,
+    /// When its last event happened, on the clock of this leader.
+    pub(crate) last_event: Duration,
     /// Who promoted each stage.
     pub(crate) promotions: BTreeMap<usize, String>,
 }
@@ -27,6 +30,7 @@ impl GatedRollout {
             gates: Gates::new(file),
             drains: file.drains(),
             is_unsaved: false,
+            last_event: Duration::ZERO,
             promotions: BTreeMap::new(),
         }
     }
@@ -36,7 +40,8 @@ impl GatedRollout {
         (self.drains, self.is_unsaved) = (file.drains(), true);
     }
 
-    pub(crate) fn note(&mut self, event: &Event) {
+    pub(crate) fn note(&mut self, event: &Event, clock: Duration) {
+        self.last_event = clock;
         match event {
             Event::Accepted(Signed { by, request: Request::Promote(stage), .. }) => {
                 self.promotions.insert(*stage, by.clone());

@@ -5,11 +5,11 @@ use suture_fleet_api::node::{PatchReport, Position};
 use suture_fleet_api::view::{
     Approvals, FleetView, MemberView, RolloutState, RolloutSummary, RolloutView, StageView,
 };
-use suture_rollout::{Blocker, Member, Scope, Status, Summary};
+use suture_rollout::{Blocker, Member, Phase, Scope, Status, Summary};
 
 use super::{Bundle, Fleet};
 use crate::gated::GatedRollout;
-use crate::nodes::patch_of;
+use crate::nodes::{HEARTBEAT, patch_of};
 
 const BLOCKERS_MAX: usize = 20;
 
@@ -73,6 +73,7 @@ impl Fleet {
                 Summary::Running => RolloutState::Running,
                 Summary::Soaking(_) => RolloutState::Soaking,
                 Summary::Paused => RolloutState::Paused,
+                Summary::Blocked if self.awaits_next_reports(rollout, status) => RolloutState::Running,
                 Summary::Blocked => RolloutState::Blocked,
                 Summary::RollingBack => RolloutState::RollingBack,
                 Summary::RolledBack => RolloutState::RolledBack,
@@ -85,6 +86,18 @@ impl Fleet {
         }
     }
 
+    /// After each step, nodes and gates need a report or two. That is no reason to call an operator.
+    fn awaits_next_reports(&self, rollout: &GatedRollout, status: &Status) -> bool {
+        let passes = |blocker: &Blocker| match blocker {
+            Blocker::Silent(node) => self.patch(rollout, node).is_some(),
+            Blocker::Gate(gate, _) => !rollout.machine.has_failed(gate),
+            other => matches!(other, Blocker::CannotRollBack(_) | Blocker::FleetLimit),
+        };
+        rollout.state().phase() == Phase::Running
+            && self.clock < rollout.last_event + 2 * HEARTBEAT
+            && status.blockers.iter().all(passes)
+    }
+
     /// What a node says about a rollout, unless it is silent.
     fn patch(&self, rollout: &GatedRollout, node: &str) -> Option<PatchReport> {
         let report = self.nodes.by_name.get(node)?.report(self.clock)?;
@@ -93,7 +106,12 @@ impl Fleet {
 
     fn blockers(&self, rollout: &GatedRollout, status: &Status) -> Vec<String> {
         let error = |node: &str| self.patch(rollout, node)?.error;
+        let is_expected = self.awaits_next_reports(rollout, status);
         let own = status.blockers.iter().map(|blocker| match blocker {
+            Blocker::Silent(node) if is_expected => format!("{node} has yet to report"),
+            Blocker::CannotRollBack(node) if is_expected && let Some(why) = error(node) => {
+                format!("{node} isn't ready yet: {why}")
+            }
             Blocker::CannotRollBack(node) => error(node).map_or_else(
                 || format!("{node} has yet to check the bundle"),
                 |why| format!("{node} isn't ready ({why}); repair or skip it"),

@@ -3,4 +3,5 @@
 mod nodes;
 mod operators;
 mod rollouts;
+mod stored;
 mod world;

@@ -2,7 +2,7 @@
 
 use suture_fleet::TrafficTask::{Drain, Restore, Save};
 use suture_fleet_api::act::Steering;
-use suture_fleet_api::view::RolloutState::Completed;
+use suture_fleet_api::view::RolloutState::{Blocked, Completed, Running};
 use suture_rollout::Desired;
 
 use crate::world::World;
@@ -67,4 +67,18 @@ fn a_rollback_does_not_wait_for_the_load_balancer() {
     world.run(1);
     world.steer("fix", Steering::RollBack(1)).unwrap();
     assert_eq!((world.order("a"), world.fleet.traffic_tasks()), (Some(Desired::Off), Vec::new()));
+}
+
+#[test]
+fn a_rollout_is_not_called_blocked_before_its_nodes_could_answer() {
+    let mut world = World::new(&["a"]);
+    world.run(1);
+    world.start("fix", "").unwrap();
+    assert_eq!(world.view("fix").summary.state, Running);
+    world.pass(std::time::Duration::from_secs(10));
+    let view = world.view("fix");
+    assert_eq!(
+        (view.summary.state, view.blockers[0].as_str()),
+        (Blocked, "a doesn't report; repair or retire it")
+    );
 }

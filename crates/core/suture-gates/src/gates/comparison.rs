@@ -38,7 +38,7 @@ impl Comparison {
             let [canary, control] = self.pair(sums);
             let bound = self.judge.as_mut().and_then(|judge| {
                 judge.add(Sample { canary: canary.counts(), control: control.counts() });
-                Some(judge.tolerated(control.share()?))
+                Some(judge.tolerated(control.share()?).min(1.0))
             });
             let shares = [canary.share(), control.share(), bound];
             chart.add(moment.time_of(second), shares.map(|share| Some(100.0 * share?)));

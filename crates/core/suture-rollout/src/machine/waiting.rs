@@ -63,7 +63,8 @@ impl Rollout {
         })
     }
 
-    pub(super) fn has_failed(&self, gate: &str) -> bool {
+    /// Whether a gate has failed, and not passed since.
+    pub fn has_failed(&self, gate: &str) -> bool {
         self.state.failed_gates.contains_key(gate)
     }
 

@@ -1,0 +1,22 @@
+//! A log that the first server wrote. Every later one must read it.
+
+use suture_audit_log::{Entry, ExportReader, ExportRecord};
+use suture_fleet_api::record::Record;
+use suture_fleet_api::view::RolloutState;
+
+use crate::world::replayed;
+
+#[test]
+fn a_stored_log_gives_the_same_fleet_and_the_same_entries() {
+    let (mut reader, mut log) =
+        (ExportReader::new(&include_bytes!("stored.export")[..]).unwrap(), Vec::new());
+    while let Some(ExportRecord::Entry { entry, .. }) = reader.next_record().unwrap() {
+        let entry = Entry::parse(&entry).unwrap();
+        let record = Record::of(&entry).unwrap().unwrap();
+        // Signatures of acts and digests of plans cover this encoding.
+        assert_eq!(record.draft().at(entry.when), entry);
+        log.push(record);
+    }
+    let view = replayed(&log).view();
+    assert_eq!((view.rollouts[0].state, view.rollouts[0].targets), (RolloutState::RolledBack, 4));
+}
