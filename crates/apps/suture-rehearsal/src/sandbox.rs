@@ -53,7 +53,7 @@ pub(crate) fn broken(why: &str) -> Failure {
     Failure::usage("the rehearsal can't judge the patch, and nothing was signed")
         .with_code("broken-setup")
         .why(&suture_text::page::clean(why))
-        .help("correct the rehearsal file; `suture help rehearse` says what a sandbox has")
+        .help("correct the rehearsal file; `suture rehearse --help` says what a sandbox has")
 }
 
 fn no_sandbox(why: &str) -> Failure {

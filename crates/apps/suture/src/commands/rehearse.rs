@@ -81,7 +81,7 @@ fn read_settings(path: &Path) -> Result<(Settings, Digest), Failure> {
     let settings = Settings::parse(&files::text(path, SETTINGS, &bytes)?).map_err(|why| {
         Failure::usage(format!("{SETTINGS} `{}` can't be used", path.display()))
             .why(&why)
-            .help("`suture help rehearse` lists its keys")
+            .help("`suture rehearse --help` lists its keys")
     })?;
     Ok((settings, Digest::of(&bytes)))
 }
