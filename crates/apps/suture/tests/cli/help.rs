@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::transcript::{directory, run, transcript};
 
 fn printed(arguments: &[&str]) -> String {
-    let output = run(&directory("help"), arguments);
+    let output = run(Path::new(env!("CARGO_TARGET_TMPDIR")), arguments);
     assert_eq!(output.status.code(), Some(0), "{arguments:?}: {output:?}");
     String::from_utf8(output.stdout).unwrap()
 }
