@@ -10,8 +10,11 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
-/// How long a new connection is safe. Without it, agents that return together would close each other's handshakes.
-const GRACE: Duration = Duration::from_secs(1);
+/// How long a new connection is safe at least. Without it, agents that return together would close
+/// each other's handshakes.
+pub(crate) const GRACE: Duration = Duration::from_secs(1);
+/// More places give slow clients more time, as long as this many can change hands in each [`GRACE`].
+const TURNOVER: usize = 1024;
 /// An agent needs two, and a few more while it fetches files and renews its certificate.
 const PER_NODE_MAX: usize = 16;
 
@@ -52,16 +55,16 @@ impl Connections {
     /// Waits until fewer than `limit` connections are anonymous.
     pub(crate) async fn make_room(&self, limit: usize) {
         while lock(&self.open).get(&Owner::Anonymous).is_some_and(|open| open.len() >= limit) {
-            self.evict_or_wait().await;
+            self.evict_or_wait(GRACE * limit.div_ceil(TURNOVER) as u32).await;
         }
     }
 
     /// Closes the oldest anonymous connection. Waits a moment if none has had its time.
-    pub(crate) async fn evict_or_wait(&self) {
+    pub(crate) async fn evict_or_wait(&self, grace: Duration) {
         let oldest = lock(&self.open)
             .get_mut(&Owner::Anonymous)
             .and_then(BTreeMap::first_entry)
-            .filter(|oldest| oldest.get().0.elapsed() >= GRACE)
+            .filter(|oldest| oldest.get().0.elapsed() >= grace)
             .map(|oldest| oldest.remove().1);
         match oldest {
             Some(close) => close.notify_one(),

@@ -13,11 +13,11 @@ use tokio_rustls::rustls::ServerConfig;
 
 use crate::backend::{Backend, Route};
 use crate::caller::Caller;
-use crate::connections::Connections;
+use crate::connections::{Connections, GRACE};
 use crate::refusals::Refusals;
 use crate::{api, connection};
 
-const ANONYMOUS_CONNECTIONS_MAX: usize = 1024;
+const ANONYMOUS_CONNECTIONS_MAX: usize = 3072;
 const ANONYMOUS_REQUESTS_MAX: usize = 16;
 const METRICS_CONNECTIONS_MAX: usize = 32;
 /// A whole fleet connects within seconds when its server returns.
@@ -111,8 +111,8 @@ where
 }
 
 async fn free_a_file(connections: &Connections, refusals: &Refusals, why: &str) {
-    refusals.note("Accept", None, format_args!("{why}; allow two open files for each agent, and 2,000 more"));
-    connections.evict_or_wait().await;
+    refusals.note("Accept", None, format_args!("{why}; allow two open files for each agent, and 4,000 more"));
+    connections.evict_or_wait(GRACE).await;
     tokio::task::yield_now().await;
 }
 

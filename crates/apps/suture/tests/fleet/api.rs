@@ -112,7 +112,7 @@ fn agents_and_a_rollback_get_through_a_flood_from_their_own_address() {
         keep_doing(move || _ = anonymous.post(path, &body))
     };
     let _requests: Vec<_> = requests.into_iter().cycle().take(48).map(send).collect();
-    let _idle = idle_connections(&fleet, 1500);
+    let _idle = idle_connections(&fleet, 3500);
     await_logged(&fleet, "closed for a newer connection");
 
     let mut nodes = fleet.nodes(["a", "b"], "");
