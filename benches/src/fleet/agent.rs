@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use rand::RngExt;
 use reqwest::{Client, RequestBuilder};
 use serde::de::DeserializeOwned;
-use suture_agent::{reconnect_delay, report_interval};
+use suture_agent::{FIRST_REPORT_WAIT, calls_for_report, reconnect_delay, report_interval};
 use suture_fleet_api::node::{Assignment, DesiredState, NodeReport, PatchReport, Receipt};
 use suture_fleet_api::signal::Sample;
 use suture_rollout::{Desired, Observed, Order};
@@ -27,6 +27,7 @@ pub(super) struct Agent {
     behaviour: Behaviour,
     state: Mutex<State>,
     is_report_due: Notify,
+    reported: Notify,
 }
 
 #[derive(Default)]
@@ -38,6 +39,7 @@ pub(super) struct State {
     patches: Vec<PatchReport>,
     samples: Vec<(Instant, Sample)>,
     report_every_ms: u32,
+    is_poll_failing: bool,
     /// The index of the URL that answered last.
     replica: usize,
 }
@@ -57,6 +59,7 @@ impl Agent {
             behaviour,
             state: Mutex::default(),
             is_report_due: Notify::new(),
+            reported: Notify::new(),
         })
     }
 
@@ -75,26 +78,35 @@ impl Agent {
     }
 
     async fn follow(&self) {
-        let (mut version, mut failures) = (String::new(), 0);
+        let (mut known, mut failures) = (DesiredState::default(), 0);
         loop {
-            let request = |url: &str| self.http.get(format!("{url}/v1/desired?version={version}"));
-            let Some(desired) = self.ask::<DesiredState>(request).await else {
-                version.clear();
+            let request = |url: &str| self.http.get(format!("{url}/v1/desired?version={}", known.version));
+            let answer = self.ask::<DesiredState>(request).await;
+            self.state().is_poll_failing = answer.is_none();
+            let Some(desired) = answer else {
+                known.version.clear();
                 failures += 1;
                 sleep(reconnect_delay(failures, chance().random())).await;
                 continue;
             };
             failures = 0;
-            if desired.version != version {
-                version = desired.version;
+            if desired.version != known.version {
                 self.state().report_every_ms = desired.report_every_ms;
-                self.is_report_due.notify_one();
+                let (is_due, reported) = (calls_for_report(&known, &desired), self.reported.notified());
+                if is_due {
+                    self.is_report_due.notify_one();
+                }
                 let mut patches = Vec::new();
                 for assignment in &desired.assignments {
                     patches.push(self.obey(assignment).await);
                 }
-                self.state().patches = patches;
-                self.is_report_due.notify_one();
+                if std::mem::replace(&mut self.state().patches, patches.clone()) != patches {
+                    self.is_report_due.notify_one();
+                }
+                if is_due {
+                    _ = timeout(FIRST_REPORT_WAIT, reported).await;
+                }
+                known = desired;
             }
         }
     }
@@ -146,7 +158,10 @@ impl Agent {
                 let mut state = self.state();
                 state.samples.drain(..report.samples.len());
                 state.receipts += 1;
+                self.reported.notify_waiters();
                 report_interval(state.report_every_ms).saturating_sub(sent.elapsed())
+            } else if self.state().is_poll_failing {
+                report_interval(0)
             } else {
                 failures += 1;
                 reconnect_delay(failures, chance().random())

@@ -20,7 +20,7 @@ use crate::journal::Journal;
 use crate::trust::Trust;
 
 /// Another replica takes over this long after the last renewal.
-const LEASE_LIFE: Duration = Duration::from_secs(3);
+const LEASE_LIFE: Duration = Duration::from_millis(2500);
 const RENEW_EVERY: Duration = Duration::from_millis(500);
 const ENTRIES_PER_READ: usize = 5000;
 

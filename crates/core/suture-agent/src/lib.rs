@@ -28,7 +28,9 @@ mod status;
 
 pub use catalog::{Bundle, DataBoundary, Delta, PatchState, Process, Verdict};
 pub use health::{Check, Probe};
-pub use link::{Sequence, reconnect_delay, renewal_delay, report_interval};
+pub use link::{
+    FIRST_REPORT_WAIT, Sequence, calls_for_report, reconnect_delay, renewal_delay, report_interval,
+};
 pub use machine::Agent;
 pub use messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
 pub use saved_state::{Memory, MemoryError};

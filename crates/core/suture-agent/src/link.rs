@@ -3,7 +3,11 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use suture_fleet_api::node::DesiredState;
 
+/// How long the next poll waits for the report that a desired state [calls for](calls_for_report). Both
+/// then use one connection, so a server that has just started needs half of the handshakes.
+pub const FIRST_REPORT_WAIT: Duration = Duration::from_secs(1);
 /// How many retries come within a second of each other. They cover the restart of a server.
 const QUICK_RETRIES: u32 = 60;
 /// The numbers in one block of a [`Sequence`].
@@ -13,6 +17,12 @@ const BLOCK: u64 = 1 << 20;
 pub fn reconnect_delay(failures: u32, chance: u8) -> Duration {
     let longest = Duration::from_secs(1) * failures.saturating_sub(QUICK_RETRIES).clamp(1, 10);
     longest / 10 + longest * 9 / 10 * u32::from(chance) / u32::from(u8::MAX)
+}
+
+/// Whether a new desired state is answered at once. New assignments are answered when their work is
+/// done: earlier reports would delay the orders of other nodes.
+pub fn calls_for_report(known: &DesiredState, new: &DesiredState) -> bool {
+    known.version.is_empty() || known.assignments == new.assignments
 }
 
 /// The time between two reports, within sane limits whatever the server asks for.

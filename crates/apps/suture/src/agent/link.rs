@@ -12,7 +12,7 @@ use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
 
 use suture_agent::member::Files;
-use suture_agent::{ServerSettings, SignalSettings, reconnect_delay};
+use suture_agent::{FIRST_REPORT_WAIT, ServerSettings, SignalSettings, calls_for_report, reconnect_delay};
 use suture_fleet_api::node::{DesiredState, MemoryAudit, PatchReport};
 use suture_fleet_api::signal::Reading;
 use suture_host::{Failure, files};
@@ -142,27 +142,30 @@ impl Link {
 
     /// Asks for the desired state again and again.
     fn follow(&self) {
-        let (mut version, mut retry) = (String::new(), Retry::default());
+        let (mut known, mut retry) = (DesiredState::default(), Retry::default());
         loop {
             let asked = Instant::now();
-            let answer = self.client().desired(&version);
+            let answer = self.client().desired(&known.version);
             self.problem(
                 "desired",
                 answer.as_ref().err().map(|why| format!("no orders can be received: {why}")),
             );
             let Ok(desired) = answer else {
                 // Without a version, the server answers as soon as it is back, and then gets a report.
-                version.clear();
+                known.version.clear();
                 sleep(retry.delay());
                 continue;
             };
             retry = Retry::default();
-            if version.is_empty() || version != desired.version {
-                version.clone_from(&desired.version);
+            if known.version.is_empty() || known.version != desired.version {
+                let (is_due, arrived) = (calls_for_report(&known, &desired), Instant::now());
+                known.clone_from(&desired);
                 self.change(|shared| {
-                    (shared.is_report_due, shared.report_every_ms) = (true, desired.report_every_ms);
+                    shared.is_report_due |= is_due;
+                    shared.report_every_ms = desired.report_every_ms;
                 });
                 (self.tell)(News::Desired(desired));
+                drop(self.wait(FIRST_REPORT_WAIT, |shared| !is_due || shared.last_report >= Some(arrived)));
             }
             sleep(REQUEST_GAP.saturating_sub(asked.elapsed()));
         }

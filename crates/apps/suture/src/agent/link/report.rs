@@ -72,7 +72,11 @@ impl Reporter<'_> {
                 (retry, self.seen) = (Retry::default(), self.seen.max(receipt.position));
                 let mut shared = self.link.lock();
                 shared.last_report = Some(sent);
+                self.link.changed.notify_all();
                 report_interval(shared.report_every_ms).saturating_sub(sent.elapsed())
+            } else if self.link.lock().problems.has("desired") {
+                // The poll finds the server again, and then calls for a report.
+                report_interval(0)
             } else {
                 retry.delay()
             };
