@@ -5,6 +5,7 @@ use std::iter;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use nix::sys::resource::{Resource, getrlimit};
 use suture_fleet_api::ErrorKind;
 use suture_fleet_api::node::NodeReport;
 use suture_transport::NodeClient;
@@ -61,7 +62,9 @@ fn anonymous_clients_displace_only_each_other_and_a_node_only_itself() {
     };
     let (mut node, mut operator) = (connect(Some(&certificate), ""), connect(None, TOKEN));
     let mut anonymous = connect(None, "");
-    let _idle: Vec<_> = iter::repeat_with(|| tcp(server.address)).take(1100).collect();
+    // The limit that the manual states. With `anonymous`, there is one connection more.
+    let limit = (getrlimit(Resource::RLIMIT_NOFILE).unwrap().1 / 4).min(3072);
+    let _idle: Vec<_> = (0..limit).map(|_| tcp(server.address)).collect();
     until(|| anonymous.get("/v1/info").is_none());
     assert_eq!(node.get("/v1/desired"), Some(200));
     let _more: Vec<_> = iter::repeat_with(|| connect(Some(&certificate), "")).take(16).collect();
