@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
-use suture_rollout::Node;
+use suture_rollout::{Activation, Node};
 use suture_trust::{Digest, Envelope, SignError, Signer};
 use utoipa::ToSchema;
 
@@ -109,6 +109,14 @@ pub enum Steering {
     Abort,
     /// Take the patch from the nodes of this stage and later ones. From 1, this ends the rollout.
     RollBack(usize),
+    /// Take the patch from all nodes at once, also if a group can't spare them.
+    RollBackNow,
+    /// Name the point of activation. Nodes need it signed by a commander.
+    Arm(Terms),
+    /// Approve that point. Nodes need it signed by an approver or commander other than the one who named it.
+    Activate(Terms),
+    /// Call the activation off. The nodes keep the patch and the old rule.
+    CallOff,
     /// Leave this node out.
     Skip(String),
     /// Try this node again.
@@ -120,6 +128,24 @@ pub enum Steering {
         /// The text of the new plan file.
         plan: String,
     },
+}
+
+/// All that a signature on an activation covers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Terms {
+    /// The SHA-256 of the bundle.
+    pub bundle: String,
+    /// As in the plan.
+    pub activation: Activation,
+    /// The first position with the new rule.
+    pub at: u64,
+}
+
+impl Terms {
+    /// The point in words.
+    pub fn point(&self) -> String {
+        self.activation.unit.describe(self.at)
+    }
 }
 
 /// How a request that isn't a signed act says who sends it.
@@ -192,6 +218,10 @@ impl Steering {
             Self::Waive(_) => "waive",
             Self::Abort => "abort",
             Self::RollBack(_) => "roll-back",
+            Self::RollBackNow => "roll-back-now",
+            Self::Arm(_) => "arm",
+            Self::Activate(_) => "activate",
+            Self::CallOff => "call-off",
             Self::Skip(_) => "skip",
             Self::Retry(_) => "retry",
             Self::Replace { .. } => "replace",

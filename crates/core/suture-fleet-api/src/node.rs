@@ -4,9 +4,10 @@
 //! node's own settings, so a stolen server can't make a node run anything.
 
 use serde::{Deserialize, Serialize};
-use suture_rollout::{Generation, Observed, Order, Term};
+use suture_rollout::{Activation, Generation, Membership, Observed, Order, Point, Standing, Term};
 use utoipa::ToSchema;
 
+use crate::act::Act;
 use crate::signal::Sample;
 
 /// Asks for the first certificate of a node. It may be repeated with the same key.
@@ -80,6 +81,20 @@ pub struct Assignment {
     pub statements: String,
     /// Without an order, the node only fetches and checks the bundle, or keeps to its last order.
     pub order: Option<Order>,
+    /// Present from the start if the plan has an activation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub activation: Option<Box<Directive>>,
+}
+
+/// What a node is to do about an activation. The node checks the acts against its own trust root.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Directive {
+    /// As in the plan. It tells the node what to ask its program, also before there is a point.
+    pub activation: Activation,
+    /// The last point, and how far it is.
+    pub point: Option<Point>,
+    /// The signed `arm` of that point, and then its signed `activate` if there is one.
+    pub acts: Vec<Act>,
 }
 
 /// The whole state of a node. Each report replaces the earlier ones.
@@ -94,6 +109,9 @@ pub struct NodeReport {
     pub seen: Position,
     /// One for each assignment, and for each patch of an earlier assignment that is still applied.
     pub patches: Vec<PatchReport>,
+    /// One for each `[[group]]` of the node's settings.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<Membership>,
     /// The samples since the last receipt, the oldest first.
     pub samples: Vec<Sample>,
     /// The result of the audit that is due.
@@ -129,6 +147,12 @@ pub struct PatchReport {
     pub pause_us: Option<u32>,
     /// What else the last order did, for the log: checkpoints with their digests, restores, comparisons.
     pub notes: Vec<String>,
+    /// The build-ids whose code the processes run once the patch is on, sorted and joined by `+`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub build: Option<String>,
+    /// What the program says, if the assignment has an activation and the program has just answered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub activation: Option<Standing>,
 }
 
 /// A comparison of the code in a node's processes with their builds and patches.

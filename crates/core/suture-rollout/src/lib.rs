@@ -10,7 +10,9 @@
 //! Only [`Event`]s change the [`State`], so replaying them restores it. Reports and verdicts are not
 //! stored: after a restart they are unknown, and the rollout waits for new ones.
 
+mod activation;
 mod event;
+mod group;
 mod input;
 pub mod judge;
 mod machine;
@@ -20,7 +22,9 @@ mod state;
 mod status;
 mod window;
 
+pub use activation::{Activation, Class, Point, Progress, Readiness, Standing, Unit};
 pub use event::{Alarm, Event};
+pub use group::{Group, Membership, Peer, Quorum, Seat};
 pub use input::{Input, Refusal, Request, Signed};
 pub use machine::Rollout;
 pub use node::{Desired, Generation, Labels, Node, Observed, Order, Report, Term};

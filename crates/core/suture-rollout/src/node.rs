@@ -55,6 +55,8 @@ pub struct Generation {
 pub enum Desired {
     /// The new code runs.
     On,
+    /// The patch is in memory and switched off.
+    Dark,
     /// The old code runs. A node without the patch doesn't apply it for this.
     Off,
     /// The patch is not there.
@@ -77,6 +79,8 @@ pub struct Order {
 pub enum Observed {
     /// All run the new code.
     On,
+    /// All have the patch, and run the old code. Only a node whose order is `dark` says so.
+    Dark,
     /// All run the old code, and some have the patch.
     Off,
     /// None has the patch.

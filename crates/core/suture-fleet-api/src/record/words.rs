@@ -80,6 +80,7 @@ impl RolloutRecord {
             Self::Operated { node, desired, pause_us, notes } => {
                 let done = match desired {
                     Desired::On => "runs the patch",
+                    Desired::Dark => "has the patch dark",
                     Desired::Off => "switched the patch off",
                     Desired::Removed => "removed the patch",
                 };
@@ -146,6 +147,10 @@ fn steering(request: &Steering) -> String {
         Steering::RollBack(stage) => format!("ordered a rollback from stage {stage}"),
         Steering::Skip(node) => format!("skipped {node}"),
         Steering::Retry(node) => format!("had {node} tried again"),
+        Steering::RollBackNow => "ordered a rollback that waits for no group".to_owned(),
+        Steering::Arm(terms) => format!("armed the group for {}", terms.point()),
+        Steering::Activate(terms) => format!("approved the activation at {}", terms.point()),
+        Steering::CallOff => "called the activation off".to_owned(),
         Steering::Replace { .. } => "replaced the plan".to_owned(),
     }
 }

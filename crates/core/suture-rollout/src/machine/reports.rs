@@ -37,10 +37,10 @@ impl Rollout {
 
     fn take_outcome(&mut self, node: &str, desired: Desired, report: &Report) {
         match (desired, report.observed) {
-            (Desired::On, Observed::On) | (Desired::Removed, Observed::Removed) => {
+            (Desired::On, Observed::On) | (Desired::Dark, Observed::Dark) | (Desired::Removed, Observed::Removed) => {
                 self.record(Event::Confirmed(node.to_owned()));
             }
-            (Desired::On, _) => {
+            (Desired::On | Desired::Dark, _) => {
                 self.fail_attempt(node, report.error.as_deref().unwrap_or("not all processes run the patch"));
             }
             (Desired::Off, Observed::Off | Observed::Removed) => {

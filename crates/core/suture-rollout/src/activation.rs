@@ -1,0 +1,152 @@
+//! The point at which a new rule takes effect in a whole group, and how far the nodes are with it.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::node::Generation;
+
+/// What other nodes can see of a patch. It chooses the road of a rollout.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Class {
+    /// Nothing.
+    #[default]
+    Local,
+    /// Messages or timing, in a compatible way.
+    Wire,
+    /// Validity rules, replicated output or the stored log.
+    Replicated,
+}
+
+/// How a plan activates its patch. An operator names the point later.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Activation {
+    /// The group that changes its rule.
+    pub group: String,
+    /// The name under which the patch asks `suture-activation`.
+    pub feature: String,
+    /// The version of that feature.
+    pub version: u32,
+    /// What the point counts.
+    pub unit: Unit,
+    /// The percentage of the voting power that must be armed.
+    pub threshold: u8,
+    /// The waiting period between the approval and the point, in `unit`.
+    pub wait: u64,
+}
+
+/// What a point of activation counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Unit {
+    /// Blocks, or entries of a log.
+    Height,
+    /// Terms or epochs.
+    Term,
+    /// Unix seconds of the time that the group has agreed on.
+    Time,
+}
+
+impl Unit {
+    /// A position in words, such as "height 1200".
+    pub fn describe(self, position: u64) -> String {
+        let time = i64::try_from(position).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
+        match (self, time) {
+            (Self::Height, _) => format!("height {position}"),
+            (Self::Term, _) => format!("term {position}"),
+            (Self::Time, Some(time)) => time.to_string(),
+            (Self::Time, None) => format!("second {position}"),
+        }
+    }
+}
+
+/// The last point that an operator has named.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = ActivationPoint)]
+pub struct Point {
+    /// The first position with the new rule.
+    pub at: u64,
+    /// How far it is.
+    pub progress: Progress,
+    /// Rises with each change. A node ignores a lower one.
+    pub generation: Generation,
+}
+
+/// How far an activation is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Progress {
+    /// Nodes are being armed. Nothing activates yet.
+    Arming,
+    /// It is approved, and happens unless it is called off in time.
+    Committed,
+    /// It was approved, and the group has yet to confirm the call-off.
+    CallingOff,
+    /// It doesn't happen.
+    CalledOff,
+    /// The group applies the new rule.
+    Active,
+}
+
+impl Progress {
+    /// Whether the group applies the new rule, or may come to.
+    pub fn may_activate(self) -> bool {
+        matches!(self, Self::Committed | Self::CallingOff | Self::Active)
+    }
+}
+
+/// What the program on a node says about the activation.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct Standing {
+    /// Where it is now, in the unit of the activation.
+    pub position: u64,
+    /// The last point that it knows.
+    pub at: Option<u64>,
+    /// How far it is with that point.
+    pub readiness: Readiness,
+}
+
+/// How far one node is with a point.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Readiness {
+    /// It has no point, or its code lacks the rule.
+    #[default]
+    Unarmed,
+    /// It has stored the point, and its code has the rule.
+    Armed,
+    /// It has stored the approval too.
+    Committed,
+    /// It knows that the rule doesn't change at this point.
+    CalledOff,
+    /// It applies the new rule.
+    Active,
+    /// It has stopped taking part, because its code lacks the rule.
+    Stopped,
+}
+
+impl fmt::Display for Class {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Local => "local",
+            Self::Wire => "wire",
+            Self::Replicated => "replicated",
+        })
+    }
+}
+
+impl fmt::Display for Readiness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Unarmed => "not armed",
+            Self::Armed => "armed",
+            Self::Committed => "committed",
+            Self::CalledOff => "called off",
+            Self::Active => "active",
+            Self::Stopped => "stopped",
+        })
+    }
+}

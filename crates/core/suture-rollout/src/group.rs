@@ -1,0 +1,88 @@
+//! Consensus groups: what a plan declares about one, and what its members report.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// How much of a group's voting power must take part.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Quorum {
+    /// More than half, as in Raft and corosync.
+    Majority,
+    /// More than two thirds.
+    #[default]
+    Bft,
+}
+
+impl Quorum {
+    /// Whether a group with `total` power goes on without `away` of it.
+    pub fn tolerates(self, away: u128, total: u128) -> bool {
+        match self {
+            Self::Majority => 2 * away < total,
+            Self::Bft => 3 * away < total,
+        }
+    }
+}
+
+/// What a plan says about a group. It adds to what the members report.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Group {
+    /// The quorum of `members`.
+    pub quorum: Quorum,
+    /// The voting power of each node. It is empty if the agents discover the members.
+    pub members: BTreeMap<String, u64>,
+    /// The node that is patched last.
+    pub leader: Option<String>,
+    /// How long a member may stand still before a round or an election fails.
+    pub timeout: Option<Duration>,
+    /// The one build of each version, for a group that runs several versions.
+    pub versions: BTreeMap<String, String>,
+    /// Whether the chain stops a program that has a new rule too early, as Cosmos chains do.
+    pub has_upgrade_module: bool,
+}
+
+/// One member of a group, and the group as that member sees it.
+///
+/// A node reports none that it has read before its last operation on a process ended.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct Membership {
+    /// The name of the group.
+    pub group: String,
+    /// Why the member couldn't be asked, or hasn't been yet. The other fields don't count then.
+    pub problem: Option<String>,
+    /// The name that the group knows it by.
+    pub member: String,
+    /// What the group needs.
+    pub quorum: Quorum,
+    /// All members, itself and those without a vote included.
+    pub peers: BTreeMap<String, Peer>,
+    /// Whether it leads, or proposes next.
+    pub leads: bool,
+    /// Whether it is part of a quorum, and has what the group has decided.
+    pub caught_up: bool,
+    /// How long a member may stand still before a round or an election fails.
+    pub timeout_ms: Option<u32>,
+}
+
+/// A member as another one sees it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = GroupPeer)]
+pub struct Peer {
+    /// Its voting power.
+    pub power: u64,
+    /// Whether it takes part. It is absent if the reporting member can't tell.
+    pub is_up: Option<bool>,
+}
+
+/// The place of a node in a group that it has discovered.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Seat {
+    /// The name of the group.
+    pub group: String,
+    /// The name that the group knows it by. It is empty until the member has answered once.
+    pub member: String,
+}
