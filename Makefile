@@ -4,7 +4,7 @@ SHELL := /bin/bash
 CARGO ?= cargo
 CACHE ?= target/real
 
-.PHONY: help setup check test-programs test every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak rollouts fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
+.PHONY: help setup check test-programs test every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak rollouts model fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -85,6 +85,9 @@ bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes);
 
 rollouts: ## twenty thousand simulated rollouts with faults, for each property (some minutes)
 	SUTURE_TEST_SEEDS=20000 $(CARGO) test --release --package suture-rollout --test rollout faults
+
+model: ## checks the activation protocol in larger models than the tests do (two minutes)
+	$(CARGO) test --release --package suture-activation --test model -- --ignored --nocapture
 
 fleet-kills: setup test-programs ## two hundred rollouts whose server, agents, targets and database are killed at random (some minutes)
 	SUTURE_TEST_SEEDS=200 $(CARGO) test --release --package suture --test fleet kills -- --nocapture --test-threads 2

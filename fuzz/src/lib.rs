@@ -8,6 +8,7 @@
 //! An input that has found a defect is kept in `corpus/TARGET/` with the commit that fixes it.
 #![forbid(unsafe_code)]
 
+pub mod activation;
 pub mod agent;
 pub mod gates;
 pub mod patch_image;

@@ -81,6 +81,11 @@ impl Chance {
 }
 
 #[test]
+fn activation_read() {
+    check("activation_read", suture_fuzz::activation::activation_read);
+}
+
+#[test]
 fn advisory_read() {
     check("advisory_read", suture_fuzz::advisory_read);
 }

@@ -161,10 +161,10 @@ impl<'b> Reader<'b> {
         if count > N as u64 {
             return Err(Error::TooMany { what, count, limit: N });
         }
-        let (mut list, mut last) = (List::new(), None);
+        let (mut list, mut previous) = (List::new(), None);
         for _ in 0..count {
             let entry = T::read(self)?;
-            if last.replace(entry.key()) >= Some(entry.key()) {
+            if previous.replace(entry.key()) >= Some(entry.key()) {
                 return Err(Error::Field { field: what, expected: "sorted, and each listed once" });
             }
             list.put(entry);
