@@ -86,7 +86,7 @@ bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes);
 rollouts: ## twenty thousand simulated rollouts with faults, for each property (some minutes)
 	SUTURE_TEST_SEEDS=20000 $(CARGO) test --release --package suture-rollout --test rollout faults
 
-model: ## checks the activation protocol in larger models than the tests do (two minutes)
+model: ## checks the activation protocol in larger models than the tests do (a minute)
 	$(CARGO) test --release --package suture-activation --test model -- --ignored --nocapture
 
 fleet-kills: setup test-programs ## two hundred rollouts whose server, agents, targets and database are killed at random (some minutes)

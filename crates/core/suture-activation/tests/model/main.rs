@@ -36,6 +36,17 @@ fn the_properties_hold_in_the_small_model() {
 }
 
 #[test]
+fn the_properties_hold_when_all_members_must_commit() {
+    check(Bounds { threshold: 95, goes_back: true, ..SMALL });
+}
+
+/// With two blocks for commits, a replayed commit can arrive in time after a call-off.
+#[test]
+fn the_properties_hold_with_two_blocks_for_commits() {
+    check(Bounds { wait: 1, unsteady: 0, ..SMALL });
+}
+
+#[test]
 fn a_node_that_goes_on_without_the_code_forks() {
     finds(Flaw::NeverStops, ONE_RULE);
 }
@@ -53,7 +64,6 @@ fn a_node_that_reports_its_own_call_off_is_wrong() {
 #[test]
 #[ignore = "needs an optimised build: make model"]
 fn the_properties_hold_in_the_deep_models() {
-    check(Bounds { threshold: 95, goes_back: true, ..SMALL });
     check(Bounds { points: &[4], goes_back: true, ..SMALL });
     check(Bounds { unsteady: 2, ..SMALL });
     check(Bounds { points: &[2, 3], wait: 1, unsteady: 0, ..SMALL });
