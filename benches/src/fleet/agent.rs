@@ -130,6 +130,7 @@ impl Agent {
         sleep(WORK).await;
         let observed = match order.desired {
             Desired::On => Observed::On,
+            Desired::Dark => Observed::Dark,
             Desired::Off => Observed::Off,
             Desired::Removed => Observed::Removed,
         };

@@ -6,16 +6,15 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use suture_authorization::{Authority, Patch, Use, authorize};
-use suture_fleet::Bundle;
+use suture_fleet::{Assessment, Bundle, Inquiry};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{BadInput, NotFound, Unavailable};
 use suture_fleet_api::act::digest;
 use suture_fleet_api::view::Approvals;
 use suture_fleet_store::Store;
 use suture_host::trust::permission;
-use suture_policy::Class;
-use suture_rollout::Term;
-use suture_trust::Envelope;
+use suture_rollout::{Class, Term};
+use suture_trust::{Envelope, Predicate};
 
 const CACHE_BYTES_MAX: usize = 256 << 20;
 const STATEMENTS_BYTES_MAX: usize = 4 << 20;
@@ -27,7 +26,7 @@ pub(crate) struct Bundles {
     /// The files that were read last, by SHA-256.
     cache: VecDeque<(String, Arc<[u8]>)>,
     /// By the SHA-256 of the bundle.
-    decisions: BTreeMap<String, (Instant, Approvals)>,
+    decisions: BTreeMap<String, (Instant, Assessment)>,
 }
 
 pub(crate) fn database_failed(error: &suture_fleet_store::Error) -> ApiError {
@@ -73,25 +72,43 @@ pub(crate) fn merge(
     Ok(all)
 }
 
-pub(crate) fn decide(authority: &Authority, patch: &Patch, statements: &[u8]) -> Result<Approvals, ApiError> {
+pub(crate) fn decide(
+    authority: &Authority,
+    patch: &Patch,
+    statements: &[u8],
+) -> Result<Assessment, ApiError> {
     let undecided =
         |why: &dyn std::fmt::Display| BadInput.because(format!("the policy can't judge the bundle: {why}"));
     let lines =
         suture_trust::read_lines_for(statements, &authority.root).map_err(|error| undecided(&error))?;
-    let outcome = authorize(authority, patch, &lines, &Use::Run { dark: false }, None, Timestamp::now())
-        .map_err(|error| undecided(&error))?;
+    let ask = |dark| {
+        authorize(authority, patch, &lines, &Use::Run { dark }, None, Timestamp::now())
+            .map_err(|error| undecided(&error))
+    };
+    let live = ask(false)?;
+    let (class, outcome) = match live.decision.class {
+        suture_policy::Class::Local => (Class::Local, live),
+        suture_policy::Class::Wire => (Class::Wire, live),
+        // Its plan installs it dark. Each node asks again when it has a point.
+        suture_policy::Class::Replicated => (Class::Replicated, ask(true)?),
+    };
     let present = outcome.verified.accepted.iter().filter(|accepted| !accepted.is_withdrawn);
     let present = present
         .map(|signed| format!("{} by {} ({})", signed.statement.kind(), signed.principal, signed.team));
     let missing = if outcome.decision.allowed { Vec::new() } else { permission::missing(&outcome) };
-    let mut missing: Vec<_> =
-        missing.iter().map(|line| line.trim_start_matches("missing: ").to_owned()).collect();
-    if outcome.decision.class != Class::Local {
-        missing.push(
-            "the consensus class `local`, because stages would split a group under any other".to_owned(),
-        );
-    }
-    Ok(Approvals { present: present.collect(), missing })
+    let missing = missing.iter().map(|line| line.trim_start_matches("missing: ").to_owned());
+    let pauses = outcome.verified.accepted.iter().filter_map(|signed| match &signed.statement.predicate {
+        Predicate::Rehearsed(result) => result.pause(),
+        _ => None,
+    });
+    let builds =
+        patch.deltas.iter().map(|(_, facts)| (facts.old_build_id.clone(), facts.new_build_id.clone()));
+    Ok(Assessment {
+        approvals: Approvals { present: present.collect(), missing: missing.collect() },
+        class,
+        pause: pauses.max(),
+        builds: builds.collect(),
+    })
 }
 
 impl Bundles {
@@ -136,22 +153,29 @@ impl Bundles {
     pub(crate) fn forget_decisions(&mut self) {
         self.decisions.clear();
     }
+}
 
-    pub(crate) fn approvals(
-        &mut self,
-        store: &mut Store,
-        authority: &Authority,
-        digest: &str,
-        bundle: &Bundle,
-    ) -> Approvals {
-        if let Some((_, known)) = self.decisions.get(digest).filter(|(at, _)| at.elapsed() < DECISION_LIFE) {
-            return known.clone();
+/// Answers the questions of the fleet.
+pub(crate) struct Archive<'a> {
+    pub(crate) bundles: &'a mut Bundles,
+    pub(crate) store: &'a mut Store,
+    pub(crate) authority: &'a Authority,
+}
+
+impl Inquiry for Archive<'_> {
+    fn assess(&mut self, digest: &str, bundle: &Bundle) -> Result<Assessment, ApiError> {
+        let Self { bundles, store, authority } = self;
+        if let Some((_, known)) = bundles.decisions.get(digest).filter(|(at, _)| at.elapsed() < DECISION_LIFE)
+        {
+            return Ok(known.clone());
         }
-        let mut ask =
-            || decide(authority, &parse(&self.get(store, digest)?)?, &self.get(store, &bundle.statements)?);
-        let approvals =
-            ask().unwrap_or_else(|error| Approvals { present: Vec::new(), missing: vec![error.message] });
-        self.decisions.insert(digest.to_owned(), (Instant::now(), approvals.clone()));
-        approvals
+        let patch = parse(&bundles.get(store, digest)?)?;
+        let assessment = decide(authority, &patch, &bundles.get(store, &bundle.statements)?)?;
+        bundles.decisions.insert(digest.to_owned(), (Instant::now(), assessment.clone()));
+        Ok(assessment)
+    }
+
+    fn is_durable(&mut self) -> Result<bool, ApiError> {
+        self.store.is_durable().map_err(|error| database_failed(&error))
     }
 }

@@ -6,9 +6,12 @@ import { h } from "./dom.js";
 
 /** The colour of each state. All others are grey. */
 const TONES = Object.entries({
-  good: ["completed", "online", "pass", "passed", "patched", "present"],
-  busy: ["running", "soaking", "patching"],
-  warn: ["paused", "blocked", "waiting-for-window", "unsure", "silent", "partial", "missing", "reverting"],
+  good: ["completed", "online", "pass", "passed", "patched", "present", "active"],
+  busy: ["running", "soaking", "patching", "activating", "arming", "committed"],
+  warn: [
+    ...["paused", "blocked", "waiting-for-window", "unsure", "silent", "partial", "missing", "reverting"],
+    ...["away", "calling-off", "called-off"],
+  ],
   bad: ["rolling-back", "rolled-back", "aborted", "fail", "revoked"],
 });
 
@@ -67,4 +70,5 @@ export const atMost = (most, texts) =>
   texts.length > most ? [...texts.slice(0, most), `and ${count(texts.length - most)} more`] : texts;
 
 /** @param {import("./types.js").Summary} rollout */
-export const coverage = ({ patched, targets }) => `${count(patched)} of ${count(targets)} patched`;
+export const coverage = ({ patched, dark, targets }) =>
+  `${count(patched)} of ${count(targets)} patched${dark > 0 ? `, ${count(dark)} dark` : ""}`;

@@ -1,6 +1,7 @@
 // The view of one rollout.
 
 import { gateCard } from "./chart.js";
+import { activationCard, groupCards } from "./consensus.js";
 import { h } from "./dom.js";
 import { logCard } from "./log.js";
 import { nodesCard } from "./nodes.js";
@@ -18,12 +19,16 @@ const NAMES_MAX = 8;
 export function rolloutView(rollout, log, choice, may) {
   const stages = rollout.stages.map((stage, index) => stageCard(rollout, stage, index + 1));
   const nodes = nodesCard(["Stage", "Notes"], rollout.nodes.map(row), choice);
+  const activation = rollout.activation ? [activationCard(rollout.activation)] : [];
+  const consensus = [...activation, ...groupCards(rollout.groups)];
   return [
     h("header.heading", {}, title(rollout), controls(rollout, may)),
     notice("bad", "Alarms", rollout.alarms),
     notice("warn", "The policy still needs", rollout.approvals.missing),
     h("ol.stages", { "aria-label": "Stages" }, stages),
     notice("warn", "Waiting", rollout.blockers),
+    notice("warn", "Risks", rollout.warnings),
+    consensus.length > 0 && h("div.gates", {}, consensus),
     rollout.gates.length > 0 && h("div.gates", {}, rollout.gates.map(gateCard)),
     h("div.columns", {}, h("div.stack", {}, nodes, approvals(rollout)), logCard(log, rollout.name)),
   ];
@@ -38,7 +43,7 @@ function title(rollout) {
     {},
     h("h1", {}, rollout.name, " ", badge(rollout.state)),
     h("p", {}, rollout.title),
-    h("p.muted", {}, `${coverage(rollout)} · planned `, time(rollout.created), places),
+    h("p.muted", {}, `${coverage(rollout)} · ${rollout.class} · planned `, time(rollout.created), places),
   );
 }
 
@@ -52,6 +57,7 @@ function stageCard(rollout, stage, number) {
   // The server doesn't say how far the soak of a halted stage has come.
   const isHalted = left === null && (state === "paused" || state === "blocked");
   const facts = [
+    stage.dark && "Dark",
     stage.soak > 0 ? `Soak ${duration(stage.soak)}` : "No soak",
     left && `${duration(left)} left`,
     stage.promoted_by ? `promoted by ${stage.promoted_by}` : stage.needs_approval && "needs approval",
@@ -88,6 +94,7 @@ function memberState({ desired, observed, skipped }) {
   if (observed === null) return "silent";
   if (observed === "partial") return observed;
   if (desired === "on") return observed === "on" ? "patched" : "patching";
+  if (desired === "dark") return observed === "dark" ? "dark" : "patching";
   if (observed !== "removed") return "reverting";
   return skipped ? "skipped" : "unpatched";
 }

@@ -7,7 +7,7 @@ import { capital, words } from "./parts.js";
 /** @import { Rollout, State } from "./types.js" */
 
 /** @type {State[]} */
-const GOING = ["running", "soaking", "waiting-for-window", "blocked", "completed"];
+const GOING = ["running", "soaking", "activating", "waiting-for-window", "blocked", "completed"];
 
 /**
  * The commands by their names in `Identity.may`. `fits` only dims a button: the server decides.
@@ -31,9 +31,14 @@ const COMMANDS = {
     effect: "The stage ends now, even if its soak isn't over or a gate has too little data.",
     fits: ({ state }) => state === "soaking" || state === "blocked",
   },
+  "call-off": {
+    effect: "The rule doesn't change at this point, if the group learns of it in time. Nodes keep the patch.",
+    fits: ({ activation }) => activation?.progress === "arming" || activation?.progress === "committed",
+  },
   "roll-back": {
-    effect: "The nodes run the old code again at once. A hole that the patch closed is open again.",
-    fits: ({ state }) => state !== "planned" && state !== "rolled-back",
+    effect: "The nodes run the old code again. A hole that the patch closed is open again.",
+    fits: ({ state, activation }) =>
+      state !== "planned" && state !== "rolled-back" && activation?.progress !== "active",
   },
 };
 
@@ -42,7 +47,8 @@ const COMMANDS = {
  * @type {(rollout: Rollout, may: string[]) => Element}
  */
 export function controls(rollout, may) {
-  const names = [rollout.state === "planned" ? "start" : "pause", "resume", "promote", "roll-back"];
+  const first = rollout.state === "planned" ? "start" : "pause";
+  const names = [first, "resume", "promote", ...(rollout.activation ? ["call-off"] : []), "roll-back"];
   const buttons = names.map((name, slot) => {
     const look = name === "roll-back" ? "danger" : name === "start" && "primary";
     const state = { class: look, "aria-disabled": !COMMANDS[name]?.fits(rollout) };

@@ -20,6 +20,7 @@ export type State =
   | "waiting-for-window"
   | "running"
   | "soaking"
+  | "activating"
   | "paused"
   | "blocked"
   | "rolling-back"
@@ -34,6 +35,7 @@ export type Summary = {
   state: State;
   stage: number;
   patched: number;
+  dark: number;
   targets: number;
 };
 
@@ -47,15 +49,44 @@ export type Rollout = Summary & {
   gates: Gate[];
   nodes: Member[];
   approvals: { present: string[]; missing: string[] };
+  class: "local" | "wire" | "replicated";
+  warnings: string[];
+  groups: Group[];
+  activation: Activation | null;
 };
 
-export type Stage = { scope: string; soak: number; needs_approval: boolean; promoted_by: string | null };
+export type Group = {
+  name: string;
+  quorum: "majority" | "bft";
+  power: number;
+  tolerated: number;
+  away: number;
+  patched: number;
+  members: { name: string; power: number; leads: boolean; away: string | null }[];
+  bands: { from: number; meaning: string }[];
+};
+
+export type Activation = {
+  activation: { feature: string; version: number; unit: "height" | "term" | "time"; threshold: number };
+  at: number | null;
+  progress: "arming" | "committed" | "calling-off" | "called-off" | "active" | null;
+  position: number | null;
+  armed_percent: number | null;
+};
+
+export type Stage = {
+  scope: string;
+  soak: number;
+  needs_approval: boolean;
+  dark: boolean;
+  promoted_by: string | null;
+};
 
 export type Member = {
   name: string;
   stage: number | null;
-  desired: "on" | "off" | "removed";
-  observed: "on" | "off" | "removed" | "partial" | null;
+  desired: "on" | "dark" | "off" | "removed";
+  observed: "on" | "dark" | "off" | "removed" | "partial" | null;
   unavailable: boolean;
   skipped: boolean;
   drained: boolean;

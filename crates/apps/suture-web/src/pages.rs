@@ -25,6 +25,7 @@ const FILES: &[(&str, &str, &str)] = &[
     embed!("views.css", STYLE),
     embed!("api.js", SCRIPT),
     embed!("chart.js", SCRIPT),
+    embed!("consensus.js", SCRIPT),
     embed!("dom.js", SCRIPT),
     embed!("fleet.js", SCRIPT),
     embed!("log.js", SCRIPT),

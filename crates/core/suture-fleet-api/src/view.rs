@@ -1,11 +1,14 @@
 //! The fleet and its rollouts as people and pipelines see them. Stages count from 1.
 
+mod consensus;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use suture_rollout::{Action, Desired, Node, Observed};
+use suture_rollout::{Action, Class, Desired, Node, Observed};
 use utoipa::ToSchema;
 
 use crate::node::{MemoryAudit, Position};
+pub use consensus::{ActivationView, BandView, GroupView, VoterView};
 
 /// What the server tells anybody.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -89,6 +92,9 @@ pub struct RolloutSummary {
     pub stage: usize,
     /// How many nodes run the patch.
     pub patched: usize,
+    /// How many have it dark.
+    #[serde(default)]
+    pub dark: usize,
     /// How many are to run it.
     pub targets: usize,
 }
@@ -105,6 +111,8 @@ pub enum RolloutState {
     Running,
     /// The nodes of the stage are watched.
     Soaking,
+    /// The activation is approved, and the group has yet to reach its point.
+    Activating,
     /// An operator has paused it.
     Paused,
     /// It can't go on. The blockers say why.
@@ -143,6 +151,18 @@ pub struct RolloutView {
     pub nodes: Vec<MemberView>,
     /// The statements about the bundle, under the server's policy. Each node decides for itself too.
     pub approvals: Approvals,
+    /// The consensus class under which it was planned.
+    #[serde(default)]
+    pub class: Class,
+    /// The risks that the planner sees.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+    /// The consensus groups of its nodes, as far as their members are known.
+    #[serde(default)]
+    pub groups: Vec<GroupView>,
+    /// Present if the plan has one.
+    #[serde(default)]
+    pub activation: Option<ActivationView>,
 }
 
 /// One stage.
@@ -154,6 +174,9 @@ pub struct StageView {
     pub soak: u64,
     /// Whether only an operator can end it.
     pub needs_approval: bool,
+    /// Whether its nodes get the patch switched off.
+    #[serde(default)]
+    pub dark: bool,
     /// Who promoted it.
     pub promoted_by: Option<String>,
 }

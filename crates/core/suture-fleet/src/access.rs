@@ -25,6 +25,7 @@ const DEFAULT_ROLES: [(&[&str], &[Role]); 4] = [
             "pause",
             "hold",
             "roll-back",
+            "call-off",
             "skip",
             "retry",
             "invite",
@@ -35,8 +36,11 @@ const DEFAULT_ROLES: [(&[&str], &[Role]); 4] = [
         ],
         &[Operator, Commander],
     ),
-    (&["promote"], &[Approver, Commander]),
-    (&["start", "resume", "waive", "abort", "replace", "revoke-tokens"], &[Commander]),
+    (&["promote", "activate"], &[Approver, Commander]),
+    (
+        &["start", "resume", "waive", "abort", "replace", "arm", "roll-back-now", "revoke-tokens"],
+        &[Commander],
+    ),
 ];
 
 /// The roles that may give each command.

@@ -1,6 +1,7 @@
 //! The state of a fleet, and how records change it.
 
 mod acts;
+mod consensus;
 mod desired;
 mod refusals;
 mod reports;
@@ -24,6 +25,7 @@ use crate::gated::GatedRollout;
 use crate::limits::line;
 use crate::nodes::{Nodes, SILENCE, Standing};
 use crate::terms::Terms;
+pub use consensus::{Assessment, Inquiry};
 pub use tick::Question;
 pub use traffic::TrafficTask;
 
@@ -64,6 +66,8 @@ pub struct Fleet {
     bundles: BTreeMap<String, Bundle>,
     /// The oldest first.
     rollouts: Vec<GatedRollout>,
+    /// Each unconfirmed order, as rollout and node.
+    in_flight: BTreeSet<(String, String)>,
     /// The plan file between the act that creates a rollout and its first record.
     new_plan: Option<PlanFile>,
     /// The id of the last audit.
@@ -96,6 +100,7 @@ impl Fleet {
             acts: BTreeMap::new(),
             bundles: BTreeMap::new(),
             rollouts: Vec::new(),
+            in_flight: BTreeSet::new(),
             new_plan: None,
             audit: None,
             traffic: traffic::Traffic::default(),
@@ -220,6 +225,15 @@ impl Fleet {
             Record::Rollout(name, RolloutRecord::Event(event)) => {
                 let clock = self.clock;
                 self.rollout_mut(name)?.note(event, clock);
+                match event {
+                    Event::Ordered(node, _) => _ = self.in_flight.insert((name.clone(), node.clone())),
+                    Event::Confirmed(node) => _ = self.in_flight.remove(&(name.clone(), node.clone())),
+                    _ => {}
+                }
+            }
+            Record::Rollout(name, RolloutRecord::Operated { pause_us, .. }) => {
+                let rollout = self.rollout_mut(name)?;
+                rollout.longest_pause_us = rollout.longest_pause_us.max(*pause_us);
             }
             Record::Rollout(..) | Record::Refused { .. } => {}
         }
@@ -234,6 +248,12 @@ impl Fleet {
             Command::Create { plan, .. } => self.new_plan = Some(PlanFile::parse(plan).ok()?),
             Command::Steer { rollout, request: Steering::Replace { plan, .. } } => {
                 self.rollout_mut(rollout)?.replace_file(&PlanFile::parse(plan).ok()?);
+            }
+            Command::Steer { rollout, request: Steering::Arm(_) } => {
+                self.rollout_mut(rollout)?.acts = vec![act.clone()]
+            }
+            Command::Steer { rollout, request: Steering::Activate(_) } => {
+                self.rollout_mut(rollout)?.acts.push(act.clone())
             }
             Command::Login | Command::Steer { .. } => {}
             Command::Invite { node, token, expires } => self.nodes.invite(node, token, *expires),

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::Timestamp;
+use suture_fleet_api::act::Act;
+use suture_fleet_api::node::Directive;
 use suture_gates::{Arms, Gates, PlanFile};
 use suture_rollout::{Event, Member, Node, Phase, Request, Rollout, Signed, State};
 
@@ -19,6 +21,9 @@ pub(crate) struct GatedRollout {
     pub(crate) last_event: Duration,
     /// Who promoted each stage.
     pub(crate) promotions: BTreeMap<usize, String>,
+    /// The signed acts that named and approved the last point of activation.
+    pub(crate) acts: Vec<Act>,
+    pub(crate) longest_pause_us: Option<u32>,
 }
 
 impl GatedRollout {
@@ -32,6 +37,8 @@ impl GatedRollout {
             is_unsaved: false,
             last_event: Duration::ZERO,
             promotions: BTreeMap::new(),
+            acts: Vec::new(),
+            longest_pause_us: None,
         }
     }
 
@@ -74,9 +81,18 @@ impl GatedRollout {
     }
 
     /// Whether it has to know of a node. Those outside the plan count for their groups.
-    pub(crate) fn concerns(&self, node: &Node) -> bool {
+    pub(crate) fn concerns(&self, node: &Node, has_seats: bool) -> bool {
+        let plan = self.state().plan();
+        let is_declared = || plan.groups.values().any(|group| group.members.contains_key(&node.name));
         self.state().members().contains_key(&node.name)
-            || !self.is_over() && (node.has(&self.state().plan().labels) || !node.groups.is_empty())
+            || !self.is_over()
+                && (has_seats || node.has(&plan.labels) || !node.groups.is_empty() || is_declared())
+    }
+
+    /// What its nodes are to do about the activation.
+    pub(crate) fn directive(&self) -> Option<Box<Directive>> {
+        let activation = self.state().plan().activation.clone()?;
+        Some(Box::new(Directive { activation, point: self.state().point(), acts: self.acts.clone() }))
     }
 
     /// The node, if it has the patch or may get it.
@@ -87,7 +103,7 @@ impl GatedRollout {
 
     /// Whether a node gets its order only without traffic. A rollback never waits for that.
     pub(crate) fn needs_drain(&self, member: &Member) -> bool {
-        self.drains && member.is_ordered_on() && member.in_flight
+        self.drains && member.is_ordered_in() && member.in_flight
     }
 
     /// A node or a group that both rollouts work on.
@@ -97,16 +113,18 @@ impl GatedRollout {
 
     fn places(&self) -> BTreeSet<(&'static str, &String)> {
         let nodes = || self.state().targets().map(|member| &member.node);
-        let groups = nodes().flat_map(|node| &node.groups).map(|group| ("group", group));
+        let seats = self.state().targets().flat_map(|member| self.state().consensus_groups(member));
+        let groups = nodes().flat_map(|node| &node.groups).chain(seats).map(|group| ("group", group));
         nodes().map(|node| ("node", &node.name)).chain(groups).collect()
     }
 }
 
 /// The nodes that gates compare.
 pub(crate) fn arms(state: &State, has_traffic: impl Fn(&str) -> bool) -> Arms<'_> {
-    let side = |is_in: fn(&Member) -> bool| {
-        let names = state.targets().filter(|member| is_in(member)).map(|member| member.node.name.as_str());
+    let side = |is_in: fn(&State, &Member) -> bool| {
+        let names =
+            state.targets().filter(|member| is_in(state, member)).map(|member| member.node.name.as_str());
         names.filter(|name| has_traffic(name)).collect()
     };
-    Arms { stage: state.stage(), canary: side(Member::is_patched), control: side(Member::is_unpatched) }
+    Arms { stage: state.stage(), canary: side(State::is_canary), control: side(State::is_control) }
 }

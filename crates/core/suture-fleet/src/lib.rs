@@ -19,4 +19,4 @@ mod nodes;
 mod terms;
 
 pub use access::{Access, Roles};
-pub use fleet::{Bundle, Facilities, Fleet, Question, TrafficTask};
+pub use fleet::{Assessment, Bundle, Facilities, Fleet, Inquiry, Question, TrafficTask};

@@ -3,7 +3,7 @@
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::BadInput;
 use suture_fleet_api::node::NodeReport;
-use suture_rollout::Node;
+use suture_rollout::{Membership, Node};
 
 /// An entry has 64 KiB, and escaping can double the JSON of a record.
 const JSON_BYTES_MAX: usize = 28 << 10;
@@ -15,6 +15,9 @@ const SENTENCES_MAX: usize = 16;
 const SENTENCE_BYTES_MAX: usize = 400;
 const TEXT_BYTES_MAX: usize = 2000;
 const VERSION_BYTES_MAX: usize = 64;
+const MEMBERSHIPS_MAX: usize = 32;
+const PEERS_MAX: usize = 2048;
+const GROUP_NAME_BYTES_MAX: usize = 128;
 
 pub(crate) fn require(holds: bool, otherwise: impl FnOnce() -> ApiError) -> Result<(), ApiError> {
     if holds { Ok(()) } else { Err(otherwise()) }
@@ -80,6 +83,31 @@ fn clip_all(sentences: &mut Vec<String>) {
     *sentences = kept.chain((more > 0).then(|| format!("and {more} more"))).collect();
 }
 
+/// A membership beyond the limits counts as unknown. A shortened one could make a group look safe.
+fn trim_groups(memberships: &mut Vec<Membership>) {
+    let are_too_many = memberships.len() > MEMBERSHIPS_MAX;
+    memberships.truncate(MEMBERSHIPS_MAX);
+    for view in memberships {
+        let is_plain = |name: &String| name.len() <= GROUP_NAME_BYTES_MAX && !name.contains(char::is_control);
+        let are_plain = view.peers.keys().chain([&view.group]).all(is_plain);
+        let problem = if let Some(problem) = &view.problem {
+            clip(problem, SENTENCE_BYTES_MAX)
+        } else if are_too_many {
+            format!("the node has more than {MEMBERSHIPS_MAX} members of groups")
+        } else if view.peers.len() > PEERS_MAX {
+            format!("the group has more than {PEERS_MAX} members")
+        } else if !are_plain {
+            format!("a name in the group isn't one line of up to {GROUP_NAME_BYTES_MAX} bytes")
+        } else if !view.peers.contains_key(&view.member) {
+            "it isn't among the members that it lists".to_owned()
+        } else {
+            continue;
+        };
+        let group = clip(&view.group, GROUP_NAME_BYTES_MAX);
+        *view = Membership { group, problem: Some(problem), ..Membership::default() };
+    }
+}
+
 /// Shortens a report. Refusing it could hide a crash.
 pub(crate) fn trim(report: &mut NodeReport) {
     report.version = clip(&report.version, VERSION_BYTES_MAX);
@@ -88,8 +116,10 @@ pub(crate) fn trim(report: &mut NodeReport) {
     for patch in &mut report.patches {
         patch.error = patch.error.as_deref().map(line);
         patch.harm = patch.harm.as_deref().map(line);
+        patch.build = patch.build.as_deref().map(line);
         clip_all(&mut patch.notes);
     }
+    trim_groups(&mut report.groups);
     if let Some(audit) = &mut report.audit {
         clip_all(&mut audit.drift);
         clip_all(&mut audit.unchecked);

@@ -1,5 +1,6 @@
 //! A rollout's plan, as a person writes it.
 
+mod consensus;
 mod gate;
 mod values;
 
@@ -7,12 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Deserialize;
-use suture_rollout::{Action, Gate, Labels, Plan, Scope, Stage, Window};
+use suture_rollout::{Action, Class, Gate, Group, Labels, Plan, Scope, Stage, Window};
 use suture_text::page::clean;
 use thiserror::Error;
 use toml::Spanned;
 
 use crate::rule::GateRule;
+use consensus::{ActivationTable, GroupTable};
 use gate::GateTable;
 use values::{Day, Moment, Span, TimeOfDay};
 
@@ -29,7 +31,7 @@ const MISSING_DATA: Duration = Duration::from_mins(5);
 /// A checked plan file.
 #[derive(Debug, Clone)]
 pub struct PlanFile {
-    /// Without bundle and parent.
+    /// Without bundle, class and parent.
     pub(crate) plan: Plan,
     pub(crate) gates: Vec<GateRule>,
     drain: bool,
@@ -71,6 +73,8 @@ struct File {
     stage: Vec<Spanned<StageTable>>,
     window: Vec<Spanned<WindowTable>>,
     gate: Vec<Spanned<GateTable>>,
+    group: Vec<Spanned<GroupTable>>,
+    activation: Option<Spanned<ActivationTable>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -97,6 +101,8 @@ struct StageTable {
     soak: Span,
     #[serde(default)]
     approval: bool,
+    #[serde(default)]
+    dark: bool,
 }
 
 impl StageTable {
@@ -108,7 +114,7 @@ impl StageTable {
             (None, None, None, Some(nodes)) => Scope::Cohort(nodes.clone()),
             _ => return Err("a stage has one of `count`, `percent`, `labels` and `nodes`".into()),
         };
-        Ok(Stage { scope, soak: self.soak.0, needs_approval: self.approval })
+        Ok(Stage { scope, soak: self.soak.0, needs_approval: self.approval, is_dark: self.dark })
     }
 }
 
@@ -166,12 +172,24 @@ impl File {
         })
     }
 
+    fn groups(&self) -> Result<BTreeMap<String, Group>, Mistake> {
+        let mut groups = BTreeMap::new();
+        each(&self.group, |table| match groups.insert(table.name.clone(), table.group()?) {
+            None => Ok(()),
+            Some(_) => Err(format!("there is a group `{}` already; give another name", table.name)),
+        })?;
+        Ok(groups)
+    }
+
     fn plan(&self, gates: &[GateRule]) -> Result<Plan, Mistake> {
         let gate = |gate: &GateRule| Gate { action: gate.action, needs_control: gate.rule.needs_control() };
         let fresh_for = given(self.fresh_for.as_ref(), Span(FRESH_FOR)).0;
         let missing_for = given(self.missing_data.after.as_ref(), Span(MISSING_DATA.max(fresh_for))).0;
         let plan = Plan {
             bundle: String::new(),
+            class: Class::Local,
+            activation: each(self.activation.as_slice(), ActivationTable::activation)?.pop(),
+            groups: self.groups()?,
             parent: None,
             labels: self.labels.clone(),
             stages: each(&self.stage, StageTable::stage)?,
@@ -199,6 +217,8 @@ impl File {
         let span = match place.split_once(' ').unwrap_or((place, "")) {
             ("stage", number) => self.stage.get(number.parse::<usize>().ok()? - 1)?.span(),
             ("group", name) => self.group_limits.get(name)?.span(),
+            ("[[group]]", name) => self.group.iter().find(|table| table.as_ref().name == name)?.span(),
+            ("activation", _) => self.activation.as_ref()?.span(),
             ("max_unavailable", _) => self.max_unavailable.as_ref()?.span(),
             ("attempts", _) => self.attempts.as_ref()?.span(),
             ("attempt_timeout", _) => self.attempt_timeout.as_ref()?.span(),

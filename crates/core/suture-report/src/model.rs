@@ -157,6 +157,8 @@ pub enum NodeOutcome {
     /// It was never told to.
     #[default]
     Untouched,
+    /// It has the patch dark, or waits for the activation.
+    Installed,
     /// It runs the patch.
     Patched,
     /// It was retired, or lost the labels of the plan.

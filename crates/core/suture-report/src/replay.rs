@@ -35,7 +35,7 @@ pub fn report(name: &str, log: &[Logged], verified: bool) -> Option<Report> {
     let mut replay = Replay {
         title: String::new(),
         stages: Stages::new((**plan).clone()),
-        nodes: Nodes::new(plan.labels.clone()),
+        nodes: Nodes::new(plan),
         deviations: Deviations::default(),
         decisions: Vec::new(),
         prevented: Vec::new(),

@@ -13,6 +13,7 @@ pub fn state(state: RolloutState) -> &'static str {
         RolloutState::WaitingForWindow => "waiting for a window",
         RolloutState::Running => "running",
         RolloutState::Soaking => "soaking",
+        RolloutState::Activating => "activating",
         RolloutState::Paused => "paused",
         RolloutState::Blocked => "blocked",
         RolloutState::RollingBack => "rolling back",

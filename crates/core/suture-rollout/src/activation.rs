@@ -52,7 +52,8 @@ pub enum Unit {
 impl Unit {
     /// A position in words, such as "height 1200".
     pub fn describe(self, position: u64) -> String {
-        let time = i64::try_from(position).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
+        let time =
+            i64::try_from(position).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
         match (self, time) {
             (Self::Height, _) => format!("height {position}"),
             (Self::Term, _) => format!("term {position}"),
@@ -134,19 +135,6 @@ impl fmt::Display for Class {
             Self::Local => "local",
             Self::Wire => "wire",
             Self::Replicated => "replicated",
-        })
-    }
-}
-
-impl fmt::Display for Readiness {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Unarmed => "not armed",
-            Self::Armed => "armed",
-            Self::Committed => "committed",
-            Self::CalledOff => "called off",
-            Self::Active => "active",
-            Self::Stopped => "stopped",
         })
     }
 }

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::activation::Point;
+use crate::group::Seat;
 use crate::input::Signed;
 use crate::node::{Node, Order, Term};
 use crate::plan::Action;
@@ -19,6 +21,8 @@ pub enum Event {
     Joined(Node),
     /// This node no longer exists.
     Retired(String),
+    /// This node carries these members of consensus groups.
+    Seated(String, BTreeSet<Seat>),
     /// An operator's request was accepted.
     Accepted(Signed),
     /// This node has a new order, which the caller sends.
@@ -41,6 +45,10 @@ pub enum Event {
     Raised(Alarm, Action, String),
     /// The rollback of this stage and the later ones begins.
     RollbackStarted(usize),
+    /// This node is to lose the patch, as soon as its groups allow it.
+    Recalled(String),
+    /// The activation has a new point, or has moved on.
+    Activation(Point),
     /// Each node of the rollback has confirmed that the patch is gone.
     RollbackFinished,
     /// The last stage has passed.
@@ -59,4 +67,8 @@ pub enum Alarm {
     MissingData,
     /// The deadline has passed.
     Deadline,
+    /// The activation at this point didn't go as ordered.
+    Point(u64),
+    /// A rollback has waited long for a group.
+    Delay,
 }

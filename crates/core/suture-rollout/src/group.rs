@@ -1,6 +1,7 @@
 //! Consensus groups: what a plan declares about one, and what its members report.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -85,4 +86,88 @@ pub struct Seat {
     pub group: String,
     /// The name that the group knows it by. It is empty until the member has answered once.
     pub member: String,
+}
+
+/// Why a member can't be counted on.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Absence {
+    /// A rollout works on its node.
+    AtWork,
+    /// Its node has no fresh report, or no member can tell whether it is up.
+    OutOfContact,
+    /// Its node can't ask it, for this reason.
+    Unknown(String),
+    /// It has not caught up.
+    Behind,
+    /// This member sees it as down.
+    Suspected(String),
+}
+
+/// The members of a group, as the plan or one of them lists them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Roster {
+    /// What the group needs.
+    pub quorum: Quorum,
+    /// By name.
+    pub voters: Vec<Voter>,
+}
+
+/// One member in a roster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Voter {
+    /// The name that the roster knows it by.
+    pub member: String,
+    /// The node that carries it, if that is in the fleet.
+    pub node: Option<String>,
+    /// Its voting power.
+    pub power: u64,
+    /// Why it counts as away.
+    pub absence: Option<Absence>,
+}
+
+impl Voter {
+    /// The name of its node, or else its own.
+    pub fn name(&self) -> &str {
+        self.node.as_deref().unwrap_or(&self.member)
+    }
+
+    pub(crate) fn is_on(&self, node: &str) -> bool {
+        self.node.as_deref() == Some(node)
+    }
+}
+
+impl Roster {
+    /// The voting power of the chosen members.
+    pub fn power(&self, chosen: impl Fn(&Voter) -> bool) -> u128 {
+        self.voters.iter().filter(|voter| chosen(voter)).map(|voter| u128::from(voter.power)).sum()
+    }
+
+    /// The voting power of all members.
+    pub fn total(&self) -> u128 {
+        self.power(|_| true)
+    }
+
+    /// Whether the group goes on without the chosen members.
+    pub(crate) fn goes_on_without(&self, chosen: impl Fn(&Voter) -> bool) -> bool {
+        self.quorum.tolerates(self.power(chosen), self.total())
+    }
+}
+
+impl Absence {
+    /// Whether the group itself shows it.
+    pub(crate) fn is_fault(&self) -> bool {
+        matches!(self, Self::Behind | Self::Suspected(_))
+    }
+}
+
+impl fmt::Display for Absence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::AtWork => write!(f, "is being worked on"),
+            Self::OutOfContact => write!(f, "is out of contact"),
+            Self::Unknown(why) => write!(f, "can't be asked ({why})"),
+            Self::Behind => write!(f, "has not caught up"),
+            Self::Suspected(by) => write!(f, "is down as {by} sees it"),
+        }
+    }
 }

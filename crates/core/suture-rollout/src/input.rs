@@ -22,6 +22,10 @@ pub enum Input {
     Retire(String),
     /// The node with this name reports.
     Report(String, Report),
+    /// The node with this name reported this before the rollout was planned. It doesn't count as fresh.
+    EarlierReport(String, Report),
+    /// Other rollouts work on these nodes now. Each counts as away in its groups.
+    Busy(BTreeSet<String>),
     /// These nodes have no traffic now. Each counts as unavailable, and its stage doesn't soak.
     Drained(BTreeSet<String>),
     /// The gate with this name has judged the nodes as they are now.
@@ -62,6 +66,14 @@ pub enum Request {
     /// Take the patch from the nodes of this stage and later ones. From 0, this ends the rollout.
     /// Otherwise it pauses at that stage.
     RollBack(usize),
+    /// Roll back all stages, and wait for no group and no call-off.
+    RollBackNow,
+    /// Arm the group for this point.
+    Arm(u64),
+    /// Approve the activation at this point.
+    Activate(u64),
+    /// Call the activation off. The nodes keep the patch.
+    CallOff,
     /// Leave this node out. If it has the patch, take that back.
     Skip(String),
     /// Try this node again, after it was skipped or used up its attempts.
@@ -82,6 +94,9 @@ pub enum Refusal {
     /// Something stands in the way of a promotion.
     #[error("the stage can't be promoted: {0}")]
     Blocked(String),
+    /// It could harm a consensus group.
+    #[error("{0}")]
+    Unsafe(String),
     /// No such node has joined, or it is outside the plan.
     #[error("the rollout has no node {0:?}; check the name and the labels of the plan")]
     UnknownNode(String),
@@ -97,4 +112,8 @@ pub enum Refusal {
     /// The event at this index doesn't fit those before it.
     #[error("event {0} doesn't fit the events before it; check that the log is complete and of this plan")]
     Replay(usize),
+}
+
+pub(crate) fn require(holds: bool, otherwise: &'static str) -> Result<(), Refusal> {
+    if holds { Ok(()) } else { Err(Refusal::NotNow(otherwise)) }
 }

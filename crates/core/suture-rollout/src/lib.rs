@@ -4,7 +4,7 @@
 //!  counts of canary and control ─► judge ─► verdicts ─┐
 //!  nodes and their reports ───────────────────────────┼─► Rollout::step ─► events ─┬─► State
 //!  requests of operators ─────────────────────────────┤        │                   └─► orders for nodes
-//!  plan, time ────────────────────────────────────────┘        └─► status
+//!  plan, time ────────────────────────────────────────┘        └─► status, and the planner's review
 //! ```
 //!
 //! Only [`Event`]s change the [`State`], so replaying them restores it. Reports and verdicts are not
@@ -18,17 +18,19 @@ pub mod judge;
 mod machine;
 mod node;
 mod plan;
+mod planner;
 mod state;
 mod status;
 mod window;
 
 pub use activation::{Activation, Class, Point, Progress, Readiness, Standing, Unit};
 pub use event::{Alarm, Event};
-pub use group::{Group, Membership, Peer, Quorum, Seat};
+pub use group::{Absence, Group, Membership, Peer, Quorum, Roster, Seat, Voter};
 pub use input::{Input, Refusal, Request, Signed};
 pub use machine::Rollout;
 pub use node::{Desired, Generation, Labels, Node, Observed, Order, Report, Term};
 pub use plan::{Action, Gate, Plan, PlanError, Scope, Stage};
+pub use planner::{Band, GroupReview, Review};
 pub use state::{Member, Phase, State};
-pub use status::{Blocker, Status, Summary};
+pub use status::{Arming, Blocker, Status, Summary};
 pub use window::Window;

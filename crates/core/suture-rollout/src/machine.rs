@@ -1,5 +1,7 @@
 //! The step machine: an input goes in, events come out.
 
+mod arming;
+mod groups;
 mod observations;
 mod progress;
 mod reports;
@@ -69,7 +71,15 @@ impl Rollout {
                     self.record(Event::Retired(node));
                 }
             }
-            Input::Report(node, report) => self.take_report(&node, &report)?,
+            Input::Report(node, report) => self.take_report(&node, report)?,
+            Input::EarlierReport(node, report) => {
+                self.member(&node)?;
+                if self.last_report(&node).is_none() {
+                    self.take_seats(&node, &report.groups);
+                    self.seen.reports.insert(node, (None, report));
+                }
+            }
+            Input::Busy(nodes) => self.seen.busy = nodes,
             Input::Drained(nodes) => self.seen.drained = nodes,
             Input::Verdict(gate, verdict) => self.take_verdict(gate, verdict)?,
             Input::Request(signed) => self.take_request(signed)?,
@@ -110,9 +120,11 @@ impl Rollout {
         self.events.push(event);
     }
 
+    fn next_generation(&self) -> Generation {
+        Generation { serial: self.state.generation.serial + 1, ..self.state.generation }
+    }
+
     fn order(&mut self, node: &str, desired: Desired) {
-        let last = self.state.generation;
-        let generation = Generation { serial: last.serial + 1, ..last };
-        self.record(Event::Ordered(node.to_owned(), Order { generation, desired }));
+        self.record(Event::Ordered(node.to_owned(), Order { generation: self.next_generation(), desired }));
     }
 }

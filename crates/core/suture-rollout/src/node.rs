@@ -1,9 +1,13 @@
 //! A machine of the fleet, the orders that it gets, and what it reports.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use crate::activation::Standing;
+use crate::group::Membership;
 
 /// Names with values, such as `service = "redis"`.
 pub type Labels = BTreeMap<String, String>;
@@ -73,6 +77,16 @@ pub struct Order {
     pub desired: Desired,
 }
 
+impl Desired {
+    /// Whether a node that reports `observed` has reached it for good.
+    pub(crate) fn is_met_by(self, observed: Observed) -> bool {
+        matches!(
+            (self, observed),
+            (Self::On, Observed::On) | (Self::Dark, Observed::Dark) | (Self::Removed, Observed::Removed)
+        )
+    }
+}
+
 /// The state that a node found by looking at its processes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -105,4 +119,12 @@ pub struct Report {
     pub error: Option<String>,
     /// A crash or failed health check under this patch. The node repeats it in each report.
     pub harm: Option<String>,
+    /// Whether a process runs that the patch is for.
+    pub has_process: bool,
+    /// The builds whose code the node runs once the patch is on.
+    pub build: Option<String>,
+    /// Its members of consensus groups.
+    pub groups: Arc<[Membership]>,
+    /// What its program says about the activation.
+    pub activation: Option<Standing>,
 }

@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use thiserror::Error;
 
+use crate::activation::{Activation, Class};
+use crate::group::Group;
 use crate::node::{Labels, Node};
 use crate::window::Window;
 
@@ -17,11 +19,17 @@ use crate::window::Window;
 pub struct Plan {
     /// The digest of the bundle.
     pub bundle: String,
+    /// The consensus class of the bundle.
+    pub class: Class,
+    /// How the patch is activated, if the group must change its rule at one point.
+    pub activation: Option<Activation>,
+    /// The consensus groups that it declares, by name.
+    pub groups: BTreeMap<String, Group>,
     /// The [digest](Self::digest) of the plan that this one replaces.
     pub parent: Option<String>,
     /// The plan is for the nodes with all of these labels.
     pub labels: Labels,
-    /// The first is the canary, and the last has all nodes.
+    /// The first is the canary, and the last has all nodes. So it is among the dark ones, which come first.
     pub stages: Vec<Stage>,
     /// The gates, by name.
     pub gates: BTreeMap<String, Gate>,
@@ -55,6 +63,8 @@ pub struct Stage {
     pub soak: Duration,
     /// Whether only an operator can end it.
     pub needs_approval: bool,
+    /// Whether its nodes get the patch switched off.
+    pub is_dark: bool,
 }
 
 /// The nodes of a stage.
@@ -125,6 +135,14 @@ fn require(holds: bool, place: &str, what: &'static str) -> Result<(), PlanError
     if holds { Ok(()) } else { Err(PlanError { place: place.to_owned(), what }) }
 }
 
+fn check_group(place: &str, group: &Group) -> Result<(), PlanError> {
+    let has_power = group.members.is_empty() || group.members.values().any(|power| *power > 0);
+    require(has_power, place, "give at least one member voting power")?;
+    let is_member = group.leader.as_ref().is_none_or(|leader| group.members.contains_key(leader));
+    require(is_member, place, "name one of its `members` as the leader")?;
+    require(group.timeout.is_none_or(|timeout| !timeout.is_zero()), place, "give a timeout above zero")
+}
+
 impl Plan {
     /// The SHA-256 that names this plan.
     #[expect(clippy::missing_panics_doc, reason = "every plan can be written as JSON")]
@@ -141,6 +159,16 @@ impl Plan {
         self.group_limits.get(group).copied().unwrap_or(1)
     }
 
+    /// Whether a stage is the first to install the patch, or the first to switch it on.
+    pub(crate) fn is_canary(&self, stage: usize) -> bool {
+        stage == 0 || self.stages[stage - 1].is_dark != self.stages[stage].is_dark
+    }
+
+    /// Whether the patch may be switched on only for a point of activation.
+    pub(crate) fn needs_point(&self) -> bool {
+        self.class == Class::Replicated || self.activation.is_some()
+    }
+
     /// Finds the first mistake, apart from those in windows.
     pub fn check(&self) -> Result<(), PlanError> {
         const POSITIVE: &str = "give a value above zero";
@@ -155,10 +183,10 @@ impl Plan {
                 Scope::Labels(labels) => require(!labels.is_empty(), &place, "give at least one label"),
                 Scope::Cohort(names) => require(!names.is_empty(), &place, "name at least one node"),
             }?;
-            let (has_all, is_last) = (stage.scope == Scope::Percent(100), number == self.stages.len());
-            require(has_all == is_last, &place, "give 100 percent to the last stage, and to no other")?;
+            self.check_position(number - 1, &place)?;
         }
-        require(!self.soak(0).is_zero(), "stage 1", "give the canary a soak, in an emergency too")?;
+        self.check_activation()?;
+        self.groups.iter().try_for_each(|(name, group)| check_group(&format!("[[group]] {name}"), group))?;
         require(self.max_unavailable > 0, "max_unavailable", POSITIVE)?;
         require(self.attempts > 0, "attempts", POSITIVE)?;
         require(!self.attempt_timeout.is_zero(), "attempt_timeout", POSITIVE)?;
@@ -168,6 +196,50 @@ impl Plan {
         self.group_limits
             .iter()
             .try_for_each(|(group, limit)| require(*limit > 0, &format!("group {group}"), POSITIVE))
+    }
+
+    fn check_position(&self, index: usize, place: &str) -> Result<(), PlanError> {
+        let (stage, next) = (&self.stages[index], self.stages.get(index + 1));
+        let (has_all, is_last) = (stage.scope == Scope::Percent(100), next.is_none());
+        require(stage.is_dark || next.is_none_or(|next| !next.is_dark), place, "put the dark stages first")?;
+        require(!stage.is_dark || !is_last, place, "add stages that switch the patch on")?;
+        if stage.is_dark {
+            let ends_part = next.is_some_and(|next| !next.is_dark);
+            require(has_all == ends_part, place, "give 100 percent to the last dark stage, and to no other")?;
+        } else {
+            require(has_all == is_last, place, "give 100 percent to the last stage, and to no other")?;
+        }
+        if is_last && self.activation.is_some() {
+            let is_plain = stage.soak.is_zero() && !stage.needs_approval;
+            return require(
+                is_plain,
+                place,
+                "give it a soak of 0s and no approval, because the activation ends it",
+            );
+        }
+        require(!self.is_canary(index) || !has_all, place, "put a canary stage before it")?;
+        let is_watched = !self.is_canary(index) || !self.soak(index).is_zero();
+        require(is_watched, place, "give the canary a soak, in an emergency too")
+    }
+
+    fn check_activation(&self) -> Result<(), PlanError> {
+        const PLACE: &str = "activation";
+        let Some(activation) = &self.activation else {
+            let what = "the patch is `replicated`, so give dark stages and an [activation]";
+            return require(self.class != Class::Replicated, PLACE, what);
+        };
+        require(self.stages[0].is_dark, PLACE, "install the patch dark first, with `dark = true` in stages")?;
+        require(
+            (67..=100).contains(&activation.threshold),
+            PLACE,
+            "give a threshold from 67 to 100 percent",
+        )?;
+        require(activation.wait > 0, PLACE, "give a waiting period above zero")?;
+        require(activation.version > 0, PLACE, "give a version above zero")?;
+        let is_plain = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-');
+        let is_feature =
+            (1..=32).contains(&activation.feature.len()) && activation.feature.bytes().all(is_plain);
+        require(is_feature, PLACE, "give a feature of 1 to 32 small letters, digits, `_` and `-`")
     }
 
     pub(crate) fn check_windows(&self, zones: &TimeZoneDatabase) -> Result<(), PlanError> {
@@ -191,6 +263,10 @@ impl Plan {
         require(self.parent == Some(parent.digest()), "parent", "name the digest of the current plan")?;
         require(self.bundle == parent.bundle, "bundle", SAME)?;
         require(self.labels == parent.labels, "labels", SAME)?;
-        require(self.stages.starts_with(&parent.stages[..passed]), "stages", "keep those that have passed")
+        require(self.class == parent.class, "the consensus class", SAME)?;
+        require(self.activation == parent.activation, "activation", SAME)?;
+        require(self.stages.starts_with(&parent.stages[..passed]), "stages", "keep those that have passed")?;
+        let is_dark = |plan: &Self| plan.stages.get(passed).is_some_and(|stage| stage.is_dark);
+        require(is_dark(parent) || !is_dark(self) || passed == 0, "stages", "keep the current stage live")
     }
 }

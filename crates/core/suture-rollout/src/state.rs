@@ -3,13 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::activation::{Point, Progress};
 use crate::event::{Alarm, Event};
+use crate::group::Seat;
 use crate::input::{Request, Signed};
 use crate::node::{Desired, Generation, Node, Order, Term};
 use crate::plan::{Action, Plan};
 
 /// The result of all events so far.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct State {
     pub(crate) plan: Plan,
     pub(crate) phase: Phase,
@@ -29,6 +32,15 @@ pub struct State {
     pub(crate) proven: bool,
     /// Whether the database has failed over, so that nodes may have orders that no event records.
     pub(crate) orders_may_be_lost: bool,
+    /// The nodes with a seat in each group.
+    seats: BTreeMap<String, BTreeSet<String>>,
+    pub(crate) point: Option<Point>,
+    /// All points that have been named.
+    pub(crate) past_points: BTreeSet<u64>,
+    /// Who named the point.
+    pub(crate) armed_by: String,
+    /// Whether an operator has told the rollback to wait for nothing.
+    pub(crate) is_hurried: bool,
 }
 
 /// How far a rollout is, whatever it waits for.
@@ -64,6 +76,7 @@ impl Phase {
 
 /// A node, and what the rollout has done with it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Member {
     /// The node.
     pub node: Node,
@@ -79,12 +92,21 @@ pub struct Member {
     pub skipped: bool,
     /// Whether it no longer exists.
     pub retired: bool,
+    /// Whether it is to lose the patch, and waits for its turn.
+    pub recalled: bool,
+    /// Its members of discovered groups.
+    pub seats: BTreeSet<Seat>,
 }
 
 impl Member {
     /// Whether it is to run the patch.
     pub fn is_ordered_on(&self) -> bool {
         self.order.desired == Desired::On
+    }
+
+    /// Whether it is to have the patch, dark or on.
+    pub fn is_ordered_in(&self) -> bool {
+        matches!(self.order.desired, Desired::On | Desired::Dark) && !self.recalled
     }
 
     /// Whether it has confirmed that it runs the patch.
@@ -94,7 +116,7 @@ impl Member {
 
     /// Whether it never got the patch, or has confirmed that it is gone.
     pub fn is_unpatched(&self) -> bool {
-        self.order.desired == Desired::Removed && !self.in_flight
+        self.order.desired == Desired::Removed && !self.in_flight && !self.recalled
     }
 }
 
@@ -114,6 +136,11 @@ impl State {
             deadline_settled: false,
             proven: false,
             orders_may_be_lost: false,
+            seats: BTreeMap::new(),
+            point: None,
+            past_points: BTreeSet::new(),
+            armed_by: String::new(),
+            is_hurried: false,
         }
     }
 
@@ -166,6 +193,67 @@ impl State {
         self.members.values().filter(|member| self.is_target(member))
     }
 
+    /// What the current stage orders.
+    pub(crate) fn wanted(&self) -> Desired {
+        if self.plan.stages[self.stage].is_dark { Desired::Dark } else { Desired::On }
+    }
+
+    /// Whether a node has the order of the current stage.
+    pub(crate) fn has_order(&self, member: &Member) -> bool {
+        member.is_ordered_in() && (member.is_ordered_on() || self.wanted() == Desired::Dark)
+    }
+
+    /// Whether a node has confirmed what the current stage orders.
+    pub fn is_canary(&self, member: &Member) -> bool {
+        self.has_order(member) && !member.in_flight
+    }
+
+    /// Whether a node is at rest, and has yet to get what the current stage orders.
+    pub fn is_control(&self, member: &Member) -> bool {
+        member.is_unpatched() || member.is_ordered_in() && !self.has_order(member) && !member.in_flight
+    }
+
+    /// The last point of activation.
+    pub fn point(&self) -> Option<Point> {
+        self.point
+    }
+
+    pub(crate) fn progress(&self) -> Option<Progress> {
+        self.point.map(|point| point.progress)
+    }
+
+    pub(crate) fn is_active(&self) -> bool {
+        self.progress() == Some(Progress::Active)
+    }
+
+    pub(crate) fn may_activate(&self) -> bool {
+        self.progress().is_some_and(Progress::may_activate)
+    }
+
+    /// Whether the plan declares a consensus group, or a node has discovered one.
+    pub fn has_consensus_groups(&self) -> bool {
+        !self.seats.is_empty() || !self.plan.groups.is_empty()
+    }
+
+    /// The consensus groups of a node, declared or discovered. A name may come twice.
+    pub fn consensus_groups<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = &'a String> {
+        let declared =
+            self.plan.groups.iter().filter(|(_, group)| group.members.contains_key(&member.node.name));
+        member.seats.iter().map(|seat| &seat.group).chain(declared.map(|(name, _)| name))
+    }
+
+    /// The existing nodes that have discovered a group.
+    pub(crate) fn seated<'a>(&'a self, group: &str) -> impl Iterator<Item = &'a Member> + use<'a> {
+        let members = self.seats.get(group).into_iter().flatten().map(|node| &self.members[node]);
+        members.filter(|member| !member.retired)
+    }
+
+    /// The same, and those that the plan declares for it. A node may come twice.
+    pub(crate) fn carriers<'a>(&'a self, group: &str) -> impl Iterator<Item = &'a Member> + use<'a> {
+        let declared = self.plan.groups.get(group).into_iter().flat_map(|group| group.members.keys());
+        self.seated(group).chain(declared.filter_map(|node| self.members.get(node)))
+    }
+
     pub(crate) fn passed_stages(&self) -> usize {
         self.stage + usize::from(self.phase == Phase::Completed)
     }
@@ -183,11 +271,14 @@ impl State {
                 (member.node, member.retired) = (node.clone(), false);
             }
             Event::Retired(node) => self.members.get_mut(node)?.retired = true,
+            Event::Seated(node, seats) => self.seat(node, seats)?,
+            Event::Recalled(node) => self.members.get_mut(node)?.recalled = true,
+            Event::Activation(point) => self.move_point(*point)?,
             Event::Accepted(signed) => self.accept(signed)?,
             Event::Ordered(node, order) => {
                 let member = self.members.get_mut(node)?;
-                (member.order, member.in_flight) = (*order, true);
-                if member.is_ordered_on() {
+                (member.order, member.in_flight, member.recalled) = (*order, true, false);
+                if member.is_ordered_in() {
                     member.stage = Some(self.stage);
                     self.proven &= self.phase == Phase::Completed;
                 }
@@ -214,6 +305,28 @@ impl State {
         Some(())
     }
 
+    fn seat(&mut self, node: &str, seats: &BTreeSet<Seat>) -> Option<()> {
+        for seat in std::mem::replace(&mut self.members.get_mut(node)?.seats, seats.clone()) {
+            self.seats.entry(seat.group).or_default().remove(node);
+        }
+        for seat in seats {
+            self.seats.entry(seat.group.clone()).or_default().insert(node.to_owned());
+        }
+        Some(())
+    }
+
+    fn move_point(&mut self, point: Point) -> Option<()> {
+        self.plan.activation.as_ref()?;
+        (self.point, self.generation) = (Some(point), point.generation);
+        self.past_points.insert(point.at);
+        if point.progress == Progress::Active {
+            // A rollback that came too late is void.
+            self.stage = self.plan.stages.len() - 1;
+            self.members.values_mut().for_each(|member| member.recalled = false);
+        }
+        Some(())
+    }
+
     fn enter(&mut self, phase: Phase, stage: usize) -> Option<()> {
         self.plan.stages.get(stage)?;
         if stage != self.stage {
@@ -226,6 +339,9 @@ impl State {
     fn accept(&mut self, signed: &Signed) -> Option<()> {
         match &signed.request {
             Request::Start | Request::Promote(_) | Request::RollBack(0) => {}
+            Request::Activate(_) | Request::CallOff => self.plan.activation.as_ref().map(drop)?,
+            Request::Arm(_) => self.armed_by.clone_from(&signed.by),
+            Request::RollBackNow => self.is_hurried = true,
             Request::Pause | Request::RollBack(_) => self.pause = Some(signed.clone()),
             Request::Hold => self.hold = Some(signed.clone()),
             Request::Resume => (self.pause, self.hold, self.alarms) = (None, None, BTreeMap::new()),

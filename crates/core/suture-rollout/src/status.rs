@@ -1,7 +1,11 @@
 //! Where a rollout stands, and what it waits for.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
+
+use crate::activation::Point;
+use crate::group::Absence;
 
 /// A rollout as an operator sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,8 +20,21 @@ pub struct Status {
     pub unavailable: Vec<String>,
     /// How many nodes have confirmed the patch, and not reported otherwise since.
     pub patched: usize,
+    /// The same for those that have it dark.
+    pub dark: usize,
     /// How many are to have it.
     pub targets: usize,
+}
+
+/// How far an activation is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Arming {
+    /// The last point.
+    pub point: Option<Point>,
+    /// Where the group is now.
+    pub position: Option<u64>,
+    /// The voting power that is armed for the point, and that of the whole group.
+    pub power: Option<(u128, u128)>,
 }
 
 /// The state of a rollout.
@@ -31,6 +48,8 @@ pub enum Summary {
     Running,
     /// The nodes of the stage are watched, for this much longer.
     Soaking(Duration),
+    /// The activation is approved, and the group has yet to reach its point.
+    Activating,
     /// An operator has paused it.
     Paused,
     /// It can't go on. The blockers say why.
@@ -74,6 +93,36 @@ pub enum Blocker {
     NoCanary,
     /// No node fits this later stage.
     EmptyStage,
+    /// This node isn't with this group, for this reason.
+    Away(String, String, Absence),
+    /// This group can't spare another member while these are away.
+    Margin(String, Vec<(String, Absence)>),
+    /// This node leads this group, whose followers are in later stages.
+    Leader(String, String),
+    /// This group would run these builds, each on this node among others.
+    MixedBuilds(String, BTreeMap<String, String>),
+    /// The class of the patch needs a consensus group, and this node has none.
+    NoGroup(String),
+    /// No operator has named a point of activation.
+    NoPoint,
+    /// This percentage of the voting power is armed, and that one is needed.
+    TooFewArmed(u8, u8),
+    /// The activation at this point needs its approval.
+    Activation(String),
+    /// The group has yet to reach this point.
+    Point(String),
+    /// The group has yet to confirm the call-off.
+    CallOff,
+}
+
+/// The first few, because the text may become an entry of the log.
+pub(crate) fn list<T: AsRef<str>>(names: impl Iterator<Item = T>) -> String {
+    const SHOWN: usize = 5;
+    let names: Vec<_> = names.map(|name| name.as_ref().to_owned()).collect();
+    match names.len().saturating_sub(SHOWN) {
+        0 => names.join(", "),
+        more => format!("{} and {more} more", names[..SHOWN].join(", ")),
+    }
 }
 
 impl fmt::Display for Blocker {
@@ -92,9 +141,39 @@ impl fmt::Display for Blocker {
             }
             Self::Window(region) => write!(f, "region {region} has no open change window"),
             Self::FleetLimit => write!(f, "as many nodes are unavailable as the plan allows"),
-            Self::GroupLimit(group, nodes) => write!(f, "group {group} waits for {}", nodes.join(", ")),
+            Self::GroupLimit(group, nodes) => write!(f, "group {group} waits for {}", list(nodes.iter())),
             Self::NoCanary => write!(f, "the first stage has no node or all of them; replace the plan"),
             Self::EmptyStage => write!(f, "no node fits the stage; promote it or replace the plan"),
+            Self::Away(node, group, absence) => write!(f, "{node} of group {group} {absence}"),
+            Self::Margin(group, away) if away.is_empty() => {
+                write!(
+                    f,
+                    "group {group} is too small to spare a member, or unknown; add members or skip nodes"
+                )
+            }
+            Self::Margin(group, away) => {
+                let away = list(away.iter().map(|(name, absence)| format!("{name} {absence}")));
+                write!(f, "group {group} can't spare another member: {away}")
+            }
+            Self::Leader(node, group) => {
+                write!(f, "{node} leads group {group}, and goes last; move the lead, or replace the plan")
+            }
+            Self::MixedBuilds(group, builds) => {
+                let builds = list(builds.iter().map(|(build, node)| format!("{build} on {node}")));
+                write!(f, "group {group} would run several builds ({builds}); use one")
+            }
+            Self::NoGroup(node) => {
+                write!(f, "{node} is in no consensus group; give it a [[group]], or skip it")
+            }
+            Self::NoPoint => write!(f, "the activation needs a point; arm the group"),
+            Self::TooFewArmed(armed, needed) => {
+                write!(f, "{armed} % of the voting power is armed, and {needed} % must be")
+            }
+            Self::Activation(point) => write!(f, "the activation at {point} needs an approval; activate it"),
+            Self::Point(point) => {
+                write!(f, "the group has yet to reach {point}; until then it can be called off")
+            }
+            Self::CallOff => write!(f, "the group has yet to confirm that the activation is called off"),
         }
     }
 }

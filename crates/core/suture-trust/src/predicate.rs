@@ -189,6 +189,16 @@ pub struct TestResult {
     pub signed_on: Option<Timestamp>,
 }
 
+impl TestResult {
+    /// The field in which `suture rehearse` gives the longest stop of a process, in microseconds.
+    pub const PAUSE: &str = "longestPauseMicroseconds";
+
+    /// That stop, if the rehearsal has measured it.
+    pub fn pause(&self) -> Option<std::time::Duration> {
+        self.fields.get(Self::PAUSE)?.as_u64().map(std::time::Duration::from_micros)
+    }
+}
+
 /// How tests ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]

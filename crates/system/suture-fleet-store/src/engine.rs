@@ -29,6 +29,7 @@ pub(crate) trait Engine: Send {
     fn entries(&mut self, from: i64, limit: i64) -> Result<Vec<Vec<u8>>>;
     fn checkpoint(&mut self) -> Result<Option<String>>;
     fn put(&mut self, term: Term, key: &[u8], value: &[u8]) -> Result<()>;
+    fn is_durable(&mut self) -> Result<bool>;
     fn get(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>>;
 }
 

@@ -68,6 +68,11 @@ impl Store {
         self.0.put(term, key.as_bytes(), value)
     }
 
+    /// Whether a write is confirmed only when no fail-over can lose it.
+    pub fn is_durable(&mut self) -> Result<bool> {
+        self.0.is_durable()
+    }
+
     /// The value that was last stored under `key`.
     pub fn get(&mut self, key: &str) -> Result<Option<Vec<u8>>> {
         self.0.get(key.as_bytes())

@@ -128,6 +128,13 @@ impl Engine for Postgres {
         self.write(term, value.len(), "select suture_put($1, $2, $3, $4)", &given)
     }
 
+    /// With these settings each commit waits for a standby. `pg_stat_replication` would need more rights.
+    fn is_durable(&mut self) -> Result<bool> {
+        let query = "select current_setting('synchronous_commit') in ('on', 'remote_apply') \
+                     and current_setting('synchronous_standby_names') <> ''";
+        Ok(self.column(SHORT, query, &[])?.pop().unwrap_or(false))
+    }
+
     fn get(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>> {
         Ok(self.column(LONG, "select value from suture_item where key = $1", &[(&key, Type::BYTEA)])?.pop())
     }

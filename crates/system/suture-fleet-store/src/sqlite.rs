@@ -133,6 +133,11 @@ impl Engine for Sqlite {
         Ok(transaction.commit()?)
     }
 
+    /// There is no standby to fail over to.
+    fn is_durable(&mut self) -> Result<bool> {
+        Ok(true)
+    }
+
     fn get(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let query = "select value from item where key = ?";
         Ok(self.connection.query_row(query, [key], |row| row.get(0)).optional()?)

@@ -12,7 +12,7 @@ use suture_fleet_api::view::{Approvals, Identity, RolloutView};
 use tokio::sync::watch;
 
 use super::{Leader, Replica};
-use crate::bundles::{database_failed, decide, merge, parse};
+use crate::bundles::{Archive, database_failed, decide, merge, parse};
 
 fn may_create(identity: &Identity) -> bool {
     identity.may.iter().any(|command| command == "create")
@@ -46,10 +46,15 @@ impl Leader<'_> {
 
     pub(crate) fn act(&mut self, token: Option<&str>, act: &Act) -> Result<(), ApiError> {
         let Replica { store, trust, bundles, .. } = &mut *self.replica;
-        self.fleet.act(&trust.access(), token, act, |digest, bundle| {
+        if matches!(act.command, Command::Steer { request: Steering::Start, .. }) {
             bundles.forget_decisions();
-            bundles.approvals(store, &trust.authority, digest, bundle).missing
-        })?;
+        }
+        self.fleet.act(
+            &trust.access(),
+            token,
+            act,
+            &mut Archive { bundles, store, authority: &trust.authority },
+        )?;
         if matches!(act.command, Command::Steer { request: Steering::Start | Steering::Replace { .. }, .. }) {
             // A baseline can't be measured again once nodes are patched.
             self.save_gates().map_err(|error| database_failed(&error))?;
@@ -59,8 +64,7 @@ impl Leader<'_> {
 
     pub(crate) fn rollout(&mut self, name: &str) -> Result<RolloutView, ApiError> {
         let Replica { store, trust, bundles, .. } = &mut *self.replica;
-        self.fleet
-            .rollout_view(name, |digest, bundle| bundles.approvals(store, &trust.authority, digest, bundle))
+        self.fleet.rollout_view(name, &mut Archive { bundles, store, authority: &trust.authority })
     }
 
     pub(crate) fn upload_bundle(
@@ -102,7 +106,7 @@ impl Leader<'_> {
         let accepts =
             |envelope: &_| may_create(by) || !suture_trust::is_untrusted(&trust.authority.root, envelope);
         let all = merge(&known, new, accepts)?;
-        let approvals = decide(&trust.authority, patch, &all)?;
+        let approvals = decide(&trust.authority, patch, &all)?.approvals;
         let statements = bundles.put(store, self.lease, &all)?;
         self.fleet.uploaded(
             &by.name,

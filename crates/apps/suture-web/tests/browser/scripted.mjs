@@ -6,7 +6,7 @@ import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 import { test } from "node:test";
-import { begin, button, hasFocus, heading, inspect, MARKUP, open, region, sees, visit } from "./chromium.mjs";
+import { begin, button, hasFocus, heading, inspect, MARKUP, open, region, sees, steer, visit } from "./chromium.mjs";
 
 const AT = "2026-01-02T03:04:05.123456789Z";
 const LONG = "long".repeat(40);
@@ -42,9 +42,39 @@ function views() {
     ],
     nodes,
     approvals: { present: [MARKUP], missing: [] },
+    class: "local",
+    warnings: [],
+    groups: [],
+    activation: null,
   };
   const fleet = { leader: "one", nodes: names.map((name) => ({ name, ...machine })), rollouts: [summary] };
   return { fleet, rollout, log: [line(7, "first")] };
+}
+
+/** Seven validators, of which five are armed and one lags. */
+function arming(rollout) {
+  const names = Array.from({ length: 7 }, (_, index) => `val-${index + 1}`);
+  const members = names.map((name, index) => ({ name, power: 10, leads: index === 6, away: null }));
+  members[5].away = "has not caught up";
+  const meanings = ["below one third", "from one third", MARKUP];
+  const bands = [0, 24, 47].map((from, index) => ({ from, meaning: meanings[index] }));
+  const group = { name: "validators", quorum: "bft", power: 70, tolerated: 23, away: 10, patched: 0 };
+  const state = (index) => (index < 5 ? "on" : "dark");
+  return {
+    ...rollout,
+    ...{ title: "Refuse empty keys", class: "replicated", state: "blocked", stage: 3, soak_left: null },
+    ...{ patched: 5, dark: 2, targets: 7, gates: [], alarms: [], warnings: ["it may miss a round"] },
+    blockers: ["val-6 of group validators has not caught up"],
+    stages: ["1 node", "100 %", "100 %"].map((scope, index) => ({ scope, soak: 0, dark: index < 2 })),
+    nodes: names.map((name, index) => {
+      return { name, stage: index < 5 ? 3 : 2, desired: state(index), observed: state(index) };
+    }),
+    groups: [{ ...group, members, bands }],
+    activation: {
+      activation: { feature: "keys", version: 2, unit: "height", threshold: 95 },
+      ...{ at: 1200, progress: "arming", position: 1012, armed_percent: 71 },
+    },
+  };
 }
 
 /** Serves the page's files and the views. While `failure` holds a status, the API answers with it. */
@@ -63,7 +93,8 @@ async function serve(t) {
     const failure = request.headers.authorization === "Bearer secret" ? server.failure : 401;
     if (failure) return response.writeHead(failure).end(JSON.stringify({ message: `failure ${failure}` }));
     if (pathname !== "/v1/events") {
-      return response.end(JSON.stringify({ name: "otto", roles: ["operator"], may: ["pause", "roll-back"] }));
+      const may = ["pause", "call-off", "roll-back"];
+      return response.end(JSON.stringify({ name: "otto", roles: ["operator"], may }));
     }
     server.stream = response;
     for (const [event, data] of Object.entries(server.views)) {
@@ -143,6 +174,16 @@ test("the page before a scripted server", async (t) => {
     await sees(page, /^Live$/);
     await sees(region(page, "Log"), "second");
     assert.equal(await region(page, "Log").getByRole("listitem").count(), 2);
+  });
+
+  await t.test("a group and its activation are shown, and the activation can be called off", async () => {
+    server.send("rollout", arming(server.views.rollout));
+    await sees(region(page, "Activation"), "keys version 2 at height 1,200");
+    await sees(region(page, "Group validators"), "val-6 has not caught up");
+    assert.equal(await page.locator("main img, main b").count(), 0);
+    await inspect(page, "arming");
+    await steer(page, "Call off", "too slow");
+    assert.deepEqual(server.acts.at(-1).command, { steer: { rollout: "large", request: "call-off" } });
   });
 
   await t.test("a revoked token leaves nothing behind", async () => {

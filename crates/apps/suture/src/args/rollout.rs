@@ -96,7 +96,20 @@ pub(crate) enum SteerCommand {
         /// Leave earlier stages patched, and pause at this one; 1 ends the rollout
         #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = stage)]
         from_stage: usize,
+
+        /// Take it from all nodes at once, also if a consensus group can't spare them
+        #[arg(long, conflicts_with = "from_stage")]
+        now: bool,
     },
+    /// Name the point at which a group changes its rule, and arm the nodes for it; needs a key
+    Arm(PointArgs),
+    /// Approve that point; needs the key of somebody else
+    ///
+    /// The rule then changes at the point, unless it is called off before. After the point, the patch
+    /// can't be rolled back.
+    Activate(PointArgs),
+    /// Call an activation off; the nodes keep the patch and the old rule
+    CallOff(SteerArgs),
     /// Leave a node out, and take its patch back; needs --reason
     Skip(MemberArgs),
     /// Try a node again that was skipped or has used up its attempts
@@ -128,6 +141,17 @@ pub(crate) struct SteerArgs {
 
     #[command(flatten)]
     pub(crate) reason: Reason,
+}
+
+/// Which point of which rollout, and why.
+#[derive(Debug, Args)]
+pub(crate) struct PointArgs {
+    #[command(flatten)]
+    pub(crate) args: SteerArgs,
+
+    /// The first height, term or time with the new rule
+    #[arg(long, value_name = "POINT")]
+    pub(crate) at: String,
 }
 
 /// Which node of which rollout, and why.

@@ -1,5 +1,6 @@
 //! `suture rollout …`: dispatches the subcommands, and steers rollouts.
 
+mod consensus;
 mod create;
 mod gates;
 mod plan;
@@ -13,7 +14,7 @@ use suture_host::Failure;
 use suture_transport::OperatorClient;
 
 use super::connection::{Connection, document};
-use crate::args::rollout::{MemberArgs, RolloutArgs, RolloutCommand, RolloutName, SteerCommand};
+use crate::args::rollout::{MemberArgs, PointArgs, RolloutArgs, RolloutCommand, RolloutName, SteerCommand};
 use crate::console::Console;
 use crate::exit::Exit;
 
@@ -57,7 +58,15 @@ fn steer(server: &Connection<'_>, command: &SteerCommand) -> Result<Exit, Failur
             (args, Steering::Promote(view(server, &args.rollout)?.summary.stage))
         }
         SteerCommand::Waive { args, gate } => (args, Steering::Waive(gate.clone())),
-        SteerCommand::Rollback { args, from_stage } => (args, Steering::RollBack(*from_stage)),
+        SteerCommand::Rollback { args, now: true, .. } => (args, Steering::RollBackNow),
+        SteerCommand::Rollback { args, from_stage, .. } => (args, Steering::RollBack(*from_stage)),
+        SteerCommand::Arm(PointArgs { args, at }) => {
+            (args, Steering::Arm(consensus::terms(&view(server, &args.rollout)?, at)?))
+        }
+        SteerCommand::Activate(PointArgs { args, at }) => {
+            (args, Steering::Activate(consensus::terms(&view(server, &args.rollout)?, at)?))
+        }
+        SteerCommand::CallOff(args) => (args, Steering::CallOff),
         SteerCommand::Skip(MemberArgs { args, .. }) if args.reason.text.trim().is_empty() => {
             return Err(Failure::usage("a node is skipped only with a reason").help("give --reason TEXT"));
         }
@@ -83,7 +92,21 @@ fn done(name: &str, request: &Steering) -> String {
         Steering::Promote(stage) => format!("stage {stage} of {name} is promoted"),
         Steering::Waive(gate) => format!("{name} patches the current stage without gate {gate}"),
         Steering::Abort => format!("{name} is aborted; patched nodes keep the patch"),
-        Steering::RollBack(1) => format!("{name} is rolling back; {follow}"),
+        Steering::Arm(terms) => format!(
+            "{name} arms its nodes for {}: {}; somebody else must approve that with `suture rollout activate`",
+            terms.point(),
+            consensus::planned(&terms.activation)
+        ),
+        Steering::Activate(terms) => {
+            format!(
+                "{name} changes the rule at {}; until then `suture rollout call-off {name}` stops it",
+                terms.point()
+            )
+        }
+        Steering::CallOff => {
+            format!("{name} calls its activation off; the status says when the group has confirmed that")
+        }
+        Steering::RollBack(1) | Steering::RollBackNow => format!("{name} is rolling back; {follow}"),
         Steering::RollBack(stage) => format!("{name} is rolling back from stage {stage}, and pauses there"),
         Steering::Skip(node) => format!("{name} leaves {node} out"),
         Steering::Retry(node) => format!("{name} tries {node} again"),

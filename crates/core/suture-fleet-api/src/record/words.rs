@@ -1,6 +1,6 @@
 //! Names the records of the log, and says in one sentence what each means.
 
-use suture_rollout::{Action, Desired, Event, Request};
+use suture_rollout::{Action, Desired, Event, Point, Progress, Request};
 
 use super::{Record, RolloutRecord, SERVER};
 use crate::act::{Command, Steering};
@@ -56,9 +56,10 @@ impl RolloutRecord {
             Self::Judged { .. } => "verdict",
             Self::Event(event) => match event {
                 Event::LeaderChanged(_) => "lead",
-                Event::Joined(_) | Event::Retired(_) => "member",
+                Event::Joined(_) | Event::Retired(_) | Event::Seated(..) => "member",
                 Event::Accepted(_) => "request",
-                Event::Ordered(..) => "order",
+                Event::Ordered(..) | Event::Recalled(_) => "order",
+                Event::Activation(_) => "activation",
                 Event::Confirmed(_) => "confirm",
                 Event::AttemptFailed(..) => "attempt-failed",
                 Event::StageStarted(_) => "stage",
@@ -115,6 +116,15 @@ fn event(event: &Event) -> Option<String> {
         Event::RollbackStarted(stage) => format!("the rollback from stage {} began", stage.saturating_add(1)),
         Event::RollbackFinished => "the rollback finished on every node".to_owned(),
         Event::Completed => "the rollout completed".to_owned(),
+        Event::Activation(Point { at, progress, .. }) => match progress {
+            Progress::Arming => format!("the nodes are being armed for {at}"),
+            Progress::Committed => {
+                format!("the new rule takes effect at {at}, unless it is called off before")
+            }
+            Progress::CallingOff => format!("the group is told to call off the activation at {at}"),
+            Progress::CalledOff => format!("the activation at {at} is off"),
+            Progress::Active => format!("the new rule is active since {at}"),
+        },
         _ => return None,
     })
 }

@@ -7,8 +7,7 @@ use suture_fleet_api::act::{Act, Command, Credentials, digest};
 use suture_fleet_api::record::Record;
 use suture_fleet_api::view::Identity;
 
-use super::steering::Missing;
-use super::{Bundle, Fleet};
+use super::{Fleet, Inquiry};
 use crate::access::{Access, Sender};
 use crate::limits::{check_digest, check_name, check_node, check_reason, check_size, require};
 
@@ -32,14 +31,13 @@ impl Fleet {
         Ok(access.identity(&sender))
     }
 
-    /// Carries out an act that is signed or comes with a token. `missing` says what keeps the bundle
-    /// with a SHA-256 from being rolled out.
+    /// Carries out an act that is signed or comes with a token.
     pub fn act(
         &mut self,
         access: &Access<'_>,
         token: Option<&str>,
         act: &Act,
-        mut missing: impl FnMut(&str, &Bundle) -> Vec<String>,
+        inquiry: &mut dyn Inquiry,
     ) -> Result<(), ApiError> {
         let sender = match token {
             Some(secret) if act.signature.is_none() => self.bearer(access, secret),
@@ -47,7 +45,7 @@ impl Fleet {
         };
         let command = act.command.name();
         let sender = sender.inspect_err(|error| self.refuse_unknown(command, error))?;
-        self.carry_out(access, &sender, act, &mut missing)
+        self.carry_out(access, &sender, act, inquiry)
             .inspect_err(|error| self.refuse(&sender.name, command, act.command.rollout(), error))
     }
 
@@ -56,7 +54,7 @@ impl Fleet {
         access: &Access<'_>,
         sender: &Sender,
         act: &Act,
-        missing: Missing<'_>,
+        inquiry: &mut dyn Inquiry,
     ) -> Result<(), ApiError> {
         // Who may make tokens may revoke their own.
         let is_own = matches!(&act.command, Command::RevokeTokens(principal) if *principal == sender.name);
@@ -72,10 +70,12 @@ impl Fleet {
         let acted = Record::Acted { by: sender.name.clone(), role: role.to_string(), act: act.clone() };
         match &act.command {
             Command::Login => {}
-            Command::Create { rollout, bundle, plan } => self.create(acted, rollout, bundle, plan)?,
+            Command::Create { rollout, bundle, plan } => {
+                self.create(acted, rollout, bundle, plan, inquiry)?
+            }
             Command::Steer { rollout, request } => {
                 let rollout = self.find(rollout)?;
-                let request = self.check_request(rollout, request, missing)?;
+                let request = self.check_request(rollout, act, request, inquiry)?;
                 let signed =
                     suture_rollout::Signed { by: sender.name.clone(), reason: act.reason.clone(), request };
                 self.steer(acted, rollout, signed)?;

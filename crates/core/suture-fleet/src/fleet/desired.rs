@@ -41,6 +41,7 @@ impl Fleet {
                 bundle: rollout.bundle().to_owned(),
                 statements: self.bundles[rollout.bundle()].statements.clone(),
                 order: state.order(node).filter(|_| !is_withheld),
+                activation: rollout.directive(),
             });
         }
         let (report_every_ms, audit) = (every.as_millis() as u32, self.due_audit(node).cloned());
@@ -81,6 +82,7 @@ impl Fleet {
                 Event::Accepted(_)
                 | Event::RollbackStarted(_)
                 | Event::RollbackFinished
+                | Event::Activation(_)
                 | Event::Completed => None,
                 _ => return,
             },

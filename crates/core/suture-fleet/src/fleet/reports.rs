@@ -1,11 +1,13 @@
 //! Lets nodes join, and passes their reports to the rollouts.
 
+use std::sync::Arc;
+
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::Unavailable;
 use suture_fleet_api::act::digest;
 use suture_fleet_api::node::{MemoryAudit, NodeReport, PatchReport, Peer, Receipt};
 use suture_fleet_api::record::{Record, RolloutRecord, SERVER};
-use suture_rollout::{Event, Input, Report, Request, Signed, Term};
+use suture_rollout::{Event, Input, Membership, Report, Request, Signed, Term};
 
 use super::Fleet;
 use crate::limits::{require, trim};
@@ -43,7 +45,7 @@ impl Fleet {
             self.history.forget(name);
         }
         for rollout in 0..self.rollouts.len() {
-            if self.rollouts[rollout].concerns(&node) {
+            if self.rollouts[rollout].concerns(&node, false) {
                 self.tell(
                     rollout,
                     if exists { Input::Join(node.clone()) } else { Input::Retire(name.to_owned()) },
@@ -70,13 +72,40 @@ impl Fleet {
             self.reports += 1;
             self.history.add(node, self.clock, &std::mem::take(&mut report.samples));
             self.take_audit(node, report.audit.take());
+            let groups = Arc::from(report.groups.as_slice());
             for rollout in 0..self.rollouts.len() {
+                if !report.groups.is_empty() {
+                    self.enlist(rollout, node, true);
+                }
                 let patch = patch_of(&report, &self.rollouts[rollout].name);
-                self.take_patch(rollout, node, patch.unwrap_or(&PatchReport::default()));
+                self.take_patch(rollout, node, patch.unwrap_or(&PatchReport::default()), &groups);
             }
             self.nodes.of_peer(peer)?.last = Some((self.clock, report));
         }
         Ok(Receipt { position: self.terms.sealed_position() })
+    }
+
+    /// Makes a node known to a rollout that has to know of it.
+    fn enlist(&mut self, rollout: usize, name: &str, has_seats: bool) {
+        let (own, machine) = (&self.rollouts[rollout], &self.nodes.by_name[name]);
+        if machine.exists()
+            && !own.state().members().contains_key(name)
+            && own.concerns(&machine.node, has_seats)
+        {
+            self.tell(rollout, Input::Join(machine.node.clone()));
+        }
+    }
+
+    /// Tells a new or changed plan of its nodes, and of the groups that they have reported.
+    pub(super) fn enlist_all(&mut self, rollout: usize) {
+        for name in self.nodes.by_name.keys().cloned().collect::<Vec<_>>() {
+            let groups: Arc<[_]> =
+                self.nodes.by_name[&name].last.iter().flat_map(|(_, report)| report.groups.clone()).collect();
+            self.enlist(rollout, &name, !groups.is_empty());
+            if !groups.is_empty() {
+                self.tell(rollout, Input::EarlierReport(name, Report { groups, ..Report::default() }));
+            }
+        }
     }
 
     fn take_audit(&mut self, node: &str, audit: Option<MemoryAudit>) {
@@ -85,7 +114,7 @@ impl Fleet {
         }
     }
 
-    fn take_patch(&mut self, rollout: usize, node: &str, patch: &PatchReport) {
+    fn take_patch(&mut self, rollout: usize, node: &str, patch: &PatchReport, groups: &Arc<[Membership]>) {
         let before = self.rollouts[rollout].state();
         let Some(member) = before.members().get(node) else { return };
         let (order, stage) = (member.order, before.stage());
@@ -100,6 +129,10 @@ impl Fleet {
             can_roll_back: patch.ready,
             error: patch.error.clone(),
             harm: patch.harm.clone(),
+            has_process: patch.processes > 0,
+            build: patch.build.clone(),
+            groups: groups.clone(),
+            activation: patch.activation,
         };
         // A node that names an order which no server gave counts as silent.
         let events = self.step(rollout, Input::Report(node.to_owned(), report)).unwrap_or_default();

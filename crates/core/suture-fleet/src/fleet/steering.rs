@@ -2,23 +2,24 @@
 
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{BadInput, Conflict, Forbidden, NotFound};
-use suture_fleet_api::act::Steering;
+use suture_fleet_api::act::{Act, Steering};
 use suture_fleet_api::record::{Record, RolloutRecord};
 use suture_fleet_api::signal::Query;
 use suture_gates::{Arms, Gates, PlanFile};
-use suture_rollout::{Input, Phase, Plan, Refusal, Request, Rollout, Signed};
+use suture_rollout::{Class, Input, Phase, Plan, Refusal, Request, Rollout, Signed};
 
-use super::{Bundle, Fleet};
+use super::{Fleet, Inquiry};
 use crate::limits::{check_name, check_size, require};
-
-/// Says what keeps the bundle with this SHA-256 from being rolled out.
-pub(super) type Missing<'a> = &'a mut dyn FnMut(&str, &Bundle) -> Vec<String>;
 
 fn refused(refusal: &Refusal) -> ApiError {
     let kind = match refusal {
         Refusal::Plan(_) | Refusal::NoReason => BadInput,
         Refusal::UnknownNode(_) | Refusal::UnknownGate(_) => NotFound,
-        Refusal::NotNow(_) | Refusal::Blocked(_) | Refusal::Superseded | Refusal::Replay(_) => Conflict,
+        Refusal::NotNow(_)
+        | Refusal::Blocked(_)
+        | Refusal::Unsafe(_)
+        | Refusal::Superseded
+        | Refusal::Replay(_) => Conflict,
     };
     kind.because(refusal.to_string())
 }
@@ -37,6 +38,7 @@ impl Fleet {
         name: &str,
         bundle: &str,
         plan: &str,
+        inquiry: &mut dyn Inquiry,
     ) -> Result<(), ApiError> {
         check_name("the name of a rollout", name)?;
         require(self.find(name).is_err(), || {
@@ -45,33 +47,38 @@ impl Fleet {
         require(self.bundles.contains_key(bundle), || {
             NotFound.because("the server doesn't have the bundle; upload it")
         })?;
-        let plan = self.read_plan(plan, bundle, None)?;
+        let assessment = inquiry.assess(bundle, &self.bundles[bundle])?;
+        let plan = self.read_plan(plan, bundle, assessment.class, None)?;
         Rollout::new(plan.clone(), self.facilities.zones.clone()).map_err(|refusal| refused(&refusal))?;
         let machines = self.nodes.by_name.values().filter(|machine| machine.exists());
-        let nodes: Vec<_> = machines.map(|machine| machine.node.clone()).collect();
+        let nodes: Vec<_> = machines
+            .filter(|machine| machine.node.has(&plan.labels))
+            .map(|machine| machine.node.name.as_str())
+            .collect();
         for other in self.rollouts.iter().filter(|other| other.bundle() == bundle) {
-            if let Some(node) =
-                nodes.iter().find(|node| node.has(&plan.labels) && other.assigned(&node.name).is_some())
-            {
+            if let Some(node) = nodes.iter().find(|node| other.assigned(node).is_some()) {
                 return Err(Conflict.because(format!(
-                    "rollout {} has this bundle for {}; go on with that one, or roll it back first",
-                    other.name, node.name
+                    "rollout {} has this bundle for {node}; go on with that one, or roll it back first",
+                    other.name
                 )));
             }
         }
+        self.check_floor(&assessment, &nodes, inquiry)?;
         let rollout = self.rollouts.len();
         self.record(acted);
         self.record(Record::Rollout(name.to_owned(), RolloutRecord::Created(Box::new(plan))));
         self.tell(rollout, Input::Lead(self.terms.current));
-        for node in nodes {
-            if self.rollouts[rollout].concerns(&node) {
-                self.tell(rollout, Input::Join(node));
-            }
-        }
+        self.enlist_all(rollout);
         Ok(())
     }
 
-    fn read_plan(&self, text: &str, bundle: &str, parent: Option<String>) -> Result<Plan, ApiError> {
+    fn read_plan(
+        &self,
+        text: &str,
+        bundle: &str,
+        class: Class,
+        parent: Option<String>,
+    ) -> Result<Plan, ApiError> {
         let file = PlanFile::parse(text)
             .map_err(|error| BadInput.because(format!("the plan can't be used: {error}")))?;
         let needs = |is_there: bool, who: &str, key: &str| {
@@ -88,7 +95,7 @@ impl Fleet {
             };
             needs(is_there, &format!("gate {gate}"), key)?;
         }
-        let plan = file.plan(bundle, parent);
+        let plan = Plan { class, ..file.plan(bundle, parent) };
         check_size("the plan", &plan)?;
         Ok(plan)
     }
@@ -96,19 +103,28 @@ impl Fleet {
     pub(super) fn check_request(
         &self,
         rollout: usize,
+        act: &Act,
         steering: &Steering,
-        missing: Missing<'_>,
+        inquiry: &mut dyn Inquiry,
     ) -> Result<Request, ApiError> {
         let (bundle, phase) = (self.rollouts[rollout].bundle(), self.rollouts[rollout].state().phase());
+        let class = self.rollouts[rollout].state().plan().class;
         let index =
             |stage: usize| stage.checked_sub(1).ok_or_else(|| BadInput.because("stages count from 1"));
         Ok(match steering {
             Steering::Start if phase == Phase::Planned => {
-                let missing = missing(bundle, &self.bundles[bundle]);
+                let assessment = inquiry.assess(bundle, &self.bundles[bundle])?;
+                let missing = assessment.approvals.missing;
                 require(missing.is_empty(), || {
                     Forbidden.because(format!(
                         "the policy doesn't let the bundle run; it needs: {}",
                         missing.join("; ")
+                    ))
+                })?;
+                require(assessment.class <= class, || {
+                    Conflict.because(format!(
+                        "the patch was planned as `{class}`, and is `{}` now; roll back, and plan it again",
+                        assessment.class
                     ))
                 })?;
                 self.check_alone(rollout).map(|()| Request::Start)?
@@ -121,11 +137,19 @@ impl Fleet {
             Steering::Abort => Request::Abort,
             Steering::Promote(stage) => Request::Promote(index(*stage)?),
             Steering::RollBack(stage) => Request::RollBack(index(*stage)?),
+            Steering::RollBackNow => Request::RollBackNow,
+            Steering::Arm(terms) => {
+                self.check_terms(rollout, act, terms, inquiry).map(|()| Request::Arm(terms.at))?
+            }
+            Steering::Activate(terms) => {
+                self.check_terms(rollout, act, terms, inquiry).map(|()| Request::Activate(terms.at))?
+            }
+            Steering::CallOff => Request::CallOff,
             Steering::Waive(gate) => Request::Waive(gate.clone()),
             Steering::Skip(node) => Request::Skip(node.clone()),
             Steering::Retry(node) => Request::Retry(node.clone()),
             Steering::Replace { parent, plan } => {
-                Request::Replace(Box::new(self.read_plan(plan, bundle, Some(parent.clone()))?))
+                Request::Replace(Box::new(self.read_plan(plan, bundle, class, Some(parent.clone()))?))
             }
         })
     }
@@ -148,9 +172,13 @@ impl Fleet {
 
     pub(super) fn steer(&mut self, acted: Record, rollout: usize, signed: Signed) -> Result<(), ApiError> {
         let (stage, starts) = (self.rollouts[rollout].state().stage(), signed.request == Request::Start);
+        let replaces = matches!(signed.request, Request::Replace(_));
         let events = self.step(rollout, Input::Request(signed)).map_err(|refusal| refused(&refusal))?;
         self.record(acted);
         self.record_events(rollout, stage, events);
+        if replaces {
+            self.enlist_all(rollout);
+        }
         if starts {
             // The gates take their baseline before any node has the patch.
             self.judge(rollout);

@@ -38,6 +38,9 @@ impl Fleet {
             }
             if self.census_until.is_zero() && (is_new_second || self.rollouts[rollout].is_moving()) {
                 self.tell(rollout, Input::Drained(self.traffic.drained()));
+                if self.rollouts[rollout].state().has_consensus_groups() {
+                    self.tell(rollout, Input::Busy(self.busy(rollout)));
+                }
                 self.tell(rollout, Input::Tick);
             }
         }

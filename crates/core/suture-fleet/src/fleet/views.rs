@@ -1,5 +1,9 @@
 //! Shows the fleet and its rollouts to people.
 
+mod consensus;
+
+use std::time::Duration;
+
 use suture_fleet_api::ApiError;
 use suture_fleet_api::node::{PatchReport, Position};
 use suture_fleet_api::view::{
@@ -7,7 +11,7 @@ use suture_fleet_api::view::{
 };
 use suture_rollout::{Blocker, Member, Phase, Scope, Status, Summary};
 
-use super::{Bundle, Fleet};
+use super::{Assessment, Fleet, Inquiry};
 use crate::gated::GatedRollout;
 use crate::nodes::{HEARTBEAT, patch_of};
 
@@ -29,19 +33,24 @@ impl Fleet {
         }
     }
 
-    /// One rollout. `approvals` asks the policy about the bundle with a SHA-256.
-    pub fn rollout_view(
-        &self,
-        name: &str,
-        approvals: impl FnOnce(&str, &Bundle) -> Approvals,
-    ) -> Result<RolloutView, ApiError> {
+    /// One rollout.
+    pub fn rollout_view(&self, name: &str, inquiry: &mut dyn Inquiry) -> Result<RolloutView, ApiError> {
         let rollout = &self.rollouts[self.find(name)?];
         let (state, status) = (rollout.state(), rollout.machine.status());
         let plan = state.plan();
+        let assessment =
+            inquiry.assess(&plan.bundle, &self.bundles[&plan.bundle]).unwrap_or_else(|error| Assessment {
+                approvals: Approvals { present: Vec::new(), missing: vec![error.message] },
+                ..Assessment::default()
+            });
+        let measured = rollout.longest_pause_us.map(|micros| Duration::from_micros(micros.into()));
+        let review = rollout.machine.review(assessment.pause.max(measured));
+        let refusals = review.refusals.into_iter().filter(|_| state.phase() == Phase::Planned);
         let stages = plan.stages.iter().enumerate().map(|(index, stage)| StageView {
             scope: scope(&stage.scope),
             soak: plan.soak(index).as_secs(),
             needs_approval: stage.needs_approval,
+            dark: stage.is_dark,
             promoted_by: rollout.promotions.get(&index).cloned(),
         });
         let members = state.members().values().filter(|member| state.covers(member) && !member.retired);
@@ -53,12 +62,16 @@ impl Fleet {
                 Summary::Soaking(left) => Some(left.as_millis().div_ceil(1000) as u64),
                 _ => None,
             },
-            blockers: self.blockers(rollout, &status),
+            blockers: refusals.take(BLOCKERS_MAX).chain(self.blockers(rollout, &status)).collect(),
             alarms: state.alarms().cloned().collect(),
             stages: stages.collect(),
             gates: rollout.gates.views(),
             nodes: members.map(|member| self.member(rollout, &status, member)).collect(),
-            approvals: approvals(&plan.bundle, &self.bundles[&plan.bundle]),
+            approvals: assessment.approvals,
+            class: plan.class,
+            warnings: review.warnings,
+            groups: review.groups.iter().map(consensus::group).collect(),
+            activation: consensus::activation(&rollout.machine),
         })
     }
 
@@ -72,6 +85,7 @@ impl Fleet {
                 Summary::WaitingForWindow => RolloutState::WaitingForWindow,
                 Summary::Running => RolloutState::Running,
                 Summary::Soaking(_) => RolloutState::Soaking,
+                Summary::Activating => RolloutState::Activating,
                 Summary::Paused => RolloutState::Paused,
                 Summary::Blocked if self.awaits_next_reports(rollout, status) => RolloutState::Running,
                 Summary::Blocked => RolloutState::Blocked,
@@ -82,6 +96,7 @@ impl Fleet {
             },
             stage: status.stage + 1,
             patched: status.patched,
+            dark: status.dark,
             targets: status.targets,
         }
     }
@@ -91,7 +106,7 @@ impl Fleet {
         let passes = |blocker: &Blocker| match blocker {
             Blocker::Silent(node) => self.patch(rollout, node).is_some(),
             Blocker::Gate(gate, _) => !rollout.machine.has_failed(gate),
-            other => matches!(other, Blocker::CannotRollBack(_) | Blocker::FleetLimit),
+            other => matches!(other, Blocker::CannotRollBack(_) | Blocker::FleetLimit | Blocker::Away(..)),
         };
         rollout.state().phase() == Phase::Running
             && self.clock < rollout.last_event + 2 * HEARTBEAT

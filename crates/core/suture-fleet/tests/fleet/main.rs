@@ -1,5 +1,6 @@
 //! The server's state machine with invented operators and nodes.
 
+mod consensus;
 mod nodes;
 mod operators;
 mod rollouts;

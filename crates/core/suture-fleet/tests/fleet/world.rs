@@ -6,12 +6,12 @@ use std::time::Duration;
 use ed25519_dalek::{Signer as _, SigningKey};
 use jiff::Timestamp;
 use suture_audit_log::{Entry, Time};
-use suture_fleet::{Access, Bundle, Facilities, Fleet, Roles};
+use suture_fleet::{Access, Assessment, Bundle, Facilities, Fleet, Inquiry, Roles};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::act::{Act, Command, Credentials, Steering, digest};
-use suture_fleet_api::node::{NodeReport, PatchReport, Peer, Receipt};
+use suture_fleet_api::node::{Assignment, NodeReport, PatchReport, Peer, Receipt};
 use suture_fleet_api::record::Record;
-use suture_fleet_api::view::{Approvals, Identity, RolloutView};
+use suture_fleet_api::view::{Identity, RolloutView};
 use suture_rollout::{Desired, Node, Observed, Term};
 use suture_trust::{PublicKey, SignError, Signer, TrustRoot};
 
@@ -44,9 +44,28 @@ pub(crate) struct World {
     pub(crate) fleet: Fleet,
     pub(crate) root: TrustRoot,
     pub(crate) peers: BTreeMap<String, Peer>,
+    /// What is found out about every bundle.
+    pub(crate) facts: Assessment,
+    /// The builds of some bundles.
+    pub(crate) builds: BTreeMap<String, (String, String)>,
+    pub(crate) is_durable: bool,
+    /// Adds to each report of a node.
+    pub(crate) describe: fn(&str, &[Assignment], &mut NodeReport),
     clock: Duration,
     log: Vec<Record>,
     count: u64,
+}
+
+struct Answers(Assessment, BTreeMap<String, (String, String)>, bool);
+
+impl Inquiry for Answers {
+    fn assess(&mut self, digest: &str, _: &Bundle) -> Result<Assessment, ApiError> {
+        Ok(Assessment { builds: self.1.get(digest).into_iter().cloned().collect(), ..self.0.clone() })
+    }
+
+    fn is_durable(&mut self) -> Result<bool, ApiError> {
+        Ok(self.2)
+    }
 }
 
 pub(crate) fn replayed(log: &[Record]) -> Fleet {
@@ -64,7 +83,7 @@ pub(crate) fn replayed(log: &[Record]) -> Fleet {
 
 /// `more` is added to the table of each key.
 pub(crate) fn root(more: &str) -> TrustRoot {
-    let people = ["commander", "operator", "reviewer"].map(|name| {
+    let people = ["approver", "commander", "operator", "reviewer"].map(|name| {
         format!(
             "[[principal]]\nname = '{name}'\nteam = '{name}'\nroles = ['{name}']\n[[principal.key]]\npublic = '{}'\n\
              valid_from = 2020-01-01T00:00:00Z\nvalid_until = 2099-01-01T00:00:00Z\n{more}\n",
@@ -78,8 +97,18 @@ impl World {
     /// Each node has the label `name`, and is in the group `ring`.
     pub(crate) fn new(nodes: &[&str]) -> Self {
         let (fleet, peers) = (replayed(&[]), BTreeMap::new());
-        let mut world =
-            Self { fleet, root: root(""), peers, clock: Duration::ZERO, log: Vec::new(), count: 0 };
+        let mut world = Self {
+            fleet,
+            root: root(""),
+            peers,
+            facts: Assessment::default(),
+            builds: BTreeMap::new(),
+            is_durable: true,
+            describe: |_, _, _| {},
+            clock: Duration::ZERO,
+            log: Vec::new(),
+            count: 0,
+        };
         world.restart(0, 1);
         for name in nodes {
             let token = world.invite(name);
@@ -128,12 +157,17 @@ impl World {
         self.unsigned(command).sign(FLEET, self.now(), &Key::of(by)).unwrap()
     }
 
+    fn answers(&self) -> Answers {
+        Answers(self.facts.clone(), self.builds.clone(), self.is_durable)
+    }
+
     pub(crate) fn send(&mut self, token: Option<&str>, act: &Act) -> Result<(), ApiError> {
+        let mut answers = self.answers();
         self.fleet.act(
             &Access { fleet: FLEET, root: &self.root, roles: &Roles::default() },
             token,
             act,
-            |_, _| Vec::new(),
+            &mut answers,
         )
     }
 
@@ -160,12 +194,16 @@ impl World {
 
     /// `keys` stand before the stages of the plan.
     pub(crate) fn create(&mut self, name: &str, bundle: &str, keys: &str) -> Result<(), ApiError> {
+        self.create_with(name, bundle, &format!("{keys}\n{STAGES}"))
+    }
+
+    pub(crate) fn create_with(&mut self, name: &str, bundle: &str, plan: &str) -> Result<(), ApiError> {
         self.fleet.uploaded(
             "operator",
             bundle,
             Bundle { statements: "statements".to_owned(), title: "a fix".to_owned() },
         );
-        let plan = format!("version = 1\n{keys}\n{STAGES}");
+        let plan = format!("version = 1\n{plan}");
         self.act("operator", Command::Create { rollout: name.to_owned(), bundle: bundle.to_owned(), plan })
     }
 
@@ -184,11 +222,17 @@ impl World {
         node: &str,
         edit: impl FnOnce(&mut NodeReport),
     ) -> Result<Receipt, ApiError> {
-        let patches = self.fleet.desired(node).assignments.into_iter().map(|assignment| {
+        let assignments = self.fleet.desired(node).assignments;
+        let patches = assignments.iter().map(|assignment| {
             let order = assignment.order.unwrap_or_default();
-            let observed = if order.desired == Desired::On { Observed::On } else { Observed::Removed };
+            let observed = match order.desired {
+                Desired::On => Observed::On,
+                Desired::Dark => Observed::Dark,
+                Desired::Off | Desired::Removed => Observed::Removed,
+            };
             PatchReport {
-                rollout: assignment.rollout,
+                rollout: assignment.rollout.clone(),
+                processes: 1,
                 generation: order.generation,
                 observed,
                 ready: true,
@@ -198,6 +242,7 @@ impl World {
         self.count += 1;
         let mut report =
             NodeReport { sequence: self.count, patches: patches.collect(), ..NodeReport::default() };
+        (self.describe)(node, &assignments, &mut report);
         edit(&mut report);
         self.fleet.report(&self.peers[node], report)
     }
@@ -227,7 +272,7 @@ impl World {
     }
 
     pub(crate) fn view(&self, name: &str) -> RolloutView {
-        self.fleet.rollout_view(name, |_, _| Approvals::default()).unwrap()
+        self.fleet.rollout_view(name, &mut self.answers()).unwrap()
     }
 }
 

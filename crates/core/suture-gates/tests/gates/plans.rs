@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use suture_gates::{PLAN_BYTES_MAX, PlanFile};
-use suture_rollout::{Action, Scope};
+use suture_rollout::{Action, Quorum, Scope, Unit};
 
 use crate::fleet::STAGES;
 
@@ -80,5 +80,46 @@ fn a_gate_that_could_never_work_is_refused() {
         ("slo = 'a'\nobjective = 90", "below 10.0"),
     ] {
         refused(&format!("{STAGES}[[gate]]\nname = 'g'\n{keys}"), 3, part);
+    }
+}
+
+#[test]
+fn the_examples_on_consensus_make_one_plan() {
+    let page = include_str!("../../../../../docs/reference/formats/plan-consensus.md");
+    let text: String = page.split("```").filter_map(|block| block.strip_prefix("toml")).collect();
+    let plan = PlanFile::parse(&text).unwrap().plan("", None);
+    assert_eq!(plan.stages.iter().map(|stage| stage.is_dark).collect::<Vec<_>>(), [true, true, false]);
+    let (activation, group) = (plan.activation.unwrap(), &plan.groups["validators"]);
+    assert_eq!((activation.unit, activation.threshold, activation.wait), (Unit::Height, 95, 100));
+    assert_eq!(
+        (group.quorum, group.members["val-1"], group.timeout),
+        (Quorum::Bft, 10, Some(Duration::from_secs(1)))
+    );
+}
+
+#[test]
+fn mistakes_in_groups_and_activations_name_their_line() {
+    let dark = "version = 1\nstage = [{ count = 1, soak = '1s', dark = true }, { percent = 100, soak = '0s', dark = true }";
+    refused(&format!("{dark}]"), 2, "add stages that switch the patch on");
+    refused(
+        &format!("{dark}, {{ percent = 100, soak = '0s' }}]"),
+        2,
+        "stage 3: put a canary stage before it",
+    );
+    let activation = "activation = { group = 'g', feature = 'f', version = 1, ";
+    refused(&format!("{STAGES}{activation}at = 'height', wait = 5 }}"), 2, "a soak of 0s");
+    for (line, part) in [
+        (&*format!("{activation}at = 'time', wait = 5 }}"), "as a time"),
+        (&format!("{activation}at = 'term', wait = '5s' }}"), "as a number"),
+        (&format!("{activation}at = 'height', wait = 0 }}"), "above zero"),
+        (&format!("{activation}at = 'height', wait = 5, threshold = 351 }}"), "from 67 to 100"),
+        (&format!("{}at = 'height', wait = 5 }}", activation.replace("'f'", "'F 1'")), "small letters"),
+        ("group = [{ name = 'g', members = { a = 1 } }]", "both `members` and `quorum`"),
+        ("group = [{ name = 'g', quorum = 'bft', members = { a = 0 } }]", "voting power"),
+        ("group = [{ name = 'g', quorum = 'bft', members = { a = 1 }, leader = 'b' }]", "as the leader"),
+        ("group = [{ name = 'g' }, { name = 'g' }]", "already"),
+    ] {
+        let live = if line.starts_with("group") { "{ count = 1, soak = '1s' }, " } else { "" };
+        refused(&format!("{dark}, {live}{{ percent = 100, soak = '0s' }}]\n{line}"), 3, part);
     }
 }

@@ -16,8 +16,12 @@ const NOT_VERIFIED: &str =
     "The signatures of the log were not checked, so its entries may have been changed.";
 /// The kinds of lines of which each node has its own.
 const PER_NODE: [&str; 4] = ["rollout.operated", "rollout.attempt-failed", "node.drain", "node.restore"];
-const ORDERS: [(Desired, &str); 3] =
-    [(Desired::On, "Apply"), (Desired::Off, "Switch off"), (Desired::Removed, "Remove")];
+const ORDERS: [(Desired, &str); 4] = [
+    (Desired::Dark, "Install dark"),
+    (Desired::On, "Apply"),
+    (Desired::Off, "Switch off"),
+    (Desired::Removed, "Remove"),
+];
 
 pub(super) fn all(report: &Report) -> Vec<Block> {
     let sections = [
@@ -175,7 +179,8 @@ fn nodes(report: &Report) -> Vec<Block> {
     let mut nodes: Vec<_> = report.nodes.iter().collect();
     nodes.sort_by_key(|node| (node.outcome, Reverse(node.exposed_ms)));
     let rows = nodes.into_iter().map(|node| {
-        let [on, off, removed] = ORDERS.map(|(order, _)| or_dash(pauses_of(node, order).max().map(pause)));
+        let [dark, on, off, removed] = ORDERS.map(|(order, _)| pauses_of(node, order).max());
+        let [on, off, removed] = [dark.max(on), off, removed].map(|longest| or_dash(longest.map(pause)));
         let [exposed, patched] = [node.exposed_ms, node.patched_ms].map(milliseconds);
         let stage = or_dash(node.stage.map(|stage| stage.to_string()));
         [node.name.clone(), outcome(node.outcome).to_owned(), stage, exposed, patched, on, off, removed]
@@ -221,6 +226,7 @@ fn outcome(outcome: NodeOutcome) -> &'static str {
     match outcome {
         NodeOutcome::Unconfirmed => "unconfirmed",
         NodeOutcome::Skipped => "skipped",
+        NodeOutcome::Installed => "installed, not in effect",
         NodeOutcome::TakenBack => "taken back",
         NodeOutcome::Untouched => "untouched",
         NodeOutcome::Patched => "patched",

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use suture_fleet_api::record::RolloutRecord;
-use suture_rollout::{Desired, Event, Labels, Request};
+use suture_rollout::{Desired, Event, Labels, Plan, Progress, Request};
 
 use super::stages::Stages;
 use crate::model::{Coverage, NodeHistory, NodeOutcome, Operation, Protection, between};
 
 pub(super) struct Nodes {
     labels: Labels,
+    /// Until its activation, a patch that is switched on protects no node.
+    awaits_activation: bool,
     members: BTreeMap<String, Member>,
     coverage: Coverage,
     pub(super) progress: Vec<Coverage>,
@@ -19,19 +21,24 @@ pub(super) struct Nodes {
 }
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 struct Member {
     history: NodeHistory,
     counted_until: Option<Timestamp>,
     unconfirmed: Option<Desired>,
     is_target: bool,
+    is_on: bool,
+    /// Whether it has the patch, dark or on.
+    is_installed: bool,
     is_patched: bool,
     is_skipped: bool,
 }
 
 impl Nodes {
-    pub(super) fn new(labels: Labels) -> Self {
+    pub(super) fn new(plan: &Plan) -> Self {
         Self {
-            labels,
+            labels: plan.labels.clone(),
+            awaits_activation: plan.activation.is_some(),
             members: BTreeMap::new(),
             coverage: Coverage { after_ms: 0, patched: 0, targets: 0 },
             progress: Vec::new(),
@@ -68,15 +75,28 @@ impl Nodes {
             Event::Retired(node) => self.change(node, at, stages, |member| member.is_target = false),
             Event::Ordered(node, order) => {
                 self.first_order.get_or_insert(at);
-                let stage = (order.desired == Desired::On).then_some(stages.current.saturating_add(1));
+                let stage = matches!(order.desired, Desired::On | Desired::Dark)
+                    .then_some(stages.current.saturating_add(1));
                 self.change(node, at, stages, |member| {
                     (member.unconfirmed, member.history.stage) =
                         (Some(order.desired), stage.or(member.history.stage));
                 });
             }
-            Event::Confirmed(node) => self.change(node, at, stages, |member| {
-                member.is_patched = member.unconfirmed.take() == Some(Desired::On);
-            }),
+            Event::Confirmed(node) => {
+                let is_in_effect = !self.awaits_activation;
+                self.change(node, at, stages, |member| {
+                    let order = member.unconfirmed.take();
+                    member.is_on = order == Some(Desired::On);
+                    member.is_installed = member.is_on || order == Some(Desired::Dark);
+                    member.is_patched = member.is_on && is_in_effect;
+                });
+            }
+            Event::Activation(point) if point.progress == Progress::Active => {
+                self.awaits_activation = false;
+                for node in self.members.keys().cloned().collect::<Vec<_>>() {
+                    self.change(&node, at, stages, |member| member.is_patched = member.is_on);
+                }
+            }
             Event::Accepted(signed) => match &signed.request {
                 Request::Skip(node) => self.change(node, at, stages, |member| member.is_skipped = true),
                 Request::Retry(node) => self.change(node, at, stages, |member| member.is_skipped = false),
@@ -139,8 +159,11 @@ impl Member {
     fn outcome(&self) -> NodeOutcome {
         match self {
             Self { is_target: false, .. } => NodeOutcome::Left,
-            Self { unconfirmed: Some(Desired::On | Desired::Off), .. } => NodeOutcome::Unconfirmed,
+            Self { unconfirmed: Some(Desired::On | Desired::Dark | Desired::Off), .. } => {
+                NodeOutcome::Unconfirmed
+            }
             Self { is_patched: true, .. } => NodeOutcome::Patched,
+            Self { is_installed: true, .. } => NodeOutcome::Installed,
             Self { is_skipped: true, .. } => NodeOutcome::Skipped,
             _ if self.history.stage.is_some() => NodeOutcome::TakenBack,
             _ => NodeOutcome::Untouched,

@@ -4,8 +4,10 @@ use suture_fleet_api::act::Steering;
 use suture_fleet_api::record::{Record, RolloutRecord, SERVER};
 use suture_fleet_api::view::RolloutState;
 use suture_report::Report;
-use suture_report::model::NodeOutcome::{self, Left, Patched, Skipped, TakenBack, Unconfirmed, Untouched};
-use suture_rollout::{Event, Input, Plan, Request, Term};
+use suture_report::model::NodeOutcome::{
+    self, Installed, Left, Patched, Skipped, TakenBack, Unconfirmed, Untouched,
+};
+use suture_rollout::{Activation, Event, Generation, Input, Plan, Point, Progress, Request, Term, Unit};
 
 use crate::fleet::{Fleet, bad_patch, plan};
 
@@ -147,4 +149,31 @@ fn a_silent_node_holds_the_rollout_and_leaves_its_rollback_open() {
         [(3, None); 3]
     );
     assert!(report.prevented[0].cause.contains("web-0 doesn't report"));
+}
+
+#[test]
+fn a_patch_protects_no_node_while_it_is_dark_or_waits_for_its_activation() {
+    let mut plan = plan();
+    let dark = plan.stages.iter().map(|stage| suture_rollout::Stage { is_dark: true, ..stage.clone() });
+    plan.stages = dark.chain(plan.stages.clone()).collect();
+    let mut fleet = Fleet::started(plan, 2);
+    fleet.run(18);
+    assert_eq!((protected(&fleet.report()), node(&fleet.report(), "web-1")), ([None; 3], (Installed, 15, 0)));
+    fleet.run(40);
+    let toggled = protected(&fleet.report());
+    assert!(toggled[0] > Some(18) && toggled[0] < toggled[2]);
+
+    // The same log for a plan with an activation, which comes a minute after the start.
+    for logged in &mut fleet.log {
+        if let Record::Rollout(_, RolloutRecord::Created(plan)) = &mut logged.record {
+            let (group, feature) = ("chain".to_owned(), "rule".to_owned());
+            plan.activation =
+                Some(Activation { group, feature, version: 1, unit: Unit::Height, threshold: 95, wait: 1 });
+        }
+    }
+    assert_eq!(protected(&fleet.report()), [None; 3]);
+    fleet.run(2);
+    let point = Point { at: 9, progress: Progress::Active, generation: Generation::default() };
+    fleet.record(Record::Rollout("fix".to_owned(), RolloutRecord::Event(Event::Activation(point))));
+    assert_eq!(protected(&fleet.report()), [Some(60); 3]);
 }

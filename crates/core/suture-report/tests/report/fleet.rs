@@ -10,8 +10,8 @@ use suture_fleet_api::record::{Record, RolloutRecord};
 use suture_report::Logged;
 use suture_rollout::judge::Verdict;
 use suture_rollout::{
-    Action, Desired, Event, Gate, Input, Labels, Node, Observed, Plan, Report, Request, Rollout, Scope,
-    Signed, Stage,
+    Action, Class, Desired, Event, Gate, Input, Labels, Node, Observed, Plan, Report, Request, Rollout,
+    Scope, Signed, Stage,
 };
 
 pub(crate) struct Fleet {
@@ -27,9 +27,12 @@ pub(crate) struct Fleet {
 
 /// One node, half of them, then all. Each stage soaks for five seconds.
 pub(crate) fn plan() -> Plan {
-    let stage = |scope| Stage { scope, soak: Duration::from_secs(5), needs_approval: false };
+    let stage = |scope| Stage { scope, soak: Duration::from_secs(5), needs_approval: false, is_dark: false };
     Plan {
         bundle: "b".repeat(64),
+        class: Class::Local,
+        activation: None,
+        groups: BTreeMap::new(),
         parent: None,
         labels: Labels::from([("service".to_owned(), "web".to_owned())]),
         stages: [Scope::Count(1), Scope::Percent(50), Scope::Percent(100)].map(stage).to_vec(),
@@ -96,14 +99,18 @@ impl Fleet {
 
     fn obey(&mut self, node: String, pause_us: u32) {
         let order = self.rollout.state().order(&node).unwrap_or_default();
-        let is_on = order.desired == Desired::On && node != self.broken;
+        let observed = match order.desired {
+            Desired::On if node != self.broken => Observed::On,
+            Desired::Dark => Observed::Dark,
+            _ => Observed::Removed,
+        };
         let report = Report {
             sequence: self.now.as_second() as u64,
             generation: order.generation,
-            observed: if is_on { Observed::On } else { Observed::Removed },
+            observed,
             can_roll_back: true,
             error: (node == self.broken).then(|| "a thread is busy".to_owned()),
-            harm: None,
+            ..Report::default()
         };
         if let Some(Event::Confirmed(_)) = self.tell(Input::Report(node.clone(), report)).first() {
             self.note(RolloutRecord::Operated {

@@ -24,6 +24,8 @@ pub(super) struct Observations {
     pub(super) reports: BTreeMap<String, (Option<Duration>, Report)>,
     pub(super) verdicts: BTreeMap<String, (Duration, Verdict)>,
     pub(super) drained: BTreeSet<String>,
+    /// The nodes that other rollouts work on.
+    pub(super) busy: BTreeSet<String>,
     ordered_at: BTreeMap<String, Duration>,
     pub(super) missing_since: BTreeMap<Blocker, Duration>,
     pub(super) last_tick: Duration,
@@ -55,7 +57,7 @@ impl Observations {
     /// Restarts the timers that an event concerns.
     pub(super) fn note(&mut self, event: &Event) {
         match event {
-            Event::Ordered(node, _) => {
+            Event::Ordered(node, _) | Event::Recalled(node) => {
                 self.ordered_at.insert(node.clone(), self.clock);
             }
             Event::Soaked(time) => {

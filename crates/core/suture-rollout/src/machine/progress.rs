@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::Rollout;
 use crate::event::{Alarm, Event};
-use crate::node::Desired;
 use crate::state::{Member, Phase};
 use crate::status::Blocker;
 
@@ -18,6 +17,8 @@ impl Rollout {
         self.end_overdue_attempts();
         self.check_deadline();
         self.check_missing_data();
+        self.watch_activation();
+        self.release_recalled();
         match self.state.phase {
             Phase::RollingBack if self.reverting().next().is_none() => self.record(Event::RollbackFinished),
             Phase::Running if self.is_stage_full() => self.record(Event::Soaked(Duration::ZERO)),
@@ -25,14 +26,15 @@ impl Rollout {
             _ => {}
         }
         if self.state.phase.patches_nodes() && self.before_next_node().is_empty() {
-            let nodes = self.select().nodes;
+            let (nodes, stage) = (self.select().nodes, self.state.stage);
             // A new canary doesn't inherit the soak of another. Later stages keep theirs, or a fleet
             // whose machines come and go would never finish.
-            if !nodes.is_empty() && self.state.stage == 0 && self.state.phase != Phase::Running {
-                self.record(Event::StageStarted(0));
+            let is_soaking = matches!(self.state.phase, Phase::Soaking(_));
+            if !nodes.is_empty() && is_soaking && self.state.plan.is_canary(stage) {
+                self.record(Event::StageStarted(stage));
             }
             for node in nodes {
-                self.order(&node, Desired::On);
+                self.order(&node, self.state.wanted());
             }
         }
     }
@@ -40,7 +42,7 @@ impl Rollout {
     fn end_overdue_attempts(&mut self) {
         let is_late =
             |member: &Member| self.seen.age_of_order(&member.node.name) > self.state.plan.attempt_timeout;
-        for node in self.names(|member| member.is_ordered_on() && member.in_flight && is_late(member)) {
+        for node in self.names(|member| member.is_ordered_in() && member.in_flight && is_late(member)) {
             self.fail_attempt(&node, "the node didn't confirm the patch in time");
         }
     }
@@ -62,7 +64,7 @@ impl Rollout {
             // Each node and gate has one timer, whatever the reason is at the moment.
             let source = match &blocker {
                 Blocker::Gate(gate, _) => Blocker::Gate(gate.clone(), String::new()),
-                Blocker::Differs(node) => Blocker::Silent(node.clone()),
+                Blocker::Differs(node) | Blocker::Away(node, ..) => Blocker::Silent(node.clone()),
                 other => other.clone(),
             };
             let since = earlier.get(&source).copied().unwrap_or(self.seen.clock);

@@ -9,7 +9,7 @@ use crate::plan::Action;
 use crate::state::Member;
 
 impl Rollout {
-    pub(super) fn take_report(&mut self, node: &str, report: &Report) -> Result<(), Refusal> {
+    pub(super) fn take_report(&mut self, node: &str, report: Report) -> Result<(), Refusal> {
         let member = self.member(node)?;
         if report.generation > self.state.generation {
             return Err(Refusal::Superseded);
@@ -23,13 +23,18 @@ impl Rollout {
         let has_patch_again =
             member.stage.is_some() && member.is_unpatched() && report.observed != Observed::Removed;
         let harm_counts = member.stage.is_some() && !member.skipped && !member.retired;
-        self.seen.reports.insert(node.to_owned(), (Some(self.seen.clock), report.clone()));
+        let harm = report.harm.clone().filter(|_| harm_counts);
         if has_lost_order || has_patch_again {
-            self.order(node, Desired::Off);
-        } else if report.generation == order.generation && in_flight {
-            self.take_outcome(node, order.desired, report);
+            self.take_seats(node, &report.groups);
+            self.recall(node);
+        } else {
+            if report.generation == order.generation && in_flight {
+                self.take_outcome(node, order.desired, &report);
+            }
+            self.take_seats(node, &report.groups);
         }
-        if let Some(harm) = report.harm.as_ref().filter(|_| harm_counts) {
+        self.seen.reports.insert(node.to_owned(), (Some(self.seen.clock), report));
+        if let Some(harm) = harm {
             self.raise(Alarm::Harm(node.to_owned()), Action::RollBack, format!("{node} reports: {harm}"));
         }
         Ok(())
@@ -37,13 +42,16 @@ impl Rollout {
 
     fn take_outcome(&mut self, node: &str, desired: Desired, report: &Report) {
         match (desired, report.observed) {
-            (Desired::On, Observed::On) | (Desired::Dark, Observed::Dark) | (Desired::Removed, Observed::Removed) => {
+            _ if desired.is_met_by(report.observed) => {
                 self.record(Event::Confirmed(node.to_owned()));
             }
-            (Desired::On | Desired::Dark, _) => {
+            (Desired::On, _) => {
                 self.fail_attempt(node, report.error.as_deref().unwrap_or("not all processes run the patch"));
             }
-            (Desired::Off, Observed::Off | Observed::Removed) => {
+            (Desired::Dark, _) => {
+                self.fail_attempt(node, report.error.as_deref().unwrap_or("not all processes have it dark"));
+            }
+            (Desired::Off, Observed::Off | Observed::Dark | Observed::Removed) => {
                 self.record(Event::Confirmed(node.to_owned()));
                 self.order(node, Desired::Removed);
             }

@@ -1,15 +1,12 @@
 //! Checks and carries out the requests of operators.
 
 use super::Rollout;
+use crate::activation::Progress;
 use crate::event::Event;
-use crate::input::{Refusal, Request, Signed};
+use crate::input::{Refusal, Request, Signed, require};
 use crate::plan::Plan;
 use crate::state::Phase;
 use crate::status::Blocker;
-
-fn require(holds: bool, otherwise: &'static str) -> Result<(), Refusal> {
-    if holds { Ok(()) } else { Err(Refusal::NotNow(otherwise)) }
-}
 
 impl Rollout {
     pub(super) fn take_request(&mut self, signed: Signed) -> Result<(), Refusal> {
@@ -24,9 +21,18 @@ impl Rollout {
                     self.record(Event::GatesWaived(waived.into_iter().collect()));
                 }
             }
-            Request::Abort => self.take_back(|member| member.in_flight),
+            Request::Abort => {
+                self.call_off();
+                self.take_back(|member| member.in_flight);
+            }
+            Request::Arm(at) => self.set_point(at, Progress::Arming),
+            Request::Activate(at) => self.set_point(at, Progress::Committed),
+            Request::CallOff => self.call_off(),
+            Request::RollBackNow => self.roll_back(0),
             Request::RollBack(from) => self.roll_back(from),
-            Request::Skip(node) => self.take_back(|member| member.node.name == node),
+            Request::Skip(node) if !self.state.is_active() => {
+                self.take_back(|member| member.node.name == node)
+            }
             Request::Replace(_) if self.state.phase.is_in_stage() => {
                 self.record(Event::StageStarted(self.state.stage));
             }
@@ -34,6 +40,7 @@ impl Rollout {
             | Request::Hold
             | Request::Resume
             | Request::Waive(_)
+            | Request::Skip(_)
             | Request::Retry(_)
             | Request::Replace(_) => {}
         }
@@ -47,7 +54,8 @@ impl Rollout {
         match &signed.request {
             Request::Start => {
                 require(phase == Phase::Planned, "the rollout has been started or ended already")?;
-                self.check_canary(&self.state.plan)
+                self.check_canary(&self.state.plan)?;
+                self.check_groups()
             }
             Request::Pause | Request::Resume => require(is_open, OVER),
             Request::Hold | Request::Abort => require(is_open && phase != Phase::Completed, OVER),
@@ -59,8 +67,12 @@ impl Rollout {
                 require(phase.is_in_stage(), "no stage is running; look at the status")?;
                 require(!self.has_failed(gate), "the gate has failed; wait for a pass, or replace the plan")
             }
-            Request::RollBack(0) => Ok(()),
+            Request::Arm(at) => self.check_arm(*at),
+            Request::Activate(at) => self.check_activate(&signed.by, *at),
+            Request::CallOff => self.check_call_off(),
+            Request::RollBack(0) | Request::RollBackNow => self.check_way_back(),
             Request::RollBack(from) => {
+                self.check_way_back()?;
                 require(phase != Phase::Aborted, "the rollout was aborted; roll back all stages")?;
                 require(*from <= stage, "that stage has not begun or is rolled back; name an earlier one")
             }
@@ -73,9 +85,26 @@ impl Rollout {
                 require(is_open, OVER)?;
                 plan.check_child_of(&self.state.plan, self.state.passed_stages())?;
                 plan.check_windows(&self.zones)?;
+                require(
+                    !self.state.may_activate() || self.state.is_active(),
+                    "an activation is under way; call it off first",
+                )?;
+                if phase != Phase::Planned {
+                    self.with_plan(plan).check_groups()?;
+                }
                 if phase.is_in_stage() && stage == 0 { self.check_canary(plan) } else { Ok(()) }
             }
         }
+    }
+
+    fn with_plan(&self, plan: &Plan) -> Self {
+        let mut trial = self.clone();
+        trial.state.plan.clone_from(plan);
+        trial
+    }
+
+    fn check_groups(&self) -> Result<(), Refusal> {
+        self.review(None).refusals.into_iter().next().map_or(Ok(()), |why| Err(Refusal::Unsafe(why)))
     }
 
     pub(super) fn check_canary(&self, plan: &Plan) -> Result<(), Refusal> {

@@ -1,10 +1,14 @@
-//! Raises alarms and takes patches back. No pause, window or limit delays that.
+//! Raises alarms and takes patches back. No pause, window or limit of the plan delays that.
+//!
+//! Only consensus does: a group gives up no more members than it can spare, and an approved
+//! activation is called off first. An operator can override both.
 
 use super::Rollout;
 use crate::event::{Alarm, Event};
 use crate::node::Desired;
 use crate::plan::Action;
 use crate::state::{Member, Phase};
+use crate::status::Blocker;
 
 impl Rollout {
     pub(super) fn raise(&mut self, alarm: Alarm, action: Action, text: String) {
@@ -25,38 +29,92 @@ impl Rollout {
 
     pub(super) fn roll_back(&mut self, from: usize) {
         self.record(Event::RollbackStarted(from));
+        self.call_off();
         // Retired nodes get the order too, in case they come back.
         self.take_back(|member| member.stage >= Some(from));
         if self.state.orders_may_be_lost {
             let timeline = self.state.generation.term.timeline;
             let may_have_it = |member: &Member| {
                 self.state.covers(member)
-                    && !member.is_ordered_on()
+                    && !member.is_ordered_in()
                     && member.order.generation.term.timeline < timeline
             };
             for node in self.names(may_have_it) {
-                self.order(&node, Desired::Off);
+                self.recall(&node);
+            }
+        }
+        if self.state.is_hurried {
+            self.release_recalled();
+        }
+    }
+
+    pub(super) fn take_back(&mut self, chosen: impl Fn(&Member) -> bool) {
+        for node in self.names(|member| member.is_ordered_in() && chosen(member)) {
+            self.recall(&node);
+        }
+    }
+
+    /// Switches the patch off, now or when it is the node's turn. A node that confirms this is told to
+    /// remove it.
+    pub(super) fn recall(&mut self, node: &str) {
+        let member = &self.state.members[node];
+        let waits_for_group = !member.in_flight && self.state.consensus_groups(member).next().is_some();
+        if self.state.is_active() {
+            // There is no way back. The node starts over with the patch.
+            self.order(node, Desired::On);
+        } else if !waits_for_group && !self.state.may_activate() {
+            self.order(node, Desired::Off);
+        } else if !member.recalled {
+            self.record(Event::Recalled(node.to_owned()));
+        }
+    }
+
+    /// Why a recalled node keeps the patch for now.
+    pub(super) fn before_recall(&self, member: &Member) -> Option<Blocker> {
+        if self.state.is_hurried {
+            None
+        } else if self.state.may_activate() {
+            Some(Blocker::CallOff)
+        } else if member.in_flight || member.retired {
+            None
+        } else if self.fresh_report(member).is_none() {
+            // It may be well. Many such nodes would all get their orders at the moment they return.
+            Some(Blocker::Silent(member.node.name.clone()))
+        } else {
+            self.margin(member, &[])
+        }
+    }
+
+    pub(super) fn release_recalled(&mut self) {
+        let mut nodes = self.names(|member| member.recalled);
+        nodes.sort_by_cached_key(|node| self.leads_any(&self.state.members[node]));
+        for node in nodes {
+            match self.before_recall(&self.state.members[&node]) {
+                None => self.order(&node, Desired::Off),
+                Some(blocker) => self.tell_of_delay(&node, &blocker),
             }
         }
     }
 
-    /// Switches the patch off. A node that confirms this is told to remove it.
-    pub(super) fn take_back(&mut self, chosen: impl Fn(&Member) -> bool) {
-        for node in self.names(|member| member.is_ordered_on() && chosen(member)) {
-            self.order(&node, Desired::Off);
+    fn tell_of_delay(&mut self, node: &str, blocker: &Blocker) {
+        let is_long = self.seen.age_of_order(node) > self.state.plan.fresh_for;
+        if is_long && !self.state.alarms.contains_key(&Alarm::Delay) {
+            let text = format!("the rollback waits ({blocker}); `suture rollout rollback --now` doesn't");
+            self.record(Event::Raised(Alarm::Delay, Action::Tell, text));
         }
     }
 
     pub(super) fn fail_attempt(&mut self, node: &str, reason: &str) {
-        self.record(Event::AttemptFailed(node.to_owned(), reason.to_owned()));
-        self.order(node, Desired::Off);
+        // A node can't take part without an active rule, so its order stands and it keeps trying.
+        if !self.state.is_active() {
+            self.record(Event::AttemptFailed(node.to_owned(), reason.to_owned()));
+            self.order(node, Desired::Off);
+        }
     }
 
     /// The nodes that have yet to confirm that the patch is gone.
     pub(super) fn reverting(&self) -> impl Iterator<Item = &Member> {
-        self.state
-            .members
-            .values()
-            .filter(|member| !member.retired && !member.is_ordered_on() && member.in_flight)
+        let is_reverting = |member: &Member| member.recalled || !member.is_ordered_in() && member.in_flight;
+        self.state.members.values().filter(move |member| !member.retired && is_reverting(member))
     }
 }

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Rollout;
-use crate::state::Member;
+use crate::activation::Class;
+use crate::state::{Member, Phase, State};
 use crate::status::Blocker;
 
 #[derive(Default)]
@@ -28,7 +29,8 @@ impl Rollout {
 
     pub(super) fn is_stage_full(&self) -> bool {
         let (members, size) = self.candidates();
-        members.iter().filter(|member| member.is_patched() && !self.is_at_work(member)).count() >= size
+        members.iter().filter(|member| self.state.is_canary(member) && !self.is_at_work(member)).count()
+            >= size
     }
 
     pub(super) fn is_at_work(&self, member: &Member) -> bool {
@@ -48,7 +50,8 @@ impl Rollout {
     pub(super) fn select(&self) -> Selection {
         let plan = &self.state.plan;
         let (mut members, size) = self.candidates();
-        let needed = size.saturating_sub(members.iter().filter(|member| member.is_ordered_on()).count());
+        let needed =
+            size.saturating_sub(members.iter().filter(|member| self.state.has_order(member)).count());
         let mut selection = Selection::default();
         if needed == 0 {
             return selection;
@@ -61,13 +64,13 @@ impl Rollout {
         let room = plan
             .max_unavailable
             .saturating_sub(all().filter(|member| self.holds_fleet_place(member)).count());
-        let mut groups = GroupPlaces::default();
+        let mut groups = GroupPlaces { state: &self.state, holders: BTreeMap::new() };
         all().filter(|member| self.is_unavailable(member)).for_each(|member| groups.take(member));
         let (closed, mut full_groups) = (self.closed_regions(), BTreeSet::new());
         // A patch that fails on one node is tried there again before it touches another.
         members.sort_by_key(|member| member.failures.is_empty());
         let mut open = needed;
-        for member in members.into_iter().filter(|member| !member.is_ordered_on()) {
+        for member in members.into_iter().filter(|member| !self.state.has_order(member) && !member.recalled) {
             let is_full = |group: &&String| groups.holders(group).len() >= plan.group_limit(group);
             let mut keeps_turn = !member.failures.is_empty();
             if self.is_at_work(member) {
@@ -76,10 +79,12 @@ impl Rollout {
                 selection.blockers.insert(blocker);
             } else if closed.contains(&member.node.region) {
                 selection.blockers.insert(Blocker::Window(member.node.region.clone()));
-            } else if let Some(group) = member.node.groups.iter().find(is_full) {
+            } else if let Some(group) = groups.of(member).find(is_full) {
                 full_groups.insert(group);
             } else if selection.nodes.len() == room {
                 selection.blockers.insert(Blocker::FleetLimit);
+            } else if let Some(blockers) = self.consensus_obstacle(member, &selection.nodes) {
+                selection.blockers.extend(blockers);
             } else {
                 groups.take(member);
                 selection.nodes.push(member.node.name.clone());
@@ -101,7 +106,7 @@ impl Rollout {
     pub(super) fn exhaustion(&self, member: &Member) -> Option<Blocker> {
         let last = member.failures.last()?;
         let is_exhausted =
-            !member.is_ordered_on() && member.failures.len() >= self.state.plan.attempts as usize;
+            !self.state.has_order(member) && member.failures.len() >= self.state.plan.attempts as usize;
         is_exhausted.then(|| Blocker::Exhausted(member.node.name.clone(), last.clone()))
     }
 
@@ -111,6 +116,29 @@ impl Rollout {
         self.exhaustion(member)
             .or_else(|| self.doubt(member))
             .or_else(|| (!can_roll_back).then(|| Blocker::CannotRollBack(member.node.name.clone())))
+    }
+
+    /// What its consensus groups have against patching a node now. A leader that only waits for the
+    /// followers of its stage names no blocker, because they do.
+    fn consensus_obstacle(&self, member: &Member, chosen: &[String]) -> Option<Vec<Blocker>> {
+        let (plan, name) = (&self.state.plan, || member.node.name.clone());
+        if self.state.consensus_groups(member).next().is_none() {
+            return (plan.class != Class::Local).then(|| vec![Blocker::NoGroup(name())]);
+        }
+        // After completion, the missing patch may be why a node can't catch up.
+        let lag = self.lagging(member).filter(|_| self.state.phase != Phase::Completed);
+        let obstacle = lag.or_else(|| self.mixed_builds(member)).or_else(|| self.other_work(member));
+        if let Some(blocker) = obstacle.or_else(|| self.margin(member, chosen)) {
+            return Some(vec![blocker]);
+        }
+        // A patch that has failed on a node is tried there again, also if that node leads by now.
+        let ahead: Vec<_> = self.followers_ahead(member).filter(|_| member.failures.is_empty()).collect();
+        let scope = &plan.stages[self.state.stage].scope;
+        if ahead.iter().any(|(_, follower)| scope.admits(&follower.node)) {
+            return Some(Vec::new());
+        }
+        let (group, _) = ahead.first().filter(|_| plan.class != Class::Local)?;
+        Some(vec![Blocker::Leader(name(), (*group).clone())])
     }
 
     fn closed_regions(&self) -> BTreeSet<&String> {
@@ -124,17 +152,27 @@ impl Rollout {
 }
 
 /// The unavailable nodes of each group.
-#[derive(Default)]
-struct GroupPlaces<'a>(BTreeMap<&'a str, Vec<String>>);
+struct GroupPlaces<'a> {
+    state: &'a State,
+    holders: BTreeMap<&'a str, Vec<String>>,
+}
 
 impl<'a> GroupPlaces<'a> {
+    /// The groups that an operator has given a node, and its consensus groups.
+    fn of(&self, member: &'a Member) -> impl Iterator<Item = &'a String> + use<'a> {
+        member.node.groups.iter().chain(self.state.consensus_groups(member))
+    }
+
     fn take(&mut self, member: &'a Member) {
-        for group in &member.node.groups {
-            self.0.entry(group).or_default().push(member.node.name.clone());
+        for group in self.of(member) {
+            let holders = self.holders.entry(group).or_default();
+            if holders.last() != Some(&member.node.name) {
+                holders.push(member.node.name.clone());
+            }
         }
     }
 
     fn holders(&self, group: &str) -> &[String] {
-        self.0.get(group).map_or(&[], Vec::as_slice)
+        self.holders.get(group).map_or(&[], Vec::as_slice)
     }
 }

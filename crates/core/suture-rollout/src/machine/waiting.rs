@@ -1,9 +1,12 @@
 //! Finds what a rollout waits for. Decisions and the status use the same answers.
 
+use std::collections::BTreeSet;
+
 use super::Rollout;
+use crate::activation::Progress;
 use crate::input::Signed;
 use crate::judge::Verdict;
-use crate::node::{Desired, Observed, Report};
+use crate::node::{Desired, Report};
 use crate::plan::Action;
 use crate::state::{Member, Phase};
 use crate::status::{Blocker, Status, Summary};
@@ -29,24 +32,24 @@ impl Rollout {
         let name = || member.node.name.clone();
         let Some(report) = self.fresh_report(member) else { return Some(Blocker::Silent(name())) };
         let is_fine = if report.generation == member.order.generation {
-            matches!(
-                (member.order.desired, report.observed),
-                (Desired::On, Observed::On) | (Desired::Removed, Observed::Removed)
-            )
+            member.order.desired.is_met_by(report.observed)
         } else {
             member.in_flight && self.seen.age_of_order(&member.node.name) <= self.state.plan.attempt_timeout
         };
         (!is_fine).then(|| Blocker::Differs(name()))
     }
 
-    /// Nodes that may run the patch and are in doubt. The patch could be the cause.
+    /// Nodes that may run the patch and are in doubt, or not with their group. The patch could be the cause.
     pub(super) fn unknown_nodes(&self) -> impl Iterator<Item = Blocker> {
-        self.state.targets().filter(|member| !member.is_unpatched()).filter_map(|member| self.doubt(member))
+        let touched = self.state.targets().filter(|member| !member.is_unpatched());
+        touched.filter_map(|member| {
+            self.doubt(member).or_else(|| self.lagging(member).filter(|_| !member.in_flight))
+        })
     }
 
     /// The gates that must pass and haven't, each with the reason.
     pub(super) fn unpassed_gates(&self) -> impl Iterator<Item = (&String, &str)> {
-        let has_control = self.state.targets().any(Member::is_unpatched);
+        let has_control = self.state.targets().any(|member| self.state.is_control(member));
         let gates = self.state.plan.gates.iter().filter(|(_, gate)| gate.action != Action::Tell);
         gates.filter_map(move |(name, gate)| {
             if let Some(text) = self.state.failed_gates.get(name) {
@@ -70,7 +73,7 @@ impl Rollout {
 
     /// The gates that keep more nodes from being patched. The canary can't wait for data about itself.
     fn gates_before_next_node(&self) -> impl Iterator<Item = Blocker> {
-        let needs_data = self.state.stage > 0 && self.state.phase.is_in_stage();
+        let needs_data = !self.state.plan.is_canary(self.state.stage) && self.state.phase.is_in_stage();
         self.unpassed_gates()
             .filter(move |(gate, _)| {
                 self.has_failed(gate) || needs_data && !self.state.waived_gates.contains(*gate)
@@ -79,7 +82,7 @@ impl Rollout {
     }
 
     /// The pause and the alarms.
-    fn stops(&self) -> Vec<Blocker> {
+    pub(super) fn stops(&self) -> Vec<Blocker> {
         let alarms = self.state.alarms.values().filter(|(action, _)| *action != Action::Tell);
         self.state
             .pause
@@ -89,8 +92,17 @@ impl Rollout {
             .collect()
     }
 
+    pub(super) fn hold(&self) -> Option<Blocker> {
+        self.state.hold.as_ref().map(operator)
+    }
+
     pub(super) fn before_next_node(&self) -> Vec<Blocker> {
+        if self.state.is_active() {
+            // A node that lacks an active rule can't take part, so no alarm speaks against patching it.
+            return self.state.pause.iter().map(operator).collect();
+        }
         let mut blockers = self.stops();
+        blockers.extend(self.lacks_point());
         if self.state.phase.is_in_stage() {
             blockers.extend(self.unknown_nodes());
             blockers.extend(self.state.targets().filter_map(|member| self.exhaustion(member)));
@@ -102,7 +114,8 @@ impl Rollout {
     pub(super) fn before_next_stage(&self) -> Vec<Blocker> {
         let mut blockers = self.stops();
         blockers.extend(self.is_stage_empty().then_some(Blocker::EmptyStage));
-        blockers.extend(self.state.hold.iter().map(operator));
+        blockers.extend(self.hold());
+        blockers.extend(self.before_completion());
         blockers.extend(self.unknown_nodes());
         blockers.extend(
             self.unpassed_gates().map(|(gate, reason)| Blocker::Gate(gate.clone(), reason.to_owned())),
@@ -127,14 +140,16 @@ impl Rollout {
             Blocker::Gate(gate, _) => {
                 !self.has_failed(gate) && !matches!(self.fresh_verdict(gate), Some(Verdict::Unsure(_)))
             }
-            other => matches!(other, Blocker::Silent(_) | Blocker::Differs(_)),
+            other => matches!(other, Blocker::Silent(_) | Blocker::Differs(_) | Blocker::Away(..)),
         });
         blockers
     }
 
     /// Where the rollout stands, as of its last input.
     pub fn status(&self) -> Status {
-        let reverting = || self.reverting().filter_map(|member| self.doubt(member)).collect();
+        let delay =
+            |member: &Member| if member.recalled { self.before_recall(member) } else { self.doubt(member) };
+        let reverting = || Vec::from_iter(self.reverting().filter_map(delay).collect::<BTreeSet<_>>());
         let (summary, blockers) = match self.state.phase {
             Phase::Planned => (Summary::Planned, self.stops()),
             Phase::RolledBack if self.reverting().next().is_none() => (Summary::RolledBack, Vec::new()),
@@ -143,6 +158,10 @@ impl Rollout {
             Phase::Completed => {
                 (Summary::Completed, self.unknown_nodes().chain(self.patching_status().1).collect())
             }
+            _ if self.state.progress() == Some(Progress::Committed) => (
+                Summary::Activating,
+                self.before_completion().into_iter().chain(self.unknown_nodes()).collect(),
+            ),
             Phase::Soaking(time) if self.is_stage_full() => {
                 let left = self
                     .state
@@ -165,15 +184,16 @@ impl Rollout {
             stage: self.state.stage,
             blockers,
             unavailable: self.names(|member| self.holds_fleet_place(member)),
-            patched: self
-                .state
-                .targets()
-                .filter(|member| {
-                    member.is_patched() && !matches!(self.doubt(member), Some(Blocker::Differs(_)))
-                })
-                .count(),
+            patched: self.confirmed(Desired::On),
+            dark: self.confirmed(Desired::Dark),
             targets: self.state.targets().count(),
         }
+    }
+
+    fn confirmed(&self, desired: Desired) -> usize {
+        let confirmed =
+            self.state.targets().filter(|member| member.order.desired == desired && !member.in_flight);
+        confirmed.filter(|member| !matches!(self.doubt(member), Some(Blocker::Differs(_)))).count()
     }
 
     fn patching_status(&self) -> (Summary, Vec<Blocker>) {

@@ -6,13 +6,15 @@ use std::time::Duration;
 use jiff::Timestamp;
 use suture_rollout::judge::Verdict;
 use suture_rollout::{
-    Action, Blocker, Desired, Event, Gate, Input, Node, Observed, Order, Plan, Refusal, Report, Request,
-    Rollout, Scope, Signed, Stage, Summary,
+    Action, Blocker, Class, Desired, Event, Gate, Input, Membership, Node, Observed, Order, Peer, Plan,
+    Point, Progress, Quorum, Readiness, Refusal, Report, Request, Rollout, Scope, Signed, Stage, Standing,
+    Summary,
 };
 
 use crate::invariants::Invariants;
 
 pub(crate) const GATE: &str = "errors";
+pub(crate) const GROUP: &str = "chain";
 
 pub(crate) fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
@@ -20,9 +22,12 @@ pub(crate) fn seconds(count: u64) -> Duration {
 
 /// One node, half of them, then all.
 pub(crate) fn plan() -> Plan {
-    let stage = |scope| Stage { scope, soak: seconds(10), needs_approval: false };
+    let stage = |scope| Stage { scope, soak: seconds(10), needs_approval: false, is_dark: false };
     Plan {
         bundle: "ab".repeat(32),
+        class: Class::Local,
+        activation: None,
+        groups: BTreeMap::new(),
         parent: None,
         labels: node(0).labels,
         stages: [Scope::Count(1), Scope::Percent(50), Scope::Percent(100)].map(stage).into(),
@@ -56,6 +61,9 @@ pub(crate) struct Agent {
     pub(crate) hangs: bool,
     /// Whether applying leaves it half patched.
     pub(crate) fails: bool,
+    standing: Standing,
+    /// What it says about the activation, whatever is true.
+    pub(crate) lie: Option<Readiness>,
 }
 
 impl Agent {
@@ -65,10 +73,30 @@ impl Agent {
         }
     }
 
+    /// Each node decides alone here. Real ones count their readiness in the chain.
+    fn follow(&mut self, point: Option<Point>, height: u64) {
+        let own = &mut self.standing;
+        own.position = height;
+        if own.readiness == Readiness::Committed && own.at <= Some(height) {
+            own.readiness = Readiness::Active;
+        }
+        if let Some(point) = point.filter(|_| !self.hangs && own.readiness != Readiness::Active) {
+            own.at = Some(point.at);
+            own.readiness = match point.progress {
+                Progress::CallingOff | Progress::CalledOff => Readiness::CalledOff,
+                _ if self.report.observed != Observed::On => Readiness::Unarmed,
+                Progress::Arming => Readiness::Armed,
+                Progress::Committed | Progress::Active => Readiness::Committed,
+            };
+        }
+        self.report.activation = Some(Standing { readiness: self.lie.unwrap_or(own.readiness), ..*own });
+    }
+
     pub(crate) fn work(&mut self) -> Report {
         self.report.observed = match (self.order.desired, self.report.observed) {
             (Desired::On, _) if self.fails => Observed::Partial,
             (Desired::On, _) => Observed::On,
+            (Desired::Dark, _) => Observed::Dark,
             (Desired::Removed, _) | (Desired::Off, Observed::Removed) => Observed::Removed,
             (Desired::Off, _) => Observed::Off,
         };
@@ -88,6 +116,8 @@ pub(crate) struct Fleet {
     pub(crate) agents: BTreeMap<String, Agent>,
     pub(crate) verdict: Option<Verdict>,
     pub(crate) now: Timestamp,
+    /// Rises each second.
+    pub(crate) height: u64,
 }
 
 impl Fleet {
@@ -100,6 +130,7 @@ impl Fleet {
             agents: BTreeMap::new(),
             verdict: Some(Verdict::Pass("fine".into())),
             now: "2026-01-05T12:00Z".parse().unwrap(),
+            height: 0,
         };
         nodes.into_iter().for_each(|node| fleet.join(node));
         fleet
@@ -112,8 +143,40 @@ impl Fleet {
         fleet
     }
 
+    /// Nodes that have reported their seats in one group, where node `n0` is the member `m0`.
+    pub(crate) fn grouped(plan: Plan, quorum: Quorum, powers: &[u64]) -> Self {
+        let mut fleet = Self::new(plan, (0..powers.len()).map(node));
+        fleet.seat_all(quorum, powers);
+        fleet.run(1);
+        fleet
+    }
+
+    /// Makes all members healthy followers.
+    pub(crate) fn seat_all(&mut self, quorum: Quorum, powers: &[u64]) {
+        let peers = powers
+            .iter()
+            .zip(0..)
+            .map(|(&power, number)| (format!("m{number}"), Peer { power, is_up: Some(true) }));
+        let view = Membership {
+            group: GROUP.into(),
+            quorum,
+            peers: peers.collect(),
+            caught_up: true,
+            ..Membership::default()
+        };
+        for (name, agent) in &mut self.agents {
+            agent.away = false;
+            agent.report.groups = [Membership { member: name.replace('n', "m"), ..view.clone() }].into();
+        }
+    }
+
+    pub(crate) fn edit_view(&mut self, name: &str, edit: impl FnOnce(&mut Membership)) {
+        edit(&mut std::sync::Arc::make_mut(&mut self.agent(name).report.groups)[0]);
+    }
+
     pub(crate) fn join(&mut self, node: Node) {
-        self.agents.entry(node.name.clone()).or_default().report.can_roll_back = true;
+        let report = &mut self.agents.entry(node.name.clone()).or_default().report;
+        (report.can_roll_back, report.has_process) = (true, true);
         self.step(Input::Join(node)).unwrap();
     }
 
@@ -149,8 +212,10 @@ impl Fleet {
     pub(crate) fn run(&mut self, count: u32) {
         for _ in 0..count {
             let mut reports = Vec::new();
+            self.height += 1;
             for (name, agent) in self.agents.iter_mut().filter(|(_, agent)| !agent.away) {
                 agent.receive(self.rollout.state().order(name).unwrap_or_default());
+                agent.follow(self.rollout.state().point(), self.height);
                 reports.push(Input::Report(name.clone(), agent.work()));
             }
             for report in reports {

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use suture_rollout::judge::Verdict;
 use suture_rollout::{
-    Action, Desired, Event, Generation, Input, Node, Observed, Order, Plan, Report, Request,
+    Action, Desired, Event, Generation, Input, Node, Observed, Order, Plan, Progress, Report, Request,
 };
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Invariants {
     nodes: BTreeMap<String, Node>,
     skipped: BTreeSet<String>,
@@ -23,6 +24,7 @@ pub(crate) struct Invariants {
     /// By an abort or a full rollback.
     ended: bool,
     started: bool,
+    is_active: bool,
 }
 
 impl Invariants {
@@ -55,8 +57,9 @@ impl Invariants {
                         "outside the plan"
                     );
                     match order.desired {
-                        Desired::On => self.check_apply(plan, now, node),
-                        Desired::Off => {}
+                        Desired::On if self.is_active => {}
+                        Desired::On | Desired::Dark => self.check_apply(plan, now, node),
+                        Desired::Off => assert!(!self.is_active, "an active rule is taken back"),
                         Desired::Removed => {
                             assert!(
                                 matches!(self.reports[node].1.observed, Observed::Off | Observed::Removed),
@@ -69,14 +72,14 @@ impl Invariants {
                     assert_eq!(self.reports[node].1.generation, self.orders[node].generation);
                 }
                 Event::StageStarted(stage) if *stage > self.stage => {
+                    let canary = if plan.stages[0].is_dark { Desired::Dark } else { Desired::On };
                     assert!(*stage == self.stage + 1 && self.may_go_on(plan));
                     assert!(
-                        self.stage > 0
-                            || self.orders.keys().any(|node| self.has_confirmed(node, Desired::On)),
+                        self.stage > 0 || self.orders.keys().any(|node| self.has_confirmed(node, canary)),
                         "no canary"
                     );
                 }
-                Event::Completed => assert!(self.may_go_on(plan)),
+                Event::Completed => assert!(self.may_go_on(plan) || self.is_active),
                 Event::RollbackFinished if self.stage == 0 => {
                     let mut touched = self.orders.keys().filter(|node| self.nodes.contains_key(*node));
                     assert!(touched.all(|node| self.has_confirmed(node, Desired::Removed)));
@@ -125,6 +128,7 @@ impl Invariants {
                 self.in_flight.insert(node.clone());
                 self.orders.insert(node, order);
             }
+            Event::Activation(point) => self.is_active = point.progress == Progress::Active,
             Event::Confirmed(node) => _ = self.in_flight.remove(&node),
             Event::StageStarted(stage) => self.stage = stage,
             Event::RollbackStarted(stage) => (self.stage, self.ended) = (stage, self.ended || stage == 0),

@@ -1,8 +1,10 @@
 //! Rollouts over a simulated fleet. Every step checks the invariants, and every test the replay.
 
+mod activation;
 mod faults;
 mod fleet;
 mod gates;
+mod groups;
 mod invariants;
 mod nodes;
 mod operators;

@@ -149,3 +149,17 @@ fn a_user_needs_only_a_schema_and_errors_show_no_password() {
         assert_refused(&location, expected);
     }
 }
+
+#[test]
+fn only_a_synchronous_standby_makes_the_log_durable() {
+    let primary = Cluster::start();
+    let (_standby, mut store) = (primary.standby(), Store::open(&primary.url()).unwrap());
+    assert_eq!(store.is_durable(), Ok(false));
+    for (setting, is_durable) in
+        [("synchronous_standby_names = '*'", true), ("synchronous_commit = local", false)]
+    {
+        primary.sql(&format!("alter system set {setting}"));
+        primary.sql("select pg_reload_conf()");
+        wait_until(|| store.is_durable() == Ok(is_durable));
+    }
+}

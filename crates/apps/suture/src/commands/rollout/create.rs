@@ -7,9 +7,9 @@ use suture_fleet_api::act::{Command, Steering, digest};
 use suture_fleet_api::view::Approvals;
 use suture_host::trust::statement_file::StatementFile;
 use suture_host::{Failure, files};
-use suture_text::page::{Look, Page, clean};
+use suture_text::page::{INDENT, Look, Page, Tone, clean};
 
-use super::{done, plan, status};
+use super::{done, plan, status, view};
 use crate::args::rollout::CreateArgs;
 use crate::commands::bundle;
 use crate::commands::connection::{Connection, document};
@@ -21,6 +21,8 @@ pub(super) fn run(server: &Connection<'_>, args: &CreateArgs, console: &Console)
     let (plan, _) = plan::read(&args.plan)?;
     let (bundle, approvals) = send(server, &args.bundle, args.statements.as_deref(), console)?;
     server.act(Command::Create { rollout: name.clone(), bundle: bundle.clone(), plan }, reason)?;
+    let planned = view(server, &args.steer.rollout)?;
+    let warnings = [planned.blockers, planned.warnings].concat();
     let mut next = format!("start it with `suture rollout start {name}`");
     if !approvals.missing.is_empty() {
         next = format!(
@@ -41,8 +43,8 @@ pub(super) fn run(server: &Connection<'_>, args: &CreateArgs, console: &Console)
     } else {
         format!("{name} is planned; {next}")
     };
-    let answer = json!({ "name": name, "bundle": bundle, "approvals": approvals, "started": args.start });
-    console.answer(&document(answer), |look| text(&outcome, &approvals, look))?;
+    let answer = json!({ "name": name, "bundle": bundle, "approvals": approvals, "started": args.start, "warnings": warnings });
+    console.answer(&document(answer), |look| text(&outcome, &warnings, &approvals, look))?;
     Ok(Exit::Done)
 }
 
@@ -54,7 +56,9 @@ pub(super) fn upload(
 ) -> Result<Exit, Failure> {
     let (bundle, approvals) = send(server, path, statements, console)?;
     let answer = document(json!({ "bundle": bundle, "approvals": approvals }));
-    console.answer(&answer, |look| text(&format!("the server has bundle {bundle:.12}"), &approvals, look))?;
+    console.answer(&answer, |look| {
+        text(&format!("the server has bundle {bundle:.12}"), &[], &approvals, look)
+    })?;
     Ok(Exit::Done)
 }
 
@@ -83,9 +87,12 @@ fn send(
     Ok((bundle, approvals))
 }
 
-fn text(outcome: &str, approvals: &Approvals, look: &Look) -> String {
+fn text(outcome: &str, warnings: &[String], approvals: &Approvals, look: &Look) -> String {
     let mut page = Page::new(*look);
     page.line(&clean(outcome));
+    for warning in warnings {
+        page.prose(INDENT, "warning:", Tone::Warn, warning);
+    }
     status::approvals(&mut page, approvals, status::Detail::Full);
     page.finish()
 }

@@ -9,6 +9,7 @@ use suture_report::words;
 use suture_rollout::{Action, Plan, Rollout};
 use suture_text::page::{INDENT, Look, Page, Tone, clean, counted};
 
+use super::consensus;
 use crate::commands::connection::document;
 use crate::console::Console;
 use crate::exit::Exit;
@@ -29,11 +30,13 @@ pub(super) fn check(path: &Path, console: &Console) -> Result<Exit, Failure> {
     let (_, plan) = read(path)?;
     let stages = plan.stages.iter().enumerate().map(|(index, stage)| {
         let soak = plan.soak(index).as_secs();
-        json!({ "scope": words::scope(&stage.scope), "soak": soak, "needs_approval": stage.needs_approval })
+        json!({ "scope": words::scope(&stage.scope), "soak": soak, "needs_approval": stage.needs_approval, "dark": stage.is_dark })
     });
     let gates = plan.gates.iter().map(|(name, gate)| json!({ "name": name, "action": gate.action }));
     let (stages, gates): (Vec<_>, Vec<_>) = (stages.collect(), gates.collect());
-    let answer = document(json!({ "labels": plan.labels, "stages": stages, "gates": gates }));
+    let answer = document(
+        json!({ "labels": plan.labels, "stages": stages, "gates": gates, "activation": plan.activation }),
+    );
     console.answer(&answer, |look| text(path, &plan, look))?;
     Ok(Exit::Done)
 }
@@ -49,9 +52,16 @@ fn text(path: &Path, plan: &Plan, look: &Look) -> String {
     page.heading("Stages");
     for (index, stage) in plan.stages.iter().enumerate() {
         let approval = if stage.needs_approval { ", needs an approval" } else { "" };
-        let line =
-            format!("{}, soaks {}{approval}", words::scope(&stage.scope), words::time(plan.soak(index)));
+        let dark = if stage.is_dark { " dark" } else { "" };
+        let line = format!(
+            "{}{dark}, soaks {}{approval}",
+            words::scope(&stage.scope),
+            words::time(plan.soak(index))
+        );
         page.prose(INDENT, &format!("{}.", index + 1), Tone::Plain, &line);
+    }
+    if let Some(activation) = &plan.activation {
+        page.prose(INDENT, "then:", Tone::Plain, &consensus::planned(activation));
     }
     page.heading("Gates");
     if plan.gates.is_empty() {

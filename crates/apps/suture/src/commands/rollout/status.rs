@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use suture_fleet_api::view::{Approvals, MemberView, RolloutState, RolloutSummary, RolloutView, StageView};
+use suture_fleet_api::view::{
+    Approvals, GroupView, MemberView, RolloutState, RolloutSummary, RolloutView, StageView,
+};
 use suture_report::words;
 use suture_rollout::Observed;
 use suture_text::page::{Cell, Column, INDENT, Look, Page, Tone, clean, counted, grouped, listed, paint};
 
-use super::gates;
+use super::{consensus, gates};
 
 /// How much room the status may take.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -64,7 +66,9 @@ pub(super) fn list(rollouts: &[RolloutSummary], look: &Look) -> String {
 fn tone(state: RolloutState) -> Tone {
     match state {
         RolloutState::Completed => Tone::Good,
-        RolloutState::Planned | RolloutState::Running | RolloutState::Soaking => Tone::Strong,
+        RolloutState::Planned | RolloutState::Running | RolloutState::Soaking | RolloutState::Activating => {
+            Tone::Strong
+        }
         RolloutState::WaitingForWindow | RolloutState::Paused | RolloutState::Blocked => Tone::Warn,
         RolloutState::RollingBack | RolloutState::RolledBack | RolloutState::Aborted => Tone::Bad,
     }
@@ -72,7 +76,7 @@ fn tone(state: RolloutState) -> Tone {
 
 /// Where a rollout stands, in one line.
 pub(super) fn headline(view: &RolloutView) -> String {
-    let RolloutSummary { name, state, stage: number, patched, targets, .. } = &view.summary;
+    let RolloutSummary { name, state, stage: number, patched, dark, targets, .. } = &view.summary;
     let place = match state {
         RolloutState::Planned
         | RolloutState::Completed
@@ -81,20 +85,25 @@ pub(super) fn headline(view: &RolloutView) -> String {
         _ => format!(" in stage {number} of {}", view.stages.len()),
     };
     let (state, patched) = (words::state(*state), grouped(*patched as u64));
-    clean(&format!("{name} is {state}{place}: {patched} of {} patched", counted(*targets, "node")))
+    let dark = if *dark == 0 { String::new() } else { format!(", {} dark", grouped(*dark as u64)) };
+    clean(&format!("{name} is {state}{place}: {patched} of {} patched{dark}", counted(*targets, "node")))
 }
 
 pub(super) fn text(view: &RolloutView, look: &Look, detail: Detail) -> String {
     let mut page = Page::new(*look);
     page.line(&paint(*look, &headline(view), tone(view.summary.state)));
     if detail == Detail::Full {
-        let about = format!("{} (bundle {:.12}, plan {:.12})", view.summary.title, view.bundle, view.plan);
+        let about = format!(
+            "{} ({}, bundle {:.12}, plan {:.12})",
+            view.summary.title, view.class, view.bundle, view.plan
+        );
         page.prose(0, "", Tone::Plain, &about);
     }
     let mut alarms = view.alarms.clone();
     alarms.retain(|alarm| !view.blockers.iter().any(|blocker| blocker.starts_with(alarm)));
     detail.list(&mut page, "alarm:", Tone::Bad, &alarms);
     detail.list(&mut page, "waits:", Tone::Warn, &view.blockers);
+    detail.list(&mut page, "warning:", Tone::Warn, &view.warnings);
     detail.heading(&mut page, "Stages");
     let rows = view.stages.iter().zip(1..).map(|(stage, number)| stage_row(view, stage, number)).collect();
     page.table(&[Column::Right, Column::Name, Column::Left, Column::Right, Column::Left, Column::Left], rows);
@@ -105,6 +114,11 @@ pub(super) fn text(view: &RolloutView, look: &Look, detail: Detail) -> String {
             Detail::Brief => gates::brief(&mut page, &view.gates),
         }
     }
+    if let Some(activation) = &view.activation {
+        detail.heading(&mut page, "Activation");
+        consensus::activation(&mut page, activation);
+    }
+    groups(&mut page, &view.groups, detail);
     nodes(&mut page, &view.nodes, detail);
     approvals(&mut page, &view.approvals, detail);
     page.finish()
@@ -129,15 +143,37 @@ fn stage_row(view: &RolloutView, planned: &StageView, number: usize) -> Vec<Cell
         None if planned.needs_approval => "needs an approval".to_owned(),
         None => String::new(),
     };
-    let patched = members().filter(|node| node.observed == Some(Observed::On)).count();
+    let (observed, word) = if planned.dark { (Observed::Dark, "dark") } else { (Observed::On, "patched") };
+    let patched = members().filter(|node| node.observed == Some(observed)).count();
     vec![
         (number.to_string(), Tone::Plain),
         (planned.scope.clone(), Tone::Plain),
         (format!("soak {}", seconds(planned.soak)), Tone::Faint),
-        (format!("{patched} patched"), Tone::Plain),
+        (format!("{patched} {word}"), Tone::Plain),
         progress,
         (approval, Tone::Plain),
     ]
+}
+
+/// Shows first the groups that miss a member.
+fn groups(page: &mut Page, groups: &[GroupView], detail: Detail) {
+    if groups.is_empty() {
+        return;
+    }
+    detail.heading(page, "Groups");
+    let mut groups: Vec<_> = groups.iter().collect();
+    groups.sort_by_key(|group| group.away == 0);
+    for group in groups.iter().take(detail.items()) {
+        consensus::group(page, group, detail == Detail::Full);
+    }
+    if groups.len() > detail.items() {
+        page.prose(
+            INDENT,
+            "",
+            Tone::Faint,
+            &format!("{} more; --json has all", groups.len() - detail.items()),
+        );
+    }
 }
 
 /// Groups the nodes by state, so that a large fleet takes no more lines than a small one.
@@ -150,6 +186,7 @@ fn nodes(page: &mut Page, nodes: &[MemberView], detail: Detail) {
         }
     };
     group("patched:", Tone::Good, |node| node.observed == Some(Observed::On));
+    group("dark:", Tone::Plain, |node| node.observed == Some(Observed::Dark));
     group("partly patched:", Tone::Bad, |node| node.observed == Some(Observed::Partial));
     group("unpatched:", Tone::Plain, |node| matches!(node.observed, Some(Observed::Off | Observed::Removed)));
     group("silent:", Tone::Bad, |node| node.observed.is_none());

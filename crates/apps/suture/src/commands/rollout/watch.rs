@@ -9,7 +9,7 @@ use suture_host::Failure;
 use suture_text::page::{INDENT, Look, Page, Tone, clean, paint};
 
 use super::status::{self, Detail};
-use super::{gates, view};
+use super::{consensus, gates, view};
 use crate::args::rollout::RolloutName;
 use crate::commands::connection::{Connection, UNAVAILABLE, document};
 use crate::console::Console;
@@ -154,7 +154,15 @@ impl Watch {
         let missing = view.approvals.missing.iter().map(|missing| format!("missing: {missing}"));
         let problems = status::problems(&view.nodes).into_iter().map(|problem| format!("problem: {problem}"));
         let headline = self.outage().map_or_else(|| status::headline(view), str::to_owned);
-        let plain = missing.chain(problems).chain([headline]).map(|fact| (fact, String::new()));
+        let warnings = view.warnings.iter().map(|warning| format!("warning: {warning}"));
+        let activation =
+            view.activation.iter().map(|own| format!("activation: {}", consensus::progress(own)));
+        let plain = missing
+            .chain(problems)
+            .chain(warnings)
+            .chain(activation)
+            .chain([headline])
+            .map(|fact| (fact, String::new()));
         gates.chain(blockers).chain(plain).collect()
     }
 }

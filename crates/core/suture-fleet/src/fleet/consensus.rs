@@ -1,0 +1,105 @@
+//! What consensus asks of the whole fleet: the road of a bundle, its builds, and signed points of activation.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use suture_fleet_api::ApiError;
+use suture_fleet_api::ErrorKind::{Conflict, Forbidden};
+use suture_fleet_api::act::{Act, Terms};
+use suture_fleet_api::view::Approvals;
+use suture_rollout::{Class, Phase, Progress};
+
+use super::{Bundle, Fleet};
+use crate::limits::require;
+
+/// What the server has found out about a bundle.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Assessment {
+    /// What its policy says.
+    pub approvals: Approvals,
+    /// The consensus class that counts.
+    pub class: Class,
+    /// The longest stop of a process in its rehearsals.
+    pub pause: Option<Duration>,
+    /// For each delta, the build-ids without and with the patch.
+    pub builds: Vec<(String, String)>,
+}
+
+/// Answers the questions that need files or the database.
+pub trait Inquiry {
+    /// Reads the bundle with this SHA-256 and its statements, and asks the policy.
+    fn assess(&mut self, digest: &str, bundle: &Bundle) -> Result<Assessment, ApiError>;
+
+    /// Whether a stored entry survives a fail-over of the database.
+    fn is_durable(&mut self) -> Result<bool, ApiError>;
+}
+
+impl Fleet {
+    /// Refuses a bundle that leads back to a build which a completed rollout has fixed on one of `nodes`.
+    pub(super) fn check_floor(
+        &self,
+        new: &Assessment,
+        nodes: &[&str],
+        inquiry: &mut dyn Inquiry,
+    ) -> Result<(), ApiError> {
+        let completed = self.rollouts.iter().filter(|other| other.state().phase() == Phase::Completed);
+        for other in completed.filter(|other| nodes.iter().any(|node| other.assigned(node).is_some())) {
+            let fixed = inquiry.assess(other.bundle(), &self.bundles[other.bundle()])?.builds;
+            if let Some((_, build)) =
+                new.builds.iter().find(|(_, to)| fixed.iter().any(|(from, _)| from == to))
+            {
+                return Err(Conflict.because(format!(
+                    "the bundle leads back to build {build:.12}, which rollout {} has fixed; \
+                     build it on the fixed source, or roll that rollout back",
+                    other.name
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks what the state machine of one rollout can't know about an `arm` or `activate`.
+    pub(super) fn check_terms(
+        &self,
+        rollout: usize,
+        act: &Act,
+        terms: &Terms,
+        inquiry: &mut dyn Inquiry,
+    ) -> Result<(), ApiError> {
+        let own = &self.rollouts[rollout];
+        require(act.signature.is_some(), || {
+            Forbidden.because(
+                "each node checks who names and approves a point; sign with your key, not with a token",
+            )
+        })?;
+        let fits =
+            terms.bundle == own.bundle() && own.state().plan().activation.as_ref() == Some(&terms.activation);
+        require(fits, || Conflict.because("the terms are not those of the plan; look at the status"))?;
+        for other in self.rollouts.iter().filter(|other| other.name != own.name) {
+            let is_open = |progress| !matches!(progress, Progress::CalledOff | Progress::Active);
+            let has_point =
+                other.state().point().is_some_and(|point| point.at == terms.at && is_open(point.progress));
+            let activation = other.state().plan().activation.as_ref().filter(|_| has_point);
+            let place = (&terms.activation.group, terms.activation.unit);
+            require(activation.is_none_or(|theirs| (&theirs.group, theirs.unit) != place), || {
+                Conflict.because(format!(
+                    "rollout {} is armed for {} too; name another point",
+                    other.name,
+                    terms.point()
+                ))
+            })?;
+        }
+        require(inquiry.is_durable()?, || {
+            Conflict.because(
+                "a fail-over of the database could lose the activation; \
+                 give PostgreSQL a standby in `synchronous_standby_names`, with `synchronous_commit = on`",
+            )
+        })
+    }
+
+    /// The nodes that rollouts other than this one work on.
+    pub(super) fn busy(&self, rollout: usize) -> BTreeSet<String> {
+        let own = &self.rollouts[rollout].name;
+        self.in_flight.iter().filter(|(name, _)| name != own).map(|(_, node)| node.clone()).collect()
+    }
+}

@@ -1,0 +1,266 @@
+//! Finds who is away in a consensus group, and whether the group can spare one more node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::Rollout;
+use crate::event::Event;
+use crate::group::{Absence, Membership, Roster, Seat, Voter};
+use crate::node::Report;
+use crate::planner::{self, GroupFacts, Review};
+use crate::state::Member;
+use crate::status::Blocker;
+
+/// The most seats that are remembered for one node.
+const SEATS_MAX: usize = 32;
+
+/// Which reports may list the members of a group.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Age {
+    Fresh,
+    /// For what stays true: the size of a group, and the outcome of an activation.
+    Any,
+}
+
+impl Rollout {
+    /// Records where a node sits, so that it counts as away when it falls silent.
+    pub(super) fn take_seats(&mut self, node: &str, memberships: &[Membership]) {
+        let earlier = &self.state.members[node].seats;
+        let mut seats = BTreeSet::new();
+        for Membership { group, member, problem, .. } in memberships {
+            let mut known = earlier.iter().filter(|seat| seat.group == *group).peekable();
+            if problem.is_some() && known.peek().is_some() {
+                seats.extend(known.cloned());
+            } else {
+                let member = if problem.is_some() { String::new() } else { member.clone() };
+                seats.insert(Seat { group: group.clone(), member });
+            }
+        }
+        let seats: BTreeSet<_> = seats.into_iter().take(SEATS_MAX).collect();
+        if seats != *earlier {
+            self.record(Event::Seated(node.to_owned(), seats));
+        }
+    }
+
+    pub(super) fn last_report(&self, node: &str) -> Option<&Report> {
+        self.seen.reports.get(node).map(|(_, report)| report)
+    }
+
+    /// The members whose view of the group counts. One that is cut off sees all others as down.
+    fn witnesses<'a>(&'a self, group: &'a str, age: Age) -> impl Iterator<Item = (&'a str, &'a Membership)> {
+        self.state.seated(group).flat_map(move |member| {
+            let name = member.node.name.as_str();
+            let report = if age == Age::Fresh { self.fresh_report(member) } else { self.last_report(name) };
+            let views = report.into_iter().flat_map(|report| report.groups.iter());
+            let counts = move |view: &&Membership| {
+                view.group == group && view.problem.is_none() && (view.caught_up || age == Age::Any)
+            };
+            views.filter(counts).map(move |view| (name, view))
+        })
+    }
+
+    fn accuser(&self, group: &str, member: &str) -> Option<Absence> {
+        let sees_down =
+            |view: &Membership| view.peers.get(member).is_some_and(|peer| peer.is_up == Some(false));
+        let (node, _) = self.witnesses(group, Age::Fresh).find(|(_, view)| sees_down(view))?;
+        Some(Absence::Suspected(node.to_owned()))
+    }
+
+    /// Why the member in a seat isn't with its group, according to a fresh report of its node.
+    fn lag(&self, report: &Report, seat: &Seat) -> Option<Absence> {
+        let views = || report.groups.iter().filter(|view| view.group == seat.group);
+        match views().find(|view| view.problem.is_none() && view.member == seat.member) {
+            Some(view) if view.caught_up => self.accuser(&seat.group, &seat.member),
+            Some(_) => Some(Absence::Behind),
+            None => Some(Absence::Unknown(views().find_map(|view| view.problem.clone()).unwrap_or_default())),
+        }
+    }
+
+    /// Why a node that reports isn't with one of its groups.
+    pub(super) fn lagging(&self, member: &Member) -> Option<Blocker> {
+        member.seats.iter().find_map(|seat| {
+            let absence = self.lag(self.fresh_report(member)?, seat)?;
+            Some(Blocker::Away(member.node.name.clone(), seat.group.clone(), absence))
+        })
+    }
+
+    /// Why a node can't be counted on in the chosen seats.
+    fn absence(&self, member: &Member, chosen: impl Fn(&Seat) -> bool) -> Option<Absence> {
+        let Some(report) = self.fresh_report(member).filter(|_| !member.retired) else {
+            return Some(Absence::OutOfContact);
+        };
+        if self.is_at_work(member) || self.seen.busy.contains(&member.node.name) {
+            return Some(Absence::AtWork);
+        }
+        member.seats.iter().filter(|seat| chosen(seat)).find_map(|seat| self.lag(report, seat))
+    }
+
+    /// Without a preset, the only sign of life is that the node has a process for the patch.
+    fn lacks_process(&self, member: &Member) -> Option<Absence> {
+        let report = self.fresh_report(member).filter(|_| self.state.is_target(member))?;
+        (!report.has_process).then(|| Absence::Unknown("no process for the patch is known".to_owned()))
+    }
+
+    fn declared_roster(&self, group: &str) -> Option<Roster> {
+        let declared = self.state.plan.groups.get(group).filter(|declared| !declared.members.is_empty())?;
+        let absence = |member: &Member| {
+            self.absence(member, |seat| seat.group == group).or_else(|| self.lacks_process(member))
+        };
+        let voters = declared.members.iter().map(|(node, power)| Voter {
+            member: node.clone(),
+            node: Some(node.clone()),
+            power: *power,
+            absence: self.state.members.get(node).map_or(Some(Absence::OutOfContact), absence),
+        });
+        Some(Roster { quorum: declared.quorum, voters: voters.collect() })
+    }
+
+    fn discovered_voter(&self, group: &str, name: &str, power: u64) -> Voter {
+        let is_seat = |seat: &Seat| seat.group == group && seat.member == name;
+        let carrier = self.state.seated(group).find(|member| member.seats.iter().any(is_seat));
+        let absence = if let Some(member) = carrier {
+            self.absence(member, is_seat)
+        } else {
+            // A member outside the fleet counts only while the others vouch for it.
+            let sees_up =
+                |view: &Membership| view.peers.get(name).is_some_and(|peer| peer.is_up == Some(true));
+            let is_seen = self.witnesses(group, Age::Fresh).any(|(_, view)| sees_up(view));
+            self.accuser(group, name).or((!is_seen).then_some(Absence::OutOfContact))
+        };
+        Voter {
+            member: name.to_owned(),
+            node: carrier.map(|member| member.node.name.clone()),
+            power,
+            absence,
+        }
+    }
+
+    /// Each list of members that the plan or a member gives. They differ while the membership changes,
+    /// and a move must be safe under all of them.
+    pub(super) fn rosters(&self, group: &str, age: Age) -> Vec<Roster> {
+        let lists: BTreeSet<(_, Vec<_>)> = self
+            .witnesses(group, age)
+            .map(|(_, view)| {
+                (view.quorum, view.peers.iter().map(|(name, peer)| (name, peer.power)).collect())
+            })
+            .collect();
+        let discovered = lists.into_iter().map(|(quorum, peers)| {
+            let voters = peers.into_iter().map(|(name, power)| self.discovered_voter(group, name, power));
+            Roster { quorum, voters: voters.collect() }
+        });
+        self.declared_roster(group).into_iter().chain(discovered).collect()
+    }
+
+    /// Why one of its groups can't spare a node beside those that are `chosen` to go with it. A node that
+    /// is away already costs nothing more.
+    pub(super) fn margin(&self, member: &Member, chosen: &[String]) -> Option<Blocker> {
+        let node = member.node.name.as_str();
+        self.state.consensus_groups(member).find_map(|group| {
+            let mut rosters = self.rosters(group, Age::Fresh);
+            for voter in rosters.iter_mut().flat_map(|roster| &mut roster.voters) {
+                if voter.node.as_ref().is_some_and(|node| chosen.contains(node)) {
+                    voter.absence = Some(Absence::AtWork);
+                }
+            }
+            if rosters.is_empty() {
+                return self.lagging(member).is_none().then(|| Blocker::Margin(group.clone(), Vec::new()));
+            }
+            let is_tight = |roster: &&Roster| {
+                let is_present =
+                    roster.voters.iter().any(|voter| voter.is_on(node) && voter.absence.is_none());
+                is_present && !roster.goes_on_without(|voter| voter.absence.is_some() || voter.is_on(node))
+            };
+            let away = rosters.iter().find(is_tight)?.voters.iter();
+            let away = away.filter_map(|voter| Some((voter.name().to_owned(), voter.absence.clone()?)));
+            Some(Blocker::Margin(group.clone(), away.collect()))
+        })
+    }
+
+    /// The margin takes such a node for one that costs nothing, but only a member that lags may go so.
+    pub(super) fn other_work(&self, member: &Member) -> Option<Blocker> {
+        let (node, group) = (&member.node.name, self.state.consensus_groups(member).next()?);
+        let absence = self.absence(member, |_| false).or_else(|| self.lacks_process(member))?;
+        Some(Blocker::Away(node.clone(), group.clone(), absence))
+    }
+
+    fn leads(&self, member: &Member, group: &str) -> bool {
+        let declared = self.state.plan.groups.get(group).and_then(|declared| declared.leader.as_ref());
+        let mut views = self.fresh_report(member).into_iter().flat_map(|report| report.groups.iter());
+        declared == Some(&member.node.name)
+            || views.any(|view| view.group == group && view.problem.is_none() && view.leads)
+    }
+
+    pub(super) fn leads_any(&self, member: &Member) -> bool {
+        self.state.consensus_groups(member).any(|group| self.leads(member, group))
+    }
+
+    /// The nodes of the plan in a group.
+    fn targets_in<'a>(&'a self, group: &'a str) -> impl Iterator<Item = &'a Member> {
+        self.state.carriers(group).filter(|member| self.state.is_target(member))
+    }
+
+    /// The followers that have yet to get the patch before this leader, each with the group. Those that
+    /// lead elsewhere don't count, or two leaders could wait for each other.
+    pub(super) fn followers_ahead<'a>(
+        &'a self,
+        leader: &'a Member,
+    ) -> impl Iterator<Item = (&'a String, &'a Member)> {
+        let led = self.state.consensus_groups(leader).filter(|group| self.leads(leader, group));
+        led.flat_map(|group| self.targets_in(group).map(move |member| (group, member)))
+            .filter(|(_, member)| !self.state.is_canary(member) && !self.leads_any(member))
+    }
+
+    fn builds(&self, group: &str) -> BTreeMap<String, String> {
+        let build = |member: &Member| {
+            Some((self.last_report(&member.node.name)?.build.clone()?, member.node.name.clone()))
+        };
+        self.targets_in(group).filter_map(build).collect()
+    }
+
+    /// Refuses a group whose members would run two builds of one version.
+    pub(super) fn mixed_builds(&self, member: &Member) -> Option<Blocker> {
+        self.state.consensus_groups(member).find_map(|group| {
+            let builds = self.builds(group);
+            let versions = self.state.plan.groups.get(group).map(|declared| &declared.versions);
+            let is_declared =
+                |build| versions.is_some_and(|versions| versions.values().any(|own| own == build));
+            (builds.len() > 1 && !builds.keys().all(is_declared))
+                .then(|| Blocker::MixedBuilds(group.clone(), builds))
+        })
+    }
+
+    fn facts(&self, group: &str) -> GroupFacts {
+        let timeouts = self.witnesses(group, Age::Any).filter_map(|(_, view)| view.timeout_ms);
+        let is_in_effect = self.state.plan.activation.is_none() || self.state.is_active();
+        let names = |chosen: &dyn Fn(&Member) -> bool| {
+            self.state
+                .carriers(group)
+                .filter(|member| chosen(member))
+                .map(|member| member.node.name.clone())
+                .collect()
+        };
+        GroupFacts {
+            name: group.to_owned(),
+            rosters: self.rosters(group, Age::Any),
+            timeout: timeouts.min().map(|millis| Duration::from_millis(millis.into())),
+            builds: self.builds(group),
+            targets: names(&|member| self.state.is_target(member)),
+            leaders: names(&|member| self.leads(member, group)),
+            patched: names(&|member| is_in_effect && member.is_patched() && self.doubt(member).is_none()),
+        }
+    }
+
+    /// What the planner says about the plan and its groups. `pause` is the longest stop of a process
+    /// that the patch is known to need.
+    pub fn review(&self, pause: Option<Duration>) -> Review {
+        let groups: BTreeSet<_> =
+            self.state.targets().flat_map(|member| self.state.consensus_groups(member)).collect();
+        let targets = self.state.targets().map(|member| member.node.name.as_str());
+        planner::review(
+            &self.state.plan,
+            targets,
+            groups.into_iter().map(|group| self.facts(group)).collect(),
+            pause,
+        )
+    }
+}
