@@ -1,0 +1,100 @@
+//! What the server could know: the truth behind the newest report of each node that has reached it.
+
+use suture_rollout::Generation;
+
+use crate::host::Code;
+use crate::scenario::{Millis, Scenario};
+
+/// What was so when a report was made.
+#[derive(Debug, Clone)]
+pub(crate) struct Evidence {
+    pub(crate) sequence: u64,
+    pub(crate) finished: Generation,
+    pub(crate) code: Code,
+    pub(crate) has_process: bool,
+    pub(crate) has_way_back: bool,
+    /// The position that the report names, and the point that it says it is armed for.
+    pub(crate) standing: Option<(u64, Option<u64>)>,
+    pub(crate) glimpses: Vec<Glimpse>,
+}
+
+/// What a report says about one group. It is the truth, unless the node lies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Glimpse {
+    pub(crate) group: usize,
+    /// `None` if the member couldn't be asked.
+    pub(crate) is_with_group: Option<bool>,
+    pub(crate) leads: bool,
+    /// One bit for each member that is up, if the member can tell.
+    pub(crate) up: Option<u16>,
+}
+
+impl Evidence {
+    pub(super) fn glimpse(&self, group: usize) -> Option<&Glimpse> {
+        self.glimpses.iter().find(|glimpse| glimpse.group == group)
+    }
+}
+
+pub(crate) struct Knowledge {
+    /// Each with its time of arrival, unless the clock has jumped since.
+    reports: Vec<Option<(Option<Millis>, Evidence)>>,
+    /// When the last verdict arrived, and whether it was a pass.
+    pub(crate) verdict: Option<(Millis, bool)>,
+    fresh_for: Millis,
+    /// By how much small jumps of the clock may have falsified a duration.
+    pub(crate) skew: Millis,
+}
+
+impl Knowledge {
+    pub(super) fn new(scenario: &Scenario) -> Self {
+        let fresh_for = scenario.plan.fresh_for.as_millis() as Millis;
+        Self { reports: vec![None; scenario.nodes()], verdict: None, fresh_for, skew: 0 }
+    }
+
+    /// Returns whether the report is the newest.
+    pub(crate) fn hear(&mut self, node: usize, evidence: Evidence, now: Millis) -> bool {
+        let is_newest = self.last(node).is_none_or(|last| last.sequence < evidence.sequence);
+        if is_newest {
+            self.reports[node] = Some((Some(now), evidence));
+        }
+        is_newest
+    }
+
+    pub(super) fn forget(&mut self, node: usize) {
+        self.reports[node] = None;
+    }
+
+    pub(crate) fn restart(&mut self) {
+        self.reports.fill(None);
+        self.verdict = None;
+    }
+
+    /// After a large jump of the clock, the age of each report is unknown.
+    pub(crate) fn lose_time(&mut self) {
+        self.reports.iter_mut().flatten().for_each(|(arrived, _)| *arrived = None);
+        self.verdict = None;
+    }
+
+    pub(crate) fn last(&self, node: usize) -> Option<&Evidence> {
+        self.reports[node].as_ref().map(|(_, evidence)| evidence)
+    }
+
+    fn younger(&self, node: usize, now: Millis, limit: Millis) -> Option<&Evidence> {
+        let (arrived, evidence) = self.reports[node].as_ref()?;
+        (now - (*arrived)? < limit).then_some(evidence)
+    }
+
+    /// The report, if the server may take it for fresh.
+    pub(super) fn perhaps_fresh(&self, node: usize, now: Millis) -> Option<&Evidence> {
+        self.younger(node, now, self.fresh_for + self.skew + 1)
+    }
+
+    /// The report, if the server must take it for fresh.
+    pub(super) fn surely_fresh(&self, node: usize, now: Millis) -> Option<&Evidence> {
+        self.younger(node, now, (self.fresh_for + 1).saturating_sub(self.skew))
+    }
+
+    pub(super) fn has_pass(&self, now: Millis) -> bool {
+        self.verdict.is_some_and(|(arrived, is_pass)| is_pass && now - arrived <= self.fresh_for + self.skew)
+    }
+}

@@ -1,0 +1,30 @@
+//! Runs the real rollout over an invented fleet, in virtual time and with faults.
+//!
+//! ```text
+//!  seed ─► Scenario ─► world: machines, agents, chains, network, server, operators ─► Run
+//!                        │ inputs          ▲ events             │ the truth
+//!                        ▼                 │                    ▼
+//!                        suture-rollout ───┴──────────────► invariants
+//! ```
+//!
+//! A scenario decides its run completely, so a seed is a test case. `docs/internals/simulation.md` says
+//! which parts are real.
+#![forbid(unsafe_code)]
+
+mod agent;
+mod book;
+mod host;
+mod invariants;
+mod random;
+mod scenario;
+mod shrink;
+mod signals;
+mod story;
+mod truth;
+mod violation;
+mod world;
+
+pub use scenario::{NODES_MAX, Scenario};
+pub use story::Line;
+pub use violation::{Invariant, Violation};
+pub use world::{End, Run};

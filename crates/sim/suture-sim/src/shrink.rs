@@ -1,0 +1,47 @@
+//! Makes a failing scenario as small as it can be while it breaks the same invariant.
+
+use std::time::Duration;
+
+use crate::scenario::{Patch, SECOND, Scenario};
+
+impl Scenario {
+    /// A simpler scenario that breaks the same invariant, or `None` if this one breaks none.
+    pub fn shrink(&self) -> Option<Self> {
+        let broken = |scenario: &Self| scenario.run().violation().map(|violation| violation.invariant);
+        let invariant = broken(self)?;
+        let mut smallest = self.clone();
+        while let Some(smaller) = smallest.simpler().into_iter().find(|other| broken(other) == Some(invariant)) {
+            smallest = smaller;
+        }
+        Some(smallest)
+    }
+
+    /// Each has one thing less than this one.
+    fn simpler(&self) -> Vec<Self> {
+        let mut all = Vec::new();
+        let mut add = |change: &dyn Fn(&mut Self)| {
+            let mut other = self.clone();
+            change(&mut other);
+            all.extend((other != *self && other.plan.check().is_ok()).then_some(other));
+        };
+        add(&|other| other.faults.clear());
+        for place in 0..self.faults.len() {
+            add(&|other| _ = other.faults.remove(place));
+        }
+        add(&|other| other.patch = Patch::Good);
+        add(&|other| other.has_real_agents = false);
+        add(&|other| other.racks = 0);
+        add(&|other| other.plan.gates.clear());
+        add(&|other| other.timing.catch_up = 0);
+        add(&|other| other.timing.operation.1 = other.timing.operation.0);
+        for place in 0..self.plan.stages.len() {
+            add(&|other| _ = other.plan.stages.remove(place));
+            add(&|other| other.plan.stages[place].needs_approval = false);
+            add(&|other| other.plan.stages[place].soak = Duration::ZERO);
+        }
+        for place in 0..self.faults.len() {
+            add(&|other| other.faults[place].lasts = (other.faults[place].lasts / 2).max(SECOND));
+        }
+        all
+    }
+}

@@ -1,0 +1,277 @@
+//! Runs a scenario: keeps the virtual time, and lets things happen in their order.
+
+mod faults;
+mod machines;
+mod network;
+mod operator;
+mod server;
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use suture_rollout::{Input, Phase, Report, Rollout};
+
+use self::machines::Machine;
+use self::operator::Operator;
+use self::server::Server;
+use crate::agent::Assignment;
+use crate::host::Code;
+use crate::invariants::{Evidence, Invariants};
+use crate::random::{Random, Stream};
+use crate::scenario::{Fault, Kind, Milestone, Millis, Role, SECOND, Scenario};
+use crate::signals::Signals;
+use crate::story::{Line, Story};
+use crate::truth::Truth;
+use crate::violation::{Checked, Invariant, Violation};
+
+/// Things happen at multiples of this time.
+const SLOT: Millis = 100;
+/// How long an attended rollout may take after its last fault.
+const PATIENCE: Millis = 900 * SECOND;
+/// The end of a run without an operator.
+pub(crate) const HORIZON: Millis = 24 * 3600 * SECOND;
+
+/// How a run ended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum End {
+    /// All nodes of the plan run the patch.
+    Completed,
+    /// No node has it.
+    RolledBack,
+    /// The planner didn't let it start, for this reason.
+    Refused(String),
+    /// It waits for an operator, and the run has none.
+    Held,
+    /// A run without an operator has taken a day.
+    Unfinished,
+    /// An invariant doesn't hold.
+    Broken(Violation),
+}
+
+/// The result of a run.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Run {
+    /// How it ended.
+    pub end: End,
+    /// The virtual time that it took.
+    pub time: Duration,
+    /// Equal runs have equal digests.
+    pub digest: u64,
+    /// How many inputs the rollout took.
+    pub steps: u64,
+    /// How many nodes ran the patch in each second.
+    pub protected: Vec<u32>,
+    /// The seconds in which nodes showed the symptom of a bad patch, added over all nodes.
+    pub sick_seconds: u64,
+    /// The seconds in which groups had no quorum, added over all groups.
+    pub halted_seconds: u64,
+    /// Whether a new rule became active.
+    pub has_activated: bool,
+    /// What happened, if the run was to explain it.
+    pub story: Vec<Line>,
+}
+
+impl Run {
+    /// The invariant that the run has broken.
+    pub fn violation(&self) -> Option<&Violation> {
+        if let End::Broken(violation) = &self.end { Some(violation) } else { None }
+    }
+}
+
+enum Happening {
+    Heartbeat(usize),
+    /// On this version of this host.
+    Operated(usize, u32),
+    Symptom(usize, u32),
+    Assignment(usize, Assignment),
+    Report(usize, Report, Evidence),
+    Begin(Fault),
+    End(Kind),
+}
+
+struct World<'a> {
+    scenario: &'a Scenario,
+    truth: Truth<'a>,
+    machines: Vec<Machine<'a>>,
+    server: Server,
+    operator: Operator,
+    signals: Signals,
+    invariants: Invariants,
+    story: Story,
+    /// What happens in each of the next slots.
+    future: VecDeque<Vec<Happening>>,
+    network: Random,
+    chance: Random,
+    /// The faults that wait for their milestone.
+    waiting: Vec<Fault>,
+    /// The faults that go on now, apart from those of nodes.
+    ongoing: Vec<Kind>,
+    /// When the last fault that has been scheduled ends.
+    calm_from: Millis,
+    protected: Vec<u32>,
+    sick_seconds: u64,
+}
+
+impl Scenario {
+    /// Runs it.
+    pub fn run(&self) -> Run {
+        World::new(self, false).run()
+    }
+
+    /// Runs it, and tells what happens.
+    pub fn explain(&self) -> Run {
+        World::new(self, true).run()
+    }
+}
+
+impl<'a> World<'a> {
+    fn new(scenario: &'a Scenario, explains: bool) -> Self {
+        let truth = Truth::new(scenario);
+        Self {
+            scenario,
+            machines: (0..scenario.nodes()).map(|node| Machine::new(scenario, node)).collect(),
+            server: Server::default(),
+            operator: Operator::new(scenario),
+            signals: Signals::new(scenario),
+            invariants: Invariants::new(&truth),
+            story: Story::new(explains),
+            future: VecDeque::new(),
+            network: Random::new(scenario.seed, Stream::Network),
+            chance: Random::new(scenario.seed, Stream::Machines),
+            waiting: scenario.faults.clone(),
+            ongoing: Vec::new(),
+            calm_from: 0,
+            protected: Vec::new(),
+            sick_seconds: 0,
+            truth,
+        }
+    }
+
+    fn run(mut self) -> Run {
+        let end = self.live().unwrap_or_else(End::Broken);
+        Run {
+            end,
+            time: Duration::from_millis(self.truth.now),
+            digest: self.story.digest,
+            steps: self.server.steps,
+            protected: self.protected,
+            sick_seconds: self.sick_seconds,
+            halted_seconds: self.truth.chains.iter().map(|chain| chain.halted).sum(),
+            has_activated: self.truth.active_since().is_some(),
+            story: self.story.lines.unwrap_or_default(),
+        }
+    }
+
+    fn live(&mut self) -> Checked<End> {
+        self.lead()?;
+        for node in (0..self.scenario.nodes()).filter(|node| self.scenario.roles[*node] != Role::Foreign) {
+            let delay = self.chance.within(0..=self.scenario.timing.report_every);
+            self.schedule(delay, Happening::Heartbeat(node));
+        }
+        self.reach(Milestone::Beginning);
+        loop {
+            self.truth.now += SLOT;
+            let mut slot = self.future.pop_front().unwrap_or_default();
+            slot.drain(..).try_for_each(|happening| self.happen(happening))?;
+            self.future.push_back(slot);
+            if self.truth.now.is_multiple_of(SECOND)
+                && let Some(end) = self.pass_second()?
+            {
+                return Ok(end);
+            }
+        }
+    }
+
+    /// It happens in a later slot, also without a delay.
+    fn schedule(&mut self, delay: Millis, happening: Happening) {
+        let slot = (delay.saturating_sub(1) / SLOT) as usize;
+        if self.future.len() <= slot {
+            self.future.resize_with(slot + 1, Vec::new);
+        }
+        self.future[slot].push(happening);
+    }
+
+    fn tell(&mut self, text: impl FnOnce(&Scenario) -> String) {
+        self.story.tell(self.truth.now, || Some(text(self.scenario)));
+    }
+
+    fn happen(&mut self, happening: Happening) -> Checked {
+        match happening {
+            Happening::Heartbeat(node) => {
+                self.schedule(self.scenario.timing.report_every, Happening::Heartbeat(node));
+                self.wake(node, true)
+            }
+            Happening::Operated(node, version) if self.truth.hosts[node].version == version => self.end_operation(node),
+            Happening::Symptom(node, version) if self.truth.hosts[node].version == version => self.show_symptom(node),
+            Happening::Operated(..) | Happening::Symptom(..) => Ok(()),
+            Happening::Assignment(node, assignment) => self.deliver_assignment(node, assignment),
+            Happening::Report(node, report, evidence) => self.deliver_report(node, report, evidence),
+            Happening::Begin(fault) => self.begin(fault),
+            Happening::End(kind) => self.end(kind),
+        }
+    }
+
+    fn pass_second(&mut self) -> Checked<Option<End>> {
+        let was_active = self.truth.active_since().is_some();
+        for group in 0..self.scenario.groups.len() {
+            if !self.truth.decide(group)? {
+                self.tell(|scenario| format!("{} decides no block", scenario.groups[group].name));
+                self.invariants.check_groups(&self.truth, &[group])?;
+            }
+        }
+        if let Some(at) = self.truth.active_since().filter(|_| !was_active) {
+            self.tell(|_| format!("the chain applies the new rule from {at} on"));
+            self.invariants.check_activation(&self.truth, at)?;
+            // No way back is left, so a symptom would test nothing.
+            self.truth.hosts.iter_mut().for_each(|host| host.is_sick = false);
+            self.reach(Milestone::Active);
+        }
+        let (mut protected, mut touched) = (0, 0);
+        for host in &self.truth.hosts {
+            protected += u32::from(host.code == Code::On);
+            touched += usize::from(host.code != Code::Absent || host.operation.is_some());
+            self.sick_seconds += u64::from(host.is_sick);
+        }
+        self.protected.push(protected);
+        if self.server.rollout.is_none() {
+            return Ok(None);
+        }
+        self.judge()?;
+        if self.truth.now >= self.server.census_until {
+            self.step(Input::Tick)?;
+        }
+        if let Some(end) = self.operate()? {
+            return Ok(Some(end));
+        }
+        self.conclude(protected as usize, touched)
+    }
+
+    fn is_calm(&self) -> bool {
+        self.truth.now > self.calm_from
+    }
+
+    fn conclude(&self, protected: usize, touched: usize) -> Checked<Option<End>> {
+        let Some(rollout) = self.server.rollout.as_ref().filter(|_| self.is_calm()) else { return Ok(None) };
+        let is_active = self.truth.active_since().is_some();
+        let is_settled = || self.invariants.book.nodes.iter().all(|entry| !entry.is_unconfirmed && !entry.is_recalled);
+        let targets = || self.scenario.roles.iter().filter(|role| **role == Role::Target).count();
+        match rollout.state().phase() {
+            Phase::Completed if protected == targets() && is_settled() => return Ok(Some(End::Completed)),
+            Phase::RolledBack if touched == 0 && !is_active && is_settled() && !self.invariants.may_activate(&self.truth) => {
+                return Ok(Some(End::RolledBack));
+            }
+            _ => {}
+        }
+        if !self.scenario.is_attended {
+            return Ok((self.truth.now >= HORIZON).then_some(End::Unfinished));
+        }
+        Invariant::Liveness.require(self.truth.now < self.calm_from + PATIENCE, || stuck(rollout))?;
+        Ok(None)
+    }
+}
+
+fn stuck(rollout: &Rollout) -> String {
+    let status = rollout.status();
+    let blockers: String = status.blockers.iter().take(3).flat_map(|blocker| ["; ".to_owned(), blocker.to_string()]).collect();
+    format!("the rollout stays {:?} with {} of {} nodes{blockers}", status.summary, status.patched, status.targets)
+}
