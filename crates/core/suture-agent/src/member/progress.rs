@@ -130,7 +130,7 @@ impl View<'_> {
                 work.is_compared || !self.is_compared_while_on()
             }
             (Some(Desired::On), Phase::Idle) if self.unfetched().is_some() => false,
-            (Some(Desired::On), _) => self.obstacle().is_some() || self.failure().is_some(),
+            (Some(Desired::On | Desired::Dark), _) => self.obstacle().is_some() || self.failure().is_some(),
         }
     }
 }

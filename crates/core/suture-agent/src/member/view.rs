@@ -86,7 +86,7 @@ impl<'a> View<'a> {
             _ if self.withheld().is_some() => Some(Wanted::Removed),
             (Desired::Off, _) | (_, Phase::Returning) => Some(Wanted::Off),
             (Desired::On, Phase::Started) if !self.duty.work.awaits_store => Some(Wanted::On),
-            (Desired::On, _) => None,
+            (Desired::On | Desired::Dark, _) => None,
         }
     }
 
@@ -177,6 +177,8 @@ impl<'a> View<'a> {
         let unready = self.unfetched().filter(|_| *phase == Phase::Idle).or_else(|| self.obstacle());
         let short = |text: &String| text[..text.floor_char_boundary(TEXT_MAX)].to_owned();
         PatchReport {
+            build: None,
+            activation: None,
             rollout: rollout.clone(),
             generation: finished.generation,
             observed: self.observed(),

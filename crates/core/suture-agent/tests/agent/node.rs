@@ -67,6 +67,7 @@ fn bundle(name: &str) -> Bundle {
 pub(crate) fn assignment(&(rollout, serial, desired): &(&str, u64, Desired)) -> Assignment {
     let order = Order { generation: Generation { serial, ..Generation::default() }, desired };
     Assignment {
+        activation: None,
         rollout: rollout.to_owned(),
         bundle: rollout[..1].repeat(64),
         statements: "0".repeat(64),

@@ -99,6 +99,7 @@ impl Reporter<'_> {
             sequence: self.sequence.take(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             seen: self.seen,
+            groups: Vec::new(),
             samples: self.samples.iter().map(aged).collect(),
             audit: shared.outbox.audit.clone(),
         })

@@ -57,6 +57,7 @@ fn summary(patch: &PatchReport) -> String {
     let state = match patch.observed {
         Observed::On => "on",
         Observed::Partial => "partly on",
+        Observed::Dark => "dark",
         Observed::Off => "off",
         Observed::Removed if patch.ready => "not patched, ready",
         Observed::Removed => "not patched",
