@@ -20,10 +20,13 @@ pub struct Plan {
     /// The digest of the bundle.
     pub bundle: String,
     /// The consensus class of the bundle.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub class: Class,
     /// How the patch is activated, if the group must change its rule at one point.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub activation: Option<Activation>,
     /// The consensus groups that it declares, by name.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub groups: BTreeMap<String, Group>,
     /// The [digest](Self::digest) of the plan that this one replaces.
     pub parent: Option<String>,
@@ -64,6 +67,7 @@ pub struct Stage {
     /// Whether only an operator can end it.
     pub needs_approval: bool,
     /// Whether its nodes get the patch switched off.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub is_dark: bool,
 }
 
@@ -129,6 +133,11 @@ pub struct PlanError {
     pub place: String,
     /// What it must be.
     pub what: &'static str,
+}
+
+/// A key that a plan doesn't use is left out, so that new keys change no stored plan's digest.
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 fn require(holds: bool, place: &str, what: &'static str) -> Result<(), PlanError> {

@@ -107,7 +107,7 @@ fn mistakes_in_groups_and_activations_name_their_line() {
         "stage 3: put a canary stage before it",
     );
     let activation = "activation = { group = 'g', feature = 'f', version = 1, ";
-    refused(&format!("{STAGES}{activation}at = 'height', wait = 5 }}"), 2, "a soak of 0s");
+    refused(&format!("{STAGES}{activation}at = 'height', wait = 5 }}"), 3, "install the patch dark first");
     for (line, part) in [
         (&*format!("{activation}at = 'time', wait = 5 }}"), "as a time"),
         (&format!("{activation}at = 'term', wait = '5s' }}"), "as a number"),

@@ -158,7 +158,7 @@ fn a_patch_protects_no_node_while_it_is_dark_or_waits_for_its_activation() {
     plan.stages = dark.chain(plan.stages.clone()).collect();
     let mut fleet = Fleet::started(plan, 2);
     fleet.run(18);
-    assert_eq!((protected(&fleet.report()), node(&fleet.report(), "web-1")), ([None; 3], (Installed, 15, 0)));
+    assert_eq!((protected(&fleet.report()), node(&fleet.report(), "web-1")), ([None; 3], (Installed, 14, 0)));
     fleet.run(40);
     let toggled = protected(&fleet.report());
     assert!(toggled[0] > Some(18) && toggled[0] < toggled[2]);
