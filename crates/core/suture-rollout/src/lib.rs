@@ -13,6 +13,7 @@
 mod activation;
 mod event;
 mod group;
+mod guard;
 mod input;
 pub mod judge;
 mod machine;
@@ -26,6 +27,8 @@ mod window;
 pub use activation::{Activation, Class, Point, Progress, Readiness, Standing, Unit};
 pub use event::{Alarm, Event};
 pub use group::{Absence, Group, Membership, Peer, Quorum, Roster, Seat, Voter};
+#[cfg(feature = "mutants")]
+pub use guard::Guard;
 pub use input::{Input, Refusal, Request, Signed};
 pub use machine::Rollout;
 pub use node::{Desired, Generation, Labels, Node, Observed, Order, Report, Term};

@@ -13,6 +13,7 @@ mod waiting;
 use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
 
+use crate::guard::{Guard, is_on};
 use crate::event::Event;
 use crate::input::{Input, Refusal};
 use crate::node::{Desired, Generation, Node, Order};
@@ -63,7 +64,7 @@ impl Rollout {
         match input {
             Input::Tick => self.tick(),
             Input::Lead(term) if term < self.state.generation.term => return Err(Refusal::Superseded),
-            Input::Lead(term) if term == self.state.generation.term => {}
+            Input::Lead(term) if term == self.state.generation.term || !is_on(Guard::Terms) => {}
             Input::Lead(term) => self.record(Event::LeaderChanged(term)),
             Input::Join(node) => self.join(node),
             Input::Retire(node) => {
@@ -73,10 +74,11 @@ impl Rollout {
             }
             Input::Report(node, report) => self.take_report(&node, report)?,
             Input::EarlierReport(node, report) => {
-                self.member(&node)?;
-                if self.last_report(&node).is_none() {
+                let member = self.member(&node)?;
+                if self.seen.last_report(member).is_none() {
+                    let slot = member.slot;
                     self.take_seats(&node, &report.groups);
-                    self.seen.reports.insert(node, (None, report));
+                    self.seen.set_report(slot, Some(report), None);
                 }
             }
             Input::Busy(nodes) => self.seen.busy = nodes,
@@ -96,7 +98,7 @@ impl Rollout {
         }
         if was_retired {
             // It may be another machine of the same name, so it starts over.
-            self.seen.reports.remove(&name);
+            self.seen.set_report(self.state.members[&name].slot, None, None);
             self.take_back(|member| member.node.name == name);
         }
     }
@@ -116,7 +118,7 @@ impl Rollout {
 
     fn record(&mut self, event: Event) {
         self.state.apply(&event).expect("inputs are checked before they become events");
-        self.seen.note(&event);
+        self.seen.note(&event, &self.state);
         self.events.push(event);
     }
 

@@ -96,6 +96,10 @@ pub struct Member {
     pub recalled: bool,
     /// Its members of discovered groups.
     pub seats: BTreeSet<Seat>,
+    /// How many nodes joined before it. A tick finds its report by this, and compares no names.
+    pub(crate) slot: usize,
+    /// Whether it has the labels of the plan, which no child plan changes.
+    has_labels: bool,
 }
 
 impl Member {
@@ -181,11 +185,12 @@ impl State {
 
     /// Whether the rollout may give orders to a node: it has the plan's labels, or was patched while it had them.
     pub fn covers(&self, member: &Member) -> bool {
-        member.stage.is_some() || member.node.has(&self.plan.labels)
+        member.stage.is_some() || member.has_labels
     }
 
+    #[expect(clippy::unused_self, reason = "it is a question about the plan")]
     pub(crate) fn is_target(&self, member: &Member) -> bool {
-        !member.retired && !member.skipped && member.node.has(&self.plan.labels)
+        !member.retired && !member.skipped && member.has_labels
     }
 
     /// The nodes that are to have the patch in the end.
@@ -267,8 +272,10 @@ impl State {
                 self.orders_may_be_lost |= !is_first && before.timeline != term.timeline;
             }
             Event::Joined(node) => {
-                let member = self.members.entry(node.name.clone()).or_default();
+                let new = Member { slot: self.members.len(), ..Member::default() };
+                let member = self.members.entry(node.name.clone()).or_insert(new);
                 (member.node, member.retired) = (node.clone(), false);
+                member.has_labels = node.has(&self.plan.labels);
             }
             Event::Retired(node) => self.members.get_mut(node)?.retired = true,
             Event::Seated(node, seats) => self.seat(node, seats)?,

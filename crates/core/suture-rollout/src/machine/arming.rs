@@ -10,6 +10,7 @@
 
 use super::Rollout;
 use super::groups::Age;
+use crate::guard::{Guard, is_on};
 use crate::activation::{Activation, Point, Progress, Readiness, Standing};
 use crate::event::{Alarm, Event};
 use crate::group::{Roster, Voter};
@@ -21,10 +22,7 @@ use crate::status::{Arming, Blocker};
 
 impl Rollout {
     fn standing(&self, node: &str, age: Age) -> Option<Standing> {
-        match age {
-            Age::Fresh => self.fresh_report(self.state.members.get(node)?)?.activation,
-            Age::Any => self.last_report(node)?.activation,
-        }
+        self.report(self.state.members.get(node)?, age)?.activation
     }
 
     /// Where the group is. The highest claim counts, so a node that lies can only prevent an activation.
@@ -48,11 +46,27 @@ impl Rollout {
             .min_by_key(|(armed, total)| armed * 1_000_000 / total.max(&1))
     }
 
-    fn quorum_says(&self, activation: &Activation, at: u64, outcome: Readiness) -> bool {
+    fn is_quorum(&self, activation: &Activation, chosen: impl Fn(&Voter) -> bool) -> bool {
         let rosters = self.rosters(&activation.group, Age::Any);
-        let agrees =
-            |roster: &Roster| roster.goes_on_without(|voter| !self.says(voter, Age::Any, at, &[outcome]));
+        let agrees = |roster: &Roster| {
+            roster.goes_on_without(|voter| !chosen(voter)) || !is_on(Guard::Outcome) && roster.power(&chosen) > 0
+        };
         !rosters.is_empty() && rosters.iter().all(agrees)
+    }
+
+    fn quorum_says(&self, activation: &Activation, at: u64, outcome: Readiness) -> bool {
+        self.is_quorum(activation, |voter| self.says(voter, Age::Any, at, &[outcome]))
+    }
+
+    /// Whether the group is beyond a point, and has the old rule. A node that was never armed names no
+    /// outcome until it is told to call off.
+    fn has_missed(&self, activation: &Activation, at: u64) -> bool {
+        self.is_quorum(activation, |voter| {
+            let standing = voter.node.as_ref().and_then(|node| self.standing(node, Age::Any));
+            standing.is_some_and(|standing| {
+                standing.position >= at && matches!(standing.readiness, Readiness::Unarmed | Readiness::CalledOff)
+            })
+        })
     }
 
     /// How far the activation is, if the plan has one.
@@ -77,7 +91,7 @@ impl Rollout {
             Refusal::NotNow("no node says where the group is; check `activation` in their settings");
         let (position, unit) = (self.position().ok_or(unknown)?, activation.unit);
         let earliest = position.saturating_add(activation.wait);
-        if at > earliest {
+        if at > earliest || !is_on(Guard::WaitingPeriod) {
             return Ok(());
         }
         Err(Refusal::Unsafe(format!(
@@ -109,7 +123,8 @@ impl Rollout {
         let is_armed =
             self.state.point.is_some_and(|point| (point.at, point.progress) == (at, Progress::Arming));
         require(is_armed, "the group isn't being armed for that point; look at the status")?;
-        require(by != self.state.armed_by, "you have named the point, so somebody else must approve it")?;
+        let is_other = by != self.state.armed_by || !is_on(Guard::SecondPerson);
+ require(is_other,  "you have named the point, so somebody else must approve it")?;
         require(
             self.state.phase.is_in_stage() && self.state.stage + 1 == self.state.plan.stages.len(),
             "the last stage has not begun; wait for it",
@@ -129,7 +144,7 @@ impl Rollout {
 
     pub(super) fn check_way_back(&self) -> Result<(), Refusal> {
         require(
-            !self.state.is_active(),
+            !self.state.is_active() || !is_on(Guard::NoWayBack),
             "the new rule is active, and taking it back would split the group; \
              roll out a new patch with a higher version of the feature",
         )
@@ -138,7 +153,7 @@ impl Rollout {
     fn shortfall(&self, activation: &Activation, at: u64) -> Option<Blocker> {
         let (armed, total) = self.armed_power(activation, at).unwrap_or_default();
         let is_enough = total > 0 && 100 * armed >= u128::from(activation.threshold) * total;
-        (!is_enough).then_some(Blocker::TooFewArmed((100 * armed / total.max(1)) as u8, activation.threshold))
+        (!is_enough && is_on(Guard::Threshold)).then_some(Blocker::TooFewArmed((100 * armed / total.max(1)) as u8, activation.threshold))
     }
 
     /// What stops an activation, also after its approval.
@@ -150,8 +165,8 @@ impl Rollout {
 
     /// Why no node may get the patch switched on.
     pub(super) fn lacks_point(&self) -> Option<Blocker> {
-        let needs_point = self.state.plan.needs_point() && self.state.wanted() == Desired::On;
-        match self.state.progress() {
+        let needs_point = self.state.plan.needs_point() && self.state.wanted() == Desired::On && is_on(Guard::Point);
+ match self.state.progress() {
             None | Some(Progress::CalledOff) => needs_point.then_some(Blocker::NoPoint),
             Some(Progress::CallingOff) => Some(Blocker::CallOff),
             Some(Progress::Arming | Progress::Committed | Progress::Active) => None,
@@ -204,6 +219,9 @@ impl Rollout {
             }
             Progress::Arming if self.position().is_some() && self.check_lead(activation, at).is_err() => {
                 Some("it wasn't armed and approved before the waiting period".to_owned())
+            }
+            Progress::Committed if self.has_missed(activation, at) && is_on(Guard::PassedPoint) => {
+                Some("the group has passed it without enough commits".to_owned())
             }
             Progress::Committed => self.objections().first().map(Blocker::to_string),
             Progress::Arming | Progress::CallingOff => None,

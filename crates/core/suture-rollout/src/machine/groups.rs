@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::Rollout;
+use crate::guard::{Guard, is_on};
 use crate::event::Event;
 use crate::group::{Absence, Membership, Roster, Seat, Voter};
 use crate::node::Report;
@@ -42,16 +43,15 @@ impl Rollout {
         }
     }
 
-    pub(super) fn last_report(&self, node: &str) -> Option<&Report> {
-        self.seen.reports.get(node).map(|(_, report)| report)
+    pub(super) fn report(&self, member: &Member, age: Age) -> Option<&Report> {
+        if age == Age::Fresh { self.fresh_report(member) } else { self.seen.last_report(member) }
     }
 
     /// The members whose view of the group counts. One that is cut off sees all others as down.
     fn witnesses<'a>(&'a self, group: &'a str, age: Age) -> impl Iterator<Item = (&'a str, &'a Membership)> {
         self.state.seated(group).flat_map(move |member| {
             let name = member.node.name.as_str();
-            let report = if age == Age::Fresh { self.fresh_report(member) } else { self.last_report(name) };
-            let views = report.into_iter().flat_map(|report| report.groups.iter());
+            let views = self.report(member, age).into_iter().flat_map(|report| report.groups.iter());
             let counts = move |view: &&Membership| {
                 view.group == group && view.problem.is_none() && (view.caught_up || age == Age::Any)
             };
@@ -63,14 +63,19 @@ impl Rollout {
         let sees_down =
             |view: &Membership| view.peers.get(member).is_some_and(|peer| peer.is_up == Some(false));
         let (node, _) = self.witnesses(group, Age::Fresh).find(|(_, view)| sees_down(view))?;
-        Some(Absence::Suspected(node.to_owned()))
+        is_on(Guard::Suspicion).then(|| Absence::Suspected(node.to_owned()))
+    }
+
+    fn is_vouched_for(&self, group: &str, member: &str) -> bool {
+        let sees_up = |view: &Membership| view.peers.get(member).is_some_and(|peer| peer.is_up == Some(true));
+        self.witnesses(group, Age::Fresh).any(|(_, view)| sees_up(view))
     }
 
     /// Why the member in a seat isn't with its group, according to a fresh report of its node.
     fn lag(&self, report: &Report, seat: &Seat) -> Option<Absence> {
         let views = || report.groups.iter().filter(|view| view.group == seat.group);
         match views().find(|view| view.problem.is_none() && view.member == seat.member) {
-            Some(view) if view.caught_up => self.accuser(&seat.group, &seat.member),
+            Some(view) if view.caught_up || !is_on(Guard::CatchingUp) => self.accuser(&seat.group, &seat.member),
             Some(_) => Some(Absence::Behind),
             None => Some(Absence::Unknown(views().find_map(|view| view.problem.clone()).unwrap_or_default())),
         }
@@ -89,7 +94,7 @@ impl Rollout {
         let Some(report) = self.fresh_report(member).filter(|_| !member.retired) else {
             return Some(Absence::OutOfContact);
         };
-        if self.is_at_work(member) || self.seen.busy.contains(&member.node.name) {
+        if self.is_at_work(member) && is_on(Guard::AtWork) || self.seen.busy.contains(&member.node.name) {
             return Some(Absence::AtWork);
         }
         member.seats.iter().filter(|seat| chosen(seat)).find_map(|seat| self.lag(report, seat))
@@ -122,10 +127,8 @@ impl Rollout {
             self.absence(member, is_seat)
         } else {
             // A member outside the fleet counts only while the others vouch for it.
-            let sees_up =
-                |view: &Membership| view.peers.get(name).is_some_and(|peer| peer.is_up == Some(true));
-            let is_seen = self.witnesses(group, Age::Fresh).any(|(_, view)| sees_up(view));
-            self.accuser(group, name).or((!is_seen).then_some(Absence::OutOfContact))
+            let unseen = (!self.is_vouched_for(group, name)).then_some(Absence::OutOfContact);
+            self.accuser(group, name).or(unseen).filter(|_| is_on(Guard::Outsiders))
         };
         Voter {
             member: name.to_owned(),
@@ -151,24 +154,54 @@ impl Rollout {
         self.declared_roster(group).into_iter().chain(discovered).collect()
     }
 
-    /// Why one of its groups can't spare a node beside those that are `chosen` to go with it. A node that
-    /// is away already costs nothing more.
+    /// Whether a node is away from a group already, so that moving it costs nothing more. The word of others
+    /// isn't enough, or one late or lying report would have all members moved at once.
+    fn is_away_anyway(&self, member: &Member, group: &str, chosen: &[String]) -> bool {
+        let Some(report) = self.fresh_report(member) else { return false };
+        if !report.has_process || self.seen.busy.contains(&member.node.name) {
+            return true;
+        }
+        // Members that nobody can tell about may all be well, so they go one at a time.
+        let is_alone = || {
+            self.state.carriers(group).all(|other| {
+                other.retired || !self.is_at_work(other) && !chosen.contains(&other.node.name)
+            })
+        };
+        let mut seats = member.seats.iter().filter(|seat| seat.group == group).peekable();
+        seats.peek().is_some()
+            && seats.all(|seat| match self.lag(report, seat) {
+                Some(Absence::Behind) => true,
+                Some(_) if !is_on(Guard::OwnWord) => true,
+                Some(Absence::Unknown(_)) => {
+                    let has_witness = self.witnesses(group, Age::Fresh).next().is_some();
+                    let may_be_up = seat.member.is_empty() && has_witness || self.is_vouched_for(group, &seat.member);
+                    !may_be_up && is_alone()
+                }
+                _ => false,
+            })
+    }
+
+    /// Why one of its groups can't spare a node beside those that are `chosen` to go with it.
     pub(super) fn margin(&self, member: &Member, chosen: &[String]) -> Option<Blocker> {
         let node = member.node.name.as_str();
-        self.state.consensus_groups(member).find_map(|group| {
+        let mut groups = self.state.consensus_groups(member).filter(|group| !self.is_away_anyway(member, group, chosen));
+        groups.find_map(|group| {
             let mut rosters = self.rosters(group, Age::Fresh);
+            if rosters.is_empty() {
+                return Some(Blocker::Margin(group.clone(), Vec::new()));
+            }
             for voter in rosters.iter_mut().flat_map(|roster| &mut roster.voters) {
-                if voter.node.as_ref().is_some_and(|node| chosen.contains(node)) {
+                if voter.node.as_ref().is_some_and(|node| chosen.contains(node)) && is_on(Guard::SameStep) {
                     voter.absence = Some(Absence::AtWork);
                 }
             }
-            if rosters.is_empty() {
-                return self.lagging(member).is_none().then(|| Blocker::Margin(group.clone(), Vec::new()));
-            }
+            // A node whose member has never answered could be any voter without a node.
+            let is_unnamed = member.seats.iter().any(|seat| seat.group == *group && seat.member.is_empty());
             let is_tight = |roster: &&Roster| {
-                let is_present =
-                    roster.voters.iter().any(|voter| voter.is_on(node) && voter.absence.is_none());
-                is_present && !roster.goes_on_without(|voter| voter.absence.is_some() || voter.is_on(node))
+                let mut own = roster.voters.iter().filter(|voter| voter.is_on(node) || is_unnamed && voter.node.is_none());
+                own.any(|own| {
+                    !roster.goes_on_without(|voter| voter.absence.is_some() || voter.is_on(node) || voter.member == own.member)
+                })
             };
             let away = rosters.iter().find(is_tight)?.voters.iter();
             let away = away.filter_map(|voter| Some((voter.name().to_owned(), voter.absence.clone()?)));
@@ -212,7 +245,7 @@ impl Rollout {
 
     fn builds(&self, group: &str) -> BTreeMap<String, String> {
         let build = |member: &Member| {
-            Some((self.last_report(&member.node.name)?.build.clone()?, member.node.name.clone()))
+            Some((self.seen.last_report(member)?.build.clone()?, member.node.name.clone()))
         };
         self.targets_in(group).filter_map(build).collect()
     }

@@ -9,6 +9,7 @@ use crate::event::Event;
 use crate::input::{Request, Signed};
 use crate::judge::Verdict;
 use crate::node::Report;
+use crate::state::{Member, State};
 use crate::status::Blocker;
 
 /// A longer time between two inputs means that the clock jumped or the server stood still.
@@ -20,23 +21,55 @@ pub(super) struct Observations {
     pub(super) now: Timestamp,
     /// The time that this server has watched. Jumps don't count.
     pub(super) clock: Duration,
-    /// A report from before a jump has no time of arrival.
-    pub(super) reports: BTreeMap<String, (Option<Duration>, Report)>,
+    /// By the slot of each member.
+    nodes: Vec<NodeObservations>,
     pub(super) verdicts: BTreeMap<String, (Duration, Verdict)>,
     pub(super) drained: BTreeSet<String>,
     /// The nodes that other rollouts work on.
     pub(super) busy: BTreeSet<String>,
-    ordered_at: BTreeMap<String, Duration>,
+    
     pub(super) missing_since: BTreeMap<Blocker, Duration>,
     pub(super) last_tick: Duration,
     pub(super) unrecorded_soak: Duration,
 }
 
+#[derive(Debug, Clone, Default)]
+struct NodeObservations {
+    report: Option<Report>,
+    /// A report from before a jump has no time of arrival.
+    arrived: Option<Duration>,
+    ordered_at: Duration,
+}
+
 impl Observations {
+    fn of(&mut self, slot: usize) -> &mut NodeObservations {
+        if self.nodes.len() <= slot {
+            self.nodes.resize_with(slot + 1, NodeObservations::default);
+        }
+        &mut self.nodes[slot]
+    }
+
+    pub(super) fn last_report(&self, member: &Member) -> Option<&Report> {
+        self.nodes.get(member.slot)?.report.as_ref()
+    }
+
+    pub(super) fn report_within(&self, member: &Member, age: Duration) -> Option<&Report> {
+        let node = self.nodes.get(member.slot)?;
+        node.report.as_ref().filter(|_| node.arrived.is_some_and(|arrived| self.since(arrived) <= age))
+    }
+
+    pub(super) fn set_report(&mut self, slot: usize, report: Option<Report>, arrived: Option<Duration>) {
+        let node = self.of(slot);
+        (node.report, node.arrived) = (report, arrived);
+    }
+
     pub(super) fn set_time(&mut self, now: Timestamp) {
-        let gap = now.duration_since(self.now);
+        if now == self.now {
+ return;
+}
+let gap = now.duration_since(self.now);
         if gap.unsigned_abs() > GAP_MAX {
-            self.reports.values_mut().for_each(|(arrived, _)| *arrived = None);
+            self.nodes.iter_mut().for_each(|node| node.arrived = None);
             self.verdicts.clear();
             self.now = now;
         } else if gap.is_positive() {
@@ -50,15 +83,15 @@ impl Observations {
     }
 
     /// An order from before a restart counts from the restart.
-    pub(super) fn age_of_order(&self, node: &str) -> Duration {
-        self.since(self.ordered_at.get(node).copied().unwrap_or_default())
+    pub(super) fn age_of_order(&self, member: &Member) -> Duration {
+        self.since(self.nodes.get(member.slot).map(|node| node.ordered_at).unwrap_or_default())
     }
 
     /// Restarts the timers that an event concerns.
-    pub(super) fn note(&mut self, event: &Event) {
+    pub(super) fn note(&mut self, event: &Event, state: &State) {
         match event {
             Event::Ordered(node, _) | Event::Recalled(node) => {
-                self.ordered_at.insert(node.clone(), self.clock);
+                self.of(state.members[node].slot).ordered_at = self.clock;
             }
             Event::Soaked(time) => {
                 self.unrecorded_soak = Duration::ZERO;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::Rollout;
+use crate::guard::{Guard, is_on};
 use crate::event::{Alarm, Event};
 use crate::state::{Member, Phase};
 use crate::status::Blocker;
@@ -41,7 +42,7 @@ impl Rollout {
 
     fn end_overdue_attempts(&mut self) {
         let is_late =
-            |member: &Member| self.seen.age_of_order(&member.node.name) > self.state.plan.attempt_timeout;
+            |member: &Member| self.seen.age_of_order(member) > self.state.plan.attempt_timeout;
         for node in self.names(|member| member.is_ordered_in() && member.in_flight && is_late(member)) {
             self.fail_attempt(&node, "the node didn't confirm the patch in time");
         }
@@ -89,7 +90,7 @@ impl Rollout {
         if recorded < needed && (soaked >= needed || self.seen.unrecorded_soak >= RECORD_SOAK_EVERY) {
             self.record(Event::Soaked(soaked));
         }
-        if soaked >= needed && self.before_next_stage().is_empty() {
+        if (soaked >= needed || !is_on(Guard::Soak)) && self.before_next_stage().is_empty() {
             self.pass_stage();
         }
     }

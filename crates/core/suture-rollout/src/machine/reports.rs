@@ -1,6 +1,7 @@
 //! Takes the reports of nodes and the verdicts of gates.
 
 use super::Rollout;
+use crate::guard::{Guard, is_on};
 use crate::event::{Alarm, Event};
 use crate::input::Refusal;
 use crate::judge::Verdict;
@@ -14,26 +15,28 @@ impl Rollout {
         if report.generation > self.state.generation {
             return Err(Refusal::Superseded);
         }
-        if self.seen.reports.get(node).is_some_and(|(_, last)| last.sequence >= report.sequence) {
+        if self.seen.last_report(member).is_some_and(|last| last.sequence >= report.sequence) && is_on(Guard::LateReports) {
             return Ok(());
         }
-        let (order, in_flight) = (member.order, member.in_flight);
+        let (slot, order, in_flight) = (member.slot, member.order, member.in_flight);
+ let is_seated = !member.seats.is_empty() || !report.groups.is_empty();
         // A fail-over of the database can lose an order, and a restored snapshot can bring a patch back.
         let has_lost_order = report.generation > order.generation && self.state.covers(member);
         let has_patch_again =
             member.stage.is_some() && member.is_unpatched() && report.observed != Observed::Removed;
         let harm_counts = member.stage.is_some() && !member.skipped && !member.retired;
-        let harm = report.harm.clone().filter(|_| harm_counts);
-        if has_lost_order || has_patch_again {
-            self.take_seats(node, &report.groups);
-            self.recall(node);
-        } else {
-            if report.generation == order.generation && in_flight {
-                self.take_outcome(node, order.desired, &report);
-            }
+        let harm = report.harm.clone().filter(|_| harm_counts && is_on(Guard::Harm));
+        let starts_over = (has_lost_order || has_patch_again) && is_on(Guard::LostOrders);
+        if !starts_over && in_flight && (report.generation == order.generation || !is_on(Guard::Generations)) {
+            self.take_outcome(node, order.desired, &report);
+        }
+        if is_seated {
             self.take_seats(node, &report.groups);
         }
-        self.seen.reports.insert(node.to_owned(), (Some(self.seen.clock), report));
+        if starts_over {
+            self.recall(node);
+        }
+        self.seen.set_report(slot, Some(report), Some(self.seen.clock));
         if let Some(harm) = harm {
             self.raise(Alarm::Harm(node.to_owned()), Action::RollBack, format!("{node} reports: {harm}"));
         }
@@ -45,6 +48,8 @@ impl Rollout {
             _ if desired.is_met_by(report.observed) => {
                 self.record(Event::Confirmed(node.to_owned()));
             }
+            // The node refuses to take an active rule back, so its order would never end.
+            (_, Observed::On) if self.state.is_active() => self.order(node, Desired::On),
             (Desired::On, _) => {
                 self.fail_attempt(node, report.error.as_deref().unwrap_or("not all processes run the patch"));
             }
@@ -69,7 +74,7 @@ impl Rollout {
                     self.record(Event::GateFailed(name.clone(), text.clone()));
                 }
                 // While no node has the patch, it can't be the cause. The gate only blocks then.
-                if !self.state.members.values().all(Member::is_unpatched) {
+                if !self.state.members.values().all(Member::is_unpatched) && is_on(Guard::FailedGate) {
                     self.raise(Alarm::Gate(name.clone()), action, format!("gate {name} failed: {text}"));
                 }
             }

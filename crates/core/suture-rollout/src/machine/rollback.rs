@@ -4,6 +4,7 @@
 //! activation is called off first. An operator can override both.
 
 use super::Rollout;
+use crate::guard::{Guard, is_on};
 use crate::event::{Alarm, Event};
 use crate::node::Desired;
 use crate::plan::Action;
@@ -32,7 +33,7 @@ impl Rollout {
         self.call_off();
         // Retired nodes get the order too, in case they come back.
         self.take_back(|member| member.stage >= Some(from));
-        if self.state.orders_may_be_lost {
+        if self.state.orders_may_be_lost && is_on(Guard::LostRollback) {
             let timeline = self.state.generation.term.timeline;
             let may_have_it = |member: &Member| {
                 self.state.covers(member)
@@ -73,7 +74,7 @@ impl Rollout {
     pub(super) fn before_recall(&self, member: &Member) -> Option<Blocker> {
         if self.state.is_hurried {
             None
-        } else if self.state.may_activate() {
+        } else if self.state.may_activate() && is_on(Guard::CallOffFirst) {
             Some(Blocker::CallOff)
         } else if member.in_flight || member.retired {
             None
@@ -81,7 +82,7 @@ impl Rollout {
             // It may be well. Many such nodes would all get their orders at the moment they return.
             Some(Blocker::Silent(member.node.name.clone()))
         } else {
-            self.margin(member, &[])
+            self.margin(member, &[]).filter(|_| is_on(Guard::RollbackMargin))
         }
     }
 
@@ -97,7 +98,7 @@ impl Rollout {
     }
 
     fn tell_of_delay(&mut self, node: &str, blocker: &Blocker) {
-        let is_long = self.seen.age_of_order(node) > self.state.plan.fresh_for;
+        let is_long = self.seen.age_of_order(&self.state.members[node]) > self.state.plan.fresh_for;
         if is_long && !self.state.alarms.contains_key(&Alarm::Delay) {
             let text = format!("the rollback waits ({blocker}); `suture rollout rollback --now` doesn't");
             self.record(Event::Raised(Alarm::Delay, Action::Tell, text));
@@ -105,8 +106,9 @@ impl Rollout {
     }
 
     pub(super) fn fail_attempt(&mut self, node: &str, reason: &str) {
-        // A node can't take part without an active rule, so its order stands and it keeps trying.
-        if !self.state.is_active() {
+        // The node may have committed, and can't take part without an active rule. So its order stands, and
+        // it keeps trying.
+        if !self.state.may_activate() || !is_on(Guard::StandingOrder) {
             self.record(Event::AttemptFailed(node.to_owned(), reason.to_owned()));
             self.order(node, Desired::Off);
         }

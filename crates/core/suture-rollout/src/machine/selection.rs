@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Rollout;
+use crate::guard::{Guard, is_on};
 use crate::activation::Class;
 use crate::state::{Member, Phase, State};
 use crate::status::Blocker;
@@ -15,22 +16,33 @@ pub(super) struct Selection {
 }
 
 impl Rollout {
-    /// The targets that the current stage may choose from, and how many of them it needs.
-    fn candidates(&self) -> (Vec<&Member>, usize) {
+    /// The targets that the current stage may choose from.
+    fn candidates(&self) -> impl Iterator<Item = &Member> {
         let scope = &self.state.plan.stages[self.state.stage].scope;
-        let members: Vec<_> = self.state.targets().filter(|member| scope.admits(&member.node)).collect();
-        let size = scope.size(members.len()).max(usize::from(self.state.stage == 0));
-        (members, size)
+        self.state.targets().filter(|member| scope.admits(&member.node))
+    }
+
+    /// How many more nodes the stage needs than those that `count`.
+    fn lack(&self, counts: impl Fn(&Member) -> bool) -> usize {
+        let (all, counted) = self.candidates().fold((0, 0), |(all, counted), member| (all + 1, counted + usize::from(counts(member))));
+        let size = self.state.plan.stages[self.state.stage].scope.size(all);
+        size.max(usize::from(self.state.stage == 0)).saturating_sub(counted)
+    }
+
+    /// Whether a later stage has lost all patched nodes, by a skip or a rollback. One node goes first
+    /// then, as a canary does.
+    pub(super) fn lacks_canary(&self) -> bool {
+        self.state.phase.is_in_stage()
+            && !self.state.plan.is_canary(self.state.stage)
+            && !self.state.targets().any(|member| self.state.has_order(member))
     }
 
     pub(super) fn is_stage_empty(&self) -> bool {
-        self.candidates().0.is_empty()
+        self.candidates().next().is_none()
     }
 
     pub(super) fn is_stage_full(&self) -> bool {
-        let (members, size) = self.candidates();
-        members.iter().filter(|member| self.state.is_canary(member) && !self.is_at_work(member)).count()
-            >= size
+        self.lack(|member| self.state.is_canary(member) && !self.is_at_work(member)) == 0
     }
 
     pub(super) fn is_at_work(&self, member: &Member) -> bool {
@@ -38,7 +50,7 @@ impl Rollout {
     }
 
     fn is_unavailable(&self, member: &Member) -> bool {
-        !member.retired && (self.is_at_work(member) || self.doubt(member).is_some())
+        !member.retired && (self.is_at_work(member) || self.is_in_doubt(member))
     }
 
     /// Whether a node counts against `max_unavailable`. A skipped one does only while it is at work.
@@ -49,9 +61,8 @@ impl Rollout {
 
     pub(super) fn select(&self) -> Selection {
         let plan = &self.state.plan;
-        let (mut members, size) = self.candidates();
-        let needed =
-            size.saturating_sub(members.iter().filter(|member| self.state.has_order(member)).count());
+        let lacking = self.lack(|member| self.state.has_order(member));
+        let needed = if lacking > 1 && self.lacks_canary() { 1 } else { lacking };
         let mut selection = Selection::default();
         if needed == 0 {
             return selection;
@@ -68,9 +79,10 @@ impl Rollout {
         all().filter(|member| self.is_unavailable(member)).for_each(|member| groups.take(member));
         let (closed, mut full_groups) = (self.closed_regions(), BTreeSet::new());
         // A patch that fails on one node is tried there again before it touches another.
-        members.sort_by_key(|member| member.failures.is_empty());
+        let waiting = self.candidates().filter(|member| !self.state.has_order(member) && !member.recalled);
+        let (fresh, failed): (Vec<_>, Vec<_>) = waiting.partition(|member| member.failures.is_empty());
         let mut open = needed;
-        for member in members.into_iter().filter(|member| !self.state.has_order(member) && !member.recalled) {
+        for member in failed.into_iter().chain(fresh) {
             let is_full = |group: &&String| groups.holders(group).len() >= plan.group_limit(group);
             let mut keeps_turn = !member.failures.is_empty();
             if self.is_at_work(member) {
@@ -79,9 +91,9 @@ impl Rollout {
                 selection.blockers.insert(blocker);
             } else if closed.contains(&member.node.region) {
                 selection.blockers.insert(Blocker::Window(member.node.region.clone()));
-            } else if let Some(group) = groups.of(member).find(is_full) {
+            } else if let Some(group) = groups.of(member).find(is_full).filter(|_| is_on(Guard::GroupLimit)) {
                 full_groups.insert(group);
-            } else if selection.nodes.len() == room {
+            } else if selection.nodes.len() == room && is_on(Guard::FleetLimit) {
                 selection.blockers.insert(Blocker::FleetLimit);
             } else if let Some(blockers) = self.consensus_obstacle(member, &selection.nodes) {
                 selection.blockers.extend(blockers);
@@ -115,7 +127,7 @@ impl Rollout {
         let can_roll_back = self.fresh_report(member).is_some_and(|report| report.can_roll_back);
         self.exhaustion(member)
             .or_else(|| self.doubt(member))
-            .or_else(|| (!can_roll_back).then(|| Blocker::CannotRollBack(member.node.name.clone())))
+            .or_else(|| (!can_roll_back && is_on(Guard::WayBack)).then(|| Blocker::CannotRollBack(member.node.name.clone())))
     }
 
     /// What its consensus groups have against patching a node now. A leader that only waits for the
@@ -128,11 +140,12 @@ impl Rollout {
         // After completion, the missing patch may be why a node can't catch up.
         let lag = self.lagging(member).filter(|_| self.state.phase != Phase::Completed);
         let obstacle = lag.or_else(|| self.mixed_builds(member)).or_else(|| self.other_work(member));
-        if let Some(blocker) = obstacle.or_else(|| self.margin(member, chosen)) {
+        let margin = || self.margin(member, chosen).filter(|_| is_on(Guard::Margin));
+        if let Some(blocker) = obstacle.or_else(margin) {
             return Some(vec![blocker]);
         }
         // A patch that has failed on a node is tried there again, also if that node leads by now.
-        let ahead: Vec<_> = self.followers_ahead(member).filter(|_| member.failures.is_empty()).collect();
+        let ahead: Vec<_> = self.followers_ahead(member).filter(|_| member.failures.is_empty() && is_on(Guard::Leaders)).collect();
         let scope = &plan.stages[self.state.stage].scope;
         if ahead.iter().any(|(_, follower)| scope.admits(&follower.node)) {
             return Some(Vec::new());

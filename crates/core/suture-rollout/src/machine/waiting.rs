@@ -1,8 +1,10 @@
 //! Finds what a rollout waits for. Decisions and the status use the same answers.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::Rollout;
+use crate::guard::{Guard, is_on};
 use crate::activation::Progress;
 use crate::input::Signed;
 use crate::judge::Verdict;
@@ -17,8 +19,8 @@ fn operator(signed: &Signed) -> Blocker {
 
 impl Rollout {
     pub(super) fn fresh_report(&self, member: &Member) -> Option<&Report> {
-        let (arrived, report) = self.seen.reports.get(&member.node.name)?;
-        (self.seen.since((*arrived)?) <= self.state.plan.fresh_for).then_some(report)
+        let age = if is_on(Guard::Freshness) { self.state.plan.fresh_for } else { Duration::MAX };
+        self.seen.report_within(member, age)
     }
 
     fn fresh_verdict(&self, gate: &str) -> Option<&Verdict> {
@@ -29,20 +31,24 @@ impl Rollout {
     /// Why a node may not be as ordered. One that reports while it works on its order is in no doubt,
     /// until the time for an attempt is over.
     pub(super) fn doubt(&self, member: &Member) -> Option<Blocker> {
-        let name = || member.node.name.clone();
-        let Some(report) = self.fresh_report(member) else { return Some(Blocker::Silent(name())) };
-        let is_fine = if report.generation == member.order.generation {
-            member.order.desired.is_met_by(report.observed)
-        } else {
-            member.in_flight && self.seen.age_of_order(&member.node.name) <= self.state.plan.attempt_timeout
-        };
-        (!is_fine).then(|| Blocker::Differs(name()))
+        let why = if self.fresh_report(member).is_some() { Blocker::Differs } else { Blocker::Silent };
+        self.is_in_doubt(member).then(|| why(member.node.name.clone()))
+    }
+
+    pub(super) fn is_in_doubt(&self, member: &Member) -> bool {
+        !self.fresh_report(member).is_some_and(|report| {
+            if report.generation == member.order.generation {
+                member.order.desired.is_met_by(report.observed)
+            } else {
+                member.in_flight && self.seen.age_of_order(member) <= self.state.plan.attempt_timeout
+            }
+        })
     }
 
     /// Nodes that may run the patch and are in doubt, or not with their group. The patch could be the cause.
     pub(super) fn unknown_nodes(&self) -> impl Iterator<Item = Blocker> {
         let touched = self.state.targets().filter(|member| !member.is_unpatched());
-        touched.filter_map(|member| {
+        touched.filter(|member| !member.seats.is_empty() || self.is_in_doubt(member)).filter_map(|member| {
             self.doubt(member).or_else(|| self.lagging(member).filter(|_| !member.in_flight))
         })
     }
@@ -73,7 +79,8 @@ impl Rollout {
 
     /// The gates that keep more nodes from being patched. The canary can't wait for data about itself.
     fn gates_before_next_node(&self) -> impl Iterator<Item = Blocker> {
-        let needs_data = !self.state.plan.is_canary(self.state.stage) && self.state.phase.is_in_stage();
+        let is_canary = self.state.plan.is_canary(self.state.stage) || self.lacks_canary();
+        let needs_data = !is_canary && self.state.phase.is_in_stage() && is_on(Guard::GateData);
         self.unpassed_gates()
             .filter(move |(gate, _)| {
                 self.has_failed(gate) || needs_data && !self.state.waived_gates.contains(*gate)
@@ -88,7 +95,7 @@ impl Rollout {
             .pause
             .iter()
             .map(operator)
-            .chain(alarms.map(|(_, text)| Blocker::Alarm(text.clone())))
+            .chain(alarms.map(|(_, text)| Blocker::Alarm(text.clone()))).filter(|_| is_on(Guard::Stops))
             .collect()
     }
 
@@ -104,7 +111,7 @@ impl Rollout {
         let mut blockers = self.stops();
         blockers.extend(self.lacks_point());
         if self.state.phase.is_in_stage() {
-            blockers.extend(self.unknown_nodes());
+            blockers.extend(self.unknown_nodes().filter(|_| is_on(Guard::Silence)));
             blockers.extend(self.state.targets().filter_map(|member| self.exhaustion(member)));
         }
         blockers.extend(self.gates_before_next_node());
@@ -117,10 +124,10 @@ impl Rollout {
         blockers.extend(self.hold());
         blockers.extend(self.before_completion());
         blockers.extend(self.unknown_nodes());
-        blockers.extend(
-            self.unpassed_gates().map(|(gate, reason)| Blocker::Gate(gate.clone(), reason.to_owned())),
-        );
-        blockers.extend(self.state.plan.stages[self.state.stage].needs_approval.then_some(Blocker::Approval));
+        let gates = self.unpassed_gates().filter(|_| is_on(Guard::GateAtEnd));
+        blockers.extend(gates.map(|(gate, reason)| Blocker::Gate(gate.clone(), reason.to_owned())));
+        let needs_approval = self.state.plan.stages[self.state.stage].needs_approval && is_on(Guard::Approval);
+        blockers.extend(needs_approval.then_some(Blocker::Approval));
         blockers
     }
 
@@ -156,7 +163,10 @@ impl Rollout {
             Phase::RollingBack | Phase::RolledBack => (Summary::RollingBack, reverting()),
             Phase::Aborted => (Summary::Aborted, reverting()),
             Phase::Completed => {
-                (Summary::Completed, self.unknown_nodes().chain(self.patching_status().1).collect())
+                let mut blockers: Vec<_> = self.unknown_nodes().collect();
+                let unknown: BTreeSet<_> = blockers.iter().cloned().collect();
+                blockers.extend(self.patching_status().1.into_iter().filter(|other| !unknown.contains(other)));
+                (Summary::Completed, blockers)
             }
             _ if self.state.progress() == Some(Progress::Committed) => (
                 Summary::Activating,

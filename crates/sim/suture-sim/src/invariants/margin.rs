@@ -59,10 +59,20 @@ impl Invariants {
     fn admits_absence(&self, truth: &Truth<'_>, group: usize, node: usize) -> bool {
         let Some(evidence) = self.known.perhaps_fresh(node, truth.now) else { return false };
         let is_vouched = || self.is_seen(truth, (group, node), true, |other| self.known.surely_fresh(other, truth.now));
+        let is_alone = || {
+            let spec = &truth.scenario.groups[group];
+            let is_seated = |other: usize| self.book.nodes[other].seats.contains(&spec.name);
+            !spec.members.iter().any(|(other, _)| is_seated(*other) && self.is_at_work(truth, *other))
+        };
         evidence.glimpse(group).map_or(!evidence.has_process, |own| match own.is_with_group {
             Some(is_with_group) => !is_with_group,
-            None => !is_vouched(),
+            None => !evidence.has_process || !is_vouched() && is_alone(),
         })
+    }
+
+    fn is_at_work(&self, truth: &Truth<'_>, node: usize) -> bool {
+        let (entry, host) = (&self.book.nodes[node], &truth.hosts[node]);
+        entry.is_in_fleet && entry.order.generation > host.finished && operates(entry.order, host.code)
     }
 
     /// Whether the rollout must count a member as away.
@@ -70,8 +80,7 @@ impl Invariants {
         let (entry, host, now) = (&self.book.nodes[node], &truth.hosts[node], truth.now);
         let is_down = !truth.takes_part(node);
         let is_accused = || self.is_seen(truth, (group, node), false, |other| self.known.surely_fresh(other, now));
-        let is_at_work = entry.is_in_fleet && entry.order.generation > host.finished && operates(entry.order, host.code);
-        if is_at_work || host.has(Trouble::OtherWork) && entry.is_in_fleet || is_down && is_accused() {
+        if self.is_at_work(truth, node) || host.has(Trouble::OtherWork) && entry.is_in_fleet || is_down && is_accused() {
             return true;
         }
         let is_declared = truth.scenario.sight == Sight::Declared;

@@ -48,7 +48,8 @@ impl Invariants {
         let has_way_back = self.known.perhaps_fresh(node, truth.now).is_some_and(|evidence| evidence.has_way_back);
         Invariant::WayBack.require(has_way_back, || format!("{} gets the patch without a way back", name()))?;
         let is_canary = book.stage == 0 || book.plan.stages[book.stage - 1].is_dark != stage.is_dark;
-        let needs_pass = !is_canary && !book.is_completed && !book.is_waived;
+        let is_first = || !book.nodes.iter().any(|entry| entry.is_target() && book.has_order(entry));
+        let needs_pass = !is_canary && !is_first() && !book.is_completed && !book.is_waived;
         Invariant::Stages.require(!needs_pass || !self.lacks_pass(truth), || {
             format!("{} gets the patch without a fresh pass of the gate", name())
         })?;

@@ -103,7 +103,8 @@ impl World<'_> {
     }
 
     fn note_wait(&mut self, status: &Status) {
-        let wait = match status.blockers.first() {
+        // An alarm about a wait doesn't end that wait.
+ let wait = match status.blockers.iter().find(|blocker| !matches!(blocker, Blocker::Alarm(_))) {
             // The counts of a gate change each second.
             Some(Blocker::Gate(gate, _)) => format!("gate {gate} has not passed"),
             Some(blocker) => blocker.to_string(),
@@ -159,7 +160,7 @@ impl World<'_> {
             _ if phase == Phase::Aborted || is_hopeless => Request::RollBack(0),
             _ if book.is_stopped || book.is_held => Request::Resume,
             _ if book.point.is_some_and(|point| is_far(point.at) && point.progress != Progress::CalledOff) => Request::CallOff,
-            Some(Blocker::Gate(..)) if is_long && !book.is_waived && phase == Phase::Running => Request::Waive(GATE.to_owned()),
+            Some(Blocker::Gate(..)) if is_long && !book.is_waived => Request::Waive(GATE.to_owned()),
             Some(Blocker::Gate(..) | Blocker::EmptyStage) if is_long => Request::Promote(status.stage),
             Some(Blocker::Leader(..)) => {
                 (0..scenario.groups.len()).for_each(|group| self.truth.elect(group));
