@@ -16,6 +16,23 @@ pub struct Bundle {
     /// What its dossier says about data. Only agents in a fleet read it.
     #[serde(default)]
     pub data: DataBoundary,
+    /// How a server may switch it on. Only agents in a fleet read it.
+    #[serde(default)]
+    pub road: Road,
+}
+
+/// How a server may switch a patch on. Its consensus class decides that.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Road {
+    /// On any node at any time: it is `local` or `wire`.
+    #[default]
+    Stages,
+    /// Only for a signed point of activation: it is `replicated`. The verdict is about applying it dark.
+    Activation {
+        /// Why it may not go on even then.
+        refusal: Option<String>,
+    },
 }
 
 /// What a patch does to the data of a service.
@@ -129,6 +146,16 @@ impl Bundle {
         !self.concerns(process) && self.deltas.iter().any(|delta| process.builds.contains(&delta.new))
     }
 
+    /// The build-ids whose code a process runs once this bundle is on.
+    pub(crate) fn builds_in<'a>(&'a self, process: &'a Process) -> impl Iterator<Item = &'a str> {
+        let is_base =
+            |delta: &Delta| self.concerned_deltas(process).any(|other| other.bases.contains(&delta.id));
+        let deltas = self.deltas.iter().filter(move |delta| {
+            delta.concerns(process) && !is_base(delta) || process.builds.contains(&delta.new)
+        });
+        deltas.map(|delta| delta.new.as_str())
+    }
+
     /// Which code of this bundle runs in a process that it concerns.
     pub(crate) fn state_in(&self, process: &Process) -> PatchState {
         let states = self.deltas.iter().filter(|delta| delta.concerns(process)).map(|delta| {
@@ -232,6 +259,7 @@ mod tests {
             deltas: Vec::new(),
             verdict: Verdict::Allowed,
             data: DataBoundary::default(),
+            road: Road::Stages,
         };
         let names =
             ["fix-2.bundle", "fix-02a.bundle", "fix-10.bundle", "fix-2026-9.bundle", "fix-2026-12.bundle"];

@@ -24,19 +24,22 @@ mod probation;
 mod saved_state;
 mod settings;
 mod signals;
+mod signers;
 mod status;
 
-pub use catalog::{Bundle, DataBoundary, Delta, PatchState, Process, Verdict};
+pub use catalog::{Bundle, DataBoundary, Delta, PatchState, Process, Road, Verdict};
 pub use health::{Check, Probe};
 pub use link::{
-    FIRST_REPORT_WAIT, Sequence, calls_for_report, reconnect_delay, renewal_delay, report_interval,
+    FIRST_REPORT_WAIT, Sequence, calls_for_report, is_news, reconnect_delay, renewal_delay, report_interval,
 };
 pub use machine::Agent;
 pub use messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
 pub use saved_state::{Memory, MemoryError};
 pub use settings::{
-    CheckpointMethod, CheckpointSettings, PatchRule, SETTINGS_BYTES_MAX, ServerOptions, ServerSettings,
-    Settings, SettingsError, Source, Wanted,
+    CheckpointMethod, CheckpointSettings, GroupMetrics, GroupPreset, GroupSettings, HandOver, PatchRule,
+    RedisLogin, SETTINGS_BYTES_MAX, ServerOptions, ServerSettings, Settings, SettingsError, Source, Wanted,
+    Website,
 };
 pub use signals::{Metric, SignalSettings, SignalSource};
+pub use signers::{SignedPoint, Signers};
 pub use status::{BundleStatus, Probation, ProcessStatus, Status};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use suture_fleet_api::node::DesiredState;
+use suture_fleet_api::node::{DesiredState, PatchReport};
 
 /// How long the next poll waits for the report that a desired state [calls for](calls_for_report). Both
 /// then use one connection, so a server that has just started needs half of the handshakes.
@@ -23,6 +23,18 @@ pub fn reconnect_delay(failures: u32, chance: u8) -> Duration {
 /// done: earlier reports would delay the orders of other nodes.
 pub fn calls_for_report(known: &DesiredState, new: &DesiredState) -> bool {
     known.version.is_empty() || known.assignments == new.assignments
+}
+
+/// Whether the patches have changed so that a report is due at once. A chain that moves on is no reason.
+pub fn is_news(known: Option<&[PatchReport]>, new: Option<&[PatchReport]>) -> bool {
+    let at_rest = |patches: &[PatchReport]| {
+        let mut patches = patches.to_vec();
+        for standing in patches.iter_mut().filter_map(|patch| patch.activation.as_mut()) {
+            standing.position = 0;
+        }
+        patches
+    };
+    known.map(at_rest) != new.map(at_rest)
 }
 
 /// The time between two reports, within sane limits whatever the server asks for.

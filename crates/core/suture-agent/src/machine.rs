@@ -6,11 +6,12 @@ mod goals;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+pub(crate) use self::directed::Direction;
 use crate::catalog::{Bundle, Process, Verdict};
 use crate::messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
 use crate::probation::{Blame, Trial};
 use crate::saved_state::{CRASHES_MAX, Memory};
-use crate::settings::{Settings, Wanted};
+use crate::settings::{GroupSettings, Settings, Wanted};
 
 /// A program that ends so soon after it was patched may have ended because of that.
 const CRASH_WINDOW: Duration = Duration::from_secs(30);
@@ -55,7 +56,7 @@ pub struct Agent {
     pub(crate) orders: BTreeMap<u64, Order>,
     last_order: u64,
     /// In a fleet, the wanted state of each bundle. One without an entry is left as it is.
-    directions: Option<BTreeMap<String, Wanted>>,
+    directions: Option<BTreeMap<String, Direction>>,
     /// In a fleet, the bundles that have done harm since this was last emptied, with the reason.
     pub(crate) harms: Vec<(String, String)>,
 }
@@ -69,6 +70,10 @@ impl Agent {
     /// The state to keep across restarts.
     pub fn memory(&self) -> &Memory {
         &self.memory
+    }
+
+    pub(crate) fn groups(&self) -> &[GroupSettings] {
+        self.settings.as_ref().map_or(&[], |settings| &settings.groups)
     }
 
     /// The builds that the bundles are about: other processes are of no interest.

@@ -7,23 +7,32 @@
 //!   └────────────────────────── the old code runs: compare, restore ───────────────────────┘
 //! ```
 //!
-//! An order begins and ends only right after a survey of all processes. Switching off waits for nothing.
+//! An order begins and ends only right after a survey of all processes. Switching off waits only for
+//! the call-off of an armed point. A dark patch stays in the phase idle.
 
+mod activation;
+mod arming;
 mod duty;
+mod groups;
+mod hand_over;
 mod messages;
 mod progress;
 mod view;
 
 use std::time::Duration;
 
-use suture_fleet_api::node::PatchReport;
+use suture_fleet_api::node::{Directive, PatchReport};
+use suture_rollout::{Generation, Membership};
 
 pub use self::duty::{Duties, bundle_file};
-pub use self::messages::{Baseline, Checkpoint, DataJob, DataResult, Event, Files, Task};
+use self::duty::{HandOverState, Phase};
+use self::groups::Groups;
+pub use self::messages::{Answers, Baseline, Checkpoint, DataJob, DataResult, Event, Files, Questions, Task};
 use self::view::View;
 use crate::machine::Agent;
 use crate::messages::{Effect, Goal, Input, Report};
 use crate::probation::{Blame, Trial};
+use crate::signers::Signers;
 
 /// The step machine around an [`Agent`] in a fleet.
 #[derive(Debug)]
@@ -34,12 +43,24 @@ pub struct Member {
     /// Why the duties couldn't be stored.
     unstored: Option<String>,
     has_surveyed: bool,
+    signers: Result<Signers, String>,
+    groups: Groups,
+    /// The bundle and the order for which a hand-over runs.
+    handing_over: Option<(String, Generation)>,
 }
 
 impl Member {
     /// Resumes the stored `duties`. From now on, the agent gets its inputs through [`Self::step`].
     pub fn new(duties: Duties, agent: &mut Agent) -> Self {
-        let member = Self { duties, is_dirty: false, unstored: None, has_surveyed: false };
+        let member = Self {
+            duties,
+            is_dirty: false,
+            unstored: None,
+            has_surveyed: false,
+            signers: Err("the node's trust root has not been read".to_owned()),
+            groups: Groups::default(),
+            handing_over: None,
+        };
         agent.catalog = member.duties.catalog();
         member.direct(agent);
         member
@@ -50,16 +71,24 @@ impl Member {
         &self.duties
     }
 
+    /// The directive that lets the bundle with this digest go on, for the worker to check again.
+    pub fn directive(&self, bundle: &str) -> Option<&Directive> {
+        self.duties.list.iter().find(|duty| duty.files.bundle == bundle)?.arming.signed.as_ref()
+    }
+
     /// Handles one event. The caller executes the tasks in their order.
     pub fn step(&mut self, agent: &mut Agent, event: Event, now: Duration) -> Vec<Task> {
         let mut tasks = Vec::new();
         let is_survey = matches!(event, Event::Surveyed);
         let input = self.take(agent, event, now, &mut tasks);
+        self.keep_active_patches(agent, &mut tasks);
         self.direct(agent);
         tasks.extend(agent.step(input, now).into_iter().map(Task::Local));
         loop {
             self.take_harms(agent, &mut tasks);
             self.watch_data(agent);
+            self.keep_active_patches(agent, &mut tasks);
+            self.hand_over(agent, &mut tasks);
             if self.direct(agent) {
                 tasks.extend(agent.step(Input::Tick, now).into_iter().map(Task::Local));
             }
@@ -71,6 +100,8 @@ impl Member {
             }
             self.advance(agent, at, step, now, &mut tasks);
         }
+        self.ask_programs(agent, now, &mut tasks);
+        self.groups.ask(now, &mut tasks);
         if std::mem::take(&mut self.is_dirty) {
             tasks.insert(0, Task::Store);
         }
@@ -79,7 +110,14 @@ impl Member {
 
     /// When a tick is due if nothing happens before.
     pub fn wake(&self, now: Duration) -> Option<Duration> {
-        self.duties.list.iter().map(|duty| duty.work.not_before).filter(|time| *time > now).min()
+        let jobs = self.duties.list.iter().map(|duty| duty.work.not_before).filter(|time| *time > now);
+        let rounds = self.duties.list.iter().filter_map(|duty| duty.arming.next);
+        jobs.chain(rounds).chain(self.groups.wake()).min()
+    }
+
+    /// What each member with a preset says about its group.
+    pub fn groups(&self) -> Vec<Membership> {
+        self.groups.report()
     }
 
     /// The state of each patch. There is none before the processes have been looked at.
@@ -108,8 +146,15 @@ impl Member {
             Event::Desired(assignments) => {
                 let before = self.duties.to_json();
                 tasks.extend(self.duties.assign(&assignments).map(warning));
+                self.verify_directives();
                 self.is_dirty |= before != self.duties.to_json();
                 agent.catalog = self.duties.catalog();
+            }
+            Event::Trust(signers) => {
+                let before = self.duties.to_json();
+                self.signers = signers;
+                self.verify_directives();
+                self.is_dirty |= before != self.duties.to_json();
             }
             Event::Local(Input::Catalog(bundles)) => {
                 self.duties.describe(&bundles);
@@ -122,11 +167,24 @@ impl Member {
                     if duty.described.as_ref().is_some_and(|bundle| bundle.is_called(&name)) {
                         duty.work.not_before = now;
                         self.is_dirty |= duty.harm.take().is_some();
+                        if matches!(duty.hand_over, HandOverState::Failed(_)) {
+                            (duty.hand_over, self.is_dirty) = (HandOverState::Due, true);
+                        }
                     }
                 }
                 return Input::Retry(name);
             }
-            Event::Local(input) => return input,
+            Event::Local(input) => {
+                match &input {
+                    Input::Settings(settings) => self.groups.configure(&settings.groups),
+                    Input::Operated { .. } => self.groups.outdate(),
+                    _ => {}
+                }
+                return input;
+            }
+            Event::Discovered(ticket, answer) => self.groups.take(ticket, answer, now),
+            Event::HandedOver(result) => self.take_hand_over(result, tasks),
+            Event::Answered(bundle, answers) => self.take_answers(&bundle, &answers, now),
             Event::Fetched(files, result) => {
                 if let Some(duty) = self.duties.get(&files.bundle) {
                     duty.work.fetched = Some((files.statements, result));
@@ -143,6 +201,13 @@ impl Member {
             Event::Surveyed => self.has_surveyed = true,
         }
         Input::Tick
+    }
+
+    fn verify_directives(&mut self) {
+        let signers = self.signers.as_ref().map_err(String::as_str);
+        for duty in self.duties.list.iter_mut().filter(|duty| duty.is_live()) {
+            duty.arming.verify(signers, &duty.files.bundle, duty.phase == Phase::Idle);
+        }
     }
 
     fn take_pause(&mut self, agent: &Agent, order: u64, micros: u32) {

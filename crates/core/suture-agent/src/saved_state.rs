@@ -95,6 +95,11 @@ impl Memory {
         self.passed.insert(bundle.to_owned());
     }
 
+    /// Counts a bundle as passed, whatever has failed or crashed. Returns whether anything changed.
+    pub(crate) fn overrule(&mut self, bundle: &str) -> bool {
+        self.clear_failures(bundle) | self.passed.insert(bundle.to_owned())
+    }
+
     pub(crate) fn fail(&mut self, bundle: &str, why: &str) {
         self.passed.remove(bundle);
         self.failed.insert(bundle.to_owned(), why.to_owned());

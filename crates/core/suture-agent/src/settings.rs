@@ -1,6 +1,7 @@
 //! `agent.toml`: which patches this machine is to have, as a person writes it.
 
 mod fleet;
+mod group;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 pub use self::fleet::{CheckpointMethod, CheckpointSettings, ServerOptions, ServerSettings};
+pub use self::group::{GroupMetrics, GroupPreset, GroupSettings, HandOver, RedisLogin, Website};
 use crate::catalog::{Bundle, Process};
 use crate::health::{Check, Probe};
 use crate::signals::SignalSettings;
@@ -48,6 +50,8 @@ pub struct Settings {
     pub patches: Vec<PatchRule>,
     /// What is measured for the server of a fleet.
     pub signals: Vec<SignalSettings>,
+    /// The members of consensus groups on this node.
+    pub groups: Vec<GroupSettings>,
 }
 
 /// Where bundles come from.
@@ -143,6 +147,8 @@ struct File {
     unverified: Option<toml::Spanned<bool>>,
     #[serde(default)]
     signal: Vec<SignalSettings>,
+    #[serde(default)]
+    group: Vec<toml::Spanned<group::GroupTable>>,
     #[serde(default)]
     patch: Vec<Patch>,
 }
@@ -287,8 +293,10 @@ impl Settings {
             })
         };
         let patches = file.patch.into_iter().map(rule).collect::<Result<_, _>>()?;
+        let groups = group::all(file.group).map_err(|(offset, what)| at(offset, what))?;
         Ok(Self {
             source,
+            groups,
             trust: file.trust,
             unverified: file.unverified.is_some_and(toml::Spanned::into_inner),
             signals: file.signal,

@@ -21,6 +21,8 @@ pub enum Use {
     },
     /// An applied patch is switched on.
     Activate,
+    /// An applied patch is switched on, and takes effect at a point that its group has agreed on.
+    ActivateAtPoint,
     /// It is put into the channel by somebody of the trust root.
     Publish {
         /// The publisher's name.
@@ -112,6 +114,7 @@ fn ask(authority: &Authority, wanted: &Use) -> RequestKind {
         Use::Run { dark } => RequestKind::Run { node, switch: if *dark { Switch::Dark } else { Switch::On } },
         // A single machine cannot establish a group-wide activation point.
         Use::Activate => RequestKind::Activate { node, agreed_point: false },
+        Use::ActivateAtPoint => RequestKind::Activate { node, agreed_point: true },
         Use::Publish { by, .. } => RequestKind::Publish { by: by.clone() },
     }
 }

@@ -27,8 +27,7 @@ pub(crate) struct Endpoint {
 
 impl Source for Endpoint {
     fn read(&mut self) -> Result<Vec<Outcome>, String> {
-        let formats = "text/plain;version=0.0.4,application/openmetrics-text;q=0.5,*/*;q=0.1";
-        let page = http::fetch(self.page.request(Method::GET).header("accept", formats))?;
+        let page = http::fetch(self.page.request(Method::GET).header("accept", http::METRICS))?;
         Ok(self.meters.iter_mut().map(|meter| meter.read(&page)).collect())
     }
 }

@@ -1,14 +1,20 @@
 //! HTTP requests that are bounded in time and size. Errors never show a URL, which may hold a password.
 
 use std::error::Error;
+use std::fs::File;
 use std::io::Read as _;
+use std::path::Path;
 use std::time::Duration;
 
 use reqwest::blocking::{Client, RequestBuilder};
 use reqwest::redirect::Policy;
-use reqwest::{Method, StatusCode, Url};
+use reqwest::{Certificate, Identity, Method, StatusCode, Url};
+use suture_agent::Website;
 
 const BODY_BYTES_MAX: u64 = 16 << 20;
+const PEM_BYTES_MAX: u64 = 1 << 20;
+/// The formats of metrics that can be read.
+pub(crate) const METRICS: &str = "text/plain;version=0.0.4,application/openmetrics-text;q=0.5,*/*;q=0.1";
 
 /// One URL.
 pub(crate) struct Resource {
@@ -19,19 +25,37 @@ pub(crate) struct Resource {
 
 impl Resource {
     pub(crate) fn new(url: &str, timeout: Duration) -> Result<Self, String> {
-        let url = Url::parse(url).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
-        let url = url.ok_or("give a URL that begins with http:// or https://")?;
+        Self::of(&Website { url: url.to_owned(), ca: None, identity: None }, timeout)
+    }
+
+    pub(crate) fn of(site: &Website, timeout: Duration) -> Result<Self, String> {
+        let url = url(&site.url)?;
         // An idle connection would occupy a worker of the service that is measured.
         let mut client = Client::builder().no_proxy().redirect(Policy::none()).pool_max_idle_per_host(0);
         if url.scheme() == "http" {
             // The machine may have no certificates.
             client = client.tls_certs_only([]);
+        } else if let Some(ca) = &site.ca {
+            let roots = Certificate::from_pem_bundle(&pem(ca)?).ok().filter(|roots| !roots.is_empty());
+            client =
+                client.tls_certs_only(roots.ok_or_else(|| format!("`{}` has no certificate", ca.display()))?);
+        }
+        if let Some([certificate, key]) = &site.identity {
+            let identity = Identity::from_pem(&[pem(certificate)?, pem(key)?].join(&b'\n'));
+            client = client.identity(identity.map_err(|_| "`certificate` and `key` must be files in PEM")?);
         }
         Ok(Self { client: client.build().map_err(|error| cause(&error))?, url, timeout })
     }
 
     pub(crate) fn request(&self, method: Method) -> RequestBuilder {
         self.client.request(method, self.url.clone()).timeout(self.timeout)
+    }
+
+    /// A request for a path below the URL.
+    pub(crate) fn below(&self, method: Method, path: &str) -> RequestBuilder {
+        let mut url = self.url.clone();
+        url.set_path(&format!("{}/{path}", self.url.path().trim_end_matches('/')));
+        self.client.request(method, url).timeout(self.timeout)
     }
 
     /// A POST request with one form field.
@@ -42,6 +66,17 @@ impl Resource {
             .header("content-type", "application/x-www-form-urlencoded")
             .body(encoder.query().unwrap_or_default().to_owned())
     }
+}
+
+pub(crate) fn url(text: &str) -> Result<Url, String> {
+    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    Ok(url.ok_or("give a URL that begins with http:// or https://")?)
+}
+
+fn pem(path: &Path) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(PEM_BYTES_MAX).read_to_end(&mut bytes));
+    read.map(|_| bytes).map_err(|error| format!("`{}` can't be read: {error}", path.display()))
 }
 
 pub(crate) fn send(request: RequestBuilder) -> Result<(StatusCode, String), String> {

@@ -1,21 +1,26 @@
-//! Measures services for the gates of a rollout. All calls block.
+//! Measures services for the gates of a rollout, and talks to members of consensus groups. All calls block.
 //!
 //! ```text
 //!  on a node:     /proc, metrics endpoints, probes, logs, Redis ─► Sampler ─► readings
+//!                 etcd, corosync, Redis, metrics ─► groups ─► memberships, hand-overs
+//!                 sockets of programs ─► activation ─► replies
 //!  on the server: Prometheus, Alertmanager ─► Monitoring ─► answers
 //! ```
 //!
 //! What can't be measured is absent, never zero.
 #![forbid(unsafe_code)]
 
+pub mod activation;
 mod endpoint;
 pub mod exposition;
+pub mod groups;
 mod http;
 mod logs;
 mod monitoring;
 mod probes;
 mod processes;
 mod redis;
+mod redis_client;
 pub mod resp;
 mod sampler;
 mod source;

@@ -1,12 +1,14 @@
 //! Tries a service: with a command, an HTTP request or a TCP connection.
 
-use std::io::{self, Read as _};
+use std::fs::File;
+use std::io::{self, Read as _, Seek as _};
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
@@ -17,6 +19,8 @@ use crate::http::{self, Resource};
 use crate::source::{self, Outcome, Source};
 
 const OUTPUT_BYTES_MAX: u64 = 4096;
+const LONG_OUTPUT_BYTES_MAX: u64 = 1 << 20;
+const EXCERPT_CHARS: usize = 200;
 const POLL: Duration = Duration::from_millis(2);
 
 /// One request that succeeds or fails. Its duration is a second signal.
@@ -60,12 +64,34 @@ impl Source for Value {
     }
 }
 
-/// Runs a command, and kills whatever it leaves behind.
 fn succeeds(words: &[String], stdout: Stdio, timeout: Duration) -> Result<bool, String> {
     let (program, arguments) = words.split_first().ok_or("the command is empty")?;
     let mut command = Command::new(program);
-    command.args(arguments).stdin(Stdio::null()).stdout(stdout).stderr(Stdio::null()).process_group(0);
-    let mut child = command.spawn().map_err(|error| format!("{program} can't be started: {error}"))?;
+    run(command.args(arguments).stdout(stdout).stderr(Stdio::null()), timeout)
+}
+
+/// Whether a command succeeds, and what it writes to stdout and stderr.
+pub(crate) fn output(mut command: Command, timeout: Duration) -> Result<(bool, String), String> {
+    let failed = |error: io::Error| format!("the output of a command can't be kept: {error}");
+    // Unlike a pipe, a file takes any output without a reader.
+    let file = memfd_create("output", MFdFlags::MFD_CLOEXEC).map_err(|error| failed(error.into()))?;
+    let (mut file, mut bytes) = (File::from(file), Vec::new());
+    command.stdout(file.try_clone().map_err(failed)?).stderr(file.try_clone().map_err(failed)?);
+    let is_good = run(&mut command, timeout)?;
+    file.rewind().and_then(|()| file.take(LONG_OUTPUT_BYTES_MAX).read_to_end(&mut bytes)).map_err(failed)?;
+    Ok((is_good, String::from_utf8_lossy(&bytes).into_owned()))
+}
+
+/// The beginning of an output, in one line.
+pub(crate) fn excerpt(output: &str) -> String {
+    output.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(EXCERPT_CHARS).collect()
+}
+
+/// Runs a command, and kills whatever it leaves behind.
+fn run(command: &mut Command, timeout: Duration) -> Result<bool, String> {
+    let child = command.stdin(Stdio::null()).process_group(0).spawn();
+    let mut child =
+        child.map_err(|error| format!("{} can't be started: {error}", command.get_program().display()))?;
     let (group, begun) = (Pid::from_raw(child.id().cast_signed()), Instant::now());
     // The child is reaped last, so that its PID can't be reused before the group is killed.
     let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT | WaitPidFlag::WNOHANG;

@@ -1,28 +1,24 @@
 //! The preset `redis`: commands, errors and latency from the server's own statistics.
 
-use std::fs::File;
-use std::io::{self, BufReader, Read, Write};
-use std::os::unix::net::UnixStream;
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::PathBuf;
 use std::time::Duration;
 
+use suture_agent::RedisLogin;
 use suture_fleet_api::signal::Reading;
 
-use crate::probes;
-use crate::resp::{self, Reply};
+use crate::redis_client::{self, Connection};
+use crate::resp::Reply;
 use crate::source::{self, Last, Outcome, Source};
 
 /// The edges are the powers of two from a microsecond to about a second.
 const EDGES: usize = 21;
 /// The agent's own commands are no traffic.
-const OWN: [&str; 3] = ["auth", "info", "latency|histogram"];
-const PASSWORD_BYTES_MAX: u64 = 4096;
+const OWN: [&str; 6] = ["auth", "info", "latency|histogram", "cluster|nodes", "cluster|info", "config|get"];
 
 #[derive(Default)]
 pub(crate) struct Redis {
-    address: String,
-    user: Option<String>,
-    password_file: Option<PathBuf>,
+    login: RedisLogin,
     timeout: Duration,
     /// Each refusal of `LATENCY HISTOGRAM` would count as an error of the server.
     lacks_latency: bool,
@@ -37,40 +33,15 @@ impl Redis {
         password_file: Option<PathBuf>,
         timeout: Duration,
     ) -> Result<Self, String> {
-        let address =
-            if address.starts_with('/') { address.to_owned() } else { probes::host_and_port(address)? };
-        Ok(Self { address, user, password_file, timeout, ..Self::default() })
+        let login = RedisLogin { address: address.to_owned(), user, password_file };
+        redis_client::check(&login)?;
+        Ok(Self { login, timeout, ..Self::default() })
     }
 
     fn counters(&mut self) -> io::Result<Vec<u64>> {
-        if self.address.starts_with('/') {
-            let stream = UnixStream::connect(&self.address)?;
-            stream.set_read_timeout(Some(self.timeout))?;
-            self.ask(stream)
-        } else {
-            let stream = probes::connect(&self.address, self.timeout)?;
-            stream.set_read_timeout(Some(self.timeout))?;
-            self.ask(stream)
-        }
-    }
-
-    fn ask(&mut self, stream: impl Read + Write) -> io::Result<Vec<u64>> {
-        let mut stream = BufReader::new(stream);
-        let mut call = |words: &[&str]| {
-            stream.get_mut().write_all(resp::command(words).as_bytes())?;
-            Reply::read(&mut stream)
-        };
-        if let Some(path) = &self.password_file {
-            let password =
-                password(path).map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;
-            // A server without this command repeats the password in its refusal.
-            if let Reply::Refusal(_) = call(&["AUTH", self.user.as_deref().unwrap_or("default"), &password])?
-            {
-                return Err(io::Error::other("the server refuses the user or the password"));
-            }
-        }
-        let latency = if self.lacks_latency { None } else { Some(call(&["LATENCY", "HISTOGRAM"])?) };
-        let mut counters = match call(&["INFO", "all"])? {
+        let mut redis = Connection::open(&self.login, self.timeout)?;
+        let latency = if self.lacks_latency { None } else { Some(redis.call(&["LATENCY", "HISTOGRAM"])?) };
+        let mut counters = match redis.call(&["INFO", "all"])? {
             Reply::Refusal(why) => return Err(io::Error::other(why)),
             info => {
                 totals(info.text()).ok_or_else(|| io::Error::other("the preset needs Redis 6.2 or later"))?
@@ -82,12 +53,6 @@ impl Redis {
         }
         Ok(counters)
     }
-}
-
-fn password(path: &Path) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    File::open(path)?.take(PASSWORD_BYTES_MAX).read_to_end(&mut bytes)?;
-    Ok(suture_text::decoded(&bytes).map_err(io::Error::other)?.trim_end_matches(['\r', '\n']).to_owned())
 }
 
 fn totals(info: &str) -> Option<Vec<u64>> {
@@ -127,7 +92,7 @@ fn buckets(reply: &Reply) -> [u64; EDGES + 1] {
 
 impl Source for Redis {
     fn read(&mut self) -> Result<Vec<Outcome>, String> {
-        let counters = self.counters().map_err(|error| format!("{}: {error}", self.address))?;
+        let counters = self.counters().map_err(|error| format!("{}: {error}", self.login.address))?;
         let readings = self.last.advance(counters, |old, new, elapsed| {
             let grown = old.iter().zip(new).map(|(old, new)| u32::try_from(new.checked_sub(*old)?).ok());
             let grown: Vec<u32> = grown.collect::<Option<_>>()?;

@@ -54,9 +54,17 @@ impl Reply {
         if let Self::Text(text) = self { text } else { "" }
     }
 
+    pub(crate) fn items(&self) -> &[Self] {
+        if let Self::List(items) = self { items } else { &[] }
+    }
+
+    /// The text for a key of [`Self::pairs`], or an empty one.
+    pub(crate) fn field(&self, key: &str) -> &str {
+        self.pairs().find(|(other, _)| *other == key).map_or("", |(_, value)| value.text())
+    }
+
     /// An array as keys and values.
     pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &Self)> {
-        let items = if let Self::List(items) = self { &items[..] } else { &[] };
-        items.chunks_exact(2).map(|pair| (pair[0].text(), &pair[1]))
+        self.items().chunks_exact(2).map(|pair| (pair[0].text(), &pair[1]))
     }
 }

@@ -31,6 +31,11 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
+    /// The id of the fleet, as [`Ca::fleet_id`](crate::Ca::fleet_id) gives it.
+    pub fn fleet_id(&self) -> Result<String> {
+        Ok(suture_fleet_api::act::digest(&certificate::from_pem(&self.ca)?))
+    }
+
     /// TLS that trusts only the fleet's CA. A node gives its certificate and its key, in PEM.
     pub fn tls(&self, node: Option<(&str, &str)>) -> Result<ClientConfig> {
         let builder = ClientConfig::builder_with_provider(certificate::provider())

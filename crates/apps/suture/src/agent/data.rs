@@ -5,6 +5,7 @@
 
 mod digests;
 mod redis;
+mod voting_state;
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -14,7 +15,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use suture_agent::member::{Baseline, Checkpoint, DataJob, DataResult};
-use suture_agent::{CheckpointMethod, CheckpointSettings, DataBoundary};
+use suture_agent::{CheckpointMethod, CheckpointSettings, DataBoundary, GroupSettings};
 use suture_bundle::{Bundle, Contents};
 use suture_dossier::Dossier;
 use suture_host::{Failure, files};
@@ -39,7 +40,7 @@ pub(super) fn boundary(file: &Path) -> Result<DataBoundary, Failure> {
 /// How long the commands of a job may take together.
 pub(super) fn time_limit(job: &DataJob) -> Duration {
     match job {
-        DataJob::Save(checkpoints, _) => checkpoints.values().map(|how| how.timeout).sum(),
+        DataJob::Save(checkpoints, ..) => checkpoints.values().map(|how| how.timeout).sum(),
         DataJob::Restore(checkpoints) => checkpoints.iter().map(|(_, how)| how.timeout).sum(),
         DataJob::Compare(_) => Duration::ZERO,
     }
@@ -48,9 +49,9 @@ pub(super) fn time_limit(job: &DataJob) -> Duration {
 /// Does a job. `directory` is for the checkpoints of one bundle.
 pub(super) fn work(directory: &Path, job: &DataJob) -> Result<DataResult, String> {
     match job {
-        DataJob::Save(checkpoints, paths) => {
-            let (checkpoints, notes) =
-                save(directory, checkpoints).map_err(|why| format!("the checkpoint failed: {why}"))?;
+        DataJob::Save(checkpoints, paths, groups) => {
+            let (checkpoints, notes) = save(directory, checkpoints, groups)
+                .map_err(|why| format!("the checkpoint failed: {why}"))?;
             Ok(DataResult::Saved(Baseline { checkpoints, untouched: digests::of_each(paths)? }, notes))
         }
         DataJob::Compare(before) => {
@@ -69,7 +70,13 @@ pub(super) fn work(directory: &Path, job: &DataJob) -> Result<DataResult, String
 fn save(
     directory: &Path,
     wanted: &BTreeMap<String, CheckpointSettings>,
+    groups: &[GroupSettings],
 ) -> Attempt<(Vec<Checkpoint>, Vec<String>)> {
+    let (state, remark) = find_voting_state(if wanted.is_empty() { &[] } else { groups })?;
+    if wanted.values().any(|how| how.restore.is_some()) {
+        // It must not turn out at the rollback that the restore can't run.
+        voting_state::sealed(&state, || Ok(()))?;
+    }
     let lock = lock(directory)?;
     for old in directory.read_dir()? {
         remove(&old?.path())?;
@@ -77,15 +84,29 @@ fn save(
     let saved = wanted.iter().enumerate().map(|(number, (scope, how))| {
         let path = artefact(directory, number)?;
         // Half a checkpoint would keep the disk full.
-        let digest = save_one(&path, how).inspect_err(|_| drop(remove(&path)))?;
+        let digest = save_one(&path, how, &state).inspect_err(|_| drop(remove(&path)))?;
         lock.sync_all()?;
-        let note = format!("made the checkpoint {}, sha256:{digest}", path.display());
-        Ok((Checkpoint { scope: scope.clone(), digest }, note))
+        let note = format!("made the checkpoint {}, sha256:{digest}{remark}", path.display());
+        Ok((Checkpoint { scope: scope.clone(), digest, voting_state: state.clone() }, note))
     });
     saved.collect()
 }
 
-fn save_one(path: &Path, how: &CheckpointSettings) -> Attempt<String> {
+/// The voting state of all members, and what the note on a checkpoint says about it.
+fn find_voting_state(groups: &[GroupSettings]) -> Attempt<(Vec<PathBuf>, String)> {
+    let (mut state, mut remarks) = (Vec::new(), Vec::new());
+    for group in groups {
+        let paths = suture_signals::groups::voting_state(group)?;
+        remarks.extend(paths.iter().map(|path| format!(", without the voting state {}", path.display())));
+        if paths.is_empty() {
+            remarks.push(format!(", and the group `{}` has no `voting_state`", group.name));
+        }
+        state.extend(paths);
+    }
+    Ok((state, remarks.concat()))
+}
+
+fn save_one(path: &Path, how: &CheckpointSettings, state: &[PathBuf]) -> Attempt<String> {
     match &how.method {
         CheckpointMethod::Command(words) => run(words, path, how.timeout)?,
         CheckpointMethod::Redis { client, file } => redis::save(client, file.as_deref(), path, how.timeout)?,
@@ -93,6 +114,7 @@ fn save_one(path: &Path, how: &CheckpointSettings) -> Attempt<String> {
     if !path.exists() {
         return Err(format!("the command has written nothing to ${VARIABLE}").into());
     }
+    voting_state::leave_out(path, state)?;
     for entry in walkdir::WalkDir::new(path) {
         let entry = entry?;
         if entry.file_type().is_file() || entry.file_type().is_dir() {
@@ -106,7 +128,10 @@ fn restore(directory: &Path, checkpoints: &[(Checkpoint, CheckpointSettings)]) -
     let lock = lock(directory)?;
     for (number, (checkpoint, how)) in checkpoints.iter().enumerate() {
         let path = artefact(directory, number)?;
-        let restored = path.with_extension("restored");
+        let (restored, alarm) = (path.with_extension("restored"), path.with_extension("alarm"));
+        if let Ok(why) = fs::read_to_string(&alarm) {
+            return Err(why.into());
+        }
         if files::may_exist(&restored) {
             continue;
         }
@@ -117,7 +142,26 @@ fn restore(directory: &Path, checkpoints: &[(Checkpoint, CheckpointSettings)]) -
             )
             .into());
         }
-        run(how.restore.as_deref().unwrap_or_default(), &path, how.timeout)?;
+        let state = &checkpoint.voting_state;
+        voting_state::require_absent(&path, state).map_err(|why| {
+            format!("{why}; restore the data yourself without it, and create `{}`", restored.display())
+        })?;
+        let before = voting_state::ages(state);
+        let ran = voting_state::sealed(state, || {
+            run(how.restore.as_deref().unwrap_or_default(), &path, how.timeout)
+        });
+        if let Some(harmed) = voting_state::gone_back(state, &before) {
+            let why = format!(
+                "the command has removed the voting state `{}`, or made it older; \
+                 keep the member from voting until that is repaired, correct `restore`, and delete `{}`",
+                harmed.display(),
+                alarm.display()
+            );
+            // The next attempt would take the older state for the right one.
+            let _ = fs::write(&alarm, &why);
+            return Err(why.into());
+        }
+        ran?;
         // The command may have moved the checkpoint.
         fs::rename(&path, &restored).or_else(|_| fs::write(&restored, ""))?;
         lock.sync_all()?;
@@ -137,7 +181,7 @@ fn artefact(directory: &Path, number: usize) -> std::io::Result<PathBuf> {
 }
 
 fn remove(path: &Path) -> std::io::Result<()> {
-    if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }
+    if path.is_dir() && !path.is_symlink() { fs::remove_dir_all(path) } else { fs::remove_file(path) }
 }
 
 fn command(words: &[String]) -> Attempt<Command> {
@@ -170,9 +214,113 @@ mod tests {
         for (script, why) in
             [("true", "has written nothing"), ("mkdir $SUTURE_CHECKPOINT; exit 3", "`sh`: exit status: 3")]
         {
-            assert!(save(directory.path(), &saving(script)).unwrap_err().to_string().contains(why));
+            assert!(save(directory.path(), &saving(script), &[]).unwrap_err().to_string().contains(why));
             assert_eq!(directory.path().read_dir().unwrap().count(), 0);
         }
+    }
+
+    /// A service with `data`, and the voting state `vote.json` and `member/wal`.
+    struct Service {
+        here: tempfile::TempDir,
+        groups: Vec<GroupSettings>,
+    }
+
+    impl Service {
+        fn new() -> Option<Self> {
+            if !nix::unistd::geteuid().is_root() {
+                eprintln!("left out: mount namespaces need root");
+                return None;
+            }
+            let here = tempfile::tempdir().unwrap();
+            let settings = format!(
+                "version = 1\n[server]\nurls = ['https://127.0.0.1:1']\nca = 'ca'\n\
+                 [[group]]\nname = 'g'\nvoting_state = ['{0}/db/vote.json', '{0}/db/member/wal']",
+                here.path().display()
+            );
+            let service = Self { here, groups: suture_agent::Settings::parse(&settings).unwrap().groups };
+            service.shell("mkdir -p db/member/wal db/app/wal");
+            service.write("old");
+            Some(service)
+        }
+
+        fn script(&self, script: &str) -> String {
+            format!("cd {}; {script}", self.here.path().display())
+        }
+
+        fn shell(&self, script: &str) -> String {
+            let output = Command::new("sh").args(["-ec", &self.script(script)]).output().unwrap();
+            assert!(output.status.success(), "{output:?}");
+            String::from_utf8(output.stdout).unwrap().split_whitespace().collect::<Vec<_>>().join(" ")
+        }
+
+        fn write(&self, word: &str) {
+            self.shell(&format!("cd db; echo {word} | tee data vote.json member/wal/1 app/wal/1"));
+        }
+
+        fn save(&self, script: &str) -> Attempt<(Vec<Checkpoint>, Vec<String>)> {
+            save(&self.here.path().join("saved"), &saving(&self.script(script)), &self.groups)
+        }
+
+        fn restore(&self, checkpoint: &Checkpoint, script: &str) -> Result<(), String> {
+            let restore = Some(["sh", "-ec", &self.script(script)].map(str::to_owned).into());
+            let how = CheckpointSettings { restore, ..saving("")[""].clone() };
+            super::restore(&self.here.path().join("saved"), &[(checkpoint.clone(), how)])
+                .map_err(|why| why.to_string())
+        }
+    }
+
+    const COPY: &str = "cp -a db $SUTURE_CHECKPOINT";
+
+    #[test]
+    fn a_checkpoint_leaves_the_voting_state_out_and_a_restore_cannot_change_it() {
+        let Some(service) = Service::new() else { return };
+        let (saved, notes) = service.save(COPY).unwrap();
+        assert!(notes[0].contains("without the voting state") && notes[0].contains("db/vote.json"));
+        assert_eq!(service.shell("cd saved/0.checkpoint; find . -type f | sort"), "./app/wal/1 ./data");
+        service.write("new");
+        for script in
+            ["rm -r db", "mv db gone", "mv db/member db/gone", "echo 1 > db/vote.json", "rm db/member/wal/1"]
+        {
+            assert!(service.restore(&saved[0], script).unwrap_err().contains("exit status"), "{script}");
+        }
+        service.restore(&saved[0], "cp -a $SUTURE_CHECKPOINT/. db").unwrap();
+        assert_eq!(service.shell("cd db; cat data app/wal/1 vote.json member/wal/1"), "old old new new");
+        service.write("later");
+    }
+
+    #[test]
+    fn a_checkpoint_that_has_voting_state_or_may_have_it_is_refused() {
+        let Some(mut service) = Service::new() else { return };
+        for script in [
+            "tar cf $SUTURE_CHECKPOINT db",
+            "tar czf $SUTURE_CHECKPOINT db",
+            "ln -s $PWD/db $SUTURE_CHECKPOINT",
+        ] {
+            assert!(service.save(script).unwrap_err().to_string().contains("write a directory"), "{script}");
+        }
+        assert_eq!(service.shell("cat db/vote.json"), "old");
+        // The settings name the voting state only after the checkpoint.
+        let voting_state = service.groups.remove(0).voting_state.unwrap();
+        let checkpoint = Checkpoint { voting_state, ..service.save(COPY).unwrap().0.remove(0) };
+        assert!(
+            service.restore(&checkpoint, "touch ran").unwrap_err().contains("is a copy of the voting state")
+        );
+        assert!(!service.here.path().join("ran").exists());
+    }
+
+    #[test]
+    fn a_restore_that_gets_past_the_seal_raises_a_lasting_alarm() {
+        let Some(service) = Service::new() else { return };
+        let (saved, _) = service.save(COPY).unwrap();
+        service.shell("mkfifo begun voted");
+        std::thread::scope(|scope| {
+            scope.spawn(|| service.shell("cat begun; echo new > next; mv next db/vote.json; echo > voted"));
+            for script in ["echo > begun; cat voted; rm db/vote.json", "true"] {
+                assert!(
+                    service.restore(&saved[0], script).unwrap_err().contains("keep the member from voting")
+                );
+            }
+        });
     }
 
     #[test]
@@ -181,7 +329,7 @@ mod tests {
         let wanted =
             saving("mkdir $SUTURE_CHECKPOINT; cd $SUTURE_CHECKPOINT; echo 1 > a; ln -s a b; mkfifo c");
         for change in ["touch a", "echo 2 > a", "mv a A", "ln -sf c b", "rm c"] {
-            let (mut saved, _) = save(directory.path(), &wanted).unwrap();
+            let (mut saved, _) = save(directory.path(), &wanted, &[]).unwrap();
             let path = artefact(directory.path(), 0).unwrap();
             assert!(Command::new("sh").args(["-c", change]).current_dir(path).status().unwrap().success());
             let restored = restore(directory.path(), &[(saved.remove(0), wanted[""].clone())]);

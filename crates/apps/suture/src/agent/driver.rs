@@ -121,6 +121,7 @@ impl Driver {
             problems: Problems::default(),
         };
         driver.step(Input::Settings(driver.settings.clone()));
+        driver.read_signers();
         Ok(driver)
     }
 
@@ -221,6 +222,7 @@ impl Driver {
             Message::Cataloged(bundles) => self.take_catalog(bundles),
             Message::Link(news) => self.take_news(news),
             Message::Data { bundle, result } => self.step_member(Event::Data { bundle, result }),
+            Message::Member(event) => self.step_member(*event),
             Message::Audited(audit) => self.take_audit(audit),
             Message::Checked { bundle, check, answer } => self.step(Input::Checked { bundle, check, answer }),
             Message::Fetched(fetched) => {
@@ -408,6 +410,7 @@ impl Driver {
             replace: matches!(order.goal, Goal::Apply { replace: true, .. }),
             pids: order.pids.clone(),
             trust: Trust::of(&self.settings),
+            point: self.fleet.as_ref().and_then(|fleet| fleet.point(&order.bundle)).map(Box::new),
         };
         let (order, pids) = (order.id, order.pids.clone());
         self.work_on(&Request::Operate(operation), move |results| Message::Operated { order, results, pids });

@@ -12,10 +12,13 @@ use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
 
 use suture_agent::member::Files;
-use suture_agent::{FIRST_REPORT_WAIT, ServerSettings, SignalSettings, calls_for_report, reconnect_delay};
+use suture_agent::{
+    FIRST_REPORT_WAIT, ServerSettings, SignalSettings, calls_for_report, is_news, reconnect_delay,
+};
 use suture_fleet_api::node::{DesiredState, MemoryAudit, PatchReport};
 use suture_fleet_api::signal::Reading;
 use suture_host::{Failure, files};
+use suture_rollout::Membership;
 use suture_transport::{Endpoint, NodeClient};
 use suture_trust::Digest;
 
@@ -38,6 +41,7 @@ pub(super) enum News {
 pub(super) struct Outbox {
     /// Nothing is reported until these are known.
     pub(super) patches: Option<Vec<PatchReport>>,
+    pub(super) groups: Vec<Membership>,
     pub(super) audit: Option<MemoryAudit>,
     pub(super) files: Vec<Files>,
     pub(super) pids: Vec<i32>,
@@ -67,6 +71,8 @@ impl Shared {
 pub(super) struct Link {
     /// Identifies the fleet by its authority.
     pub(super) fleet: String,
+    /// The id that the signatures of acts cover.
+    pub(super) fleet_id: String,
     shared: Mutex<Shared>,
     changed: Condvar,
     tell: Box<dyn Fn(News) + Send + Sync>,
@@ -81,9 +87,19 @@ impl Link {
     ) -> Result<Arc<Self>, Failure> {
         let ca = files::read_text(&server.ca, "the server's certificate")?;
         let fleet = Digest::of(ca.split_whitespace().collect::<String>().as_bytes()).to_string();
-        let identity = Identity::read(Endpoint { urls: server.urls.clone(), ca }, server, state)?;
-        let link =
-            Arc::new(Self { fleet, shared: Mutex::default(), changed: Condvar::new(), tell: Box::new(tell) });
+        let endpoint = Endpoint { urls: server.urls.clone(), ca };
+        let identity = Identity::read(endpoint.clone(), server, state)?;
+        let fleet_id = endpoint.fleet_id().map_err(|why| {
+            Failure::usage(format!("the server's certificate `{}` can't be used", server.ca.display()))
+                .why(&why)
+        })?;
+        let link = Arc::new(Self {
+            fleet,
+            fleet_id,
+            shared: Mutex::default(),
+            changed: Condvar::new(),
+            tell: Box::new(tell),
+        });
         let (bundles, counters) = (state.assigned(), state.fleet().join("link.json"));
         link.spawn(|link| identity.keep(link));
         link.spawn(Self::follow);
@@ -96,8 +112,9 @@ impl Link {
     pub(super) fn publish(&self, outbox: Outbox) {
         let mut shared = self.lock();
         if shared.outbox != outbox {
-            shared.is_report_due |=
-                shared.outbox.patches != outbox.patches || shared.outbox.audit != outbox.audit;
+            shared.is_report_due |= is_news(shared.outbox.patches.as_deref(), outbox.patches.as_deref())
+                || shared.outbox.groups != outbox.groups
+                || shared.outbox.audit != outbox.audit;
             shared.outbox = outbox;
             self.changed.notify_all();
         }

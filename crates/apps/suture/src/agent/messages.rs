@@ -4,7 +4,7 @@ use std::sync::mpsc::Sender;
 
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
-use suture_agent::member::DataResult;
+use suture_agent::member::{DataResult, Event};
 use suture_agent::{Bundle, End, Outcome, ProcessRefusal, Status};
 use suture_fleet_api::node::MemoryAudit;
 use suture_process::ProcessEvent;
@@ -37,6 +37,8 @@ pub(super) enum Message {
         bundle: String,
         result: Result<DataResult, String>,
     },
+    /// The answer to a task of the fleet's step machine.
+    Member(Box<Event>),
     Audited(MemoryAudit),
     Query(Query, Sender<String>),
     Stop,

@@ -33,5 +33,10 @@ pub(super) fn read_settings(file: &SettingsFile) -> Result<Settings, Failure> {
     if !settings.signals.is_empty() {
         suture_signals::Sampler::new(&settings.signals).map_err(|error| unusable().why(&error))?;
     }
+    settings
+        .groups
+        .iter()
+        .try_for_each(suture_signals::groups::check)
+        .map_err(|error| unusable().why(&error))?;
     Ok(settings)
 }

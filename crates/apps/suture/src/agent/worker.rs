@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use suture_agent::member::DataJob;
-use suture_agent::{Bundle, DataBoundary, Delta, Goal, Verdict};
+use suture_agent::{Bundle, DataBoundary, Delta, Goal, Road, Verdict};
 use suture_authorization::Patch;
 use suture_delta::model::BuildKind;
 use suture_host::Failure;
@@ -23,7 +23,7 @@ use suture_livepatch::outcome::End;
 use suture_livepatch::switch::Direction;
 use suture_process::{Readiness, TargetProcess};
 
-use super::permit::{Trust, permit};
+use super::permit::{Point, Trust, permit, road};
 use super::{OPERATION_TIMEOUT, data, inputs};
 use crate::console::Console;
 use crate::exit::Exit;
@@ -71,6 +71,7 @@ pub(super) struct Operation {
     pub(super) replace: bool,
     pub(super) pids: Vec<i32>,
     pub(super) trust: Trust,
+    pub(super) point: Option<Box<Point>>,
 }
 
 /// The state that the patch should reach.
@@ -171,7 +172,7 @@ impl Ready {
     fn new(file: &Path, request: &Prepare) -> Option<Self> {
         let inputs = inputs::of_patch(file, request.trust.directory.as_deref());
         let patch = permission::read_patch(file).ok()?;
-        permit(&patch, file, &request.trust, false).ok()?;
+        permit(&patch, file, &request.trust, false, None).ok()?;
         // Warm up: examining any process pages in the code that the operation will need.
         let _ = TargetProcess::examine(std::os::unix::process::parent_id() as i32);
         Some(Self { file: file.to_owned(), patch, inputs, since: Instant::now() })
@@ -212,10 +213,14 @@ fn bundle(file: &Path, request: &Prepare) -> Bundle {
                 deltas: Vec::new(),
                 verdict: refused(&failure),
                 data: DataBoundary::default(),
+                road: Road::default(),
             };
         }
     };
-    let permitted = permit(&patch, file, &request.trust, false);
+    let (verdict, road) = match road(&patch, file, &request.trust) {
+        Ok(road) => (Verdict::Allowed, road),
+        Err(failure) => (refused(&failure), Road::default()),
+    };
     let deltas = patch.deltas.iter().map(|(delta, facts)| Delta {
         id: facts.id.clone(),
         is_for_library: delta.meta.old.kind == BuildKind::SharedLibrary,
@@ -223,13 +228,7 @@ fn bundle(file: &Path, request: &Prepare) -> Bundle {
         new: delta.meta.new.build_id.clone(),
         bases: facts.on.clone(),
     });
-    Bundle {
-        file: name,
-        digest: patch.digest.to_string(),
-        deltas: deltas.collect(),
-        data,
-        verdict: permitted.map_or_else(|failure| refused(&failure), |()| Verdict::Allowed),
-    }
+    Bundle { file: name, digest: patch.digest.to_string(), deltas: deltas.collect(), data, verdict, road }
 }
 
 /// Runs the operation, and returns a result for each process. A failure of the whole operation is
@@ -313,7 +312,7 @@ fn patches(
         Ok(patch) => {
             if !is_rollback {
                 let dark = operation.goal == Target::Dark;
-                permit(&patch, &operation.file, &operation.trust, dark)?;
+                permit(&patch, &operation.file, &operation.trust, dark, operation.point.as_deref())?;
             }
             Ok(vec![PatchName::File(Box::new(patch))])
         }

@@ -115,18 +115,6 @@ fn the_trust_root_of_the_node_decides_whatever_the_server_orders() {
 }
 
 #[test]
-fn a_node_refuses_a_patch_that_is_not_local() {
-    let fleet = Fleet::start("not-local", "");
-    fs::create_dir(fleet.here.join("trust/policy")).unwrap();
-    let rule = "@id(\"all\")\n@says(\"Everything may run.\")\npermit (principal, action, resource);\n";
-    fs::write(fleet.here.join("trust/policy/all.cedar"), rule).unwrap();
-    fleet.bundle("wire", "\"wire\"", |dossier| dossier.replace("class = \"local\"", "class = \"wire\""));
-    let [node] = fleet.nodes(["a"], "");
-    fleet.create("wire", "wire", QUICK).unwrap();
-    await_status(&node, "/fleet/patches/0/error", "consensus class `local`");
-}
-
-#[test]
 fn an_earlier_fix_returns_in_the_same_process_and_passes_an_audit() {
     let fleet = Fleet::start("replaced", "");
     fleet.bundle("later", "\"later\"", str::to_owned);

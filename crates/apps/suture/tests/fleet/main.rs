@@ -1,5 +1,6 @@
 //! A real server, real agents and real processes: rollouts from end to end.
 
+mod activation;
 mod agents;
 mod api;
 mod checkpoints;
@@ -12,6 +13,7 @@ mod environment;
 #[path = "../governance/fixture.rs"]
 mod fixture;
 mod gates;
+mod groups;
 mod harness;
 mod isolation;
 mod kills;

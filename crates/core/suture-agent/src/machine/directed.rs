@@ -1,7 +1,7 @@
 //! What differs in a fleet: orders give the wanted states, the catalog is sorted by age, and harm
 //! counts against the newest patch of a process.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Agent, TrackedProcess};
 use crate::catalog::Bundle;
@@ -9,19 +9,35 @@ use crate::messages::{Effect, Goal};
 use crate::probation::{Blame, Trial};
 use crate::settings::{PatchRule, Wanted};
 
+/// What the agent is to do with one bundle.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Direction {
+    pub(crate) wanted: Wanted,
+    /// Whether the patch may be applied or switched on now. With [`Wanted::Off`], it is applied dark.
+    pub(crate) may_apply: bool,
+    /// Whether it has to stay on until its activation is called off.
+    pub(crate) is_held: bool,
+    /// The digests of the bundles that must not replace it.
+    pub(crate) barred: BTreeSet<String>,
+}
+
 impl Agent {
     pub(super) fn in_fleet(&self) -> bool {
         self.directions.is_some()
     }
 
     /// Sets the wanted states, and returns whether they have changed. The next step acts on them.
-    pub(crate) fn direct(&mut self, directions: BTreeMap<String, Wanted>) -> bool {
+    pub(crate) fn direct(&mut self, directions: BTreeMap<String, Direction>) -> bool {
         let before = self.directions.take().unwrap_or_default();
         let has_changed = before != directions;
         if has_changed {
-            self.trials.retain(|digest, _| directions.get(digest) == Some(&Wanted::On));
+            let aim = |direction: &Direction| (direction.wanted, direction.may_apply);
+            self.trials
+                .retain(|digest, _| directions.get(digest).is_some_and(|new| new.wanted == Wanted::On));
             for known in self.processes.values_mut() {
-                known.refusals.retain(|digest, _| before.get(digest) == directions.get(digest));
+                known
+                    .refusals
+                    .retain(|digest, _| before.get(digest).map(aim) == directions.get(digest).map(aim));
             }
         }
         self.directions = Some(directions);
@@ -30,9 +46,20 @@ impl Agent {
 
     /// The state that the server, or else the rule, asks for.
     pub(crate) fn ordered(&self, bundle: &Bundle, rule: &PatchRule) -> Option<Wanted> {
-        self.directions
-            .as_ref()
-            .map_or(Some(rule.state), |directions| directions.get(&bundle.digest).copied())
+        if self.in_fleet() {
+            self.direction(bundle).map(|direction| direction.wanted)
+        } else {
+            Some(rule.state)
+        }
+    }
+
+    pub(super) fn direction(&self, bundle: &Bundle) -> Option<&Direction> {
+        self.directions.as_ref()?.get(&bundle.digest)
+    }
+
+    /// Whether `bundle` must not take the place of `other`.
+    pub(super) fn is_barred(&self, bundle: &Bundle, other: &Bundle) -> bool {
+        self.direction(other).is_some_and(|direction| direction.barred.contains(&bundle.digest))
     }
 
     pub(super) fn wanted(&self, bundle: &Bundle, rule: &PatchRule) -> Option<Wanted> {

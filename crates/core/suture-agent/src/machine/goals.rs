@@ -61,13 +61,15 @@ impl Agent {
         let is_failed = self.memory.failure(&bundle.digest).is_some();
         let (state, runs) = (bundle.state_in(&known.process), bundle.runs_in(&known.process));
         let in_fleet = self.in_fleet();
+        let is_held = self.direction(bundle).is_some_and(|direction| direction.is_held);
         match self.wanted(bundle, rule)? {
             Wanted::Off | Wanted::Removed if self.waits_for_dependent(bundle, known) => None,
+            Wanted::Off | Wanted::Removed if runs && is_held => None,
             Wanted::Removed if state == PatchState::Absent => None,
             Wanted::Removed if runs && (is_failed || in_fleet) => Some(Goal::Off),
             Wanted::Removed => Some(Goal::Revert),
             Wanted::Off if runs => Some(Goal::Off),
-            Wanted::Off if state == PatchState::Off || in_fleet => None,
+            Wanted::Off if state == PatchState::Off => None,
             Wanted::On if state == PatchState::On => {
                 // Somebody else, or an earlier run of the agent, has applied it.
                 if in_fleet || !self.memory.has_passed(&bundle.digest) {
@@ -77,7 +79,16 @@ impl Agent {
                 None
             }
             wanted => {
-                if !self.may_run(bundle, known) || self.is_replaced(index, known, now) {
+                let process = &known.process;
+                let is_in_the_way = |other: &Bundle| {
+                    self.is_barred(bundle, other)
+                        && other.has_patch_in(process)
+                        && bundle.replaces(other, process)
+                };
+                if !self.may_run(bundle, known)
+                    || self.is_replaced(index, known, now)
+                    || self.catalog.iter().any(is_in_the_way)
+                {
                     return None;
                 }
                 if wanted == Wanted::On && !self.memory.has_passed(&bundle.digest) {
@@ -92,9 +103,10 @@ impl Agent {
         }
     }
 
-    /// Whether the policy and the recorded failures and crashes allow applying a bundle.
+    /// Whether the policy, the direction and the recorded failures and crashes allow applying a bundle.
     fn may_run(&self, bundle: &Bundle, known: &TrackedProcess) -> bool {
         bundle.verdict == Verdict::Allowed
+            && self.direction(bundle).is_none_or(|direction| direction.may_apply)
             && self.memory.failure(&bundle.digest).is_none()
             && !self.memory.is_crash_looping(&known.process.program, &bundle.digest)
     }
@@ -110,6 +122,7 @@ impl Agent {
                 || self.trials.get(&newer.digest).is_some_and(Trial::allows_apply);
             self.is_newer(newer, bundle)
                 && newer.replaces(bundle, process)
+                && !self.is_barred(newer, bundle)
                 && settings.rule(newer, process).and_then(|rule| self.wanted(newer, rule)) == Some(Wanted::On)
                 && self.may_run(newer, known)
                 && (newer.state_in(process) == PatchState::On || (is_ready && !is_refused))

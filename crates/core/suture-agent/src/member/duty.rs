@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 use suture_fleet_api::node::Assignment;
 use suture_rollout::{Desired, Generation};
 
+use super::arming::Arming;
 use super::messages::{Baseline, Files};
-use crate::catalog::{Bundle, DataBoundary, Verdict};
+use crate::catalog::{Bundle, DataBoundary, Road, Verdict};
 
 const SCHEMA: u32 = 1;
 const DUTIES_MAX: usize = 1024;
@@ -35,6 +36,10 @@ pub(super) struct Duty {
     /// Whether the server's last message had it.
     pub(super) is_listed: bool,
     pub(super) desired: Option<Desired>,
+    /// The order that `desired` overrules, because the patch has to stay on.
+    pub(super) refused: Option<Desired>,
+    pub(super) hand_over: HandOverState,
+    pub(super) arming: Arming,
     /// The highest order, and the last one that is finished.
     pub(super) current: Progress,
     pub(super) finished: Progress,
@@ -69,6 +74,16 @@ pub(super) enum Phase {
     Started,
     /// The patch is being taken back.
     Returning,
+}
+
+/// How far the hand-over for the present order is. The patch waits until it is done.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum HandOverState {
+    Due,
+    #[default]
+    Done,
+    Failed(String),
 }
 
 /// What a restart forgets.
@@ -128,7 +143,7 @@ impl Duties {
                 duty.want(Desired::Off);
             }
             if stored.fleet != fleet {
-                (duty.current, duty.finished, duty.earlier) = Default::default();
+                (duty.current, duty.finished, duty.earlier, duty.arming.offered) = Default::default();
             }
         }
         Ok(Self { list: stored.list, ..Self::new(fleet) })
@@ -218,7 +233,10 @@ impl Duties {
             };
             duty.described = Some(match duty.described.take() {
                 Some(known) => Bundle { verdict, ..known },
-                None => Bundle { file, digest, deltas: Vec::new(), verdict, data: DataBoundary::default() },
+                None => {
+                    let (data, road) = (DataBoundary::default(), Road::default());
+                    Bundle { file, digest, deltas: Vec::new(), verdict, data, road }
+                }
             });
         }
     }
@@ -253,7 +271,10 @@ impl Duty {
             let name = std::mem::replace(&mut self.rollout, assignment.rollout.clone());
             let highest = self.earlier.entry(name).or_default();
             *highest = self.current.generation.max(*highest);
-            (self.current, self.finished) = Default::default();
+            (self.current, self.finished, self.arming.offered) = Default::default();
+        }
+        if let Some(directive) = &assignment.activation {
+            self.arming.offer(directive);
         }
         if let Some(order) = assignment.order
             && order.generation > self.current.generation
@@ -264,12 +285,14 @@ impl Duty {
         }
     }
 
-    fn want(&mut self, desired: Desired) {
+    pub(super) fn want(&mut self, desired: Desired) {
         match self.phase {
             Phase::Idle => self.enter(Phase::Idle),
             Phase::Started if desired != Desired::On => self.enter(Phase::Returning),
             Phase::Started | Phase::Returning => {}
         }
-        self.desired = Some(desired);
+        (self.desired, self.refused) = (Some(desired), None);
+        let applies = matches!(desired, Desired::On | Desired::Dark);
+        self.hand_over = if applies { HandOverState::Due } else { HandOverState::Done };
     }
 }

@@ -1,12 +1,17 @@
 //! The events and tasks of a member of a fleet.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use suture_activation::{Reply, Request};
 use suture_fleet_api::node::Assignment;
+use suture_rollout::Membership;
 
 use crate::messages::{Effect, Input};
-use crate::settings::CheckpointSettings;
+use crate::settings::{CheckpointSettings, GroupSettings};
+use crate::signers::Signers;
 
 /// Something that has happened.
 #[derive(Debug, Clone)]
@@ -35,6 +40,14 @@ pub enum Event {
         /// What the job found, or why it failed.
         result: Result<DataResult, String>,
     },
+    /// The node's trust root has been read, or why it can't be.
+    Trust(Result<Signers, String>),
+    /// The answer to [`Task::Discover`], with its number.
+    Discovered(u64, Result<Membership, String>),
+    /// The answer to [`Task::HandOver`]: a note on each member that has led.
+    HandedOver(Result<Vec<String>, String>),
+    /// The answer to [`Task::Ask`], with the digest of its bundle.
+    Answered(String, Answers),
 }
 
 /// An action for the caller to execute.
@@ -50,7 +63,25 @@ pub enum Task {
     Data(String, DataJob),
     /// Delete the bundle with this digest and its checkpoints, but not its statements.
     Discard(String),
+    /// Ask a member about its group. The number names the question.
+    Discover(u64, Box<GroupSettings>),
+    /// Have those of the members that lead hand over, and wait until that is acknowledged.
+    HandOver(Vec<GroupSettings>),
+    /// Talk to programs about the activation of the bundle with this digest.
+    Ask(String, Questions),
 }
+
+/// Requests that each of some programs gets, one after the other.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Questions {
+    /// The socket of each program, and how long it may take for a reply.
+    pub programs: Vec<(PathBuf, Duration)>,
+    /// The requests.
+    pub requests: Vec<Request>,
+}
+
+/// The replies of each program. They end with the first request that got none, and the reason.
+pub type Answers = Vec<Vec<Result<Reply, String>>>;
 
 /// The digests of a bundle and of its statements.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -77,13 +108,17 @@ pub struct Checkpoint {
     pub scope: String,
     /// The SHA-256 of the copy.
     pub digest: String,
+    /// The voting state that it leaves out, and that its restore must not change.
+    #[serde(default)]
+    pub voting_state: Vec<PathBuf>,
 }
 
 /// Work on the data of services.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DataJob {
-    /// Make a checkpoint for each scope, and then take the digests of the paths.
-    Save(BTreeMap<String, CheckpointSettings>, Vec<String>),
+    /// Make a checkpoint for each scope, without the voting state of the groups. Then take the digests
+    /// of the paths.
+    Save(BTreeMap<String, CheckpointSettings>, Vec<String>, Vec<GroupSettings>),
     /// Compare the paths with these digests.
     Compare(BTreeMap<String, String>),
     /// Restore those of the checkpoints that have not been restored yet.

@@ -44,7 +44,8 @@ impl View<'_> {
         let (duty, bundle) = (self.duty, self.bundle()?);
         if !duty.is_ordered_on() {
             let is_over = !duty.is_listed && duty.work.job.is_none() && self.is_quiet() && !self.is_applied();
-            return is_over.then_some(Step::Discard);
+            // A point without an outcome may still activate, and the patch is needed again then.
+            return (is_over && duty.arming.open.is_none()).then_some(Step::Discard);
         }
         if self.unfetched().is_some() || self.obstacle().is_some() {
             return None;
@@ -54,7 +55,11 @@ impl View<'_> {
         Some(if checkpoints.is_empty() && bundle.data.untouched.is_empty() {
             Step::Enter(Phase::Started)
         } else {
-            Step::Run(Ok(DataJob::Save(checkpoints, bundle.data.untouched.clone())))
+            Step::Run(Ok(DataJob::Save(
+                checkpoints,
+                bundle.data.untouched.clone(),
+                self.agent.groups().to_vec(),
+            )))
         })
     }
 
@@ -109,7 +114,12 @@ impl View<'_> {
             let how = rules.filter_map(|rule| rule.checkpoint.clone()).find(|how| how.restore.is_some());
             let missing =
                 || format!("the settings no longer have `restore` in a [[patch]] with {}", checkpoint.scope);
-            Ok((checkpoint.clone(), how.ok_or_else(missing)?))
+            let mut checkpoint = checkpoint.clone();
+            let named = self.agent.groups().iter().filter_map(|group| group.voting_state.clone());
+            checkpoint.voting_state.extend(named.flatten());
+            checkpoint.voting_state.sort();
+            checkpoint.voting_state.dedup();
+            Ok((checkpoint, how.ok_or_else(missing)?))
         };
         self.duty
             .baseline
@@ -122,14 +132,17 @@ impl View<'_> {
 
     /// Whether the work on the order is over. A rollback is never given up.
     fn is_done(self) -> bool {
-        let Duty { desired, phase, work, .. } = self.duty;
+        let Duty { desired, refused, phase, work, .. } = self.duty;
         match (desired, phase) {
+            _ if refused.is_some() => true,
+            (Some(Desired::Dark), _) if self.runs() => false,
+            (Some(Desired::Dark), _) if self.observed() == Observed::Dark => true,
             (Some(Desired::Off), _) => !self.runs(),
             (Some(Desired::Removed) | None, _) => *phase == Phase::Idle && !self.is_applied(),
             (Some(Desired::On), Phase::Started) if self.observed() == Observed::On => {
-                work.is_compared || !self.is_compared_while_on()
+                (work.is_compared || !self.is_compared_while_on()) && self.has_answered()
             }
-            (Some(Desired::On), Phase::Idle) if self.unfetched().is_some() => false,
+            (Some(Desired::On | Desired::Dark), Phase::Idle) if self.unfetched().is_some() => false,
             (Some(Desired::On | Desired::Dark), _) => self.obstacle().is_some() || self.failure().is_some(),
         }
     }
@@ -232,7 +245,7 @@ impl Duty {
         (self.work.awaits_store, self.work.has_never_run) = (true, true);
     }
 
-    fn note(&mut self, note: String) {
+    pub(super) fn note(&mut self, note: String) {
         let notes = &mut self.current.notes;
         if notes.len() < NOTES_MAX && !notes.contains(&note) {
             notes.push(note);

@@ -1,12 +1,14 @@
 //! Reads the state of one duty from the agent: what runs, and what is in the way.
 
+use std::collections::BTreeSet;
+
 use suture_fleet_api::node::PatchReport;
 use suture_rollout::{Desired, Observed};
 
 use super::Member;
-use super::duty::{Duty, Phase};
+use super::duty::{Duty, HandOverState, Phase};
 use crate::catalog::{Bundle, PatchState, Verdict};
-use crate::machine::{Agent, TrackedProcess};
+use crate::machine::{Agent, Direction, TrackedProcess};
 use crate::probation::Trial;
 use crate::settings::{PatchRule, Wanted};
 
@@ -49,10 +51,25 @@ impl<'a> View<'a> {
     }
 
     /// How many processes the bundle concerns, or run a build with its fix.
-    fn processes(self) -> usize {
-        let Some(bundle) = self.bundle() else { return 0 };
-        let fixed = self.agent.processes.values().filter(|known| bundle.is_fixed_in(&known.process));
-        self.concerned().count() + fixed.filter(|known| self.agent.rule(bundle, known).is_some()).count()
+    pub(super) fn processes(self) -> usize {
+        self.concerned().chain(self.fixed()).count()
+    }
+
+    fn fixed(self) -> impl Iterator<Item = (&'a Bundle, &'a TrackedProcess)> {
+        let all = self
+            .bundle()
+            .into_iter()
+            .flat_map(|bundle| self.agent.processes.values().map(move |known| (bundle, known)));
+        all.filter(move |(bundle, known)| {
+            bundle.is_fixed_in(&known.process) && self.agent.rule(bundle, known).is_some()
+        })
+    }
+
+    fn build(self) -> Option<String> {
+        let all = self.concerned().chain(self.fixed());
+        let builds: BTreeSet<&str> =
+            all.flat_map(|(bundle, known)| bundle.builds_in(&known.process)).collect();
+        (!builds.is_empty()).then(|| Vec::from_iter(builds).join("+"))
     }
 
     pub(super) fn runs(self) -> bool {
@@ -71,7 +88,11 @@ impl<'a> View<'a> {
     /// A replacement counts only while the patch is wanted, or a rollback could never end.
     pub(super) fn observed(self) -> Observed {
         let is_wanted = self.duty.phase == Phase::Started && self.processes() > 0;
+        let is_dark = self.duty.desired == Some(Desired::Dark)
+            && self.processes() > 0
+            && self.concerned().all(|(bundle, known)| bundle.state_in(&known.process) == PatchState::Off);
         match self.runs() {
+            false if is_dark => Observed::Dark,
             runs if (runs || is_wanted) && self.unprotected().next().is_none() => Observed::On,
             true => Observed::Partial,
             false if self.is_applied() => Observed::Off,
@@ -80,14 +101,27 @@ impl<'a> View<'a> {
     }
 
     /// The state that the agent is to keep.
-    pub(super) fn direction(self) -> Option<Wanted> {
+    pub(super) fn wanted(self) -> Option<Wanted> {
         match (self.duty.desired?, self.duty.phase) {
             (Desired::Removed, _) => Some(Wanted::Removed),
             _ if self.withheld().is_some() => Some(Wanted::Removed),
-            (Desired::Off, _) | (_, Phase::Returning) => Some(Wanted::Off),
+            (Desired::Off | Desired::Dark, _) | (_, Phase::Returning) => Some(Wanted::Off),
             (Desired::On, Phase::Started) if !self.duty.work.awaits_store => Some(Wanted::On),
-            (Desired::On | Desired::Dark, _) => None,
+            (Desired::On, _) => None,
         }
+    }
+
+    pub(super) fn direction(self) -> Option<Direction> {
+        let (duty, wanted) = (self.duty, self.wanted()?);
+        let is_allowed = match wanted {
+            Wanted::On => self.obstacle_on_road().is_none(),
+            Wanted::Off => {
+                duty.desired == Some(Desired::Dark) && (duty.is_finished() || self.unfetched().is_none())
+            }
+            Wanted::Removed => false,
+        };
+        let may_apply = is_allowed && duty.hand_over == HandOverState::Done;
+        Some(Direction { wanted, may_apply, is_held: self.is_held(), barred: self.barred() })
     }
 
     /// Why the node takes the patch back whatever the server says.
@@ -111,8 +145,11 @@ impl<'a> View<'a> {
         if let Some(why) = self.agent.memory.failure(&self.duty.files.bundle) {
             return Some(format!("the node has taken the patch back: {why}"));
         }
-        let is_vetoed = self.rules().any(|rule| rule.state != Wanted::On);
-        is_vetoed.then(|| "the `state` of a [[patch]] in the node's settings forbids it".to_owned())
+        self.is_vetoed().then(|| "the `state` of a [[patch]] in the node's settings forbids it".to_owned())
+    }
+
+    pub(super) fn is_vetoed(self) -> bool {
+        self.rules().any(|rule| rule.state != Wanted::On)
     }
 
     /// Why the policy has not decided on the newest statements yet.
@@ -142,7 +179,11 @@ impl<'a> View<'a> {
             );
         }
         let is_begun = self.duty.phase == Phase::Started && !self.duty.work.awaits_store;
-        self.withheld().or_else(|| self.obstacle_to_start(bundle).filter(|_| !is_begun))
+        self.withheld()
+            .or_else(|| self.duty.is_ordered_on().then(|| self.obstacle_on_road())?)
+            .or_else(|| self.obstacle_to_arm())
+            .or_else(|| self.obstacle_to_replace())
+            .or_else(|| self.obstacle_to_start(bundle).filter(|_| !is_begun))
     }
 
     fn obstacle_to_start(self, bundle: &Bundle) -> Option<String> {
@@ -169,25 +210,38 @@ impl<'a> View<'a> {
         });
         let check = self.agent.trials.get(digest).and_then(Trial::baseline_failure);
         let check = check.map(|why| format!("a check fails already without the patch: {why}"));
-        self.duty.work.error.clone().or(refusal).or(check)
+        let hand_over = match &self.duty.hand_over {
+            HandOverState::Failed(why) => Some(why.clone()),
+            HandOverState::Due | HandOverState::Done => None,
+        };
+        self.duty.work.error.clone().or(hand_over).or(refusal).or(check)
     }
 
     pub(super) fn report(self) -> PatchReport {
-        let Duty { rollout, finished, harm, phase, .. } = self.duty;
+        let Duty { rollout, finished, harm, phase, refused, .. } = self.duty;
         let unready = self.unfetched().filter(|_| *phase == Phase::Idle).or_else(|| self.obstacle());
-        let short = |text: &String| text[..text.floor_char_boundary(TEXT_MAX)].to_owned();
+        let kept = self.why_kept().filter(|_| refused.is_some() || harm.is_some());
         PatchReport {
-            build: None,
-            activation: None,
             rollout: rollout.clone(),
             generation: finished.generation,
             observed: self.observed(),
             ready: unready.is_none(),
-            error: self.failure().or(unready).as_ref().map(short),
-            harm: harm.as_ref().map(short),
+            error: kept
+                .or(self.failure())
+                .or(unready)
+                .or_else(|| self.arming_problem())
+                .as_deref()
+                .map(short),
+            harm: harm.as_deref().map(short),
             processes: u32::try_from(self.processes()).unwrap_or(u32::MAX),
             pause_us: finished.pause_us,
-            notes: finished.notes.iter().map(short).collect(),
+            notes: finished.notes.iter().map(|note| short(note)).collect(),
+            build: self.build(),
+            activation: self.standing(),
         }
     }
+}
+
+pub(super) fn short(text: &str) -> String {
+    text[..text.floor_char_boundary(TEXT_MAX)].to_owned()
 }

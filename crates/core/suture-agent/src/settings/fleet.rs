@@ -100,6 +100,9 @@ pub(super) fn server(
     options: &ServerOptions,
 ) -> Result<Option<ServerSettings>, (usize, String)> {
     if file.server.is_none() && *options == ServerOptions::default() {
+        if let Some(table) = file.group.first() {
+            return Err((table.span().start, "only an agent with a server looks after groups".to_owned()));
+        }
         return match file.patch.iter().find_map(|patch| patch.checkpoint.as_ref()) {
             Some(table) => {
                 Err((table.span().start, "only an agent with a server makes checkpoints".to_owned()))

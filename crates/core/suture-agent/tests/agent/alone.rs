@@ -46,6 +46,7 @@ fn bundle() -> Bundle {
         deltas: vec![delta],
         verdict: Verdict::Allowed,
         data: DataBoundary::default(),
+        road: suture_agent::Road::Stages,
     }
 }
 

@@ -1,7 +1,10 @@
 //! Tests the agent's decisions against simulated processes and a simulated clock.
 
+mod activation;
 mod alone;
 mod data;
 mod fleet;
+mod groups;
 mod node;
+mod program;
 mod settings;

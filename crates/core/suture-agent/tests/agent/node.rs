@@ -4,14 +4,16 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use suture_agent::member::{
-    Baseline, Checkpoint, DataJob, DataResult, Duties, Event, Member, Task, bundle_file,
+    Baseline, Checkpoint, DataJob, DataResult, Duties, Event, Member, Questions, Task, bundle_file,
 };
 use suture_agent::{
     Agent, Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Memory, Outcome, PatchState, Process,
-    ProcessRefusal, Settings, Verdict,
+    ProcessRefusal, Road, Settings, Verdict,
 };
 use suture_fleet_api::node::{Assignment, PatchReport};
-use suture_rollout::{Desired, Generation, Observed, Order};
+use suture_rollout::{Desired, Generation, Membership, Observed, Order};
+
+use crate::program::{Program, signers};
 
 pub(crate) const SERVER: &str = "[server]\nurls = ['https://127.0.0.1:1']\nca = 'ca.pem'\n";
 
@@ -24,6 +26,10 @@ pub(crate) enum Fault {
     FailedCheck,
     FailedJob,
     ChangedPath,
+    NoSocket,
+    NoSupport,
+    /// Questions about groups and hand-overs get no answer.
+    SlowMember,
 }
 
 pub(crate) struct Node {
@@ -42,6 +48,11 @@ pub(crate) struct Node {
     pub(crate) done: Vec<String>,
     /// The reports after each event.
     pub(crate) reports: Vec<PatchReport>,
+    /// The process 1 as a member of a chain, and the requests that it has got.
+    pub(crate) program: Program,
+    pub(crate) asked: Vec<String>,
+    /// The questions that a slow member has left open.
+    pub(crate) tickets: Vec<u64>,
 }
 
 fn bundle(name: &str) -> Bundle {
@@ -60,6 +71,7 @@ fn bundle(name: &str) -> Bundle {
         deltas: vec![delta],
         verdict: Verdict::Allowed,
         data: DataBoundary::default(),
+        road: Road::Stages,
     }
 }
 
@@ -75,15 +87,19 @@ pub(crate) fn assignment(&(rollout, serial, desired): &(&str, u64, Desired)) -> 
     }
 }
 
+fn settings(rule: &str) -> Settings {
+    Settings::parse(&format!("version = 1\n{SERVER}[[patch]]\nbundle = '*'\nnames = ['web']\n{rule}"))
+        .unwrap()
+}
+
 impl Node {
     /// A node with the process 1. `rule` continues its `[[patch]]`.
     pub(crate) fn new(rule: &str) -> Self {
-        let settings = format!("version = 1\n{SERVER}[[patch]]\nbundle = '*'\nnames = ['web']\n{rule}");
         let mut agent = Agent::default();
         let mut node = Self {
             member: Member::new(Duties::new("fleet"), &mut agent),
             agent,
-            settings: Settings::parse(&settings).unwrap(),
+            settings: settings(rule),
             now: Duration::ZERO,
             pending: VecDeque::new(),
             stored: (Duties::new("fleet").to_json(), Memory::default()),
@@ -93,6 +109,9 @@ impl Node {
             faults: BTreeSet::new(),
             done: Vec::new(),
             reports: Vec::new(),
+            program: Program::new(),
+            asked: Vec::new(),
+            tickets: Vec::new(),
         };
         node.restart();
         node.start(1, "web", "old");
@@ -105,8 +124,18 @@ impl Node {
         let duties = Duties::parse(&self.stored.0, "fleet", |bundle| self.marks.contains(bundle));
         self.member = Member::new(duties.unwrap(), &mut self.agent);
         self.input(Input::Settings(self.settings.clone()));
+        self.give(Event::Trust(Ok(signers(""))));
         assert_eq!(self.member.report(&self.agent), None);
         self.execute(Task::Survey);
+    }
+
+    pub(crate) fn configure(&mut self, rule: &str) {
+        self.settings = settings(rule);
+        self.input(Input::Settings(self.settings.clone()));
+    }
+
+    pub(crate) fn groups(&self) -> Vec<Membership> {
+        self.member.groups()
     }
 
     pub(crate) fn start(&mut self, pid: i32, name: &str, build: &str) {
@@ -192,7 +221,7 @@ impl Node {
         self.give(Event::Local(input));
     }
 
-    fn give(&mut self, event: Event) {
+    pub(crate) fn give(&mut self, event: Event) {
         for task in self.member.step(&mut self.agent, event, self.now) {
             match task {
                 Task::Store => self.store(),
@@ -255,8 +284,40 @@ impl Node {
                 self.give(Event::Data { bundle, result });
             }
             Task::Discard(_) => self.done.push("discard".to_owned()),
+            Task::Discover(ticket, _) if self.faults.contains(&Fault::SlowMember) => {
+                self.tickets.push(ticket)
+            }
+            Task::Discover(ticket, group) => {
+                let seen = Membership { group: group.name, caught_up: true, ..Membership::default() };
+                self.give(Event::Discovered(
+                    ticket,
+                    self.unless(&Fault::NoSocket, "no socket").map(|()| seen),
+                ));
+            }
+            Task::HandOver(_) if self.faults.contains(&Fault::SlowMember) => {}
+            Task::HandOver(_) => {
+                let result = self.unless(&Fault::FailedJob, "no successor");
+                self.done.extend(result.is_ok().then(|| "hand over".to_owned()));
+                self.give(Event::HandedOver(result.map(|()| vec!["handed over".to_owned()])));
+            }
+            Task::Ask(bundle, questions) => self.ask(bundle, &questions),
             other => unreachable!("{other:?}"),
         }
+    }
+
+    fn ask(&mut self, bundle: String, questions: &Questions) {
+        let running = if self.faults.contains(&Fault::NoSupport) { String::new() } else { self.running(1) };
+        let mut replies = Vec::new();
+        for request in &questions.requests {
+            self.asked.push(request.to_string());
+            if request.to_string().starts_with("call-off") {
+                self.done.push("call-off".to_owned());
+            }
+            replies.push(
+                self.unless(&Fault::NoSocket, "no socket").map(|()| self.program.answer(*request, &running)),
+            );
+        }
+        self.give(Event::Answered(bundle, vec![replies]));
     }
 
     /// Refuses what a real process refuses: patches in the wrong order.
@@ -265,13 +326,12 @@ impl Node {
         patches.retain(|(other, _)| other != id);
         let verb = match goal {
             Goal::Apply { dark, replace } => {
-                assert!(!dark);
                 self.unless(&Fault::RefusesApply, "busy")?;
                 let bases = if id == "c" { vec![("a".to_owned(), PatchState::On)] } else { Vec::new() };
                 patches.retain(|patch| !replace || bases.contains(patch));
                 (patches == bases).then_some(()).ok_or("order")?;
-                patches.push((id.to_owned(), PatchState::On));
-                "apply"
+                patches.push((id.to_owned(), if dark { PatchState::Off } else { PatchState::On }));
+                if dark { "dark" } else { "apply" }
             }
             _ if id == "a" && !patches.is_empty() => return Err("order".to_owned()),
             Goal::Off => {
@@ -287,10 +347,12 @@ impl Node {
 
     fn job(&mut self, job: DataJob) -> DataResult {
         match job {
-            DataJob::Save(scopes, paths) => {
+            DataJob::Save(scopes, paths, _) => {
                 self.done.push("save".to_owned());
-                let checkpoints =
-                    scopes.into_keys().map(|scope| Checkpoint { scope, digest: "1".to_owned() }).collect();
+                let checkpoints = scopes
+                    .into_keys()
+                    .map(|scope| Checkpoint { scope, digest: "1".to_owned(), voting_state: Vec::new() })
+                    .collect();
                 let untouched = paths.into_iter().map(|path| (path, String::new())).collect();
                 DataResult::Saved(Baseline { checkpoints, untouched }, vec!["saved".to_owned()])
             }

@@ -15,7 +15,22 @@ fn options_replace_single_keys_and_no_rule_is_needed() {
 #[test]
 fn mistakes_are_named() {
     let checkpoint = "[[patch]]\nbundle = '*'\n[patch.checkpoint]\n";
+    let group = |keys: &str| format!("{SERVER}[[group]]\nname = 'g'\n{}", keys.replace(';', "\n"));
     for (text, expected) in [
+        (group(""), "line 5, column 1: a group needs a `preset`"),
+        (group("preset = 'zookeeper'"), "`etcd`"),
+        (group("preset = 'etcd'"), "give the `url`"),
+        (group("preset = 'etcd'; url = 'u'; key = 'k'"), "both `certificate` and `key`"),
+        (group("preset = 'corosync'; url = 'u'"), "don't belong to its `preset`"),
+        (group("preset = 'corosync'; hand_over = true"), "no hand-over of its own"),
+        (group("preset = 'corosync'; hand_over = 'no'"), "true, false or a command"),
+        (group("preset = 'corosync'; timeout = '1m'"), "at most 30s"),
+        (group("preset = 'redis-sentinel'; address = 'a'"), "as `master`"),
+        (group("activation = 's'; hand_over = ['x']"), "needs a `preset`"),
+        (group("voting_state = ['wal']"), "absolute paths"),
+        (group("activation = 's'").replace("'g'", "'a b'"), "give the group a `name`"),
+        (group(&"activation = 's';[[group]];name = 'g';".repeat(32)), "at most 32"),
+        (group("activation = 's'").replace(SERVER, "folder = 'x'\n"), "only an agent with a server"),
         (format!("unverified = true\n{SERVER}"), "line 2, column 14: `unverified` would"),
         (format!("folder = 'x'\n{SERVER}"), "remove `folder`"),
         (SERVER.replace("https", "http"), "doesn't begin with https://"),

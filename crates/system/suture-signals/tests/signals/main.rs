@@ -1,6 +1,10 @@
 //! Signals of real processes, files and servers.
 
+mod activation;
+mod corosync;
 mod endpoints;
+mod groups;
 mod local;
+mod redis_groups;
 mod rig;
 mod servers;

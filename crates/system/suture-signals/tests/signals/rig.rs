@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
-use suture_agent::SignalSettings;
+use suture_agent::{GroupSettings, Settings, SignalSettings};
 use suture_fleet_api::signal::Reading;
-use suture_signals::Sampler;
+use suture_rollout::Membership;
+use suture_signals::{Sampler, groups};
 use tempfile::TempDir;
 
 pub(crate) fn parse(text: &str) -> Result<Sampler, String> {
@@ -44,6 +46,42 @@ pub(crate) fn next(sampler: &mut Sampler) -> BTreeMap<String, Reading> {
 pub(crate) fn complains(sampler: &mut Sampler, part: &str) {
     let problems = until(|| Some(sampler.sample(&[]).1).filter(|problems| !problems.is_empty()));
     assert!(problems[0].contains(part), "{problems:?}");
+}
+
+/// The member `keys` of the group `g`. They are separated by `;`.
+pub(crate) fn member(keys: &str) -> GroupSettings {
+    let server = "version = 1\n[server]\nurls = ['https://127.0.0.1:1']\nca = 'ca.pem'";
+    let text = format!("{server}\n[[group]]\nname = 'g'\ntimeout = '10s'\n{}", keys.replace(';', "\n"));
+    let group = Settings::parse(&text).unwrap().groups.remove(0);
+    groups::check(&group).unwrap();
+    group
+}
+
+/// Asks a member until its answer `holds`.
+#[track_caller]
+pub(crate) fn sees(group: &GroupSettings, holds: impl Fn(&Membership) -> bool) -> Membership {
+    let begun = Instant::now();
+    loop {
+        match groups::discover(group) {
+            Ok(seen) if holds(&seen) => return seen,
+            other => assert!(begun.elapsed() < Duration::from_mins(2), "{other:?}"),
+        }
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+/// The voting power that is up, and all of it.
+pub(crate) fn votes(seen: &Membership) -> (u64, u64) {
+    let up = seen.peers.values().filter(|peer| peer.is_up == Some(true));
+    (up.map(|peer| peer.power).sum(), seen.peers.values().map(|peer| peer.power).sum())
+}
+
+/// An address on loopback, and the first of 100 ports on it that no other test has.
+pub(crate) fn ports() -> (String, u16) {
+    static COUNT: AtomicU8 = AtomicU8::new(0);
+    let [_, high, middle, low] = std::process::id().to_be_bytes();
+    let first = 12_000 + 100 * u16::from(COUNT.fetch_add(1, Ordering::Relaxed));
+    (format!("127.{}.{middle}.{low}", 128 + high), first)
 }
 
 pub(crate) fn counts(requests: u32, bad: u32) -> Reading {

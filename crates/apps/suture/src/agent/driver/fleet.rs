@@ -8,10 +8,12 @@ use suture_agent::member::{Event, Files, Member, Task};
 use suture_agent::{Agent, ServerSettings};
 use suture_fleet_api::node::MemoryAudit;
 use suture_host::Failure;
+use suture_signals::{activation, groups};
 
 use super::Driver;
 use crate::agent::link::{Link, News, Outbox};
 use crate::agent::messages::Message;
+use crate::agent::permit::{self, Point, Trust};
 use crate::agent::worker::{ProcessResult, Request};
 use crate::agent::{StateDirectory, catalog, duties};
 
@@ -53,6 +55,10 @@ impl Fleet {
     pub(super) fn wake(&self, now: Duration) -> Option<Duration> {
         self.member.wake(now)
     }
+
+    pub(super) fn point(&self, bundle: &str) -> Option<Point> {
+        Some(Point { fleet: self.link.fleet_id.clone(), directive: self.member.directive(bundle)?.clone() })
+    }
 }
 
 impl Driver {
@@ -69,8 +75,29 @@ impl Driver {
                     self.work_on(&request, |result| Message::Data { bundle, result: result.flatten() });
                 }
                 Task::Discard(bundle) => duties::discard(&self.state, &bundle),
+                Task::Discover(ticket, group) => {
+                    self.in_thread(move || Event::Discovered(ticket, groups::discover(&group)));
+                }
+                Task::HandOver(members) => {
+                    self.in_thread(move || Event::HandedOver(groups::hand_over(&members)))
+                }
+                Task::Ask(bundle, questions) => {
+                    self.in_thread(move || Event::Answered(bundle, activation::ask(&questions)));
+                }
             }
         }
+    }
+
+    fn in_thread(&self, job: impl FnOnce() -> Event + Send + 'static) {
+        let agent = self.sender.clone();
+        // Sending fails only if the event loop has ended.
+        std::thread::spawn(move || drop(agent.send(Message::Member(Box::new(job())))));
+    }
+
+    pub(super) fn read_signers(&mut self) {
+        let Some(fleet) = &self.fleet else { return };
+        let signers = permit::signers(&Trust::of(&self.settings), &fleet.link.fleet_id);
+        self.step_member(Event::Trust(signers.map_err(|failure| failure.in_one_line())));
     }
 
     pub(super) fn store_duties(&mut self) {
@@ -131,6 +158,7 @@ impl Driver {
         fleet.audit.take_if(|audit| Some(&audit.id) != fleet.audit_due.as_ref());
         fleet.link.publish(Outbox {
             patches: fleet.member.report(&self.agent),
+            groups: fleet.member.groups(),
             audit: fleet.audit.clone(),
             files: fleet.member.duties().files(),
             pids: self.agent.own_processes(),

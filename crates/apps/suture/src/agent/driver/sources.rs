@@ -61,6 +61,7 @@ impl Driver {
     fn catalog(&mut self, files: Vec<PathBuf>) {
         let request = Request::Catalog(self.prepare(files));
         self.is_cataloging = true;
+        self.read_signers();
         self.begin_check_of_fetched();
         self.work_on(&request, Message::Cataloged);
     }

@@ -96,10 +96,10 @@ impl Reporter<'_> {
         };
         Some(NodeReport {
             patches: shared.outbox.patches.clone()?,
+            groups: shared.outbox.groups.clone(),
             sequence: self.sequence.take(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             seen: self.seen,
-            groups: Vec::new(),
             samples: self.samples.iter().map(aged).collect(),
             audit: shared.outbox.audit.clone(),
         })

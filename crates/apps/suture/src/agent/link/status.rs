@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use suture_fleet_api::node::PatchReport;
-use suture_rollout::Observed;
+use suture_rollout::{Membership, Observed, Readiness};
 use suture_text::page::{Column, Page, Tone};
 
 use super::Link;
@@ -18,6 +18,8 @@ pub(in crate::agent) struct LinkStatus {
     last_report_seconds: Option<u64>,
     /// What the node reports.
     patches: Vec<PatchReport>,
+    #[serde(default)]
+    groups: Vec<Membership>,
 }
 
 impl Link {
@@ -29,6 +31,7 @@ impl Link {
             certificate_until: shared.certificate_until.map(|until| until.to_string()),
             last_report_seconds: shared.last_report.map(|sent| sent.elapsed().as_secs()),
             patches: shared.outbox.patches.clone().unwrap_or_default(),
+            groups: shared.outbox.groups.clone(),
         }
     }
 }
@@ -49,7 +52,29 @@ impl LinkStatus {
         rows.extend(
             self.patches.iter().map(|patch| row(&format!("rollout {}", patch.rollout), summary(patch))),
         );
+        rows.extend(self.groups.iter().map(|seen| row(&format!("group {}", seen.group), place(seen))));
         page.table(&[Column::Left, Column::Left], rows);
+    }
+}
+
+fn place(seen: &Membership) -> String {
+    if let Some(problem) = &seen.problem {
+        return format!("unknown: {problem}");
+    }
+    let up = seen.peers.values().filter(|peer| peer.is_up == Some(true)).count();
+    let role = if seen.leads { ", leads" } else { "" };
+    let state = if seen.caught_up { "caught up" } else { "not caught up" };
+    format!("member {}{role}, {state}; {up} of {} members up", seen.member, seen.peers.len())
+}
+
+fn readiness(readiness: Readiness) -> &'static str {
+    match readiness {
+        Readiness::Unarmed => "not armed",
+        Readiness::Armed => "armed",
+        Readiness::Committed => "committed",
+        Readiness::CalledOff => "called off",
+        Readiness::Active => "the new rule is active",
+        Readiness::Stopped => "stopped for lack of the new rule",
     }
 }
 
@@ -62,9 +87,13 @@ fn summary(patch: &PatchReport) -> String {
         Observed::Removed if patch.ready => "not patched, ready",
         Observed::Removed => "not patched",
     };
+    let state = match patch.activation {
+        Some(standing) => format!("{state}, {}", readiness(standing.readiness)),
+        None => state.to_owned(),
+    };
     patch
         .error
         .as_ref()
         .or(patch.harm.as_ref())
-        .map_or_else(|| state.to_owned(), |why| format!("{state}: {why}"))
+        .map_or_else(|| state.clone(), |why| format!("{state}: {why}"))
 }

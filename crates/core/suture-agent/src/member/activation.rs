@@ -1,0 +1,277 @@
+//! Decides what the programs are told about an activation, and keeps a patch whose rule is active.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use suture_activation::Request;
+use suture_fleet_api::act::Terms;
+use suture_rollout::{Desired, Observed, Progress, Readiness, Standing};
+
+use super::arming::{Heard, Occasion, Round, library_terms};
+use super::duty::{HandOverState, Phase};
+use super::messages::{Answers, Questions, Task};
+use super::view::View;
+use super::{Member, warning};
+use crate::catalog::Road;
+use crate::machine::Agent;
+use crate::messages::Effect;
+use crate::settings::{GroupSettings, Wanted};
+
+const ASK_EVERY: Duration = Duration::from_secs(1);
+
+impl<'a> View<'a> {
+    /// The members on this node that take part in the activation.
+    fn programs(self) -> impl Iterator<Item = &'a GroupSettings> {
+        let name = self.duty.arming.activation().map(|activation| &activation.group);
+        self.agent
+            .groups()
+            .iter()
+            .filter(move |group| Some(&group.name) == name && group.activation.is_some())
+    }
+
+    /// Why the node can't take part in the activation.
+    pub(super) fn obstacle_to_arm(self) -> Option<String> {
+        let activation = self.duty.arming.activation()?;
+        library_terms(activation, 0).err().or_else(|| {
+            let group = activation.group.escape_debug();
+            let why =
+                || format!("the node's settings have no [[group]] `{group}` with an `activation` socket");
+            self.programs().next().is_none().then(why)
+        })
+    }
+
+    /// Why the patch may only be dark.
+    pub(super) fn obstacle_on_road(self) -> Option<String> {
+        let Road::Activation { refusal } = &self.bundle()?.road else { return None };
+        refusal.clone().or_else(|| {
+            let why = self.duty.arming.point().err()?;
+            Some(format!("a patch of the class `replicated` goes on only for a signed point, but {why}"))
+        })
+    }
+
+    /// The duty whose active rule needs this patch: this one, or one that is based on it.
+    pub(super) fn keeper(self) -> Option<Self> {
+        let bundle = self.bundle().filter(|_| !self.is_vetoed())?;
+        self.member.views(self.agent).find(|other| {
+            other.duty.arming.is_active
+                && other.bundle().is_some_and(|own| own.digest == bundle.digest || own.is_based_on(bundle))
+                && !other.is_vetoed()
+        })
+    }
+
+    /// Says why the patch can't be taken off.
+    pub(super) fn why_kept(self) -> Option<String> {
+        let activation = self.keeper()?.duty.arming.activation()?;
+        Some(format!(
+            "the patch stays on: version {} of `{}` is active, and the member would stop without it. \
+             The way is forward: roll out a new patch with a higher version",
+            activation.version, activation.feature
+        ))
+    }
+
+    /// The bundles that must not take the place of this one. Only a higher version of its feature may.
+    pub(super) fn barred(self) -> BTreeSet<String> {
+        let arming = &self.duty.arming;
+        let Some(own) =
+            arming.activation().filter(|_| arming.is_held() || arming.is_active && !self.is_vetoed())
+        else {
+            return BTreeSet::new();
+        };
+        let others = self.member.duties.list.iter().filter(|other| {
+            let next = other.arming.point().map(|point| &point.terms.activation);
+            other.is_live()
+                && other.files != self.duty.files
+                && !next.is_ok_and(|next| next.feature == own.feature && next.version > own.version)
+        });
+        others.map(|other| other.files.bundle.clone()).collect()
+    }
+
+    /// Why this patch may not replace the one that runs.
+    pub(super) fn obstacle_to_replace(self) -> Option<String> {
+        let other = self.member.views(self.agent).find(|other| {
+            other.barred().contains(&self.duty.files.bundle)
+                && self.unprotected().any(|(bundle, known)| {
+                    other.bundle().is_some_and(|other| bundle.replaces(other, &known.process))
+                })
+        })?;
+        Some(format!(
+            "it would replace the patch of the rollout `{}`, whose rule is armed or active; \
+             build it on top of that patch",
+            other.duty.rollout
+        ))
+    }
+
+    fn occasion(self) -> Occasion {
+        match self.wanted() {
+            Some(Wanted::Off | Wanted::Removed) => Occasion::Leaving,
+            Some(Wanted::On) if self.is_quiet() && self.observed() == Observed::On => {
+                Occasion::On(self.duty.current.generation)
+            }
+            _ => Occasion::Other,
+        }
+    }
+
+    /// The requests that the present state calls for, and the point that they arm.
+    fn round(self) -> Option<(Round, Option<&'a Terms>)> {
+        let arming = &self.duty.arming;
+        let activation =
+            arming.activation().filter(|_| self.duty.is_live() && self.programs().next().is_some())?;
+        let at = |at| library_terms(activation, at).ok();
+        let (any, occasion) = (at(0)?, self.occasion());
+        let offered = arming.offered.as_ref().filter(|offered| offered.activation == *activation);
+        let call_off = offered.and_then(|offered| offered.point).filter(|point| is_off(point.progress));
+        let progress = arming.signed.as_ref().and_then(|signed| signed.point).map(|point| point.progress);
+        let readiness = arming.heard.as_ref().and_then(|heard| Some(heard.standing?.readiness));
+        let point = arming.point().ok().filter(|point| {
+            matches!(occasion, Occasion::On(_))
+                && call_off.is_none()
+                && readiness != Some(Readiness::Active)
+                && !progress.is_some_and(is_off)
+                && arming.called_off.as_ref() != Some(&point.terms)
+        });
+        let mut requests = Vec::new();
+        let is_given_up =
+            |open: &&Terms| occasion == Occasion::Leaving || point.is_some_and(|point| point.terms != **open);
+        if let Some(open) = arming.open.as_ref().filter(is_given_up) {
+            requests.extend(library_terms(&open.activation, open.at).map(Request::CallOff));
+        }
+        if let Some(point) = call_off {
+            requests.push(Request::CallOff(at(point.at)?));
+        } else if requests.is_empty() || point.is_some() {
+            // The last standing is reported. A refusal has none.
+            requests.push(Request::Status(any.feature, any.version, any.unit));
+        }
+        if let Some(point) = point {
+            requests.push(Request::Arm(at(point.terms.at)?));
+            if point.approval.is_ok() && progress.is_some_and(Progress::may_activate) {
+                requests.push(Request::Commit(at(point.terms.at)?));
+            }
+        }
+        requests.dedup();
+        Some((Round { activation: activation.clone(), requests, occasion }, point.map(|point| &point.terms)))
+    }
+
+    /// Whether the patch may be taken off only after the next answers.
+    pub(super) fn is_held(self) -> bool {
+        self.duty.arming.is_held() && self.round().is_some()
+    }
+
+    /// Whether the programs have answered since the patch is on, if there is an activation.
+    pub(super) fn has_answered(self) -> bool {
+        let occasion = Occasion::On(self.duty.current.generation);
+        self.round().is_none()
+            || self.duty.arming.heard.as_ref().is_some_and(|heard| heard.round.occasion == occasion)
+    }
+
+    /// The answers about the activation that the server has named.
+    fn heard(self) -> Option<&'a Heard> {
+        let offered = &self.duty.arming.offered.as_ref()?.activation;
+        self.duty
+            .arming
+            .heard
+            .as_ref()
+            .filter(|heard| heard.round.activation == *offered && self.round().is_some())
+    }
+
+    pub(super) fn standing(self) -> Option<Standing> {
+        self.heard()?.standing
+    }
+
+    /// Why the programs are not as far as the server's directive says.
+    pub(super) fn arming_problem(self) -> Option<String> {
+        let arming = &self.duty.arming;
+        let progress = arming.offered.as_ref()?.point.map(|point| point.progress);
+        let unsigned = match progress.filter(|progress| !is_off(*progress)) {
+            None => None,
+            Some(Progress::Arming) => arming.objection.clone(),
+            Some(_) => arming.objection.clone().or_else(|| arming.point().ok()?.approval.clone().err()),
+        };
+        unsigned.or_else(|| self.heard()?.problem.clone())
+    }
+}
+
+fn is_off(progress: Progress) -> bool {
+    matches!(progress, Progress::CallingOff | Progress::CalledOff)
+}
+
+impl Member {
+    /// Begins the rounds that are due: at once after a change, and otherwise every second.
+    pub(super) fn ask_programs(&mut self, agent: &Agent, now: Duration, tasks: &mut Vec<Task>) {
+        for at in 0..self.duties.list.len() {
+            let view = View { member: self, agent, duty: &self.duties.list[at] };
+            let arming = &view.duty.arming;
+            if arming.asking.is_some() {
+                continue;
+            }
+            let Some((round, point)) = view.round().filter(|_| self.has_surveyed) else {
+                self.duties.list[at].arming.next = None;
+                continue;
+            };
+            let is_repeated = arming.heard.as_ref().is_some_and(|heard| heard.round == round);
+            if is_repeated && arming.next.is_some_and(|next| next > now) {
+                continue;
+            }
+            let programs =
+                view.programs().filter_map(|group| Some((group.activation.clone()?, group.timeout)));
+            let questions = Questions { programs: programs.collect(), requests: round.requests.clone() };
+            let point = point.filter(|_| !arming.is_active).cloned();
+            let duty = &mut self.duties.list[at];
+            if point.is_some() && point != duty.arming.open {
+                (duty.arming.open, self.is_dirty) = (point, true);
+            }
+            // An earlier call-off says nothing about what follows.
+            duty.arming
+                .heard
+                .take_if(|heard| heard.round.occasion == Occasion::Leaving && !is_leaving(&round));
+            (duty.arming.asking, duty.arming.next) = (Some(round), None);
+            tasks.push(Task::Ask(duty.files.bundle.clone(), questions));
+        }
+    }
+
+    pub(super) fn take_answers(&mut self, bundle: &str, answers: &Answers, now: Duration) {
+        let Some(duty) = self.duties.get(bundle) else { return };
+        let before = (duty.arming.open.is_some(), duty.arming.is_active);
+        let was_on = duty.arming.open.is_some() || duty.is_ordered_on() || duty.phase != Phase::Idle;
+        if duty.arming.hear(answers) && was_on {
+            (duty.arming.open, duty.arming.is_active) = (None, true);
+        }
+        duty.arming.next = Some(now + ASK_EVERY);
+        if before != (duty.arming.open.is_some(), duty.arming.is_active) {
+            self.is_dirty = true;
+            self.verify_directives();
+        }
+    }
+
+    /// Refuses whatever would take off a patch whose rule is active. A patch that was taken off just
+    /// before its rule became active goes on again.
+    pub(super) fn keep_active_patches(&mut self, agent: &mut Agent, tasks: &mut Vec<Task>) {
+        for at in 0..self.duties.list.len() {
+            let view = View { member: self, agent, duty: &self.duties.list[at] };
+            let (why, runs) = (view.why_kept(), view.runs());
+            let duty = &mut self.duties.list[at];
+            let Some(why) = why else {
+                if let Some(desired) = duty.refused {
+                    duty.want(desired);
+                    self.is_dirty = true;
+                }
+                continue;
+            };
+            if agent.memory.overrule(&duty.files.bundle) {
+                tasks.push(Task::Local(Effect::Remember));
+            }
+            if duty.desired.is_some_and(|desired| desired != Desired::On) {
+                tasks.push(warning(format!("an order of `{}` is refused: {why}", duty.rollout)));
+                (duty.refused, duty.hand_over) = (duty.desired.replace(Desired::On), HandOverState::Done);
+                self.is_dirty = true;
+            }
+            if duty.phase == Phase::Returning && (runs || duty.work.job.is_none()) {
+                duty.enter(Phase::Started);
+                self.is_dirty = true;
+            }
+        }
+    }
+}
+
+fn is_leaving(round: &Round) -> bool {
+    round.occasion == Occasion::Leaving
+}
