@@ -11,6 +11,7 @@
 pub mod activation;
 pub mod agent;
 pub mod gates;
+pub mod groups;
 pub mod patch_image;
 pub mod server;
 pub mod trust;

@@ -126,6 +126,11 @@ fn plan_read() {
 }
 
 #[test]
+fn group_texts() {
+    check("group_texts", suture_fuzz::groups::texts);
+}
+
+#[test]
 fn signal_texts() {
     check("signal_texts", suture_fuzz::gates::signal_texts);
 }

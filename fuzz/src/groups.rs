@@ -1,0 +1,29 @@
+//! What members of consensus groups tell the agent.
+
+use serde_json::Value;
+use suture_agent::GroupMetrics;
+use suture_signals::groups::{MEMBERS_MAX, corosync, etcd, metrics, redis_cluster, redis_sentinel};
+use suture_signals::resp::Reply;
+
+/// Reads the bytes as the answers of each preset. A line `%` separates them.
+///
+/// # Panics
+/// If a group is too large, or lacks the member that describes it.
+pub fn texts(mut bytes: &[u8]) {
+    let text = String::from_utf8_lossy(bytes).into_owned();
+    let mut parts = text.split("\n%\n");
+    let [first, second, third] = [(); 3].map(|()| parts.next().unwrap_or_default());
+    let json = |text| serde_json::from_str::<Value>(text).unwrap_or_default();
+    let [id, master, sentinels, replicas, info] =
+        [(); 5].map(|()| Reply::read(&mut bytes).unwrap_or(Reply::List(Vec::new())));
+    let groups = [
+        corosync::membership(first, second),
+        etcd::membership(&json(first), &json(second), third),
+        metrics::membership(first, &GroupMetrics::default()),
+        redis_cluster::membership(first, second),
+        redis_sentinel::membership(&redis_sentinel::Answers { id, master, sentinels, replicas, info }),
+    ];
+    for seen in groups.into_iter().flatten() {
+        assert!(seen.peers.len() <= MEMBERS_MAX && seen.peers.contains_key(&seen.member));
+    }
+}
