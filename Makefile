@@ -4,7 +4,7 @@ SHELL := /bin/bash
 CARGO ?= cargo
 CACHE ?= target/real
 
-.PHONY: help setup check test-programs test every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak rollouts model fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz mutants clean-cache
+.PHONY: help setup check test-programs test every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak rollouts model fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -78,6 +78,7 @@ bench: setup ## the figures that the documents quote (about fifteen minutes; the
 	  $$bench audit --directory $${CARGO_TARGET_DIR:-target}
 	$(CARGO) bench --quiet --package suture-policy --bench decision
 	$(CARGO) bench --quiet --package suture-gates --bench judge
+	$(CARGO) bench --quiet --package suture-sim --bench figures
 
 bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes); PARTS="sizing bad-patches rollback restart"
 	$(CARGO) build --quiet --release --package suture --package suture-bench
@@ -88,6 +89,12 @@ rollouts: ## twenty thousand simulated rollouts with faults, for each property (
 
 model: ## checks the activation protocol in larger models than the tests do (a minute)
 	$(CARGO) test --release --package suture-activation --test model -- --ignored --nocapture
+
+sim: ## a million simulated rollouts with faults and invariants (an hour); SEEDS=… for another number
+	$(CARGO) run --quiet --release --package suture -- sim --seeds $(or $(SEEDS),1000000)
+
+mutants: ## deletes one guard of the rollout at a time, and writes down the seed that notices (some minutes)
+	$(CARGO) bench --quiet --package suture-sim --features mutants --bench mutants
 
 fleet-kills: setup test-programs ## two hundred rollouts whose server, agents, targets and database are killed at random (some minutes)
 	SUTURE_TEST_SEEDS=200 $(CARGO) test --release --package suture --test fleet kills -- --nocapture --test-threads 2
@@ -120,7 +127,7 @@ docs: ## documentation of all crates, warnings denied
 fuzz: ## ten minutes for each fuzz target (needs cargo-fuzz and a nightly toolchain)
 	cd fuzz && for target in $$($(CARGO) fuzz list); do $(CARGO) fuzz run --features libfuzzer $$target -- -max_total_time=600; done
 
-mutants: ## half a million changed inputs for each parser, with a stable toolchain (about an hour)
+fuzz-stable: ## half a million changed inputs for each parser, with a stable toolchain (about an hour)
 	SUTURE_MUTANTS=500000 $(CARGO) test --release --package suture-fuzz --test corpus
 
 clean-cache: ## forgets fetched sources and what was built of them

@@ -1,7 +1,7 @@
 //! Every kept input, every truncation of it, and mutants of it, through the check of its target.
 //!
 //! The mutants are the same in each run, unless `SUTURE_MUTANTS` says how many there are to be:
-//! `make mutants`.
+//! `make fuzz-stable`.
 
 use std::fs;
 use std::path::Path;

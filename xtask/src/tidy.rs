@@ -10,7 +10,7 @@ use crate::{cycles, documents};
 const FILE_LINES_MAX: usize = 500;
 /// Files that are longer, with their length: the list and its numbers only shrink.
 const LONG_FILES: [(&str, usize); 0] = [];
-/// Paths that code in `core/` may not use, because they reach the outside world.
+/// Paths that code in `core/` and `sim/` may not use, because they reach the outside world.
 const OUTSIDE: [&str; 12] = [
     "std::fs",
     "std::net",
@@ -51,9 +51,9 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
     Ok(findings)
 }
 
-/// Checks dependency directions: core and system crates may use core, and apps may use all. A
-/// crate's folder is its layer. `suture-host` is above the other system crates, and `suture-fs`
-/// below them.
+/// Checks dependency directions: all crates may use core, and only apps may use the simulator and
+/// system crates. A crate's folder is its layer. `suture-host` is above the other system crates, and
+/// `suture-fs` below them.
 fn directions(manifests: &[Source]) -> Vec<String> {
     let layers: BTreeMap<&str, Layer> =
         manifests.iter().filter_map(|manifest| Some((name(manifest)?, Layer::of(&manifest.path)?))).collect();
@@ -75,6 +75,7 @@ enum Layer {
     Files,
     System,
     Host,
+    Sim,
     Apps,
 }
 
@@ -86,6 +87,7 @@ impl Layer {
             ("system", "suture-fs") => Some(Self::Files),
             ("system", "suture-host") => Some(Self::Host),
             ("system", _) => Some(Self::System),
+            ("sim", _) => Some(Self::Sim),
             ("apps", _) => Some(Self::Apps),
             _ => None,
         }
@@ -93,6 +95,9 @@ impl Layer {
 
     /// System crates don't depend on each other.
     fn may_know(self, other: Self) -> bool {
+        if self == Self::Sim {
+            return other == Self::Core;
+        }
         other < self || (self == other && self != Self::System)
     }
 }
@@ -117,10 +122,10 @@ fn versions(manifest: &Source) -> Vec<String> {
 }
 
 fn purity(file: &Source) -> Vec<String> {
-    if !file.path.starts_with("crates/core/") || file.is_test() {
+    if !["crates/core/", "crates/sim/"].iter().any(|layer| file.path.starts_with(layer)) || file.is_test() {
         return Vec::new();
     }
-    find(file, &OUTSIDE, "the core touches nothing of the outside world")
+    find(file, &OUTSIDE, "core and simulator touch nothing of the outside world")
 }
 
 fn unsafe_place(file: &Source) -> Vec<String> {
@@ -192,6 +197,7 @@ mod tests {
     fn the_core_is_kept_pure() {
         let clock = "//! Why.\nfn f() { let t = std::time::Instant::now(); }\n";
         assert_eq!(purity(&file("crates/core/a/src/b.rs", clock)).len(), 1);
+        assert_eq!(purity(&file("crates/sim/a/src/b.rs", clock)).len(), 1);
         assert_eq!(purity(&file("crates/system/a/src/b.rs", clock)).len(), 0);
         let in_test = "//! Why.\n#[cfg(test)]\nfn f() { std::fs::read(\"x\"); }\n";
         assert_eq!(purity(&file("crates/core/a/src/b.rs", in_test)).len(), 0);
@@ -213,6 +219,9 @@ mod tests {
         assert_eq!(found(high, ("system/c", "c")), 1);
         assert_eq!(found(low, ("core/d", "d")), 0);
         assert_eq!(found(("apps/e", "e"), high), 0);
+        let sim = ("sim/f", "f");
+        assert_eq!([found(sim, low), found(("apps/e", "e"), sim)], [0, 0]);
+        assert_eq!([found(sim, high), found(high, sim), found(low, sim)], [1, 1, 1]);
         assert_eq!(found(("system/suture-host", "suture-host"), high), 0);
         assert_eq!(found(high, ("system/suture-host", "suture-host")), 1);
     }

@@ -25,6 +25,7 @@ pub(crate) mod rollout;
 pub(crate) mod server;
 mod sign;
 mod signer;
+pub(crate) mod sim;
 mod statements;
 mod type_choice;
 
@@ -125,6 +126,7 @@ pub(crate) enum Command {
     Fleet(fleet::FleetArgs),
     Rollout(rollout::RolloutArgs),
     Report(report::ReportArgs),
+    Sim(sim::SimArgs),
     Case(Box<case::CaseArgs>),
     Policy(PolicyArgs),
     Key(KeyArgs),

@@ -71,6 +71,7 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         | Command::Inspect(_)
         | Command::RehearsalSandbox
         | Command::Report(_)
+        | Command::Sim(_)
         | Command::Ps(_)
         | Command::Doctor(_)
         // The server records these in the fleet's log.

@@ -34,6 +34,7 @@ mod rollout;
 mod secrets;
 mod server;
 mod sign;
+mod sim;
 mod statements;
 mod symbols;
 mod toggle;
@@ -84,6 +85,7 @@ pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exi
         Command::Fleet(args) => fleet::run(args, console),
         Command::Rollout(args) => rollout::run(args, console),
         Command::Report(args) => report::run(args, console),
+        Command::Sim(args) => sim::run(args, console),
         Command::Completions(args) => completions::run(args),
         Command::ManPages(args) => man_pages::run(args),
     }

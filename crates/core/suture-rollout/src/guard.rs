@@ -50,6 +50,7 @@ guards! {
     WaitingPeriod: "A point must leave the whole waiting period.",
     SecondPerson: "Another person approves the point.",
     Threshold: "The approval needs the threshold of armed power.",
+    OtherGroups: "The approval needs the other groups to spare the members that would stop.",
     Outcome: "Only a quorum tells the outcome of a point.",
     PassedPoint: "A point that has passed without the rule is called off.",
     CallOffFirst: "A rollback waits until an approved point is called off.",

@@ -13,8 +13,8 @@ mod waiting;
 use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
 
-use crate::guard::{Guard, is_on};
 use crate::event::Event;
+use crate::guard::{Guard, is_on};
 use crate::input::{Input, Refusal};
 use crate::node::{Desired, Generation, Node, Order};
 use crate::plan::Plan;
@@ -75,7 +75,7 @@ impl Rollout {
             Input::Report(node, report) => self.take_report(&node, report)?,
             Input::EarlierReport(node, report) => {
                 let member = self.member(&node)?;
-                if self.seen.last_report(member).is_none() {
+                if self.seen.last_report(member.slot).is_none() {
                     let slot = member.slot;
                     self.take_seats(&node, &report.groups);
                     self.seen.set_report(slot, Some(report), None);

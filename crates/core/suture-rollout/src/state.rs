@@ -32,8 +32,8 @@ pub struct State {
     pub(crate) proven: bool,
     /// Whether the database has failed over, so that nodes may have orders that no event records.
     pub(crate) orders_may_be_lost: bool,
-    /// The nodes with a seat in each group.
-    seats: BTreeMap<String, BTreeSet<String>>,
+    /// The nodes with a seat in each group, each with its slot. Retired ones are left out.
+    seats: BTreeMap<String, BTreeMap<String, usize>>,
     pub(crate) point: Option<Point>,
     /// All points that have been named.
     pub(crate) past_points: BTreeSet<u64>,
@@ -103,6 +103,11 @@ pub struct Member {
 }
 
 impl Member {
+    /// Whether it is to have the patch in the end.
+    pub(crate) fn is_target(&self) -> bool {
+        !self.retired && !self.skipped && self.has_labels
+    }
+
     /// Whether it is to run the patch.
     pub fn is_ordered_on(&self) -> bool {
         self.order.desired == Desired::On
@@ -188,14 +193,9 @@ impl State {
         member.stage.is_some() || member.has_labels
     }
 
-    #[expect(clippy::unused_self, reason = "it is a question about the plan")]
-    pub(crate) fn is_target(&self, member: &Member) -> bool {
-        !member.retired && !member.skipped && member.has_labels
-    }
-
     /// The nodes that are to have the patch in the end.
     pub fn targets(&self) -> impl Iterator<Item = &Member> {
-        self.members.values().filter(|member| self.is_target(member))
+        self.members.values().filter(|member| member.is_target())
     }
 
     /// What the current stage orders.
@@ -249,8 +249,15 @@ impl State {
 
     /// The existing nodes that have discovered a group.
     pub(crate) fn seated<'a>(&'a self, group: &str) -> impl Iterator<Item = &'a Member> + use<'a> {
-        let members = self.seats.get(group).into_iter().flatten().map(|node| &self.members[node]);
-        members.filter(|member| !member.retired)
+        self.seated_slots(group).map(|(node, _)| &self.members[node])
+    }
+
+    /// The name and the slot of each of them.
+    pub(crate) fn seated_slots<'a>(
+        &'a self,
+        group: &str,
+    ) -> impl Iterator<Item = (&'a String, &'a usize)> + use<'a> {
+        self.seats.get(group).map(BTreeMap::iter).unwrap_or_default()
     }
 
     /// The same, and those that the plan declares for it. A node may come twice.
@@ -276,9 +283,13 @@ impl State {
                 let member = self.members.entry(node.name.clone()).or_insert(new);
                 (member.node, member.retired) = (node.clone(), false);
                 member.has_labels = node.has(&self.plan.labels);
+                self.seat(&node.name, None)?;
             }
-            Event::Retired(node) => self.members.get_mut(node)?.retired = true,
-            Event::Seated(node, seats) => self.seat(node, seats)?,
+            Event::Retired(node) => {
+                self.members.get_mut(node)?.retired = true;
+                self.seat(node, None)?;
+            }
+            Event::Seated(node, seats) => self.seat(node, Some(seats))?,
             Event::Recalled(node) => self.members.get_mut(node)?.recalled = true,
             Event::Activation(point) => self.move_point(*point)?,
             Event::Accepted(signed) => self.accept(signed)?,
@@ -312,12 +323,18 @@ impl State {
         Some(())
     }
 
-    fn seat(&mut self, node: &str, seats: &BTreeSet<Seat>) -> Option<()> {
-        for seat in std::mem::replace(&mut self.members.get_mut(node)?.seats, seats.clone()) {
-            self.seats.entry(seat.group).or_default().remove(node);
+    /// Lists a node in its groups again, with new seats if there are some.
+    fn seat(&mut self, node: &str, seats: Option<&BTreeSet<Seat>>) -> Option<()> {
+        let member = self.members.get_mut(node)?;
+        for seat in &member.seats {
+            self.seats.entry(seat.group.clone()).or_default().remove(node);
         }
-        for seat in seats {
-            self.seats.entry(seat.group.clone()).or_default().insert(node.to_owned());
+        if let Some(seats) = seats {
+            member.seats.clone_from(seats);
+        }
+        for seat in &member.seats {
+            let nodes = self.seats.entry(seat.group.clone()).or_default();
+            nodes.extend((!member.retired).then(|| (node.to_owned(), member.slot)));
         }
         Some(())
     }

@@ -15,7 +15,7 @@ fn main() -> ExitCode {
     let (mut table, mut survivors) = (HEAD.to_owned(), 0);
     for (guard, what) in Guard::ALL {
         let catch = |seed| {
-            let scenario = Scenario::of_seed(seed);
+            let scenario = Scenario::generate(seed, None);
             let invariant = guard.without(|| scenario.run()).violation()?.invariant;
             // A seed that fails with the guard too proves nothing.
             scenario.run().violation().is_none().then_some((seed, invariant.name()))

@@ -1,11 +1,12 @@
 //! The agent of a machine, as the world sees it.
 
 mod model;
+mod real;
 
 use suture_rollout::{Order, Point, Report};
 
 use crate::host::{Code, Host};
-use crate::scenario::{Millis, Scenario};
+use crate::scenario::{Millis, Role, Scenario};
 
 /// What the server wants of a node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -32,5 +33,9 @@ pub(crate) trait Agent {
 }
 
 pub(crate) fn new<'a>(scenario: &'a Scenario, node: usize) -> Box<dyn Agent + 'a> {
-    Box::new(model::Model::new(scenario, node))
+    if scenario.has_real_agents && scenario.roles[node] == Role::Target {
+        Box::new(real::Real::new(scenario))
+    } else {
+        Box::new(model::Model::new(scenario, node))
+    }
 }

@@ -85,7 +85,8 @@ impl Book {
     /// Whether a node has an order for what the current stage wants, or for more.
     pub(crate) fn has_order(&self, entry: &Entry) -> bool {
         let is_dark = self.plan.stages[self.stage].is_dark;
-        !entry.is_recalled && (entry.order.desired == Desired::On || is_dark && entry.order.desired == Desired::Dark)
+        !entry.is_recalled
+            && (entry.order.desired == Desired::On || is_dark && entry.order.desired == Desired::Dark)
     }
 
     /// 0 for a node of the canary, and 1 for one of the control.
@@ -114,7 +115,8 @@ impl Book {
             Event::Ordered(node, order) => {
                 let entry = self.entry(node);
                 (entry.order, entry.is_unconfirmed, entry.is_recalled) = (*order, true, false);
-                self.is_proven &= self.is_completed || matches!(order.desired, Desired::Off | Desired::Removed);
+                self.is_proven &=
+                    self.is_completed || matches!(order.desired, Desired::Off | Desired::Removed);
             }
             Event::Confirmed(node) => self.entry(node).is_unconfirmed = false,
             Event::Recalled(node) => self.entry(node).is_recalled = true,
@@ -127,7 +129,8 @@ impl Book {
             }
             Event::RollbackFinished => self.is_going = self.stage > 0,
             Event::Completed => {
-                (self.is_going, self.is_completed, self.is_proven, self.is_taken_back) = (true, true, true, false);
+                (self.is_going, self.is_completed, self.is_proven, self.is_taken_back) =
+                    (true, true, true, false);
             }
             Event::GatesWaived(_) => self.is_waived = true,
             Event::GateFailed(..) => self.has_failed_gate = true,

@@ -86,12 +86,16 @@ impl Host {
     }
 
     pub(crate) fn lie(&self) -> Option<Lie> {
-        self.troubles.iter().find_map(|trouble| if let Trouble::Lies(lie) = trouble { Some(*lie) } else { None })
+        self.troubles
+            .iter()
+            .find_map(|trouble| if let Trouble::Lies(lie) = trouble { Some(*lie) } else { None })
     }
 
     /// Whether the process runs and reaches its peers.
     pub(crate) fn is_connected(&self) -> bool {
-        self.has_process() && self.operation.is_none() && !self.has_any(&[Trouble::Isolated, Trouble::OtherWork])
+        self.has_process()
+            && self.operation.is_none()
+            && !self.has_any(&[Trouble::Isolated, Trouble::OtherWork])
     }
 
     /// Whether the library lets it work on the next block.

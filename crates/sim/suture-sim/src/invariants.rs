@@ -86,7 +86,8 @@ impl Invariants {
 
     fn check_generation(&mut self, generation: Generation) -> Checked {
         let last = std::mem::replace(&mut self.last_generation, generation);
-        Invariant::Generations.require(generation > last, || "an order doesn't outrank an earlier one".to_owned())
+        Invariant::Generations
+            .require(generation > last, || "an order doesn't outrank an earlier one".to_owned())
     }
 
     fn check_confirmation(&self, truth: &Truth<'_>, node: usize) -> Checked {
@@ -107,10 +108,16 @@ impl Invariants {
 
     fn check_rollback(&self, truth: &Truth<'_>) -> Checked {
         // A rule that became active unseen brings its patch back.
-        let has_it = |node: &usize| self.book.nodes[*node].is_in_fleet && truth.hosts[*node].code != Code::Absent;
-        let left = (0..truth.hosts.len()).find(has_it).filter(|_| !self.book.is_hurried || truth.active_since().is_none());
+        let has_it =
+            |node: &usize| self.book.nodes[*node].is_in_fleet && truth.hosts[*node].code != Code::Absent;
+        let left = (0..truth.hosts.len())
+            .find(has_it)
+            .filter(|_| !self.book.is_hurried || truth.active_since().is_none());
         Invariant::Rollback.require(left.is_none(), || {
-            format!("the rollback has finished, and {} has the patch", truth.scenario.name(left.unwrap_or_default()))
+            format!(
+                "the rollback has finished, and {} has the patch",
+                truth.scenario.name(left.unwrap_or_default())
+            )
         })
     }
 
@@ -158,7 +165,8 @@ impl Invariants {
         if host.code == Code::Absent {
             return Ok(());
         }
-        Invariant::Approved.require(truth.scenario.patch != Patch::Unapproved, || format!("{} has the patch", name()))?;
+        Invariant::Approved
+            .require(truth.scenario.patch != Patch::Unapproved, || format!("{} has the patch", name()))?;
         // The database may have lost an order, and an active rule brings its patch back.
         let entry = &self.book.nodes[node];
         let is_excused = self.stored[node] > entry.order.generation || truth.active_since().is_some();
@@ -171,7 +179,8 @@ impl Invariants {
     pub(crate) fn check_groups(&self, truth: &Truth<'_>, groups: &[usize]) -> Checked {
         let halted = groups.iter().find(|group| !self.is_disturbed && !truth.has_quorum(**group));
         halted.map_or(Ok(()), |group| {
-            Invariant::NoHalt.require(false, || format!("{} has lost its quorum", truth.scenario.groups[*group].name))
+            Invariant::NoHalt
+                .require(false, || format!("{} has lost its quorum", truth.scenario.groups[*group].name))
         })
     }
 
@@ -179,7 +188,8 @@ impl Invariants {
     pub(crate) fn check_status(&self, truth: &Truth<'_>, status: &Status) -> Checked {
         let may_run = |node: &usize| {
             let entry = &self.book.nodes[*node];
-            let has_denied = self.known.surely_fresh(*node, truth.now).is_some_and(|evidence| evidence.code != Code::On);
+            let has_denied =
+                self.known.surely_fresh(*node, truth.now).is_some_and(|evidence| evidence.code != Code::On);
             entry.is_target() && entry.order.desired == Desired::On && !entry.is_unconfirmed && !has_denied
         };
         let most = (0..truth.hosts.len()).filter(may_run).count();

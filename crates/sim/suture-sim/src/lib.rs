@@ -13,6 +13,7 @@
 
 mod agent;
 mod book;
+mod forecast;
 mod host;
 mod invariants;
 mod random;
@@ -20,11 +21,14 @@ mod scenario;
 mod shrink;
 mod signals;
 mod story;
+mod sweep;
 mod truth;
 mod violation;
 mod world;
 
+pub use forecast::{Assumptions, Forecast, ForecastError, Policy, Risk};
 pub use scenario::{NODES_MAX, Scenario};
 pub use story::Line;
+pub use sweep::Sweep;
 pub use violation::{Invariant, Violation};
 pub use world::{End, Run};

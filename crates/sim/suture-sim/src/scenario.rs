@@ -31,8 +31,8 @@ pub struct Scenario {
     pub(crate) timing: Timing,
     pub(crate) faults: Vec<Fault>,
     pub(crate) has_real_agents: bool,
-    /// Whether the operator ends each stop once the faults are over. Otherwise a stop ends the run.
-    pub(crate) is_attended: bool,
+    /// The end of a forecast, which a stop ends too. In other runs, an operator cleans up after the faults.
+    pub(crate) horizon: Option<Millis>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -214,6 +214,11 @@ pub(crate) fn number(name: &str) -> usize {
     name.bytes().skip(1).fold(0, |number, digit| 10 * number + usize::from(digit - b'0'))
 }
 
+/// How often the nodes of a real fleet of this size report during a rollout.
+pub(crate) fn report_every(nodes: usize) -> Millis {
+    if nodes <= 500 { SECOND } else { 5 * SECOND }
+}
+
 pub(crate) fn labels() -> Labels {
     [("service".to_owned(), "web".to_owned())].into()
 }
@@ -222,6 +227,10 @@ impl Scenario {
     /// How many nodes it has.
     pub fn nodes(&self) -> usize {
         self.roles.len()
+    }
+
+    pub(crate) fn is_attended(&self) -> bool {
+        self.horizon.is_none()
     }
 
     /// How many faults it has.

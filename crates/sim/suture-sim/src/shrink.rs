@@ -10,7 +10,9 @@ impl Scenario {
         let broken = |scenario: &Self| scenario.run().violation().map(|violation| violation.invariant);
         let invariant = broken(self)?;
         let mut smallest = self.clone();
-        while let Some(smaller) = smallest.simpler().into_iter().find(|other| broken(other) == Some(invariant)) {
+        while let Some(smaller) =
+            smallest.simpler().into_iter().find(|other| broken(other) == Some(invariant))
+        {
             smallest = smaller;
         }
         Some(smallest)

@@ -36,10 +36,14 @@ impl Signals {
 
     fn sample(&mut self, sides: [Side; 2], now: Millis) -> Sample {
         let phase = f64::from((now / SECOND % PERIOD) as u32) / f64::from(PERIOD as u32);
-        let load = f64::from(self.workload.requests) * (1.0 + self.workload.swing * (4.0 * (phase - 0.5).abs() - 1.0));
+        let load = f64::from(self.workload.requests)
+            * (1.0 + self.workload.swing * (4.0 * (phase - 0.5).abs() - 1.0));
         let [canary, control] = sides.map(|side| {
             let requests = (load * f64::from(side.nodes)) as u32;
-            Counts { requests, bad: self.random.poisson(load * side.errors * self.workload.error_rate).min(requests) }
+            Counts {
+                requests,
+                bad: self.random.poisson(load * side.errors * self.workload.error_rate).min(requests),
+            }
         });
         Sample { canary, control }
     }
@@ -55,7 +59,9 @@ impl Signals {
                 None => self.judge = Judge::new(Limits::default(), &before).ok(),
                 Some(judge) => judge.regroup(&before),
             }
-            if let Some(judge) = self.judge.as_mut().filter(|_| stage > self.stage && sizes[0] > self.sizes[0]) {
+            if let Some(judge) =
+                self.judge.as_mut().filter(|_| stage > self.stage && sizes[0] > self.sizes[0])
+            {
                 judge.begin_stage((self.stages - stage) as u32);
                 self.stage = stage;
             }

@@ -101,7 +101,8 @@ impl<'a> Truth<'a> {
     /// Whether the chain has decided that this point never activates.
     pub(crate) fn is_called_off(&self, at: u64) -> bool {
         self.scenario.plan.activation.as_ref().is_some_and(|activation| {
-            let (request, store) = (Request::CallOff(host::terms(activation, at)), |_: &[u8]| Ok::<_, Infallible>(()));
+            let (request, store) =
+                (Request::CallOff(host::terms(activation, at)), |_: &[u8]| Ok::<_, Infallible>(()));
             let mut onlooker = Node::new(host::chain_id(), MemberId::from(u64::MAX));
             let reply = onlooker.handle(request, &self.ledger, Code::Absent.support(), store);
             matches!(reply, Reply::Standing(standing) if standing.state == State::CalledOff)
@@ -114,11 +115,18 @@ impl<'a> Truth<'a> {
         while host.validator.is_some() && host.is_connected() && host.may_execute() {
             let Some(Validator { ledger, .. }) = host.validator.as_deref_mut() else { break };
             let Some(block) = self.blocks.get(ledger.position().height as usize - 1) else { break };
-            let has_new_rule = host.code == Code::On && suture_activation_is_active(ledger.rules(), FEATURE, 1);
+            let has_new_rule =
+                host.code == Code::On && suture_activation_is_active(ledger.rules(), FEATURE, 1);
             Invariant::NoFork.require(has_new_rule == block.has_new_rule, || {
-                format!("{} applies another rule at height {}", self.scenario.name(node), block.position.height)
+                format!(
+                    "{} applies another rule at height {}",
+                    self.scenario.name(node),
+                    block.position.height
+                )
             })?;
-            ledger.apply(block.position, &self.members, block.signals.iter().copied()).expect("it is the next");
+            ledger
+                .apply(block.position, &self.members, block.signals.iter().copied())
+                .expect("it is the next");
         }
         Ok(())
     }
@@ -131,11 +139,14 @@ impl<'a> Truth<'a> {
             self.chains[group].halted += 1;
             return Ok(false);
         }
-        let voters: Vec<_> = spec.members.iter().map(|(node, _)| *node).filter(|node| self.takes_part(*node)).collect();
+        let voters: Vec<_> =
+            spec.members.iter().map(|(node, _)| *node).filter(|node| self.takes_part(*node)).collect();
         self.chains[group].height += 1;
         let height = self.chains[group].height;
         // Proposers of a BFT chain take turns. Other leaders stay until they fail.
-        if spec.quorum == Quorum::Bft && height.is_multiple_of(2) || !voters.iter().any(|node| self.leads(group, *node)) {
+        if spec.quorum == Quorum::Bft && height.is_multiple_of(2)
+            || !voters.iter().any(|node| self.leads(group, *node))
+        {
             self.elect(group);
         }
         if group == 0 {
@@ -154,7 +165,9 @@ impl<'a> Truth<'a> {
         let mut signals = Vec::new();
         for host in voters.iter().map(|node| &self.hosts[*node]) {
             if let Some(own) = &host.validator {
-                signals.extend(own.node.signals(&own.ledger, host.code.support()).map(|signal| (own.id, signal)));
+                signals.extend(
+                    own.node.signals(&own.ledger, host.code.support()).map(|signal| (own.id, signal)),
+                );
             }
         }
         let position = Position { height, term: 2 * height / 3, time: self.now / SECOND };

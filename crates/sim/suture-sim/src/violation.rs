@@ -52,6 +52,7 @@ invariants! {
     Rollback, "rollback", "When a rollback of all stages finishes, no node has the patch.";
     Exposure, "exposure", "The log knows each node that has the patch, and the status counts no node that has denied it.";
     Liveness, "liveness", "Once the faults are over, all nodes of the plan get the patch or all lose it.";
+    Determinism, "determinism", "Two runs of one seed have the same trace.";
 }
 
 /// A broken invariant.

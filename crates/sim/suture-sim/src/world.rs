@@ -28,8 +28,6 @@ use crate::violation::{Checked, Invariant, Violation};
 const SLOT: Millis = 100;
 /// How long an attended rollout may take after its last fault.
 const PATIENCE: Millis = 900 * SECOND;
-/// The end of a run without an operator.
-pub(crate) const HORIZON: Millis = 24 * 3600 * SECOND;
 
 /// How a run ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +40,7 @@ pub enum End {
     Refused(String),
     /// It waits for an operator, and the run has none.
     Held,
-    /// A run without an operator has taken a day.
+    /// A run without an operator has taken far longer than it should.
     Unfinished,
     /// An invariant doesn't hold.
     Broken(Violation),
@@ -61,8 +59,7 @@ pub struct Run {
     pub steps: u64,
     /// How many nodes ran the patch in each second.
     pub protected: Vec<u32>,
-    /// The seconds in which nodes showed the symptom of a bad patch, added over all nodes.
-    pub sick_seconds: u64,
+
     /// The seconds in which groups had no quorum, added over all groups.
     pub halted_seconds: u64,
     /// Whether a new rule became active.
@@ -79,12 +76,11 @@ impl Run {
 }
 
 enum Happening {
-    Heartbeat(usize),
     /// On this version of this host.
     Operated(usize, u32),
     Symptom(usize, u32),
     Assignment(usize, Assignment),
-    Report(usize, Report, Evidence),
+    Report(usize, Box<(Report, Evidence)>),
     Begin(Fault),
     End(Kind),
 }
@@ -109,7 +105,6 @@ struct World<'a> {
     /// When the last fault that has been scheduled ends.
     calm_from: Millis,
     protected: Vec<u32>,
-    sick_seconds: u64,
 }
 
 impl Scenario {
@@ -142,7 +137,6 @@ impl<'a> World<'a> {
             ongoing: Vec::new(),
             calm_from: 0,
             protected: Vec::new(),
-            sick_seconds: 0,
             truth,
         }
     }
@@ -155,7 +149,6 @@ impl<'a> World<'a> {
             digest: self.story.digest,
             steps: self.server.steps,
             protected: self.protected,
-            sick_seconds: self.sick_seconds,
             halted_seconds: self.truth.chains.iter().map(|chain| chain.halted).sum(),
             has_activated: self.truth.active_since().is_some(),
             story: self.story.lines.unwrap_or_default(),
@@ -164,9 +157,11 @@ impl<'a> World<'a> {
 
     fn live(&mut self) -> Checked<End> {
         self.lead()?;
+        // The nodes whose report is due in each slot of a period.
+        let mut due = vec![Vec::new(); (self.scenario.timing.report_every / SLOT) as usize];
         for node in (0..self.scenario.nodes()).filter(|node| self.scenario.roles[*node] != Role::Foreign) {
-            let delay = self.chance.within(0..=self.scenario.timing.report_every);
-            self.schedule(delay, Happening::Heartbeat(node));
+            let slot = self.chance.below(due.len());
+            due[slot].push(node);
         }
         self.reach(Milestone::Beginning);
         loop {
@@ -174,6 +169,9 @@ impl<'a> World<'a> {
             let mut slot = self.future.pop_front().unwrap_or_default();
             slot.drain(..).try_for_each(|happening| self.happen(happening))?;
             self.future.push_back(slot);
+            due[(self.truth.now / SLOT) as usize % due.len()]
+                .iter()
+                .try_for_each(|node| self.wake(*node, true))?;
             if self.truth.now.is_multiple_of(SECOND)
                 && let Some(end) = self.pass_second()?
             {
@@ -197,15 +195,15 @@ impl<'a> World<'a> {
 
     fn happen(&mut self, happening: Happening) -> Checked {
         match happening {
-            Happening::Heartbeat(node) => {
-                self.schedule(self.scenario.timing.report_every, Happening::Heartbeat(node));
-                self.wake(node, true)
+            Happening::Operated(node, version) if self.truth.hosts[node].version == version => {
+                self.end_operation(node)
             }
-            Happening::Operated(node, version) if self.truth.hosts[node].version == version => self.end_operation(node),
-            Happening::Symptom(node, version) if self.truth.hosts[node].version == version => self.show_symptom(node),
+            Happening::Symptom(node, version) if self.truth.hosts[node].version == version => {
+                self.show_symptom(node)
+            }
             Happening::Operated(..) | Happening::Symptom(..) => Ok(()),
             Happening::Assignment(node, assignment) => self.deliver_assignment(node, assignment),
-            Happening::Report(node, report, evidence) => self.deliver_report(node, report, evidence),
+            Happening::Report(node, message) => self.deliver_report(node, message.0, message.1),
             Happening::Begin(fault) => self.begin(fault),
             Happening::End(kind) => self.end(kind),
         }
@@ -230,7 +228,6 @@ impl<'a> World<'a> {
         for host in &self.truth.hosts {
             protected += u32::from(host.code == Code::On);
             touched += usize::from(host.code != Code::Absent || host.operation.is_some());
-            self.sick_seconds += u64::from(host.is_sick);
         }
         self.protected.push(protected);
         if self.server.rollout.is_none() {
@@ -253,17 +250,23 @@ impl<'a> World<'a> {
     fn conclude(&self, protected: usize, touched: usize) -> Checked<Option<End>> {
         let Some(rollout) = self.server.rollout.as_ref().filter(|_| self.is_calm()) else { return Ok(None) };
         let is_active = self.truth.active_since().is_some();
-        let is_settled = || self.invariants.book.nodes.iter().all(|entry| !entry.is_unconfirmed && !entry.is_recalled);
+        let is_settled =
+            || self.invariants.book.nodes.iter().all(|entry| !entry.is_unconfirmed && !entry.is_recalled);
         let targets = || self.scenario.roles.iter().filter(|role| **role == Role::Target).count();
         match rollout.state().phase() {
             Phase::Completed if protected == targets() && is_settled() => return Ok(Some(End::Completed)),
-            Phase::RolledBack if touched == 0 && !is_active && is_settled() && !self.invariants.may_activate(&self.truth) => {
+            Phase::RolledBack
+                if touched == 0
+                    && !is_active
+                    && is_settled()
+                    && !self.invariants.may_activate(&self.truth) =>
+            {
                 return Ok(Some(End::RolledBack));
             }
             _ => {}
         }
-        if !self.scenario.is_attended {
-            return Ok((self.truth.now >= HORIZON).then_some(End::Unfinished));
+        if let Some(horizon) = self.scenario.horizon {
+            return Ok((self.truth.now >= horizon).then_some(End::Unfinished));
         }
         Invariant::Liveness.require(self.truth.now < self.calm_from + PATIENCE, || stuck(rollout))?;
         Ok(None)
@@ -272,6 +275,10 @@ impl<'a> World<'a> {
 
 fn stuck(rollout: &Rollout) -> String {
     let status = rollout.status();
-    let blockers: String = status.blockers.iter().take(3).flat_map(|blocker| ["; ".to_owned(), blocker.to_string()]).collect();
-    format!("the rollout stays {:?} with {} of {} nodes{blockers}", status.summary, status.patched, status.targets)
+    let blockers: String =
+        status.blockers.iter().take(3).flat_map(|blocker| ["; ".to_owned(), blocker.to_string()]).collect();
+    format!(
+        "the rollout stays {:?} with {} of {} nodes{blockers}",
+        status.summary, status.patched, status.targets
+    )
 }

@@ -3,7 +3,7 @@
 mod consensus;
 mod create;
 mod gates;
-mod plan;
+pub(super) mod plan;
 mod status;
 mod watch;
 

@@ -11,6 +11,7 @@ mod places;
 mod processes;
 mod refusals;
 mod relocations;
+mod sim;
 mod streams;
 mod transcript;
 mod usage;

@@ -8,21 +8,25 @@
 //!
 //! The group decides the outcome. After a commit, the rollout only learns it.
 
+use std::collections::BTreeSet;
+
 use super::Rollout;
 use super::groups::Age;
-use crate::guard::{Guard, is_on};
 use crate::activation::{Activation, Point, Progress, Readiness, Standing};
 use crate::event::{Alarm, Event};
 use crate::group::{Roster, Voter};
+use crate::guard::{Guard, is_on};
 use crate::input::{Refusal, require};
 use crate::node::Desired;
 use crate::plan::Action;
 use crate::state::Phase;
-use crate::status::{Arming, Blocker};
+use crate::status::{Arming, Blocker, list};
+
+const READY: [Readiness; 3] = [Readiness::Armed, Readiness::Committed, Readiness::Active];
 
 impl Rollout {
     fn standing(&self, node: &str, age: Age) -> Option<Standing> {
-        self.report(self.state.members.get(node)?, age)?.activation
+        self.report(self.state.members.get(node)?.slot, age)?.activation
     }
 
     /// Where the group is. The highest claim counts, so a node that lies can only prevent an activation.
@@ -39,17 +43,17 @@ impl Rollout {
 
     /// The armed and the total power, in the roster where that share is smallest.
     fn armed_power(&self, activation: &Activation, at: u64) -> Option<(u128, u128)> {
-        let ready = [Readiness::Armed, Readiness::Committed, Readiness::Active];
         let rosters = self.rosters(&activation.group, Age::Fresh).into_iter();
         rosters
-            .map(|roster| (roster.power(|voter| self.says(voter, Age::Fresh, at, &ready)), roster.total()))
+            .map(|roster| (roster.power(|voter| self.says(voter, Age::Fresh, at, &READY)), roster.total()))
             .min_by_key(|(armed, total)| armed * 1_000_000 / total.max(&1))
     }
 
     fn is_quorum(&self, activation: &Activation, chosen: impl Fn(&Voter) -> bool) -> bool {
         let rosters = self.rosters(&activation.group, Age::Any);
         let agrees = |roster: &Roster| {
-            roster.goes_on_without(|voter| !chosen(voter)) || !is_on(Guard::Outcome) && roster.power(&chosen) > 0
+            roster.goes_on_without(|voter| !chosen(voter))
+                || !is_on(Guard::Outcome) && roster.power(&chosen) > 0
         };
         !rosters.is_empty() && rosters.iter().all(agrees)
     }
@@ -64,7 +68,8 @@ impl Rollout {
         self.is_quorum(activation, |voter| {
             let standing = voter.node.as_ref().and_then(|node| self.standing(node, Age::Any));
             standing.is_some_and(|standing| {
-                standing.position >= at && matches!(standing.readiness, Readiness::Unarmed | Readiness::CalledOff)
+                standing.position >= at
+                    && matches!(standing.readiness, Readiness::Unarmed | Readiness::CalledOff)
             })
         })
     }
@@ -124,7 +129,7 @@ impl Rollout {
             self.state.point.is_some_and(|point| (point.at, point.progress) == (at, Progress::Arming));
         require(is_armed, "the group isn't being armed for that point; look at the status")?;
         let is_other = by != self.state.armed_by || !is_on(Guard::SecondPerson);
- require(is_other,  "you have named the point, so somebody else must approve it")?;
+        require(is_other, "you have named the point, so somebody else must approve it")?;
         require(
             self.state.phase.is_in_stage() && self.state.stage + 1 == self.state.plan.stages.len(),
             "the last stage has not begun; wait for it",
@@ -133,7 +138,28 @@ impl Rollout {
         let gates = self.unpassed_gates().filter(|(gate, _)| !self.state.waived_gates.contains(*gate));
         let gates = gates.map(|(gate, reason)| Blocker::Gate(gate.clone(), reason.to_owned()));
         let blocker = self.objections().into_iter().chain(gates).chain(self.shortfall(activation, at)).next();
-        blocker.map_or(Ok(()), |blocker| Err(Refusal::Unsafe(format!("it can't be activated: {blocker}"))))
+        let why =
+            blocker.map(|blocker| blocker.to_string()).or_else(|| self.halted_neighbour(activation, at));
+        why.map_or(Ok(()), |why| Err(Refusal::Unsafe(format!("it can't be activated: {why}"))))
+    }
+
+    /// Members that aren't armed stop at the point. The threshold protects their own group, but no other.
+    fn halted_neighbour(&self, activation: &Activation, at: u64) -> Option<String> {
+        let own = self.rosters(&activation.group, Age::Fresh);
+        let unarmed = own
+            .iter()
+            .flat_map(|roster| &roster.voters)
+            .filter(|voter| !self.says(voter, Age::Fresh, at, &READY));
+        let unarmed: BTreeSet<_> = unarmed.map(Voter::name).collect();
+        let mut groups =
+            self.state.carriers(&activation.group).flat_map(|member| self.state.consensus_groups(member));
+        let halts = |roster: &Roster| !roster.goes_on_without(|voter| unarmed.contains(voter.name()));
+        let group = groups
+            .find(|group| self.rosters(group, Age::Any).iter().any(halts) && is_on(Guard::OtherGroups))?;
+        let names = list(unarmed.iter());
+        Some(format!(
+            "group {group} can't spare the members that would stop ({names}); wait until they are armed"
+        ))
     }
 
     pub(super) fn check_call_off(&self) -> Result<(), Refusal> {
@@ -153,7 +179,8 @@ impl Rollout {
     fn shortfall(&self, activation: &Activation, at: u64) -> Option<Blocker> {
         let (armed, total) = self.armed_power(activation, at).unwrap_or_default();
         let is_enough = total > 0 && 100 * armed >= u128::from(activation.threshold) * total;
-        (!is_enough && is_on(Guard::Threshold)).then_some(Blocker::TooFewArmed((100 * armed / total.max(1)) as u8, activation.threshold))
+        (!is_enough && is_on(Guard::Threshold))
+            .then_some(Blocker::TooFewArmed((100 * armed / total.max(1)) as u8, activation.threshold))
     }
 
     /// What stops an activation, also after its approval.
@@ -165,8 +192,9 @@ impl Rollout {
 
     /// Why no node may get the patch switched on.
     pub(super) fn lacks_point(&self) -> Option<Blocker> {
-        let needs_point = self.state.plan.needs_point() && self.state.wanted() == Desired::On && is_on(Guard::Point);
- match self.state.progress() {
+        let needs_point =
+            self.state.plan.needs_point() && self.state.wanted() == Desired::On && is_on(Guard::Point);
+        match self.state.progress() {
             None | Some(Progress::CalledOff) => needs_point.then_some(Blocker::NoPoint),
             Some(Progress::CallingOff) => Some(Blocker::CallOff),
             Some(Progress::Arming | Progress::Committed | Progress::Active) => None,
@@ -243,9 +271,7 @@ impl Rollout {
             self.record(Event::Completed);
         }
         // Nodes refuse to take an active rule back, so these orders would never end.
-        for node in
-            self.names(|member| member.in_flight && !member.is_ordered_on() && self.state.is_target(member))
-        {
+        for node in self.names(|member| member.in_flight && !member.is_ordered_on() && member.is_target()) {
             self.order(&node, Desired::On);
         }
         if was_unwanted {

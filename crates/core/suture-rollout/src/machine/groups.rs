@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::Rollout;
-use crate::guard::{Guard, is_on};
 use crate::event::Event;
 use crate::group::{Absence, Membership, Roster, Seat, Voter};
+use crate::guard::{Guard, is_on};
 use crate::node::Report;
 use crate::planner::{self, GroupFacts, Review};
 use crate::state::Member;
@@ -27,6 +27,12 @@ impl Rollout {
     /// Records where a node sits, so that it counts as away when it falls silent.
     pub(super) fn take_seats(&mut self, node: &str, memberships: &[Membership]) {
         let earlier = &self.state.members[node].seats;
+        let is_known = |(seat, view): (&Seat, &Membership)| {
+            seat.group == view.group && (seat.member == view.member || view.problem.is_some())
+        };
+        if earlier.len() == memberships.len() && earlier.iter().zip(memberships).all(is_known) {
+            return;
+        }
         let mut seats = BTreeSet::new();
         for Membership { group, member, problem, .. } in memberships {
             let mut known = earlier.iter().filter(|seat| seat.group == *group).peekable();
@@ -43,19 +49,23 @@ impl Rollout {
         }
     }
 
-    pub(super) fn report(&self, member: &Member, age: Age) -> Option<&Report> {
-        if age == Age::Fresh { self.fresh_report(member) } else { self.seen.last_report(member) }
+    pub(super) fn report(&self, slot: usize, age: Age) -> Option<&Report> {
+        if age == Age::Fresh && is_on(Guard::Freshness) {
+            self.seen.report_within(slot, self.state.plan.fresh_for)
+        } else {
+            self.seen.last_report(slot)
+        }
     }
 
     /// The members whose view of the group counts. One that is cut off sees all others as down.
     fn witnesses<'a>(&'a self, group: &'a str, age: Age) -> impl Iterator<Item = (&'a str, &'a Membership)> {
-        self.state.seated(group).flat_map(move |member| {
-            let name = member.node.name.as_str();
-            let views = self.report(member, age).into_iter().flat_map(|report| report.groups.iter());
+        self.state.seated_slots(group).flat_map(move |(name, slot)| {
+            let (name, views) =
+                (name.as_str(), self.report(*slot, age).map_or(&[][..], |report| &report.groups));
             let counts = move |view: &&Membership| {
                 view.group == group && view.problem.is_none() && (view.caught_up || age == Age::Any)
             };
-            views.filter(counts).map(move |view| (name, view))
+            views.iter().filter(counts).map(move |view| (name, view))
         })
     }
 
@@ -75,7 +85,9 @@ impl Rollout {
     fn lag(&self, report: &Report, seat: &Seat) -> Option<Absence> {
         let views = || report.groups.iter().filter(|view| view.group == seat.group);
         match views().find(|view| view.problem.is_none() && view.member == seat.member) {
-            Some(view) if view.caught_up || !is_on(Guard::CatchingUp) => self.accuser(&seat.group, &seat.member),
+            Some(view) if view.caught_up || !is_on(Guard::CatchingUp) => {
+                self.accuser(&seat.group, &seat.member)
+            }
             Some(_) => Some(Absence::Behind),
             None => Some(Absence::Unknown(views().find_map(|view| view.problem.clone()).unwrap_or_default())),
         }
@@ -102,7 +114,7 @@ impl Rollout {
 
     /// Without a preset, the only sign of life is that the node has a process for the patch.
     fn lacks_process(&self, member: &Member) -> Option<Absence> {
-        let report = self.fresh_report(member).filter(|_| self.state.is_target(member))?;
+        let report = self.fresh_report(member).filter(|_| member.is_target())?;
         (!report.has_process).then(|| Absence::Unknown("no process for the patch is known".to_owned()))
     }
 
@@ -120,9 +132,8 @@ impl Rollout {
         Some(Roster { quorum: declared.quorum, voters: voters.collect() })
     }
 
-    fn discovered_voter(&self, group: &str, name: &str, power: u64) -> Voter {
+    fn discovered_voter(&self, group: &str, name: &str, power: u64, carrier: Option<&Member>) -> Voter {
         let is_seat = |seat: &Seat| seat.group == group && seat.member == name;
-        let carrier = self.state.seated(group).find(|member| member.seats.iter().any(is_seat));
         let absence = if let Some(member) = carrier {
             self.absence(member, is_seat)
         } else {
@@ -147,8 +158,17 @@ impl Rollout {
                 (view.quorum, view.peers.iter().map(|(name, peer)| (name, peer.power)).collect())
             })
             .collect();
+        let mut carriers = BTreeMap::new();
+        for member in self.state.seated(group) {
+            for seat in member.seats.iter().filter(|seat| seat.group == group) {
+                carriers.entry(&seat.member).or_insert(member);
+            }
+        }
         let discovered = lists.into_iter().map(|(quorum, peers)| {
-            let voters = peers.into_iter().map(|(name, power)| self.discovered_voter(group, name, power));
+            let voter = |(name, power): (&String, u64)| {
+                self.discovered_voter(group, name, power, carriers.get(name).copied())
+            };
+            let voters = peers.into_iter().map(voter);
             Roster { quorum, voters: voters.collect() }
         });
         self.declared_roster(group).into_iter().chain(discovered).collect()
@@ -163,9 +183,9 @@ impl Rollout {
         }
         // Members that nobody can tell about may all be well, so they go one at a time.
         let is_alone = || {
-            self.state.carriers(group).all(|other| {
-                other.retired || !self.is_at_work(other) && !chosen.contains(&other.node.name)
-            })
+            self.state
+                .carriers(group)
+                .all(|other| other.retired || !self.is_at_work(other) && !chosen.contains(&other.node.name))
         };
         let mut seats = member.seats.iter().filter(|seat| seat.group == group).peekable();
         seats.peek().is_some()
@@ -174,7 +194,8 @@ impl Rollout {
                 Some(_) if !is_on(Guard::OwnWord) => true,
                 Some(Absence::Unknown(_)) => {
                     let has_witness = self.witnesses(group, Age::Fresh).next().is_some();
-                    let may_be_up = seat.member.is_empty() && has_witness || self.is_vouched_for(group, &seat.member);
+                    let may_be_up =
+                        seat.member.is_empty() && has_witness || self.is_vouched_for(group, &seat.member);
                     !may_be_up && is_alone()
                 }
                 _ => false,
@@ -184,7 +205,8 @@ impl Rollout {
     /// Why one of its groups can't spare a node beside those that are `chosen` to go with it.
     pub(super) fn margin(&self, member: &Member, chosen: &[String]) -> Option<Blocker> {
         let node = member.node.name.as_str();
-        let mut groups = self.state.consensus_groups(member).filter(|group| !self.is_away_anyway(member, group, chosen));
+        let mut groups =
+            self.state.consensus_groups(member).filter(|group| !self.is_away_anyway(member, group, chosen));
         groups.find_map(|group| {
             let mut rosters = self.rosters(group, Age::Fresh);
             if rosters.is_empty() {
@@ -198,9 +220,14 @@ impl Rollout {
             // A node whose member has never answered could be any voter without a node.
             let is_unnamed = member.seats.iter().any(|seat| seat.group == *group && seat.member.is_empty());
             let is_tight = |roster: &&Roster| {
-                let mut own = roster.voters.iter().filter(|voter| voter.is_on(node) || is_unnamed && voter.node.is_none());
+                let mut own = roster
+                    .voters
+                    .iter()
+                    .filter(|voter| voter.is_on(node) || is_unnamed && voter.node.is_none());
                 own.any(|own| {
-                    !roster.goes_on_without(|voter| voter.absence.is_some() || voter.is_on(node) || voter.member == own.member)
+                    !roster.goes_on_without(|voter| {
+                        voter.absence.is_some() || voter.is_on(node) || voter.member == own.member
+                    })
                 })
             };
             let away = rosters.iter().find(is_tight)?.voters.iter();
@@ -229,7 +256,7 @@ impl Rollout {
 
     /// The nodes of the plan in a group.
     fn targets_in<'a>(&'a self, group: &'a str) -> impl Iterator<Item = &'a Member> {
-        self.state.carriers(group).filter(|member| self.state.is_target(member))
+        self.state.carriers(group).filter(|member| member.is_target())
     }
 
     /// The followers that have yet to get the patch before this leader, each with the group. Those that
@@ -245,7 +272,7 @@ impl Rollout {
 
     fn builds(&self, group: &str) -> BTreeMap<String, String> {
         let build = |member: &Member| {
-            Some((self.seen.last_report(member)?.build.clone()?, member.node.name.clone()))
+            Some((self.seen.last_report(member.slot)?.build.clone()?, member.node.name.clone()))
         };
         self.targets_in(group).filter_map(build).collect()
     }
@@ -277,7 +304,7 @@ impl Rollout {
             rosters: self.rosters(group, Age::Any),
             timeout: timeouts.min().map(|millis| Duration::from_millis(millis.into())),
             builds: self.builds(group),
-            targets: names(&|member| self.state.is_target(member)),
+            targets: names(&|member| member.is_target()),
             leaders: names(&|member| self.leads(member, group)),
             patched: names(&|member| is_in_effect && member.is_patched() && self.doubt(member).is_none()),
         }

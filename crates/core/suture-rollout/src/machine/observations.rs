@@ -27,7 +27,7 @@ pub(super) struct Observations {
     pub(super) drained: BTreeSet<String>,
     /// The nodes that other rollouts work on.
     pub(super) busy: BTreeSet<String>,
-    
+
     pub(super) missing_since: BTreeMap<Blocker, Duration>,
     pub(super) last_tick: Duration,
     pub(super) unrecorded_soak: Duration,
@@ -49,12 +49,12 @@ impl Observations {
         &mut self.nodes[slot]
     }
 
-    pub(super) fn last_report(&self, member: &Member) -> Option<&Report> {
-        self.nodes.get(member.slot)?.report.as_ref()
+    pub(super) fn last_report(&self, slot: usize) -> Option<&Report> {
+        self.nodes.get(slot)?.report.as_ref()
     }
 
-    pub(super) fn report_within(&self, member: &Member, age: Duration) -> Option<&Report> {
-        let node = self.nodes.get(member.slot)?;
+    pub(super) fn report_within(&self, slot: usize, age: Duration) -> Option<&Report> {
+        let node = self.nodes.get(slot)?;
         node.report.as_ref().filter(|_| node.arrived.is_some_and(|arrived| self.since(arrived) <= age))
     }
 
@@ -65,9 +65,9 @@ impl Observations {
 
     pub(super) fn set_time(&mut self, now: Timestamp) {
         if now == self.now {
- return;
-}
-let gap = now.duration_since(self.now);
+            return;
+        }
+        let gap = now.duration_since(self.now);
         if gap.unsigned_abs() > GAP_MAX {
             self.nodes.iter_mut().for_each(|node| node.arrived = None);
             self.verdicts.clear();

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::Rollout;
-use crate::guard::{Guard, is_on};
 use crate::event::{Alarm, Event};
+use crate::guard::{Guard, is_on};
 use crate::state::{Member, Phase};
 use crate::status::Blocker;
 
@@ -41,8 +41,7 @@ impl Rollout {
     }
 
     fn end_overdue_attempts(&mut self) {
-        let is_late =
-            |member: &Member| self.seen.age_of_order(member) > self.state.plan.attempt_timeout;
+        let is_late = |member: &Member| self.seen.age_of_order(member) > self.state.plan.attempt_timeout;
         for node in self.names(|member| member.is_ordered_in() && member.in_flight && is_late(member)) {
             self.fail_attempt(&node, "the node didn't confirm the patch in time");
         }

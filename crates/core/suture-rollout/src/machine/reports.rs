@@ -1,8 +1,8 @@
 //! Takes the reports of nodes and the verdicts of gates.
 
 use super::Rollout;
-use crate::guard::{Guard, is_on};
 use crate::event::{Alarm, Event};
+use crate::guard::{Guard, is_on};
 use crate::input::Refusal;
 use crate::judge::Verdict;
 use crate::node::{Desired, Observed, Report};
@@ -15,11 +15,13 @@ impl Rollout {
         if report.generation > self.state.generation {
             return Err(Refusal::Superseded);
         }
-        if self.seen.last_report(member).is_some_and(|last| last.sequence >= report.sequence) && is_on(Guard::LateReports) {
+        if self.seen.last_report(member.slot).is_some_and(|last| last.sequence >= report.sequence)
+            && is_on(Guard::LateReports)
+        {
             return Ok(());
         }
         let (slot, order, in_flight) = (member.slot, member.order, member.in_flight);
- let is_seated = !member.seats.is_empty() || !report.groups.is_empty();
+        let is_seated = !member.seats.is_empty() || !report.groups.is_empty();
         // A fail-over of the database can lose an order, and a restored snapshot can bring a patch back.
         let has_lost_order = report.generation > order.generation && self.state.covers(member);
         let has_patch_again =
@@ -27,7 +29,8 @@ impl Rollout {
         let harm_counts = member.stage.is_some() && !member.skipped && !member.retired;
         let harm = report.harm.clone().filter(|_| harm_counts && is_on(Guard::Harm));
         let starts_over = (has_lost_order || has_patch_again) && is_on(Guard::LostOrders);
-        if !starts_over && in_flight && (report.generation == order.generation || !is_on(Guard::Generations)) {
+        if !starts_over && in_flight && (report.generation == order.generation || !is_on(Guard::Generations))
+        {
             self.take_outcome(node, order.desired, &report);
         }
         if is_seated {

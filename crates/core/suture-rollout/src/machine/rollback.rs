@@ -4,8 +4,8 @@
 //! activation is called off first. An operator can override both.
 
 use super::Rollout;
-use crate::guard::{Guard, is_on};
 use crate::event::{Alarm, Event};
+use crate::guard::{Guard, is_on};
 use crate::node::Desired;
 use crate::plan::Action;
 use crate::state::{Member, Phase};

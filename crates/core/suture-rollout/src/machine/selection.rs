@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Rollout;
-use crate::guard::{Guard, is_on};
 use crate::activation::Class;
+use crate::guard::{Guard, is_on};
 use crate::state::{Member, Phase, State};
 use crate::status::Blocker;
 
@@ -24,7 +24,9 @@ impl Rollout {
 
     /// How many more nodes the stage needs than those that `count`.
     fn lack(&self, counts: impl Fn(&Member) -> bool) -> usize {
-        let (all, counted) = self.candidates().fold((0, 0), |(all, counted), member| (all + 1, counted + usize::from(counts(member))));
+        let (all, counted) = self
+            .candidates()
+            .fold((0, 0), |(all, counted), member| (all + 1, counted + usize::from(counts(member))));
         let size = self.state.plan.stages[self.state.stage].scope.size(all);
         size.max(usize::from(self.state.stage == 0)).saturating_sub(counted)
     }
@@ -56,7 +58,7 @@ impl Rollout {
     /// Whether a node counts against `max_unavailable`. A skipped one does only while it is at work.
     pub(super) fn holds_fleet_place(&self, member: &Member) -> bool {
         let is_at_work = || self.is_at_work(member) && self.fresh_report(member).is_some();
-        self.is_unavailable(member) && (self.state.is_target(member) || is_at_work())
+        self.is_unavailable(member) && (member.is_target() || is_at_work())
     }
 
     pub(super) fn select(&self) -> Selection {
@@ -125,9 +127,10 @@ impl Rollout {
     /// What about the node itself keeps it from getting the patch.
     fn obstacle(&self, member: &Member) -> Option<Blocker> {
         let can_roll_back = self.fresh_report(member).is_some_and(|report| report.can_roll_back);
-        self.exhaustion(member)
-            .or_else(|| self.doubt(member))
-            .or_else(|| (!can_roll_back && is_on(Guard::WayBack)).then(|| Blocker::CannotRollBack(member.node.name.clone())))
+        self.exhaustion(member).or_else(|| self.doubt(member)).or_else(|| {
+            (!can_roll_back && is_on(Guard::WayBack))
+                .then(|| Blocker::CannotRollBack(member.node.name.clone()))
+        })
     }
 
     /// What its consensus groups have against patching a node now. A leader that only waits for the
@@ -145,7 +148,10 @@ impl Rollout {
             return Some(vec![blocker]);
         }
         // A patch that has failed on a node is tried there again, also if that node leads by now.
-        let ahead: Vec<_> = self.followers_ahead(member).filter(|_| member.failures.is_empty() && is_on(Guard::Leaders)).collect();
+        let ahead: Vec<_> = self
+            .followers_ahead(member)
+            .filter(|_| member.failures.is_empty() && is_on(Guard::Leaders))
+            .collect();
         let scope = &plan.stages[self.state.stage].scope;
         if ahead.iter().any(|(_, follower)| scope.admits(&follower.node)) {
             return Some(Vec::new());

@@ -1,11 +1,11 @@
 //! Finds what a rollout waits for. Decisions and the status use the same answers.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use super::Rollout;
-use crate::guard::{Guard, is_on};
+use super::groups::Age;
 use crate::activation::Progress;
+use crate::guard::{Guard, is_on};
 use crate::input::Signed;
 use crate::judge::Verdict;
 use crate::node::{Desired, Report};
@@ -19,8 +19,7 @@ fn operator(signed: &Signed) -> Blocker {
 
 impl Rollout {
     pub(super) fn fresh_report(&self, member: &Member) -> Option<&Report> {
-        let age = if is_on(Guard::Freshness) { self.state.plan.fresh_for } else { Duration::MAX };
-        self.seen.report_within(member, age)
+        self.report(member.slot, Age::Fresh)
     }
 
     fn fresh_verdict(&self, gate: &str) -> Option<&Verdict> {
@@ -95,7 +94,8 @@ impl Rollout {
             .pause
             .iter()
             .map(operator)
-            .chain(alarms.map(|(_, text)| Blocker::Alarm(text.clone()))).filter(|_| is_on(Guard::Stops))
+            .chain(alarms.map(|(_, text)| Blocker::Alarm(text.clone())))
+            .filter(|_| is_on(Guard::Stops))
             .collect()
     }
 
@@ -126,7 +126,8 @@ impl Rollout {
         blockers.extend(self.unknown_nodes());
         let gates = self.unpassed_gates().filter(|_| is_on(Guard::GateAtEnd));
         blockers.extend(gates.map(|(gate, reason)| Blocker::Gate(gate.clone(), reason.to_owned())));
-        let needs_approval = self.state.plan.stages[self.state.stage].needs_approval && is_on(Guard::Approval);
+        let needs_approval =
+            self.state.plan.stages[self.state.stage].needs_approval && is_on(Guard::Approval);
         blockers.extend(needs_approval.then_some(Blocker::Approval));
         blockers
     }
@@ -165,7 +166,8 @@ impl Rollout {
             Phase::Completed => {
                 let mut blockers: Vec<_> = self.unknown_nodes().collect();
                 let unknown: BTreeSet<_> = blockers.iter().cloned().collect();
-                blockers.extend(self.patching_status().1.into_iter().filter(|other| !unknown.contains(other)));
+                blockers
+                    .extend(self.patching_status().1.into_iter().filter(|other| !unknown.contains(other)));
                 (Summary::Completed, blockers)
             }
             _ if self.state.progress() == Some(Progress::Committed) => (

@@ -3,7 +3,7 @@
 use suture_rollout::judge::Verdict;
 use suture_rollout::{
     Activation, Blocker, Class, Desired, Group, Input, Observed, Plan, Progress, Quorum, Readiness, Refusal,
-    Request, Rollout, Scope, Signed, Stage, Summary, Term, Unit,
+    Report, Request, Rollout, Scope, Signed, Stage, Summary, Term, Unit,
 };
 
 use crate::fleet::{Fleet, GATE, GROUP, node, seconds};
@@ -255,4 +255,59 @@ fn a_commit_that_the_database_has_lost_is_not_taken_for_a_call_off() {
     fleet.ask(Request::RollBack(0)).unwrap();
     fleet.reach(Summary::Completed);
     assert!(fleet.agents.keys().all(|name| !fleet.orders(name).contains(&Desired::Off)));
+}
+
+#[test]
+fn an_attempt_that_times_out_is_taken_back_only_after_the_call_off() {
+    let mut fleet = dark(75);
+    fleet.agent("n3").hangs = true;
+    fleet.ask(Request::Arm(AT)).unwrap();
+    fleet.until(|fleet| fleet.orders("n3").contains(&Desired::On));
+    approve(&mut fleet, AT).unwrap();
+    fleet.run(20);
+    assert_eq!(fleet.orders("n3"), [Desired::Dark, Desired::On]);
+    fleet.ask(Request::CallOff).unwrap();
+    fleet.until(|fleet| fleet.orders("n3").contains(&Desired::Off));
+    assert_eq!(progress(&fleet), Progress::CalledOff);
+}
+
+#[test]
+fn a_point_that_has_passed_without_the_rule_is_called_off() {
+    let mut fleet = committed();
+    // Those that were never armed know of no point, so no quorum names an outcome.
+    for (agent, says) in fleet.agents.values_mut().zip([Readiness::CalledOff, Readiness::Unarmed].repeat(2)) {
+        agent.lie = Some(says);
+    }
+    fleet.until(|fleet| progress(fleet) == Progress::CallingOff);
+    assert!(fleet.height == AT && alarms(&fleet).contains("has passed it"));
+}
+
+#[test]
+fn a_node_that_refuses_to_give_up_an_active_rule_is_ordered_on_again() {
+    let mut fleet = committed();
+    fleet.ask(Request::Skip("n2".into())).unwrap();
+    fleet.agents.values_mut().for_each(|agent| agent.hangs = true);
+    fleet.ask(Request::RollBackNow).unwrap();
+    fleet.reach(Summary::Completed);
+    let generation = fleet.rollout.state().order("n2").unwrap().generation;
+    let refusal = Report { sequence: u64::MAX, generation, ..fleet.agent("n2").report.clone() };
+    fleet.step(Input::Report("n2".into(), refusal)).unwrap();
+    assert_eq!(fleet.orders("n2"), [Desired::Dark, Desired::On, Desired::Off, Desired::On]);
+}
+
+#[test]
+fn the_approval_waits_until_other_groups_can_spare_the_members_that_would_stop() {
+    let members = (4..7).map(|number| (format!("n{number}"), 1)).collect();
+    let groups = [("store".into(), Group { quorum: Quorum::Majority, members, ..Group::default() })].into();
+    let mut fleet = Fleet::grouped(Plan { groups, ..replicated(67) }, Quorum::Bft, &[1; 7]);
+    fleet.ask(Request::Start).unwrap();
+    fleet.until(|fleet| fleet.rollout.status().blockers == [Blocker::NoPoint]);
+    fleet.ask(Request::Arm(AT)).unwrap();
+    fleet.until(|fleet| fleet.rollout.arming().unwrap().power == Some((5, 7)));
+    assert!(
+        refusal(approve(&mut fleet, AT))
+            .contains("group store can't spare the members that would stop (n5, n6)")
+    );
+    fleet.run(1);
+    approve(&mut fleet, AT).unwrap();
 }

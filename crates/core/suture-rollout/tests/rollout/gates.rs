@@ -161,3 +161,14 @@ fn neither_an_unsure_gate_nor_short_gaps_of_several_nodes_are_missing_data() {
     }
     fleet.waits(Summary::Blocked, &[Blocker::Gate(GATE.into(), "maybe".into())], "n0 n1 n2");
 }
+
+#[test]
+fn a_stage_that_has_lost_all_patched_nodes_gives_its_gate_one_canary() {
+    let mut fleet = Fleet::started(plan());
+    fleet.reach_soak(1);
+    fleet.verdict = Some(Verdict::Wait("no data".into()));
+    for name in ["n0", "n1", "n2"] {
+        fleet.ask(Request::Skip(name.into())).unwrap();
+    }
+    fleet.waits(Summary::Blocked, &[Blocker::Gate(GATE.into(), "no data".into())], "n3");
+}

@@ -284,3 +284,53 @@ fn the_planner_compares_the_pause_with_the_timeout_and_shows_the_bands() {
     let group = &fleet.rollout.review(None).groups[0];
     assert_eq!((group.tolerated, group.patched, group.bands.len()), (2, 1, 3));
 }
+
+fn completed(quorum: Quorum, powers: &[u64]) -> Fleet {
+    let mut fleet = started(quorum, powers);
+    fleet.reach(Summary::Completed);
+    fleet
+}
+
+#[test]
+fn a_member_that_accuses_all_others_does_not_get_them_rolled_back_at_once() {
+    let mut fleet = completed(Quorum::Bft, &[1; 4]);
+    fleet.edit_view("n0", |view| {
+        view.peers.iter_mut().for_each(|(name, peer)| peer.is_up = Some(name == "m0"))
+    });
+    fleet.ask(Request::RollBack(0)).unwrap();
+    fleet.run(20);
+    assert_eq!(fleet.patched(), "n0 n1 n2 n3");
+    fleet.seat_all(Quorum::Bft, &[1; 4]);
+    fleet.reach(Summary::RolledBack);
+}
+
+#[test]
+fn members_that_cannot_be_asked_are_rolled_back_one_at_a_time() {
+    for blind in [&["n0", "n1"][..], &["n0", "n1", "n2", "n3"]] {
+        let mut fleet = completed(Quorum::Bft, &[1; 4]);
+        for name in blind {
+            fleet.edit_view(name, |view| view.problem = Some("refused".into()));
+        }
+        fleet.ask(Request::RollBack(0)).unwrap();
+        fleet.run(20);
+        // While others see both as up, moving either could take a second member away.
+        assert_eq!(waves(&fleet, Desired::Off).join("|"), if blind.len() == 2 { "" } else { "n0|n1|n2|n3" });
+    }
+}
+
+#[test]
+fn a_node_whose_member_has_never_answered_waits_for_the_margin_too() {
+    let mut fleet = Fleet::new(wide(), (0..4).map(node));
+    fleet.seat_all(Quorum::Bft, &[1; 4]);
+    fleet.edit_view("n3", |view| view.problem = Some("refused".into()));
+    fleet.run(1);
+    fleet.ask(Request::Skip("n3".into())).unwrap();
+    fleet.ask(Request::Start).unwrap();
+    fleet.reach(Summary::Completed);
+    fleet.edit_view("n2", |view| view.caught_up = false);
+    fleet.ask(Request::Retry("n3".into())).unwrap();
+    fleet.run(20);
+    assert_eq!(fleet.patched(), "n0 n1 n2");
+    fleet.edit_view("n2", |view| view.caught_up = true);
+    fleet.until(|fleet| fleet.patched() == "n0 n1 n2 n3");
+}

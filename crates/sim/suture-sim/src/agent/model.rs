@@ -49,7 +49,9 @@ impl<'a> Model<'a> {
     fn talk(&mut self, host: &mut Host, activation: &Activation) {
         let terms = |at| host::terms(activation, at);
         let (point, is_leaving) = (self.assignment.point, self.wanted(host) != Code::On);
-        if let Some(open) = self.open.filter(|open| is_leaving || point.is_some_and(|point| point.at != *open)) {
+        if let Some(open) =
+            self.open.filter(|open| is_leaving || point.is_some_and(|point| point.at != *open))
+        {
             host.ask(Request::CallOff(terms(open)));
         }
         let any = terms(0);

@@ -16,15 +16,17 @@ impl Invariants {
         let name = || truth.scenario.name(node);
         match order.desired {
             Desired::On if self.book.plan.activation.is_some() => {
-                let has_point = matches!(self.book.progress(), Some(Progress::Arming | Progress::Committed | Progress::Active));
+                let has_point = matches!(
+                    self.book.progress(),
+                    Some(Progress::Arming | Progress::Committed | Progress::Active)
+                );
                 Invariant::Point.require(has_point, || format!("{} is switched on without a point", name()))
             }
             // The override doesn't wait for a call-off. It ends when the server knows that the rule is active.
-            Desired::Off if self.book.is_active() || !self.book.is_hurried => {
-                Invariant::ActiveRule.require(!self.may_activate(truth), || {
+            Desired::Off if self.book.is_active() || !self.book.is_hurried => Invariant::ActiveRule
+                .require(!self.may_activate(truth), || {
                     format!("{} is switched off, and the approved point isn't called off", name())
-                })
-            }
+                }),
             _ => Ok(()),
         }
     }
@@ -43,20 +45,25 @@ impl Invariants {
         match signed.request {
             Request::Arm(at) => {
                 let is_live = !self.book.plan.stages[self.book.stage].is_dark;
-                Invariant::Point.require(is_live, || "the group is armed before the dark stages are over".to_owned())?;
-                Invariant::Point.require(!self.may_activate(truth), || "a new point replaces an approved one".to_owned())?;
+                Invariant::Point
+                    .require(is_live, || "the group is armed before the dark stages are over".to_owned())?;
+                Invariant::Point.require(!self.may_activate(truth), || {
+                    "a new point replaces an approved one".to_owned()
+                })?;
                 check_lead(at)
             }
             Request::Activate(at) => {
                 check_lead(at)?;
                 let is_other = signed.by != self.book.armed_by;
-                Invariant::Threshold.require(is_other, || format!("{} approves their own point", signed.by))?;
+                Invariant::Threshold
+                    .require(is_other, || format!("{} approves their own point", signed.by))?;
                 let group = &truth.scenario.groups[0];
                 let armed = group.power(|node| standing(node).is_some_and(|(_, armed)| armed == Some(at)));
                 let total = group.power(|_| true);
-                Invariant::Threshold.require(100 * armed >= u64::from(activation.threshold) * total, || {
-                    format!("the point is approved while {armed} of the power of {total} is armed")
-                })?;
+                Invariant::Threshold
+                    .require(100 * armed >= u64::from(activation.threshold) * total, || {
+                        format!("the point is approved while {armed} of the power of {total} is armed")
+                    })?;
                 let is_free = !self.book.is_stopped && !self.book.is_held;
                 Invariant::Stops.require(is_free, || "the point is approved during a stop".to_owned())?;
                 self.approved.insert(at);
@@ -75,14 +82,20 @@ impl Invariants {
             Progress::Arming | Progress::Committed | Progress::CallingOff => true,
         };
         Invariant::Outcome.require(is_true, || {
-            format!("the server records {:?} for {}, and the chain has not decided so", point.progress, point.at)
+            format!(
+                "the server records {:?} for {}, and the chain has not decided so",
+                point.progress, point.at
+            )
         })
     }
 
     /// Checks a rule that has just become active.
     pub(crate) fn check_activation(&self, truth: &Truth<'_>, at: u64) -> Checked {
         Invariant::Point.require(self.approved.contains(&at) && truth.position() >= at, || {
-            format!("the rule begins at {}, for the point {at} that isn't approved or reached", truth.position())
+            format!(
+                "the rule begins at {}, for the point {at} that isn't approved or reached",
+                truth.position()
+            )
         })
     }
 }

@@ -26,15 +26,19 @@ impl Invariants {
         if !is_move || !truth.takes_part(node) || self.book.is_hurried {
             return Ok(());
         }
-        for &group in truth.groups_of[node].iter().filter(|group| !self.admits_absence(truth, **group, node)) {
+        for &group in truth.groups_of[node].iter().filter(|group| !self.admits_absence(truth, **group, node))
+        {
             let spec = &truth.scenario.groups[group];
             let stays = |other| other != node && !self.is_away(truth, group, other);
-            Invariant::Margin.require(spec.power(|other| other == node) == 0 || spec.is_quorum(stays), || {
-                let away = spec.members.iter().filter(|(other, _)| !stays(*other));
-                let away: Vec<_> = away.map(|(other, _)| truth.scenario.name(*other)).collect();
-                let name = truth.scenario.name(node);
-                format!("{name} gets an order, and {} can't spare {}", spec.name, away.join(", "))
-            })?;
+            Invariant::Margin.require(
+                spec.power(|other| other == node) == 0 || spec.is_quorum(stays),
+                || {
+                    let away = spec.members.iter().filter(|(other, _)| !stays(*other));
+                    let away: Vec<_> = away.map(|(other, _)| truth.scenario.name(*other)).collect();
+                    let name = truth.scenario.name(node);
+                    format!("{name} gets an order, and {} can't spare {}", spec.name, away.join(", "))
+                },
+            )?;
         }
         Ok(())
     }
@@ -51,14 +55,17 @@ impl Invariants {
         let place = members.iter().position(|(member, _)| *member == node).unwrap_or_default();
         let witnesses = members.iter().filter(|(witness, _)| self.book.nodes[*witness].is_in_fleet);
         let mut glimpses = witnesses.filter_map(|(witness, _)| fresh(*witness)?.glimpse(group));
-        glimpses.any(|seen| seen.is_with_group == Some(true) && seen.up.is_some_and(|up| (up >> place & 1 == 1) == is_up))
+        glimpses.any(|seen| {
+            seen.is_with_group == Some(true) && seen.up.is_some_and(|up| (up >> place & 1 == 1) == is_up)
+        })
     }
 
     /// Whether the node's own report shows it as away, so that a move seems to cost nothing. Nobody else's
     /// word does that, because one liar could then have a whole group moved at once.
     fn admits_absence(&self, truth: &Truth<'_>, group: usize, node: usize) -> bool {
         let Some(evidence) = self.known.perhaps_fresh(node, truth.now) else { return false };
-        let is_vouched = || self.is_seen(truth, (group, node), true, |other| self.known.surely_fresh(other, truth.now));
+        let is_vouched =
+            || self.is_seen(truth, (group, node), true, |other| self.known.surely_fresh(other, truth.now));
         let is_alone = || {
             let spec = &truth.scenario.groups[group];
             let is_seated = |other: usize| self.book.nodes[other].seats.contains(&spec.name);
@@ -79,15 +86,21 @@ impl Invariants {
     fn is_away(&self, truth: &Truth<'_>, group: usize, node: usize) -> bool {
         let (entry, host, now) = (&self.book.nodes[node], &truth.hosts[node], truth.now);
         let is_down = !truth.takes_part(node);
-        let is_accused = || self.is_seen(truth, (group, node), false, |other| self.known.surely_fresh(other, now));
-        if self.is_at_work(truth, node) || host.has(Trouble::OtherWork) && entry.is_in_fleet || is_down && is_accused() {
+        let is_accused =
+            || self.is_seen(truth, (group, node), false, |other| self.known.surely_fresh(other, now));
+        if self.is_at_work(truth, node)
+            || host.has(Trouble::OtherWork) && entry.is_in_fleet
+            || is_down && is_accused()
+        {
             return true;
         }
         let is_declared = truth.scenario.sight == Sight::Declared;
         if !is_declared && (!entry.is_in_fleet || !entry.seats.contains(&truth.scenario.groups[group].name)) {
             return !self.is_seen(truth, (group, node), true, |other| self.known.perhaps_fresh(other, now));
         }
-        let Some(evidence) = self.known.perhaps_fresh(node, now).filter(|_| entry.is_in_fleet) else { return true };
+        let Some(evidence) = self.known.perhaps_fresh(node, now).filter(|_| entry.is_in_fleet) else {
+            return true;
+        };
         match evidence.glimpse(group) {
             Some(own) => own.is_with_group.is_none_or(|is_with_group| is_down && !is_with_group),
             None => is_down && entry.is_target() && !evidence.has_process,
@@ -105,10 +118,13 @@ impl Invariants {
         let (book, scenario) = (&self.book, truth.scenario);
         let is_ahead = |group: usize, other: usize| {
             let entry = &book.nodes[other];
-            let is_known = scenario.sight == Sight::Declared || entry.seats.contains(&scenario.groups[group].name);
+            let is_known =
+                scenario.sight == Sight::Declared || entry.seats.contains(&scenario.groups[group].name);
             // A plan may name the leader of a local patch for an earlier stage than its followers.
             let is_due = match &book.plan.stages[book.stage].scope {
-                Scope::Cohort(names) if book.plan.class == Class::Local => names.contains(&scenario.name(other)),
+                Scope::Cohort(names) if book.plan.class == Class::Local => {
+                    names.contains(&scenario.name(other))
+                }
                 _ => true,
             };
             let leads = truth.groups_of[other].iter().any(|own| self.is_known_leader(truth, *own, other));

@@ -16,7 +16,8 @@ impl Invariants {
 
     fn check_not_stopped(&self, what: impl Fn() -> String) -> Checked {
         let book = &self.book;
-        Invariant::Stops.require(book.is_going && !book.is_stopped, || format!("{} during a stop", what()))?;
+        Invariant::Stops
+            .require(book.is_going && !book.is_stopped, || format!("{} during a stop", what()))?;
         let has_failed = book.has_failed_gate && self.has_strict_gate();
         Invariant::Stops.require(!has_failed, || format!("{} although the gate has failed", what()))
     }
@@ -29,10 +30,16 @@ impl Invariants {
     }
 
     fn check_no_silence(&self, truth: &Truth<'_>) -> Checked {
-        let mut touched = self.book.nodes.iter().enumerate().filter(|(_, entry)| entry.is_target() && !entry.is_untouched());
+        let mut touched = self
+            .book
+            .nodes
+            .iter()
+            .enumerate()
+            .filter(|(_, entry)| entry.is_target() && !entry.is_untouched());
         let silent = touched.find(|(node, _)| self.known.perhaps_fresh(*node, truth.now).is_none());
         silent.map_or(Ok(()), |(node, _)| {
-            let what = || format!("the rollout goes on, and the patched {} is silent", truth.scenario.name(node));
+            let what =
+                || format!("the rollout goes on, and the patched {} is silent", truth.scenario.name(node));
             Invariant::Stops.require(false, what)
         })
     }
@@ -44,9 +51,12 @@ impl Invariants {
         let fits = book.nodes[node].is_target()
             && stage.is_dark == (order.desired == Desired::Dark)
             && !matches!(&stage.scope, Scope::Cohort(names) if !names.contains(&name()));
-        Invariant::Limits.require(fits, || format!("{} gets an order that the stage doesn't have for it", name()))?;
-        let has_way_back = self.known.perhaps_fresh(node, truth.now).is_some_and(|evidence| evidence.has_way_back);
-        Invariant::WayBack.require(has_way_back, || format!("{} gets the patch without a way back", name()))?;
+        Invariant::Limits
+            .require(fits, || format!("{} gets an order that the stage doesn't have for it", name()))?;
+        let has_way_back =
+            self.known.perhaps_fresh(node, truth.now).is_some_and(|evidence| evidence.has_way_back);
+        Invariant::WayBack
+            .require(has_way_back, || format!("{} gets the patch without a way back", name()))?;
         let is_canary = book.stage == 0 || book.plan.stages[book.stage - 1].is_dark != stage.is_dark;
         let is_first = || !book.nodes.iter().any(|entry| entry.is_target() && book.has_order(entry));
         let needs_pass = !is_canary && !is_first() && !book.is_completed && !book.is_waived;
@@ -83,31 +93,40 @@ impl Invariants {
             self.check_no_silence(truth)?;
         }
         let (size, ordered) = self.stage_size(truth, false);
-        Invariant::Limits.require(ordered <= size, || format!("a stage of {size} nodes has ordered {ordered}"))?;
+        Invariant::Limits
+            .require(ordered <= size, || format!("a stage of {size} nodes has ordered {ordered}"))?;
         let groups = |node: usize| {
             let named = truth.groups_of[node].iter().map(|group| &scenario.groups[*group].name);
-            let known = named.filter(move |name| book.plan.groups.contains_key(*name) || book.nodes[node].seats.contains(name));
+            let known = named.filter(move |name| {
+                book.plan.groups.contains_key(*name) || book.nodes[node].seats.contains(name)
+            });
             known.cloned().chain(scenario.rack(node))
         };
         let (mut in_fleet, mut in_group) = (0, BTreeMap::<String, usize>::new());
         for (node, entry) in book.nodes.iter().enumerate().filter(|(_, entry)| entry.is_in_fleet) {
-            if entry.order.generation > truth.hosts[node].finished || self.known.perhaps_fresh(node, truth.now).is_none() {
+            if entry.order.generation > truth.hosts[node].finished
+                || self.known.perhaps_fresh(node, truth.now).is_none()
+            {
                 in_fleet += usize::from(entry.is_target());
                 groups(node).for_each(|group| *in_group.entry(group).or_default() += 1);
             }
         }
         let most = book.plan.max_unavailable;
-        Invariant::Limits.require(in_fleet <= most, || format!("{in_fleet} nodes are unavailable, and {most} may be"))?;
+        Invariant::Limits
+            .require(in_fleet <= most, || format!("{in_fleet} nodes are unavailable, and {most} may be"))?;
         forward.iter().flat_map(|node| groups(*node)).try_for_each(|group| {
             let (away, most) = (in_group[&group], book.plan.group_limits.get(&group).copied().unwrap_or(1));
-            Invariant::Limits.require(away <= most, || format!("{away} nodes of {group} are unavailable, and {most} may be"))
+            Invariant::Limits.require(away <= most, || {
+                format!("{away} nodes of {group} are unavailable, and {most} may be")
+            })
         })
     }
 
     pub(super) fn check_pass(&self, truth: &Truth<'_>) -> Checked {
         let (book, stage) = (&self.book, &self.book.plan.stages[self.book.stage]);
         let ends = || format!("stage {} ends", book.stage + 1);
-        let require = |holds, lack: &str| Invariant::Stages.require(holds, || format!("{} without {lack}", ends()));
+        let require =
+            |holds, lack: &str| Invariant::Stages.require(holds, || format!("{} without {lack}", ends()));
         self.check_not_stopped(ends)?;
         self.check_no_silence(truth)?;
         Invariant::Stops.require(!book.is_held, || format!("{} during a hold", ends()))?;

@@ -3,39 +3,29 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use suture_rollout::{
-    Action, Activation, Class, Gate, Group, Plan, Quorum, Readiness, Scope, Stage, Unit,
-};
+use suture_rollout::{Action, Activation, Class, Gate, Group, Plan, Quorum, Readiness, Scope, Stage, Unit};
 
 use super::{
-    FEATURE, Fault, GATE, GroupSpec, Kind, Lie, MEMBERS_MAX, Milestone, Mistake, NODES_MAX, Patch, Role, SECOND, Scenario,
-    Sight, Symptom, Timing, Trouble, Workload, labels, name,
+    FEATURE, Fault, GATE, GroupSpec, Kind, Lie, MEMBERS_MAX, Milestone, Millis, Mistake, NODES_MAX, Patch,
+    Role, SECOND, Scenario, Sight, Symptom, Timing, Trouble, Workload, labels, name, report_every,
 };
 use crate::random::{Random, Stream};
 
-/// Up to this many nodes report each second, as in a real fleet.
-const QUICK_NODES_MAX: usize = 500;
 /// Larger fleets have no consensus groups.
 const GROUPED_NODES_MAX: usize = 1000;
 /// One in this many small fleets runs the real agents.
 const REAL_AGENTS_EVERY: usize = 25;
 
 impl Scenario {
-    /// The scenario of a seed. Most have 3 to 10 nodes.
-    pub fn of_seed(seed: u64) -> Self {
-        Self::generate(seed, None)
-    }
-
-    /// A scenario with this many nodes, from 3 to [`NODES_MAX`].
-    pub fn of_size(seed: u64, nodes: usize) -> Self {
-        Self::generate(seed, Some(nodes.clamp(3, NODES_MAX)))
-    }
-
-    fn generate(seed: u64, nodes: Option<usize>) -> Self {
+    /// The scenario of a seed. It has `nodes` nodes, from 3 to [`NODES_MAX`]. Without that, most have 3 to 10.
+    pub fn generate(seed: u64, nodes: Option<usize>) -> Self {
         let random = &mut Random::new(seed, Stream::Scenario);
-        let drawn =
-            if random.percent(1) { 20 + random.below(60) } else { random.pick(&[3, 4, 4, 4, 5, 5, 6, 7, 7, 10]) };
-        let nodes = nodes.unwrap_or(drawn);
+        let drawn = if random.percent(1) {
+            20 + random.below(60)
+        } else {
+            random.pick(&[3, 4, 4, 4, 5, 5, 6, 7, 7, 10])
+        };
+        let nodes = nodes.unwrap_or(drawn).clamp(3, NODES_MAX);
         let class = match random.below(5) {
             0 | 1 if nodes <= MEMBERS_MAX => Class::Replicated,
             2 if nodes <= GROUPED_NODES_MAX => Class::Wire,
@@ -47,9 +37,10 @@ impl Scenario {
         let mut roles = vec![Role::Target; nodes];
         if nodes > 3 && random.percent(if class == Class::Replicated { 8 } else { 25 }) {
             let may_be_foreign = sight == Sight::Peers && !groups.is_empty();
-            roles[random.below(nodes)] = if may_be_foreign && random.percent(50) { Role::Foreign } else { Role::Bystander };
+            roles[random.below(nodes)] =
+                if may_be_foreign && random.percent(50) { Role::Foreign } else { Role::Bystander };
         }
-        let report_every = if nodes > QUICK_NODES_MAX { 5 * SECOND } else { random.pick(&[1, 1, 2]) * SECOND };
+        let report_every = report_every(nodes).max(random.pick(&[1, 1, 2]) * SECOND);
         let mut scenario = Self {
             seed,
             racks: if random.percent(25) { (nodes / 3).max(2) } else { 0 },
@@ -66,7 +57,7 @@ impl Scenario {
                 report_every,
             },
             has_real_agents: random.below(REAL_AGENTS_EVERY) == 0 && nodes <= MEMBERS_MAX,
-            is_attended: true,
+            horizon: None,
             faults: Vec::new(),
             roles,
             groups,
@@ -102,26 +93,54 @@ impl Scenario {
         let liar = random.below(self.nodes());
         // A run that keeps to one family of faults reaches states that a mixture hides.
         let family = random.below(8);
+        // In a storm, the faults come together.
+        let storm = random.percent(40).then(|| self.moment(random));
         for _ in 0..random.pick(&[0, 1, 2, 3, 4, 6, 8, 12]) {
             let kind = match if family < 3 && random.percent(70) { family } else { random.below(3) } {
                 0 => self.node_fault(random, liar),
                 1 => self.server_fault(random),
                 _ => Kind::Operator(self.mistake(random)),
             };
-            let stage = Milestone::Stage(random.below(self.plan.stages.len()));
-            let after = if self.plan.activation.is_some() && random.percent(60) {
-                random.pick(&[Milestone::Armed, Milestone::Approved, Milestone::Approved, Milestone::Active])
-            } else {
-                random.pick(&[Milestone::Beginning, stage, stage, stage, Milestone::Rollback])
+            let (after, delay) = match storm {
+                Some((after, delay)) => (after, delay + random.within(0..=60) * 100),
+                None => self.moment(random),
             };
-            let (delay, lasts) = (random.pick(&[0, 3, 10, 30]), random.pick(&[3, 10, 25, 40]));
-            let (delay, lasts) = (random.within(0..=delay * 10) * 100, random.within(10..=lasts * 10) * 100);
-            self.faults.push(Fault { after, delay, lasts, kind });
+            let longest = random.pick(&[3, 10, 25, 40]);
+            self.faults.push(Fault { after, delay, lasts: random.within(10..=longest * 10) * 100, kind });
+        }
+        // The worst time for a rollback: the log has just lost orders, and their nodes can't say so.
+        if random.percent(3) {
+            let (after, delay) = self.moment(random);
+            let fault = |later, lasts, kind| Fault {
+                after,
+                delay: delay + later * SECOND,
+                lasts: lasts * SECOND,
+                kind,
+            };
+            let rollback = Kind::Operator(Mistake::RollBack(0));
+            self.faults.extend([
+                fault(0, 1, Kind::FailOver(5)),
+                fault(0, 20, Kind::Partition),
+                fault(3, 1, rollback),
+            ]);
         }
     }
 
+    fn moment(&self, random: &mut Random) -> (Milestone, Millis) {
+        let stage = Milestone::Stage(random.below(self.plan.stages.len()));
+        let after = if self.plan.activation.is_some() && random.percent(60) {
+            random.pick(&[Milestone::Armed, Milestone::Approved, Milestone::Approved, Milestone::Active])
+        } else {
+            random.pick(&[Milestone::Beginning, stage, stage, stage, Milestone::Rollback])
+        };
+        let longest = random.pick(&[0, 3, 10, 30]);
+        (after, random.within(0..=longest * 10) * 100)
+    }
+
     fn node_fault(&self, random: &mut Random, liar: usize) -> Kind {
-        use Trouble::{AgentDown, Blind, Busy, CutOff, Down, Isolated, NoWayBack, OtherWork, ProcessDown, Retired, Slow};
+        use Trouble::{
+            AgentDown, Blind, Busy, CutOff, Down, Isolated, NoWayBack, OtherWork, ProcessDown, Retired, Slow,
+        };
         let may_lie = self.groups.iter().all(|group| group.is_quorum(|node| node != liar));
         if may_lie && self.roles[liar] != Role::Foreign && random.percent(20) {
             let says = Lie::Says(random.pick(&[Readiness::Armed, Readiness::CalledOff, Readiness::Active]));
@@ -132,7 +151,20 @@ impl Scenario {
         let trouble = if self.roles[node] == Role::Foreign {
             random.pick(&[Down, Isolated])
         } else {
-            random.pick(&[Down, ProcessDown, AgentDown, Slow, CutOff, Isolated, Isolated, Blind, Busy, NoWayBack, OtherWork, Retired])
+            random.pick(&[
+                Down,
+                ProcessDown,
+                AgentDown,
+                Slow,
+                CutOff,
+                Isolated,
+                Isolated,
+                Blind,
+                Busy,
+                NoWayBack,
+                OtherWork,
+                Retired,
+            ])
         };
         Kind::Node(node, trouble)
     }
@@ -175,15 +207,19 @@ fn groups(random: &mut Random, nodes: usize) -> Vec<GroupSpec> {
     let mut spans: Vec<_> = if nodes <= MEMBERS_MAX {
         std::iter::once(0..nodes).collect()
     } else {
-        (0..nodes / 5).map(|group| 5 * group..if group + 1 == nodes / 5 { nodes } else { 5 * group + 5 }).collect()
+        (0..nodes / 5)
+            .map(|group| 5 * group..if group + 1 == nodes / 5 { nodes } else { 5 * group + 5 })
+            .collect()
     };
     if nodes >= 5 && random.percent(15) {
         spans.push(nodes - 3..nodes);
     }
     let groups = spans.into_iter().enumerate().map(|(index, span)| {
         let quorum = if span.len() > 3 && random.percent(65) { Quorum::Bft } else { Quorum::Majority };
-        let is_weighted = span.len() > 3 && random.percent(if span.len() > 5 { 50 } else { 10 });
-        let power = |node| (node, if is_weighted && node % 5 != 0 { random.pick(&[0, 2, 2, 3, 3]) } else { 2 });
+        let is_weighted =
+            nodes <= MEMBERS_MAX && span.len() > 3 && random.percent(if span.len() > 5 { 50 } else { 10 });
+        let power =
+            |node| (node, if is_weighted && node % 5 != 0 { random.pick(&[0, 2, 2, 3, 3]) } else { 2 });
         GroupSpec { name: format!("group-{index}"), quorum, members: span.map(power).collect() }
     });
     groups.collect()
@@ -225,7 +261,8 @@ fn plan(random: &mut Random, class: Class, roles: &[Role], report_every: u64) ->
         threshold: random.pick(&[67, 67, 75, 95, 100]),
         wait: random.pick(&[2, 5, 10]),
     });
-    let mut all = if activation.is_some() || random.percent(10) { stages(random, roles, true) } else { Vec::new() };
+    let mut all =
+        if activation.is_some() || random.percent(10) { stages(random, roles, true) } else { Vec::new() };
     let mut live = stages(random, roles, false);
     if activation.is_some() {
         live.drain(..if random.percent(80) { live.len() - 1 } else { 0 });

@@ -29,7 +29,10 @@ impl World<'_> {
                 return Ok(());
             }
             Kind::ForgedOrder(node) => {
-                let order = Order { generation: Generation { serial: 1, ..Generation::default() }, desired: Desired::On };
+                let order = Order {
+                    generation: Generation { serial: 1, ..Generation::default() },
+                    desired: Desired::On,
+                };
                 self.machines[node].agent.take(Assignment { order, point: None });
                 return Ok(());
             }
@@ -76,13 +79,15 @@ impl World<'_> {
 
     fn change_node(&mut self, node: usize, trouble: Trouble, begins: bool) -> Checked {
         let host = &mut self.truth.hosts[node];
-        let (had_process, had_agent, was_connected) = (host.has_process(), host.has_agent(), host.is_connected());
+        let (had_process, had_agent, was_connected) =
+            (host.has_process(), host.has_agent(), host.is_connected());
         if begins {
             host.troubles.push(trouble);
         } else if let Some(place) = host.troubles.iter().position(|other| *other == trouble) {
             host.troubles.remove(place);
         }
-        let is_harmless = matches!(trouble, Trouble::AgentDown | Trouble::Slow | Trouble::CutOff | Trouble::NoWayBack);
+        let is_harmless =
+            matches!(trouble, Trouble::AgentDown | Trouble::Slow | Trouble::CutOff | Trouble::NoWayBack);
         self.invariants.is_disturbed |= !is_harmless;
         if had_process && !host.has_process() {
             (host.code, host.is_sick) = (Code::Absent, false);
@@ -95,6 +100,7 @@ impl World<'_> {
         }
         if had_agent && !host.has_agent() {
             self.machines[node].agent.restart();
+            self.machines[node].assignment = None;
         }
         if !was_connected && host.is_connected() {
             self.catch_up(node);

@@ -19,8 +19,8 @@ const RESTART: u64 = 2 * SECOND;
 pub(super) struct Machine<'a> {
     pub(super) name: String,
     pub(super) agent: Box<dyn Agent + 'a>,
-    /// The last message that it got.
-    pub(super) assignment: Assignment,
+    /// The last message that its agent has got since it started.
+    pub(super) assignment: Option<Assignment>,
     sequence: u64,
     /// Whether the member has not been asked since the last operation.
     is_outdated: bool,
@@ -30,8 +30,15 @@ pub(super) struct Machine<'a> {
 
 impl<'a> Machine<'a> {
     pub(super) fn new(scenario: &'a Scenario, node: usize) -> Self {
-        let (agent, assignment) = (agent::new(scenario, node), Assignment::default());
-        Self { name: scenario.name(node), agent, assignment, sequence: 0, is_outdated: false, views: Default::default() }
+        let (agent, assignment) = (agent::new(scenario, node), None);
+        Self {
+            name: scenario.name(node),
+            agent,
+            assignment,
+            sequence: 0,
+            is_outdated: false,
+            views: Default::default(),
+        }
     }
 }
 
@@ -50,7 +57,7 @@ impl World<'_> {
         if let Some(report) = self.machines[node].agent.report(host)
             && (std::mem::replace(&mut host.finished, report.generation) != report.generation || is_due)
         {
-            self.report(node, report);
+            self.report(node, report)?;
         }
         Ok(())
     }
@@ -148,10 +155,18 @@ impl World<'_> {
             (format!("m{member}"), Peer { power, is_up: glimpse.up.map(|up| up >> place & 1 == 1) })
         });
         let (member, peers) = (format!("m{node}"), peers.collect());
-        Membership { group, member, quorum: spec.quorum, peers, leads: glimpse.leads, caught_up, ..Membership::default() }
+        Membership {
+            group,
+            member,
+            quorum: spec.quorum,
+            peers,
+            leads: glimpse.leads,
+            caught_up,
+            ..Membership::default()
+        }
     }
 
-    fn report(&mut self, node: usize, mut report: Report) {
+    fn report(&mut self, node: usize, mut report: Report) -> Checked {
         let groups = self.truth.groups_of[node].iter().filter(|_| self.scenario.sight != Sight::Declared);
         let glimpses: Vec<_> = groups.map(|group| self.glimpse(node, *group)).collect();
         if glimpses != self.machines[node].views.0 {
@@ -165,7 +180,8 @@ impl World<'_> {
         if !glimpses.is_empty() {
             report.groups = machine.views.1.clone();
         }
-        match (host.lie(), &mut report.activation, machine.assignment.point) {
+        match (host.lie(), &mut report.activation, machine.assignment.and_then(|assignment| assignment.point))
+        {
             (Some(Lie::Says(readiness)), Some(standing), Some(point)) => {
                 *standing = Standing { at: Some(point.at), readiness, ..*standing };
             }
@@ -173,7 +189,9 @@ impl World<'_> {
             _ => {}
         }
         let armed = |standing: Standing| {
-            standing.at.filter(|_| matches!(standing.readiness, Readiness::Armed | Readiness::Committed | Readiness::Active))
+            standing.at.filter(|_| {
+                matches!(standing.readiness, Readiness::Armed | Readiness::Committed | Readiness::Active)
+            })
         };
         let evidence = Evidence {
             sequence: report.sequence,
@@ -184,6 +202,6 @@ impl World<'_> {
             standing: report.activation.map(|standing| (standing.position, armed(standing))),
             glimpses,
         };
-        self.send_report(node, report, evidence);
+        self.send_report(node, report, evidence)
     }
 }

@@ -8,6 +8,9 @@ use crate::invariants::Evidence;
 use crate::scenario::{Kind, Millis, SECOND, Trouble};
 use crate::violation::Checked;
 
+/// In a larger fleet, a report arrives at once unless the network has a fault. That saves much time.
+const DELAYED_NODES_MAX: usize = 100;
+
 impl World<'_> {
     /// When a message and its double arrive.
     fn delays(&mut self) -> [Option<Millis>; 2] {
@@ -29,24 +32,28 @@ impl World<'_> {
         !self.ongoing.contains(&Kind::Partition) && !host.has(Trouble::CutOff) && !host.has(Trouble::Retired)
     }
 
-    pub(super) fn send_report(&mut self, node: usize, report: Report, evidence: Evidence) {
+    pub(super) fn send_report(&mut self, node: usize, report: Report, evidence: Evidence) -> Checked {
         if !self.is_linked(node) {
-            return;
+            return Ok(());
+        }
+        if self.scenario.nodes() > DELAYED_NODES_MAX && !self.ongoing.contains(&Kind::Network) {
+            return self.deliver_report(node, report, evidence);
         }
         let [first, double] = self.delays();
         if let Some(delay) = double {
-            self.schedule(delay, Happening::Report(node, report.clone(), evidence.clone()));
+            self.schedule(delay, Happening::Report(node, (report.clone(), evidence.clone()).into()));
         }
         if let Some(delay) = first {
-            self.schedule(delay, Happening::Report(node, report, evidence));
+            self.schedule(delay, Happening::Report(node, (report, evidence).into()));
         }
+        Ok(())
     }
 
     /// Sends what the stored log wants of a node, unless the node has that.
     pub(super) fn send_assignment(&mut self, node: usize) {
         let (book, entry) = (&self.invariants.book, &self.invariants.book.nodes[node]);
         let assignment = Assignment { order: entry.order, point: book.point };
-        if entry.is_planned && assignment != self.machines[node].assignment && self.is_linked(node) {
+        if entry.is_planned && Some(assignment) != self.machines[node].assignment && self.is_linked(node) {
             for delay in self.delays().into_iter().flatten() {
                 self.schedule(delay, Happening::Assignment(node, assignment));
             }
@@ -58,7 +65,7 @@ impl World<'_> {
             return Ok(());
         }
         self.invariants.check_delivery(&self.truth, node, assignment.order)?;
-        self.machines[node].assignment = assignment;
+        self.machines[node].assignment = Some(assignment);
         self.machines[node].agent.take(assignment);
         self.wake(node, false)
     }

@@ -53,14 +53,18 @@ impl World<'_> {
             Mistake::Skip(node) => Request::Skip(self.scenario.name(node)),
             Mistake::Replace(limit) => {
                 let max_unavailable = limit * (1 + self.scenario.nodes() / 20);
-                Request::Replace(Plan { parent: Some(book.plan.digest()), max_unavailable, ..book.plan.clone() }.into())
+                Request::Replace(
+                    Plan { parent: Some(book.plan.digest()), max_unavailable, ..book.plan.clone() }.into(),
+                )
             }
             Mistake::Arm(ahead) => Request::Arm(self.truth.position().saturating_add_signed(ahead)),
             Mistake::ApproveOwnPoint => Request::Activate(book.point.map_or(0, |point| point.at)),
             Mistake::CallOff => Request::CallOff,
         };
         if let Some(refusal) = self.ask(COMMANDER, request.clone())? {
-            self.tell(|_| format!("{}, and is refused: {refusal}", story::request(&signed(COMMANDER, request))));
+            self.tell(|_| {
+                format!("{}, and is refused: {refusal}", story::request(&signed(COMMANDER, request)))
+            });
         }
         Ok(())
     }
@@ -73,30 +77,32 @@ impl World<'_> {
         let has_waited = now > self.calm_from + GIVE_UP_AFTER;
         if phase == Phase::Planned {
             // Some start before the nodes have reported their groups.
-            if now < scenario.timing.report_every + SECOND && (!scenario.is_attended || self.operator.random.percent(80)) {
+            if now < scenario.timing.report_every + SECOND
+                && (!scenario.is_attended() || self.operator.random.percent(80))
+            {
                 return Ok(None);
             }
             let refusal = self.ask(COMMANDER, Request::Start)?;
-            if refusal.is_some() && scenario.is_attended && self.is_calm() {
+            if refusal.is_some() && scenario.is_attended() && self.is_calm() {
                 self.retry_nodes(&[])?;
             }
-            let is_final = !scenario.is_attended || has_waited && !scenario.can_complete();
+            let is_final = !scenario.is_attended() || has_waited && !scenario.can_complete();
             return Ok(refusal.filter(|_| is_final).map(|refusal| End::Refused(refusal.to_string())));
         }
         let book = &self.invariants.book;
-        if !scenario.is_attended && book.is_stopped && book.is_going {
+        if !scenario.is_attended() && book.is_stopped && book.is_going {
             return Ok(Some(End::Held));
         }
         // The status looks at every node, so a forecast asks only if it may have something to do.
         let has_routine = book.plan.stages[book.stage].needs_approval || book.plan.activation.is_some();
-        if !now.is_multiple_of(LOOK_EVERY) || !scenario.is_attended && !has_routine {
+        if !now.is_multiple_of(LOOK_EVERY) || !scenario.is_attended() && !has_routine {
             return Ok(None);
         }
         let status = rollout.status();
         self.invariants.check_status(&self.truth, &status)?;
         self.note_wait(&status);
         self.do_routine(&status)?;
-        if scenario.is_attended && self.is_calm() {
+        if scenario.is_attended() && self.is_calm() {
             self.clean_up(phase, &status, has_waited)?;
         }
         Ok(None)
@@ -104,14 +110,15 @@ impl World<'_> {
 
     fn note_wait(&mut self, status: &Status) {
         // An alarm about a wait doesn't end that wait.
- let wait = match status.blockers.iter().find(|blocker| !matches!(blocker, Blocker::Alarm(_))) {
+        let wait = match status.blockers.iter().find(|blocker| !matches!(blocker, Blocker::Alarm(_))) {
             // The counts of a gate change each second.
             Some(Blocker::Gate(gate, _)) => format!("gate {gate} has not passed"),
             Some(blocker) => blocker.to_string(),
             None => String::new(),
         };
         if wait != self.operator.wait.0 {
-            self.story.tell(self.truth.now, || (!wait.is_empty()).then(|| format!("the rollout waits: {wait}")));
+            self.story
+                .tell(self.truth.now, || (!wait.is_empty()).then(|| format!("the rollout waits: {wait}")));
             self.operator.wait = (wait, self.truth.now);
         }
     }
@@ -123,11 +130,13 @@ impl World<'_> {
         }
         let Some(activation) = &book.plan.activation else { return Ok(()) };
         if let Some(point) = book.point.filter(|point| point.progress == Progress::Arming) {
-            // They try it early too, and rely on the refusal.
-            self.ask(APPROVER, Request::Activate(point.at))?;
+            // They try it early too, or the wrong one of them does. They rely on the refusal.
+            let is_wrong = self.scenario.is_attended() && self.operator.random.percent(10);
+            self.ask(if is_wrong { COMMANDER } else { APPROVER }, Request::Activate(point.at))?;
         } else if status.blockers.contains(&Blocker::NoPoint) {
             let for_each_node = self.operator.random.within(2..=6) * (self.operator.points + 1);
-            let at = self.truth.position() + activation.wait + 8 + for_each_node * self.scenario.nodes() as u64;
+            let at =
+                self.truth.position() + activation.wait + 8 + for_each_node * self.scenario.nodes() as u64;
             let is_accepted = self.ask(COMMANDER, Request::Arm(at))?.is_none();
             self.operator.points += u64::from(is_accepted);
         }
@@ -150,7 +159,8 @@ impl World<'_> {
     fn clean_up(&mut self, phase: Phase, status: &Status, has_waited: bool) -> Checked {
         let (book, scenario) = (&self.invariants.book, self.scenario);
         let is_long = self.truth.now > self.operator.wait.1.max(self.calm_from) + STEP_IN_AFTER;
-        let is_hopeless = has_waited && (!scenario.can_complete() || book.has_failed_gate) && !book.is_active();
+        let is_hopeless =
+            has_waited && (!scenario.can_complete() || book.has_failed_gate) && !book.is_active();
         let is_halted = (0..scenario.groups.len()).any(|group| !self.truth.has_quorum(group));
         let is_far = |at| at > self.truth.position() + 10_000;
         let request = match status.blockers.first() {
@@ -159,7 +169,12 @@ impl World<'_> {
             _ if book.is_taken_back => return Ok(()),
             _ if phase == Phase::Aborted || is_hopeless => Request::RollBack(0),
             _ if book.is_stopped || book.is_held => Request::Resume,
-            _ if book.point.is_some_and(|point| is_far(point.at) && point.progress != Progress::CalledOff) => Request::CallOff,
+            _ if book
+                .point
+                .is_some_and(|point| is_far(point.at) && point.progress != Progress::CalledOff) =>
+            {
+                Request::CallOff
+            }
             Some(Blocker::Gate(..)) if is_long && !book.is_waived => Request::Waive(GATE.to_owned()),
             Some(Blocker::Gate(..) | Blocker::EmptyStage) if is_long => Request::Promote(status.stage),
             Some(Blocker::Leader(..)) => {

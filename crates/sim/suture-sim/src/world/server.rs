@@ -74,7 +74,9 @@ impl World<'_> {
                     _ => {}
                 }
             }
-            Event::Accepted(Signed { request: Request::Start, .. }) => self.server.durable = self.server.log.len() + 1,
+            Event::Accepted(Signed { request: Request::Start, .. }) => {
+                self.server.durable = self.server.log.len() + 1
+            }
             Event::StageStarted(stage) => self.reach(Milestone::Stage(*stage)),
             Event::RollbackStarted(_) => self.reach(Milestone::Rollback),
             _ => {}
@@ -106,12 +108,16 @@ impl World<'_> {
         let events: Vec<_> = self.server.log.iter().flat_map(|(_, events)| events.iter().cloned()).collect();
         let rollout = Rollout::replay(self.scenario.plan.clone(), TimeZoneDatabase::none(), &events);
         let expected = self.server.last_state.take();
-        let is_restored = rollout.as_ref().is_ok_and(|rollout| expected.is_none_or(|state| state == *rollout.state()));
+        let is_restored =
+            rollout.as_ref().is_ok_and(|rollout| expected.is_none_or(|state| state == *rollout.state()));
         Invariant::Logged.require(is_restored, || match &rollout {
             Ok(_) => "the log replays to another state".to_owned(),
             Err(refusal) => refusal.to_string(),
         })?;
-        let logged = events.iter().rev().find_map(|event| if let Event::LeaderChanged(term) = event { Some(*term) } else { None });
+        let logged = events
+            .iter()
+            .rev()
+            .find_map(|event| if let Event::LeaderChanged(term) = event { Some(*term) } else { None });
         if logged.is_some_and(|term| term.timeline != self.server.term.timeline) {
             self.server.census_until = self.truth.now + CENSUS.min(3 * self.scenario.timing.report_every);
         }
@@ -143,7 +149,8 @@ impl World<'_> {
     pub(super) fn deliver_report(&mut self, node: usize, report: Report, evidence: Evidence) -> Checked {
         let entry = &self.invariants.book.nodes[node];
         let Some(rollout) = self.server.rollout.as_ref().filter(|_| entry.is_in_fleet) else { return Ok(()) };
-        let shows_loss = report.generation > entry.order.generation && report.generation.term.timeline < self.server.term.timeline;
+        let shows_loss = report.generation > entry.order.generation
+            && report.generation.term.timeline < self.server.term.timeline;
         if shows_loss && rollout.state().phase().patches_nodes() && !rollout.state().is_paused() {
             self.ask("the server", Request::Pause)?;
         }
@@ -164,13 +171,20 @@ impl World<'_> {
         }
         let ratio = if let Patch::Bad(Symptom::Errors(ratio), _) = self.scenario.patch { ratio } else { 1.0 };
         let mut sides = [Side::default(); 2];
-        let has_signals = !self.ongoing.contains(&Kind::NoSignals) && !self.ongoing.contains(&Kind::Partition);
+        let has_signals =
+            !self.ongoing.contains(&Kind::NoSignals) && !self.ongoing.contains(&Kind::Partition);
         for (entry, host) in book.nodes.iter().zip(&self.truth.hosts).filter(|_| has_signals) {
             let delivers = host.has_process() && host.has_agent() && !host.has(Trouble::CutOff);
             if let Some(side) = book.side(entry).filter(|_| delivers) {
                 let hides = host.lie() == Some(Lie::Healthy);
                 sides[side].nodes += 1;
-                sides[side].errors += if hides { 0.0 } else if host.is_sick { ratio } else { 1.0 };
+                sides[side].errors += if hides {
+                    0.0
+                } else if host.is_sick {
+                    ratio
+                } else {
+                    1.0
+                };
             }
         }
         let verdict = self.signals.judge(sides, book.stage, self.truth.now);

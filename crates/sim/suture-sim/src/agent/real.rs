@@ -1,0 +1,356 @@
+//! The real agent's logic, with the world in place of its workers, its disk and its network.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::path::Path;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use ed25519_dalek::{Signer as _, SigningKey};
+use jiff::Timestamp;
+use suture_agent::member::{
+    Baseline, Checkpoint, DataJob, DataResult, Duties, Event, Member, Task, bundle_file,
+};
+use suture_agent::{
+    Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Memory, Outcome, PatchState, Process,
+    ProcessRefusal, Road, Settings, Signers, Verdict,
+};
+use suture_fleet_api::act::{Act, Command, Steering, Terms};
+use suture_fleet_api::node::Directive;
+use suture_rollout::{Order, Progress, Report};
+use suture_trust::{PublicKey, SignError, Signer, TrustRoot};
+
+use super::{Agent, Assignment};
+use crate::host::{Code, Host};
+use crate::scenario::{Millis, Patch, Scenario, Trouble};
+
+const FLEET: &str = "simulated";
+const ROLLOUT: &str = "fix";
+const VOTES: &str = "/votes";
+/// More tasks than this in a row are left for the next turn, so that an agent in a loop fails by liveness.
+const TASKS_MAX: usize = 1000;
+
+static SETTINGS: LazyLock<Settings> = LazyLock::new(|| {
+    let text = format!(
+        "version = 1\n[server]\nurls = ['https://server.invalid']\nca = 'ca.pem'\n\
+         [[patch]]\nbundle = '*'\nnames = ['web']\n[patch.checkpoint]\ncommand = ['save']\nrestore = ['restore']\n\
+         [[group]]\nname = 'group-0'\nactivation = 'socket'\nvoting_state = ['{VOTES}']\n"
+    );
+    Settings::parse(&text).expect("the settings are valid")
+});
+
+static SIGNERS: LazyLock<Signers> = LazyLock::new(|| {
+    let people = ["approver", "commander"].map(|role| {
+        format!(
+            "[[principal]]\nname = '{role}'\nteam = '{role}'\nroles = ['{role}']\n[[principal.key]]\n\
+             public = '{}'\nvalid_from = 1970-01-01T00:00:00Z\nvalid_until = 2099-01-01T00:00:00Z\n",
+            Key::of(role).1
+        )
+    });
+    let root =
+        TrustRoot::parse(&format!("schema = 1\n{}", people.concat())).expect("the trust root is valid");
+    Signers { fleet: FLEET.to_owned(), root, now: Timestamp::constant(1, 0) }
+});
+
+/// The key of a simulated person. It is no secret.
+struct Key(SigningKey, PublicKey);
+
+impl Key {
+    fn of(role: &str) -> Self {
+        let key = SigningKey::from_bytes(&[role.as_bytes()[0]; 32]);
+        let public = PublicKey::from_bytes(key.verifying_key().as_bytes(), role).expect("it is a key");
+        Self(key, public)
+    }
+}
+
+impl Signer for Key {
+    fn public_key(&self) -> &PublicKey {
+        &self.1
+    }
+
+    fn sign(&self, message: &[u8]) -> Result<[u8; 64], SignError> {
+        Ok(self.0.sign(message).to_bytes())
+    }
+}
+
+fn signed(role: &str, request: Steering) -> Act {
+    let command = Command::Steer { rollout: ROLLOUT.to_owned(), request };
+    let act = Act { id: role.to_owned(), reason: String::new(), command, signature: None };
+    act.sign(FLEET, Timestamp::UNIX_EPOCH, &Key::of(role)).expect("the key signs anything")
+}
+
+pub(super) struct Real<'a> {
+    scenario: &'a Scenario,
+    /// `None` until the agent has started.
+    running: Option<Running>,
+    inbox: Vec<Assignment>,
+    /// The duties, the bundles that are ordered on, and the agent's memory.
+    disk: (String, BTreeSet<String>, Memory),
+    /// The voting state when the last checkpoint was made.
+    checkpoint: u64,
+}
+
+struct Running {
+    agent: suture_agent::Agent,
+    member: Member,
+    began: Millis,
+    now: Duration,
+    tasks: VecDeque<Task>,
+    /// The process that it knows of.
+    process: Option<u32>,
+    has_fetched: bool,
+    /// The id and the process of its operation, and the result once there is one.
+    operation: Option<(u64, i32, Option<bool>)>,
+}
+
+fn pid(process: u32) -> i32 {
+    process as i32 + 100
+}
+
+fn processes(host: &Host) -> Vec<Process> {
+    let patches = match host.code {
+        Code::Absent => Vec::new(),
+        Code::Dark => vec![("delta".to_owned(), PatchState::Off)],
+        Code::On => vec![("delta".to_owned(), PatchState::On)],
+    };
+    let (name, builds) = ("web".to_owned(), vec!["old".to_owned()]);
+    let process =
+        Process { pid: pid(host.process), program: name.clone(), name, units: Vec::new(), builds, patches };
+    host.has_process().then_some(process).into_iter().collect()
+}
+
+impl<'a> Real<'a> {
+    pub(super) fn new(scenario: &'a Scenario) -> Self {
+        let disk = (Duties::new(FLEET).to_json(), BTreeSet::new(), Memory::default());
+        Self { scenario, running: None, inbox: Vec::new(), disk, checkpoint: 0 }
+    }
+
+    fn bundle(&self) -> Bundle {
+        let (plan, text) = (&self.scenario.plan, str::to_owned);
+        let delta = Delta {
+            id: text("delta"),
+            is_for_library: false,
+            old: text("old"),
+            new: text("new"),
+            bases: Vec::new(),
+        };
+        let refused = Verdict::Refused { code: text("refused"), why: text("it is not approved"), help: None };
+        Bundle {
+            file: bundle_file(&plan.bundle),
+            digest: plan.bundle.clone(),
+            deltas: vec![delta],
+            verdict: if self.scenario.patch == Patch::Unapproved { refused } else { Verdict::Allowed },
+            data: DataBoundary { modifies: true, untouched: Vec::new() },
+            road: if plan.activation.is_some() { Road::Activation { refusal: None } } else { Road::Stages },
+        }
+    }
+
+    fn start(&mut self, now: Millis) {
+        let mut agent = suture_agent::Agent::new(self.disk.2.clone());
+        let duties = Duties::parse(&self.disk.0, FLEET, |bundle| self.disk.1.contains(bundle));
+        let member = Member::new(duties.expect("the agent reads what it wrote"), &mut agent);
+        self.running = Some(Running {
+            agent,
+            member,
+            began: now,
+            now: Duration::ZERO,
+            tasks: [Task::Survey].into(),
+            process: None,
+            has_fetched: false,
+            operation: None,
+        });
+        self.input(Input::Settings(SETTINGS.clone()));
+        self.give(Event::Trust(Ok(SIGNERS.clone())));
+    }
+
+    fn input(&mut self, input: Input) {
+        self.give(Event::Local(input));
+    }
+
+    fn give(&mut self, event: Event) {
+        let Some(Running { agent, member, now, tasks, .. }) = &mut self.running else { return };
+        let mut has_stored = false;
+        for task in member.step(agent, event, *now) {
+            match task {
+                Task::Store => {
+                    let on = member.duties().bundles().filter(|(_, is_on)| *is_on);
+                    self.disk.1 = on.map(|(bundle, _)| bundle.to_owned()).collect();
+                    (self.disk.0, has_stored) = (member.duties().to_json(), true);
+                }
+                Task::Local(Effect::Remember) => self.disk.2 = agent.memory().clone(),
+                Task::Survey if tasks.contains(&task) => {}
+                task => tasks.push_back(task),
+            }
+        }
+        if has_stored {
+            self.give(Event::Stored(Ok(())));
+        }
+    }
+
+    fn receive(&mut self, Assignment { order, point }: Assignment) {
+        let plan = &self.scenario.plan;
+        let activation = plan.activation.clone().map(|activation| {
+            let mut acts = Vec::new();
+            if let Some(point) = point {
+                let terms =
+                    Terms { bundle: plan.bundle.clone(), activation: activation.clone(), at: point.at };
+                acts.push(signed("commander", Steering::Arm(terms.clone())));
+                let is_approved = matches!(point.progress, Progress::Committed | Progress::Active);
+                acts.extend(is_approved.then(|| signed("approver", Steering::Activate(terms))));
+            }
+            Box::new(Directive { activation, point, acts })
+        });
+        self.give(Event::Desired(vec![suture_fleet_api::node::Assignment {
+            rollout: ROLLOUT.to_owned(),
+            bundle: plan.bundle.clone(),
+            statements: "0".repeat(64),
+            order: (order != Order::default()).then_some(order),
+            activation,
+        }]));
+        let Some(running) = self.running.as_mut().filter(|running| !running.has_fetched) else { return };
+        running.has_fetched = true;
+        let files = running.member.duties().files();
+        self.input(Input::Catalog(vec![self.bundle()]));
+        files.into_iter().for_each(|files| self.give(Event::Fetched(files, Ok(()))));
+    }
+
+    /// Tells the agent what has happened to its operation and its process, and what time it is.
+    fn notice(&mut self, host: &Host, now: Millis) -> Option<()> {
+        let running = self.running.as_mut()?;
+        running.now = Duration::from_millis(now - running.began);
+        let current = host.has_process().then_some(host.process);
+        let known = std::mem::replace(&mut running.process, current);
+        let ended = running.operation.take_if(|(_, _, result)| result.is_some());
+        let is_due = running
+            .agent
+            .wake(Duration::ZERO)
+            .into_iter()
+            .chain(running.member.wake(Duration::ZERO))
+            .any(|due| due <= running.now);
+        if let Some(process) = known.filter(|_| known != current) {
+            let end = if host.crashed == known { End::Crashed("signal 11".to_owned()) } else { End::Well };
+            self.input(Input::Ended { pid: pid(process), end });
+        }
+        if let Some((order, pid, result)) = ended {
+            self.end_operation(order, pid, result == Some(true));
+        }
+        if known != current {
+            self.input(Input::Seen(processes(host)));
+        }
+        is_due.then(|| self.input(Input::Tick))
+    }
+
+    fn end_operation(&mut self, order: u64, pid: i32, has_succeeded: bool) {
+        let refusal = ProcessRefusal { code: "busy".to_owned(), why: "it is busy".to_owned(), help: None };
+        let outcomes = vec![Outcome { pid, refusal: (!has_succeeded).then_some(refusal) }];
+        self.input(Input::Operated { order, outcomes });
+    }
+
+    /// Returns the operation that the task begins.
+    fn execute(&mut self, task: Task, host: &mut Host) -> Option<Code> {
+        match task {
+            Task::Survey => {
+                self.input(Input::Seen(processes(host)));
+                self.give(Event::Surveyed);
+            }
+            Task::Local(Effect::Look(_)) => self.input(Input::Seen(processes(host))),
+            Task::Local(Effect::Operate(order))
+                if host.has_process() && order.pids == [pid(host.process)] =>
+            {
+                self.running.as_mut()?.operation = Some((order.id, pid(host.process), None));
+                return Some(match order.goal {
+                    Goal::Apply { dark: false, .. } => Code::On,
+                    Goal::Apply { dark: true, .. } => Code::Dark,
+                    Goal::Off => host.code.min(Code::Dark),
+                    Goal::Revert => Code::Absent,
+                });
+            }
+            Task::Local(Effect::Operate(order)) => self.end_operation(order.id, *order.pids.first()?, false),
+            Task::Data(bundle, job) => {
+                let result = Ok(self.work_on_data(job, host));
+                self.give(Event::Data { bundle, result });
+            }
+            Task::Ask(bundle, questions) => {
+                let ask =
+                    |request: &_| host.ask(*request).ok_or_else(|| "the program doesn't run".to_owned());
+                self.give(Event::Answered(bundle, vec![questions.requests.iter().map(ask).collect()]));
+            }
+            // The settings have no check, preset or hand-over.
+            Task::Local(_) | Task::Store | Task::Discard(_) | Task::Discover(..) | Task::HandOver(_) => {}
+        }
+        None
+    }
+
+    /// A restore brings the old voting state back, unless the agent tells it to leave that alone.
+    fn work_on_data(&mut self, job: DataJob, host: &mut Host) -> DataResult {
+        match job {
+            DataJob::Save(scopes, ..) => {
+                self.checkpoint = host.voted;
+                let checkpoint =
+                    |scope| Checkpoint { scope, digest: "0".repeat(64), voting_state: Vec::new() };
+                let checkpoints = scopes.into_keys().map(checkpoint).collect();
+                DataResult::Saved(Baseline { checkpoints, ..Baseline::default() }, Vec::new())
+            }
+            DataJob::Compare(_) => DataResult::Compared(Vec::new()),
+            DataJob::Restore(checkpoints) => {
+                let spares = |checkpoint: &Checkpoint| {
+                    checkpoint.voting_state.iter().any(|path| path == Path::new(VOTES))
+                };
+                if !checkpoints.iter().all(|(checkpoint, _)| spares(checkpoint)) {
+                    host.voted = self.checkpoint;
+                }
+                DataResult::Restored
+            }
+        }
+    }
+}
+
+impl Agent for Real<'_> {
+    fn take(&mut self, assignment: Assignment) {
+        self.inbox.push(assignment);
+    }
+
+    fn work(&mut self, host: &mut Host, now: Millis) -> Option<Code> {
+        if host.operation.is_some() {
+            return None;
+        }
+        if self.running.is_none() {
+            self.start(now);
+        }
+        self.notice(host, now);
+        std::mem::take(&mut self.inbox).into_iter().for_each(|assignment| self.receive(assignment));
+        for _ in 0..TASKS_MAX {
+            let task = self.running.as_mut()?.tasks.pop_front()?;
+            if let Some(code) = self.execute(task, host) {
+                return Some(code);
+            }
+        }
+        None
+    }
+
+    fn operated(&mut self, has_succeeded: bool, _: Millis) {
+        if let Some((_, _, result)) = self.running.as_mut().and_then(|running| running.operation.as_mut()) {
+            *result = Some(has_succeeded);
+        }
+    }
+
+    fn restart(&mut self) {
+        self.running = None;
+        self.inbox.clear();
+    }
+
+    fn report(&self, host: &Host) -> Option<Report> {
+        let running = self.running.as_ref()?;
+        let patch = running.member.report(&running.agent)?.pop().unwrap_or_default();
+        Some(Report {
+            generation: patch.generation,
+            observed: patch.observed,
+            can_roll_back: patch.ready && !host.has(Trouble::NoWayBack),
+            error: patch.error,
+            harm: patch.harm,
+            has_process: patch.processes > 0,
+            build: patch.build,
+            activation: patch.activation,
+            ..Report::default()
+        })
+    }
+}
