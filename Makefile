@@ -38,6 +38,24 @@ real: setup test-programs ## patches nginx, haproxy, unbound, memcached and libe
 demo: setup ## puts security updates into a stock redis under load, and takes them out (a quarter of an hour)
 	@demo/run
 
+# The demo chain is a workspace of its own. All its targets share one build of its dependencies.
+.PHONY: chain test-chain lint-chain bench-chain
+CHAIN = cd demo/chain && CARGO_TARGET_DIR=$(CURDIR)/target/chain
+
+chain: ## builds the demo chain, and a delta for each patch in demo/fixes (four minutes, the first time)
+	@demo/build-chain
+
+test-chain: chain ## runs validators, and patches them live (a minute)
+	$(CHAIN) $(CARGO) test --quiet --locked --workspace --lib --bins --tests
+
+# As a wrapper of `build`, clippy uses the compiled dependencies. `cargo clippy` would check them all again.
+lint-chain: ## format and lints of the demo chain
+	cd demo/chain && $(CARGO) fmt --check
+	$(CHAIN) RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings $(CARGO) build --quiet --locked --workspace --all-targets
+
+bench-chain: chain ## seven validators under load, patched live and by rolling restart; plot in demo/out (five minutes)
+	$(CHAIN) $(CARGO) run --quiet --locked --bin bench-chain -- $(CURDIR)/demo/out
+
 package: setup ## a Debian package and a tarball, in target/package
 	@scripts/package
 

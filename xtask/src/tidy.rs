@@ -102,13 +102,14 @@ fn name(manifest: &Source) -> Option<&str> {
     line.strip_suffix('"')
 }
 
-/// Versions are in one place, the root's `[workspace.dependencies]`.
+/// Versions are in one place for each workspace, its `[workspace.dependencies]`. `demo/chain` is a
+/// workspace of its own.
 fn versions(manifest: &Source) -> Vec<String> {
     let mut in_dependencies = false;
     let mut findings = Vec::new();
     for (number, line) in (1..).zip(manifest.text.lines()) {
         if line.starts_with('[') {
-            in_dependencies = line.contains("dependencies");
+            in_dependencies = line.contains("dependencies") && line != "[workspace.dependencies]";
         } else if in_dependencies && line.contains('=') && !line.contains("workspace = true") {
             findings.push(format!("{}:{number}: a version outside the root's list: {line}", manifest.path));
         }
@@ -230,6 +231,8 @@ mod tests {
         }
         let own = file("benches/Cargo.toml", "[dependencies]\nserde = \"1\"\n");
         assert_eq!(versions(&own).len(), 1);
+        let list = file("demo/chain/Cargo.toml", "[workspace.dependencies]\nserde = \"1\"\n");
+        assert_eq!(versions(&list).len(), 0);
     }
 
     #[test]

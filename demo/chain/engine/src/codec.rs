@@ -99,3 +99,22 @@ impl HasEncodedLen<Response<Chain>> for Borsh {
         self.encode(response).map(|bytes| bytes.len())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use malachite_app::types::core::Round;
+
+    use super::*;
+
+    #[test]
+    fn a_synced_block_must_be_the_certified_one() {
+        let certificate =
+            CommitCertificate::<Chain>::new(Height(1), Round::ZERO, BlockId::of(b"block"), Vec::new());
+        let decode = |block: &[u8]| -> Result<Response<Chain>> {
+            Borsh.decode(borsh::to_vec(&(Height(1), vec![(block, &certificate)]))?.into())
+        };
+        let response = decode(b"block").unwrap();
+        assert_eq!(response, Borsh.decode(Borsh.encode(&response).unwrap()).unwrap());
+        assert!(decode(b"other").is_err());
+    }
+}

@@ -108,7 +108,7 @@ impl Driver {
         match request {
             AppMsg::ConsensusReady { reply } => self.wait(Waiting::First(reply), Duration::ZERO),
             AppMsg::StartedRound { round, reply_value, .. } => {
-                drop(reply_value.send(self.start_round(round)))
+                drop(reply_value.send(self.start_round(round)));
             }
             AppMsg::GetValue { height, round, reply, .. } => {
                 if let Some(block) = self.propose(height, round) {
@@ -182,7 +182,7 @@ impl Driver {
             match request {
                 Waiting::First(reply) if ready => drop(reply.send((height, self.parameters.clone()))),
                 Waiting::Next(reply) if ready => {
-                    drop(reply.send(Next::Start(height, self.parameters.clone())))
+                    drop(reply.send(Next::Start(height, self.parameters.clone())));
                 }
                 Waiting::Synced(reply) => drop(reply.send(SyncedValueOutcome::LocalTransientError)),
                 request => self.wait(request, HOLD_INTERVAL),

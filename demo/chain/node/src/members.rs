@@ -42,3 +42,20 @@ impl Members {
         self.is_up(self.own, height) && 3 * power(&|seen| seen.connected) > 2 * total && !behind
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_takes_a_third_of_the_power_to_say_that_a_validator_is_behind() {
+        let seen = Seen { power: 1, connected: true, vote: Some((10, Instant::now())), tip: 10 };
+        let mut members = Members { seen: vec![seen; 4], own: 0, silence_max: Duration::MAX };
+        members.seen[1].tip = u64::MAX;
+        members.seen[2].tip = 11;
+        assert!(members.is_caught_up(10));
+        members.seen[2].tip = 12;
+        assert!(!members.is_caught_up(10));
+        assert!(members.is_up(3, 11) && !members.is_up(3, 12));
+    }
+}

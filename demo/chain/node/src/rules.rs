@@ -54,3 +54,47 @@ pub(crate) fn check_block(block: &Block, state: &State, members: &[Member]) -> R
     }
     check_transactions(&block.transactions, rules)
 }
+
+#[cfg(test)]
+mod tests {
+    use ed25519_dalek::SigningKey;
+    use suture_activation::{Signal, Stance};
+
+    use super::*;
+    use crate::block::SignedSignal;
+    use crate::state::chain_id;
+
+    #[test]
+    fn a_block_of_a_faulty_proposer_is_rejected() {
+        let (own, other) = (SigningKey::from_bytes(&[1; 32]), SigningKey::from_bytes(&[2; 32]));
+        let members = [Member { key: own.verifying_key(), power: 1, address: ([127, 0, 0, 1], 1).into() }];
+        let state = State::new(&[0; 32]);
+        let terms = "rule 1 height 9 95 2".parse().unwrap();
+        let signal = Signal { chain: chain_id(&[0; 32]), terms, stance: Stance::Commit };
+        let write = Transaction { key: b"key".to_vec(), value: Vec::new() };
+        let reason = |change: &dyn Fn(&mut Block)| {
+            let mut block = Block {
+                height: 1,
+                time_ms: 1,
+                root: state.root(),
+                flag: Rules::default().encode().to_vec(),
+                transactions: vec![write.clone()],
+                signals: vec![SignedSignal::new(0, &signal, &own)],
+            };
+            change(&mut block);
+            check_block(&block, &state, &members).err().map(|rejection| rejection.reason)
+        };
+        assert_eq!(reason(&|_| ()), None);
+        assert_eq!(reason(&|block| block.root[0] ^= 1), Some("root"));
+        assert_eq!(reason(&|block| block.height = 2), Some("header"));
+        assert_eq!(reason(&|block| block.time_ms = 0), Some("header"));
+        assert_eq!(reason(&|block| block.flag.push(0)), Some("header"));
+        assert_eq!(
+            reason(&|block| block.transactions.resize(TRANSACTIONS_MAX + 1, write.clone())),
+            Some("header")
+        );
+        assert_eq!(reason(&|block| block.signals[0] = SignedSignal::new(0, &signal, &other)), Some("signal"));
+        assert_eq!(reason(&|block| block.signals[0].member = 1), Some("signal"));
+        assert_eq!(reason(&|block| block.transactions[0].key.push(b' ')), Some("key"));
+    }
+}
