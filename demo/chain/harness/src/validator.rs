@@ -122,10 +122,12 @@ impl Validator {
         self.json("/status")["height"].as_u64().unwrap()
     }
 
-    /// Waits until it has decided a height.
+    /// Waits until it has decided a height. A slow chain is no failure, but one that halts is.
     #[track_caller]
     pub fn reach(&self, height: u64) {
-        wait_until(&format!("{} has height {height}", self.home.display()), || self.height() >= height);
+        for next in self.height() + 1..=height {
+            wait_until(&format!("{} has height {next}", self.home.display()), || self.height() >= next);
+        }
     }
 
     /// Sends a line to the activation socket, and returns the reply.
@@ -140,8 +142,16 @@ impl Validator {
         let mut suture = command("suture");
         suture.env("SUTURE_STATE_DIR", self.home.join("suture")).env("SUTURE_TRUST_DIR", "");
         suture.arg(verb).arg(built(&format!("{patch}.delta"))).args(options);
-        serde_json::from_str(&succeeds(suture.args(["--json", "--timeout", "2m", "--pid", &self.pid()])))
-            .unwrap()
+        suture.args(["--json", "--timeout", "2m", "--pid", &self.pid()]);
+        let mut answer = Value::Null;
+        // Suture refuses while a thread is in a long `fsync`, and advises to try again.
+        wait_until("no thread is in the kernel", || {
+            let output = suture.output().unwrap();
+            answer = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+            answer["results"][0]["code"] != "unstoppable"
+        });
+        assert_eq!(answer["results"][0]["outcome"], "done", "{answer}");
+        answer
     }
 
     /// Applies a patch live.

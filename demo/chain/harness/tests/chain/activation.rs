@@ -43,12 +43,13 @@ fn the_rule_begins_at_one_height_on_all_validators() {
     // The promise survives a restart.
     network[2].kill();
     network[2].start("chain.reserved-keys");
-    // Forbidden writes are in the pools when the rule begins.
-    let mut writes = 0;
-    wait_until("the rule refuses the key", || {
-        writes += 1;
-        network[writes % 4].put("system/owner", &writes.to_string()) == 400
-    });
+    // Forbidden writes are still on their way when the rule begins.
+    for height in at - 4..at {
+        for validator in network.iter() {
+            validator.reach(height);
+            assert!([202, 400].contains(&validator.put("system/owner", &height.to_string())));
+        }
+    }
     for validator in network.iter() {
         assert_eq!(flag(validator, at - 1), json!([]));
         assert_eq!(flag(validator, at), json!([{ "feature": PATCH, "version": 1, "since": at }]));
