@@ -129,6 +129,7 @@ fn advisory(command: &AdvisoryCommand) -> Option<&'static str> {
     match command {
         AdvisoryCommand::New(_) => Some("advisory.new"),
         AdvisoryCommand::Update(args) if args.stage.is_some() => Some("advisory.stage"),
+        AdvisoryCommand::Publish(_) => Some("advisory.stage"),
         AdvisoryCommand::Update(_) => Some("advisory.update"),
         AdvisoryCommand::Render(_) => Some("advisory.render"),
         AdvisoryCommand::Show(_) => None,

@@ -33,6 +33,8 @@ pub struct Update {
     pub force: Option<Line>,
     /// The end of the case's embargo.
     pub case_until: Option<Moment>,
+    /// Why the policy forbids disclosure, if it does.
+    pub forbidden: Option<String>,
     /// When.
     pub at: Moment,
     /// Its author.
@@ -90,7 +92,7 @@ impl Advisory {
         match (permits(self, to, update), &update.force) {
             (Ok(()), Some(_)) => Err(StageError::NothingToForce),
             (Ok(()), None) => Ok(None),
-            (Err(StageError::TooEarly(_) | StageError::Shortened { .. }), Some(reason)) => {
+            (Err(StageError::TooEarly(_) | StageError::Forbidden(_) | StageError::Shortened { .. }), Some(reason)) => {
                 Ok(Some(reason.clone()))
             }
             (Err(refusal), _) => Err(refusal),
@@ -195,7 +197,7 @@ fn publication(advisory: &Advisory, update: &Update) -> Result<(), StageError> {
     }
     match advisory.disclose_at.max(announced_embargo_end(advisory)).max(update.case_until) {
         Some(until) if update.at < until => Err(StageError::TooEarly(until)),
-        _ => Ok(()),
+        _ => update.forbidden.clone().map_or(Ok(()), |why| Err(StageError::Forbidden(why))),
     }
 }
 

@@ -65,6 +65,9 @@ pub enum StageError {
     /// The embargo has not ended.
     #[error("it is not to be public before {0}")]
     TooEarly(Moment),
+    /// The policy forbids disclosure, for this reason.
+    #[error("{0}")]
+    Forbidden(String),
     /// Nobody has agreed on a time.
     #[error("an embargo needs an end, and it has none")]
     NoDisclosureTime,
@@ -102,6 +105,10 @@ impl StageError {
             Self::TooEarly(_) => {
                 "wait, or say with --force REASON why it can't wait; the reason stays on record"
             }
+            Self::Forbidden(_) => {
+                "run `suture advisory publish CASE --rollout NAME` when the rules are met, or say with --force REASON \
+                 why it can't wait; the reason stays on record"
+            }
             Self::NoDisclosureTime => "set disclose_at in advisory.toml, or give --disclose-at TIME",
             Self::Shortened { .. } => "say with --force REASON why; the reason stays on record",
             Self::TooOpen(_) => "use amber, amber+strict or red",
@@ -113,6 +120,6 @@ impl StageError {
 
     /// Whether a disclosure rule refused the update, as opposed to a usage or content error.
     pub fn is_rule(&self) -> bool {
-        matches!(self, Self::TooEarly(_) | Self::Shortened { .. } | Self::Backwards { .. } | Self::TooOpen(_))
+        matches!(self, Self::TooEarly(_) | Self::Forbidden(_) | Self::Shortened { .. } | Self::Backwards { .. } | Self::TooOpen(_))
     }
 }

@@ -15,6 +15,8 @@ use crate::error::RequestError;
 use crate::ledger::Ledger;
 use crate::model::{CaseFacts, Class, Emergency, Facts, Node, PatchFacts, Principal};
 use crate::pack::schema;
+use crate::protection::{Protection, Quorum};
+use crate::rule::DISCLOSE;
 use crate::timestamp::Moment;
 
 /// The context shared by all requests about one patch or case.
@@ -118,10 +120,21 @@ pub(crate) fn use_request(
 
 /// May the case take a route?
 pub(crate) fn route_request(facts: &Facts, case: &CaseFacts, action: &str) -> Result<Request, RequestError> {
+    request(uid("Team", &case.owner), action, uid("Case", &case.id), case_context(facts, case))
+}
+
+/// May the advisory of the case be published?
+pub(crate) fn disclosure_request(facts: &Facts, case: &CaseFacts, protection: Option<&Protection>) -> Result<Request, RequestError> {
+    let mut fields = case_context(facts, case);
+    fields.extend(protection.map(|protection| ("protection", protection_record(protection))));
+    request(uid("Team", &case.owner), DISCLOSE, uid("Case", &case.id), fields)
+}
+
+fn case_context(facts: &Facts, case: &CaseFacts) -> Vec<(&'static str, Value)> {
     let mut fields = vec![("now", moment(facts.now)), ("case", case_record(case))];
     fields.extend(facts.patch.as_ref().map(|patch| ("patch", patch_record(patch, patch.class(false)))));
     fields.extend(facts.emergency.map(|emergency| ("emergency", emergency_record(emergency))));
-    request(uid("Team", &case.owner), action, uid("Case", &case.id), fields)
+    fields
 }
 
 fn request(
@@ -180,6 +193,17 @@ fn patch_record(patch: &PatchFacts, class: Class) -> Value {
         ("encrypted", Value::new_bool(patch.encrypted)),
         ("leaks", long(patch.leaks)),
     ])
+}
+
+fn protection_record(protection: &Protection) -> Value {
+    let mut fields = vec![("patched", long(protection.patched)), ("targets", long(protection.targets))];
+    for (name, quorum) in [("bft", Quorum::Bft), ("majority", Quorum::Majority)] {
+        if let Some(group) = protection.least(quorum) {
+            let (patched, power) = group.share();
+            fields.push((name, record(vec![("patched", long(patched)), ("power", long(power))])));
+        }
+    }
+    record(fields)
 }
 
 fn emergency_record(emergency: Emergency) -> Value {

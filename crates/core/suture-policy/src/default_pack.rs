@@ -4,7 +4,7 @@ use crate::error::PackError;
 use crate::pack::{Pack, Source};
 
 /// The files of the default pack.
-pub const DEFAULT_PACK: [Source<'static>; 4] = [
+pub const DEFAULT_PACK: [Source<'static>; 5] = [
     Source { name: "1-signing.cedar", text: include_str!("../../../../policies/default/1-signing.cedar") },
     Source { name: "2-running.cedar", text: include_str!("../../../../policies/default/2-running.cedar") },
     Source {
@@ -12,14 +12,16 @@ pub const DEFAULT_PACK: [Source<'static>; 4] = [
         text: include_str!("../../../../policies/default/3-emergency.cedar"),
     },
     Source { name: "4-route.cedar", text: include_str!("../../../../policies/default/4-route.cedar") },
+    Source { name: "5-disclosure.cedar", text: include_str!("../../../../policies/default/5-disclosure.cedar") },
 ];
 
 /// Its example cases.
-pub const DEFAULT_EXAMPLES: [Source<'static>; 7] = [
+pub const DEFAULT_EXAMPLES: [Source<'static>; 8] = [
     Source {
         name: "consensus.toml",
         text: include_str!("../../../../policies/default/tests/consensus.toml"),
     },
+    Source { name: "disclosure.toml", text: include_str!("../../../../policies/default/tests/disclosure.toml") },
     Source {
         name: "emergency.toml",
         text: include_str!("../../../../policies/default/tests/emergency.toml"),

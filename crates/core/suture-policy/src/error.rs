@@ -69,6 +69,9 @@ pub enum RequestError {
     /// An emergency that ends before it starts.
     #[error("the emergency ends before it starts")]
     Emergency,
+    /// More is patched than there is.
+    #[error("`protection` has more patched than its `targets`, or than the `power` of a group")]
+    Protection,
     /// Suture built a value that violates the schema, which is a bug.
     #[error("the facts do not fit the schema: {0}")]
     Schema(String),

@@ -25,9 +25,11 @@ mod read;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::decide::{Decision, RequirementState, decide};
+use crate::disclosure::{DisclosureDecision, disclose};
 use crate::error::RequestError;
 use crate::model::{Facts, Kind, PolicyRequest, Principal, RequestKind, Route, Statement};
 use crate::pack::Pack;
+use crate::protection::Protection;
 use crate::route::{RouteDecision, route};
 use crate::timestamp::Moment;
 
@@ -41,8 +43,12 @@ pub struct Example {
     pub name: String,
     /// The line of its file that it begins on, from 1.
     pub line: usize,
-    /// The requested action, or `None` for a route request.
+    /// The requested action, or `None` for a request about the case.
     pub ask: Option<RequestKind>,
+    /// Whether a request about the case is for its disclosure, and not for its route.
+    pub is_disclosure: bool,
+    /// What the server of a fleet would report before a disclosure.
+    pub protection: Option<Protection>,
     /// The facts on which the decision is based.
     pub facts: Facts,
     /// The signed statements.
@@ -81,6 +87,8 @@ pub enum Answer {
     Decision(Box<Decision>),
     /// To the request for a route.
     Route(Box<RouteDecision>),
+    /// To the request for disclosure.
+    Disclosure(DisclosureDecision),
 }
 
 /// An example that was put to a pack.
@@ -98,6 +106,9 @@ impl Example {
     /// # Errors
     /// The request is invalid.
     pub fn ask(&self, pack: &Pack) -> Result<Answer, RequestError> {
+        if self.is_disclosure {
+            return disclose(pack, &self.facts, self.protection.as_ref(), &self.people).map(Answer::Disclosure);
+        }
         let Some(ask) = &self.ask else {
             let signed = self.statements.iter().filter(|statement| statement.kind == Kind::Authored);
             let authors = signed.map(|statement| statement.by.clone()).chain(self.facts.authors.clone());
@@ -126,7 +137,8 @@ impl Answer {
     pub fn word(&self) -> &'static str {
         match self {
             Self::Decision(decision) if decision.allowed => "allow",
-            Self::Decision(_) => "deny",
+            Self::Disclosure(decision) if decision.allowed => "allow",
+            Self::Decision(_) | Self::Disclosure(_) => "deny",
             Self::Route(decision) => decision.route.map_or("none", Route::word),
         }
     }
@@ -135,6 +147,7 @@ impl Answer {
     pub fn rules(&self) -> BTreeSet<String> {
         let spoken = match self {
             Self::Decision(decision) => decision.rules.iter().filter(|rule| rule.forbids != decision.allowed),
+            Self::Disclosure(decision) => return ids(&decision.rules, true),
             Self::Route(decision) => {
                 let chosen = decision.routes.iter().find(|verdict| Some(verdict.route) == decision.route);
                 return chosen.map(|verdict| ids(&verdict.rules, false)).unwrap_or_default();
@@ -169,6 +182,7 @@ impl Expectation {
                     same(&format!("who could help with {rule}"), Some(expected), names);
                 }
             }
+            Answer::Disclosure(_) => {}
             Answer::Route(decision) => {
                 for (route, expected) in &self.closed {
                     let verdict = decision.routes.iter().find(|verdict| verdict.route.word() == route);

@@ -5,7 +5,8 @@
 //!                   │                       │             and who could meet them
 //!  Facts ───────────┼─► count ─► decide ────┤
 //!  Statements ──────┤  (who may sign what)  │
-//!  Principals ──────┘                       └─► RouteDecision: hot patch, toggle or full update; due; roles
+//!  Principals ──────┘                       ├─► RouteDecision: hot patch, toggle or full update; due; roles
+//!                                           └─► DisclosureDecision: whether the advisory may be published
 //! ```
 //!
 //! Rules are written in [Cedar](https://www.cedarpolicy.com) against `policies/suture.cedarschema`.
@@ -27,11 +28,13 @@ mod cedar;
 mod count;
 mod decide;
 mod default_pack;
+mod disclosure;
 mod error;
 pub mod example;
 mod ledger;
 mod model;
 mod pack;
+mod protection;
 mod route;
 mod rule;
 mod schema;
@@ -40,12 +43,14 @@ mod timestamp;
 pub use count::{IgnoredStatement, Why};
 pub use decide::{Decision, MatchedRule, Requirement, RequirementState, decide, may_sign};
 pub use default_pack::{DEFAULT_EXAMPLES, DEFAULT_PACK, default_pack};
+pub use disclosure::{DisclosureDecision, disclose};
 pub use error::{PackError, RequestError};
 pub use model::{
     CaseFacts, Class, Emergency, Facts, Impact, Impacts, Kind, Node, PatchFacts, PolicyRequest, Principal,
     RequestKind, Route, Score, Severity, Statement, Switch, Verdict,
 };
 pub use pack::{Pack, Source, UnknownName};
+pub use protection::{Group, Protection, Quorum};
 pub use route::{Role, RouteDecision, RouteVerdict, route};
 pub use rule::{Effect, Rule};
 pub use schema::SCHEMA;

@@ -17,7 +17,7 @@ use miette::Diagnostic;
 use crate::bounds::{self, Exceeded};
 use crate::error::PackError;
 use crate::model::Principal;
-use crate::rule::{self, Effect, Rule};
+use crate::rule::{self, DISCLOSE, Effect, Rule};
 use crate::schema::SCHEMA_JSON;
 
 /// Maximum number of files of a pack.
@@ -45,7 +45,8 @@ pub struct Source<'a> {
 pub struct Pack {
     rules: Vec<Rule>,
     by_id: BTreeMap<String, usize>,
-    all: Sets,
+    /// The rules that don't name `disclose`.
+    general: Sets,
     by_action: BTreeMap<&'static str, Sets>,
     named: BTreeSet<(String, String)>,
 }
@@ -106,7 +107,7 @@ impl Pack {
         let mut pack = Self {
             rules: Vec::new(),
             by_id: BTreeMap::new(),
-            all: Sets::default(),
+            general: Sets::default(),
             by_action: rule::schema_actions().map(|(action, _)| (action, Sets::default())).collect(),
             named: BTreeSet::new(),
         };
@@ -222,7 +223,8 @@ impl Pack {
         let mut alone = PolicySet::new();
         let about = rule::actions(&policy);
         let by_action = self.by_action.iter_mut().filter(|(action, _)| rule::is_about(&about, action));
-        let sets = by_action.map(|(_, sets)| sets).chain([&mut self.all]);
+        let general = (!rule::is_about(&about, DISCLOSE)).then_some(&mut self.general);
+        let sets = by_action.map(|(_, sets)| sets).chain(general);
         for set in sets.map(|sets| sets.of(effect)).chain([&mut alone]) {
             let clash =
                 |error: cedar_policy::PolicySetError| fault(error.to_string(), "rename the rule".to_owned());
@@ -264,8 +266,12 @@ impl Pack {
         const TEXT_HELP: &str = "write it in letters of one script, so that a reader sees what Cedar sees";
         const SILENT_HELP: &str =
             "look for a condition that contradicts another, or an action that it is not about";
-        let results = [&self.all.permits, &self.all.forbids]
-            .map(|set| validator().validate(set, ValidationMode::Strict));
+        let results = [
+            (general_validator(), &self.general.permits),
+            (general_validator(), &self.general.forbids),
+            (validator(), &self.by_action[DISCLOSE].forbids),
+        ]
+        .map(|(validator, set)| validator.validate(set, ValidationMode::Strict));
         let errors = results.iter().flat_map(ValidationResult::validation_errors);
         let errors = errors.map(|error| self.explain(sources, error.policy_id(), error, RULE_HELP));
         let warnings = results.iter().flat_map(ValidationResult::validation_warnings).map(|warning| {
@@ -315,6 +321,18 @@ fn validator() -> &'static Validator {
         // The JSON form of `SCHEMA` parses five times as fast. A test compares the two.
         let schema = Schema::from_json_str(SCHEMA_JSON).expect("the schema that is built in is valid");
         Validator::new(schema)
+    })
+}
+
+/// Knows no `disclose`. A rule for all actions is never asked about it, and need not fit its context.
+fn general_validator() -> &'static Validator {
+    static VALIDATOR: OnceLock<Validator> = OnceLock::new();
+    VALIDATOR.get_or_init(|| {
+        let mut json: serde_json::Value = serde_json::from_str(SCHEMA_JSON).expect("the schema is JSON");
+        if let Some(actions) = json[""]["actions"].as_object_mut() {
+            actions.remove(DISCLOSE);
+        }
+        Validator::new(Schema::from_json_value(json).expect("no other action depends on this one"))
     })
 }
 

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `@id("independent-review")` | every rule | its name, unique in the pack |
 //! | `@says("…")` | every rule | the rule as a sentence |
-//! | `@needs("a review by …")` | a `forbid` that stops a patch from being used | what is missing when it matches |
+//! | `@needs("a review by …")` | a `forbid` that stops a patch from being used, or a disclosure | what is missing when it matches |
 //! | `@cure("review")` | a rule with `@needs` | the statement that would satisfy it |
 //! | `@within("24h")` | a `permit` of a route | how soon after its opening the case is then due |
 //! | `@roles("commander, author")` | a `permit` of a route | the roles to fill |
@@ -19,6 +19,8 @@ use cedar_policy::{ActionConstraint, Policy, PolicySet, PrincipalConstraint, Res
 use crate::model::{Kind, Route};
 use crate::timestamp::duration_s;
 
+/// The action of publishing an advisory.
+pub(crate) const DISCLOSE: &str = "disclose";
 /// Longest value of an annotation, in bytes.
 pub(crate) const ANNOTATION_BYTES_MAX: usize = 1_000;
 const ID_BYTES_MAX: usize = 64;
@@ -57,7 +59,7 @@ pub struct Rule {
     pub line: usize,
     /// The rule as it is written.
     pub text: String,
-    /// The actions and groups of actions that it is about; none for all.
+    /// The actions and groups of actions that it is about; none for all but `disclose`.
     pub actions: Vec<String>,
     /// Whether the rule can fail to match a request for one of its actions.
     pub is_conditional: bool,
@@ -105,7 +107,15 @@ pub(crate) fn annotations(policy: &Policy) -> Result<Annotations, Fault> {
         );
     };
     let effect = effect(policy);
-    if effect == Effect::Forbid && !written.contains_key("needs") && concerns_use(policy) {
+    let names_disclosure = is_about(&actions(policy), DISCLOSE);
+    let is_counted = names_disclosure && effect == Effect::Forbid;
+    if !is_counted && (names_disclosure || mentions_disclosure(policy)) {
+        return fault(
+            format!("rule `{id}` would not count for `{DISCLOSE}`"),
+            "only a rule like this does: forbid (principal, action == Action::\"disclose\", resource) unless {…}",
+        );
+    }
+    if effect == Effect::Forbid && !written.contains_key("needs") && (names_disclosure || concerns_use(policy)) {
         return fault(
             format!("rule `{id}` forbids, and does not say what is missing when it does"),
             "add what would have to be there: @needs(\"a review by …\")",
@@ -217,17 +227,23 @@ fn concerns_use(policy: &Policy) -> bool {
     actions.is_empty() || actions.iter().any(is_use)
 }
 
+fn mentions_disclosure(policy: &Policy) -> bool {
+    let literals = policy.entity_literals();
+    literals.iter().any(|uid| uid.type_name().basename() == "Action" && uid.id().unescaped() == DISCLOSE)
+}
+
 /// The actions of the schema, each with its group.
 pub(crate) fn schema_actions() -> impl Iterator<Item = (&'static str, &'static str)> {
     let signing = Kind::ALL.iter().map(|kind| (kind.action(), "sign"));
     let using = ["run", "activate", "publish"].map(|action| (action, "use"));
-    signing.chain(using).chain(Route::ALL.map(|route| (route.word(), "route")))
+    signing.chain(using).chain(Route::ALL.map(|route| (route.word(), "route"))).chain([(DISCLOSE, DISCLOSE)])
 }
 
 /// Whether a head that names these actions and groups, or none at all, may be about `action`.
+/// A rule is about disclosure only by name, because packs of version 0.1.0 know no such question.
 pub(crate) fn is_about(named: &[String], action: &str) -> bool {
     let group = schema_actions().find(|(other, _)| *other == action).map(|(_, group)| group);
-    named.is_empty() || named.iter().any(|name| name == action || Some(name.as_str()) == group)
+    (named.is_empty() && action != DISCLOSE) || named.iter().any(|name| name == action || Some(name.as_str()) == group)
 }
 
 fn fault<T>(what: impl Into<String>, help: impl Into<String>) -> Result<T, Fault> {

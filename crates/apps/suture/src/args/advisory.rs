@@ -11,6 +11,7 @@ use suture_case::model::Tlp;
 use suture_case::values::{Digest, Line, Moment, Prose};
 
 use super::case::CasesDirArgs;
+use super::connection::ConnectionArgs;
 
 /// Write and publish the advisory about a vulnerability
 ///
@@ -31,6 +32,7 @@ pub(crate) struct AdvisoryArgs {
 pub(crate) enum AdvisoryCommand {
     New(NewArgs),
     Update(UpdateArgs),
+    Publish(PublishArgs),
     Render(RenderArgs),
     Show(ShowArgs),
 }
@@ -74,8 +76,8 @@ pub(crate) struct NewArgs {
 /// changes of products make a major version, other changes a minor one, and --editorial a patch
 /// version.
 ///
-/// The exit code is 5 if the advisory would be published before its time, or an embargo would end
-/// earlier than announced. --force overrules both and records the reason.
+/// The exit code is 5 if the advisory would be published before its time or against the policy, or
+/// an embargo would end earlier than announced. --force overrules these and records the reason.
 #[derive(Debug, Args)]
 pub(crate) struct UpdateArgs {
     /// The case, or its directory
@@ -94,9 +96,52 @@ pub(crate) struct UpdateArgs {
     #[arg(long)]
     pub(crate) editorial: bool,
 
-    /// Publish before the time, or shorten the embargo, for this reason
+    #[command(flatten)]
+    pub(crate) version: VersionArgs,
+}
+
+/// Publish an advisory, if its rollouts protect as much as the policy needs
+///
+/// This is `update --stage published` with facts from the server of the fleet: how many nodes run
+/// the patch, and how much voting power of each consensus group. The default rules need more than
+/// two thirds of each BFT group.
+///
+/// The advisory must name the bundle of each rollout. `--hot-patch BUNDLE` adds one.
+///
+/// The exit code is 5 if the policy forbids it, or the embargo has not ended. --force overrules both
+/// and records the reason.
+#[derive(Debug, Args)]
+pub(crate) struct PublishArgs {
+    /// The case, or its directory
+    #[arg(value_name = "CASE", value_hint = ValueHint::DirPath)]
+    pub(crate) case: PathBuf,
+
+    /// A rollout of the fix; can be repeated
+    #[arg(long = "rollout", value_name = "NAME", required = true)]
+    pub(crate) rollouts: Vec<String>,
+
+    /// What is new, in one line for the readers
+    #[arg(long, value_name = "TEXT", default_value = "Published")]
+    pub(crate) note: Line,
+
+    #[command(flatten)]
+    pub(crate) version: VersionArgs,
+
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+}
+
+/// What `update` and `publish` share.
+#[derive(Debug, Args)]
+pub(crate) struct VersionArgs {
+    /// Publish before the time or against the policy, or shorten the embargo, for this reason
     #[arg(long, value_name = "REASON")]
     pub(crate) force: Option<Line>,
+
+    /// The trust directory whose rules decide on disclosure [default: that of this machine, or else
+    /// the default rules]
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    pub(crate) trust: Option<PathBuf>,
 
     /// Take new facts from the case: ids, versions, severity, the delta
     #[arg(long)]
@@ -205,7 +250,7 @@ pub(crate) struct ChangeArgs {
     #[arg(long, value_name = "VERSION")]
     pub(crate) fixed: Vec<Line>,
 
-    /// A delta with the fix, and the version that its build reports; can be repeated
+    /// A delta or bundle with the fix, and the version that its build reports; can be repeated
     #[arg(long = "hot-patch", value_name = "FILE[=VERSION]")]
     pub(crate) hot_patches: Vec<PatchChoice>,
 

@@ -9,8 +9,11 @@
 
 mod bundled;
 mod changes;
+mod disclosure;
 mod documents;
 pub(super) mod location;
+
+use std::path::Path;
 
 use serde::Serialize;
 use suture_advisory::from_case::TooMany;
@@ -19,13 +22,17 @@ use suture_advisory::{Advisory, Stage, StageError, Update, csaf, html, markdown,
 use suture_case::values::Line;
 use suture_host::Failure;
 use suture_host::audit::act::{Act, content};
+use suture_policy::Protection;
+use suture_text::page::clean;
 
 use super::case::changes::Changes;
 use super::case::store::Stored;
 use super::case::{now, who};
+use super::connection::Connection;
 use crate::args::advisory::{
-    AdvisoryArgs, AdvisoryCommand, Category, Format, NewArgs, RenderArgs, ShowArgs, StageChoice, UpdateArgs,
+    AdvisoryArgs, AdvisoryCommand, Category, Format, NewArgs, PublishArgs, RenderArgs, ShowArgs, StageChoice, UpdateArgs, VersionArgs,
 };
+use crate::args::connection::ConnectionArgs;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
@@ -36,6 +43,7 @@ pub(super) fn run(args: &AdvisoryArgs, act: &Act, console: &Console) -> Result<E
     match &args.command {
         AdvisoryCommand::New(args) => new(args, act, console),
         AdvisoryCommand::Update(args) => update(args, act, console),
+        AdvisoryCommand::Publish(args) => publish(args, act, console),
         AdvisoryCommand::Render(args) => render(args, act, console),
         AdvisoryCommand::Show(args) => show(args, console),
     }
@@ -63,6 +71,7 @@ fn new(args: &NewArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
         summary: Line::fitting("Initial draft"),
         editorial: false,
         force: None,
+        forbidden: None,
         case_until: stored.case.embargo_until,
         at: now()?,
         by: who(args.changes.by.as_ref())?,
@@ -70,13 +79,35 @@ fn new(args: &NewArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let advisory = advisory.revised(&update).map_err(|refusal| refused(&file, &refusal))?;
     act.ignore_interruptions();
     act.on(content("advisory", location::write(&file, None, &advisory)?.as_bytes()));
-    note(stored, &update, &advisory, act)?;
+    note(stored, &update, &advisory, Vec::new(), act)?;
     documents::answer(&file, &advisory, console)?;
     Ok(Exit::Done)
 }
 
+/// What `update` or `publish` is asked to do.
+struct Request<'a> {
+    case: &'a Path,
+    to: Option<Stage>,
+    note: &'a Line,
+    editorial: bool,
+    /// The server, and the rollouts to ask it about.
+    rollouts: Option<(&'a ConnectionArgs, &'a [String])>,
+}
+
 fn update(args: &UpdateArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let location = AdvisoryLocation::find(&args.case, &args.place.cases)?;
+    let UpdateArgs { case, note, editorial, .. } = args;
+    let request = Request { case, to: args.stage.map(stage), note, editorial: *editorial, rollouts: None };
+    revise(&request, &args.version, act, console)
+}
+
+fn publish(args: &PublishArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
+    let PublishArgs { case, note, connection, rollouts, version } = args;
+    let rollouts = Some((connection, rollouts.as_slice()));
+    revise(&Request { case, to: Some(Stage::Published), note, editorial: false, rollouts }, version, act, console)
+}
+
+fn revise(request: &Request<'_>, args: &VersionArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
+    let location = AdvisoryLocation::find(request.case, &args.place.cases)?;
     let stored = location.open_case()?;
     act.on(stored.subject());
     let file = location.file();
@@ -91,19 +122,31 @@ fn update(args: &UpdateArgs, act: &Act, console: &Console) -> Result<Exit, Failu
         advisory.take(&stored.case).map_err(|error| too_many(&error))?;
     }
     changes::apply(&args.changes, &mut advisory)?;
+    let ask = |(server, names)| disclosure::protection(&Connection::new(server, console)?, names, &advisory);
+    let protection = request.rollouts.map(ask).transpose()?;
+    let forbidden = if request.to == Some(Stage::Published) && advisory.stage != Stage::Published {
+        disclosure::objection(&location, protection.as_ref(), args.trust.as_deref())?
+    } else {
+        None
+    };
     let update = Update {
-        to: args.stage.map(stage),
-        summary: args.note.clone(),
-        editorial: args.editorial,
+        to: request.to,
+        summary: request.note.clone(),
+        editorial: request.editorial,
+        forbidden,
         force: args.force.clone(),
         case_until: stored.case.embargo_until,
         at: now()?,
         by: who(args.changes.by.as_ref())?,
     };
+    let remarks = remarks(&advisory, &update, protection.as_ref());
     let advisory = advisory.revised(&update).map_err(|refusal| refused(&file, &refusal))?;
     act.ignore_interruptions();
     act.became(content("advisory", location::write(&file, Some(&text), &advisory)?.as_bytes()));
-    note(stored, &update, &advisory, act)?;
+    note(stored, &update, &advisory, remarks, act)?;
+    if let Some(why) = &update.forbidden {
+        console.note(&format!("--force has overruled the policy: {why}"));
+    }
     documents::answer(&file, &advisory, console)?;
     Ok(Exit::Done)
 }
@@ -142,7 +185,7 @@ fn render(args: &RenderArgs, act: &Act, console: &Console) -> Result<Exit, Failu
 }
 
 /// Refuses affected versions that OSV can't express. Tools would treat them as not affected.
-fn check_versions(file: &std::path::Path, advisory: &Advisory) -> Result<(), Failure> {
+fn check_versions(file: &Path, advisory: &Advisory) -> Result<(), Failure> {
     let inexpressible_versions = osv::inexpressible_versions(advisory);
     if inexpressible_versions.is_empty() {
         return Ok(());
@@ -157,7 +200,7 @@ fn check_versions(file: &std::path::Path, advisory: &Advisory) -> Result<(), Fai
 }
 
 /// Refuses to render a published advisory that was edited since its last version.
-fn check_version(file: &std::path::Path, advisory: &Advisory) -> Result<(), Failure> {
+fn check_version(file: &Path, advisory: &Advisory) -> Result<(), Failure> {
     if !advisory.is_edited() {
         return Ok(());
     }
@@ -180,16 +223,31 @@ fn show(args: &ShowArgs, console: &Console) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
+/// What the timeline keeps beside a version: the protection, and each rule that is overruled.
+fn remarks(before: &Advisory, update: &Update, protection: Option<&Protection>) -> Vec<String> {
+    let mut remarks = Vec::new();
+    if update.forbidden.is_none() {
+        remarks.extend(protection.map(|protection| clean(&protection.to_string())));
+    }
+    if let Some(reason) = &update.force {
+        if before.revised(&Update { force: None, forbidden: None, ..update.clone() }).is_err() {
+            remarks.push(format!("against the time that was agreed, because: {reason}"));
+        }
+        remarks.extend(update.forbidden.iter().map(|why| format!("against the policy ({why:.1000}), because: {reason}")));
+    }
+    remarks
+}
+
 /// Writes the version into the timeline of the case.
-fn note(stored: Stored, update: &Update, advisory: &Advisory, act: &Act) -> Result<(), Failure> {
+fn note(stored: Stored, update: &Update, advisory: &Advisory, remarks: Vec<String>, act: &Act) -> Result<(), Failure> {
     let Some(last) = advisory.revision.last() else { return Ok(()) };
     act.word("version", &last.number.to_string());
     act.word("stage", last.stage.name());
     act.flag("forced", last.forced.is_some());
     let mut changes = Changes::default();
     changes.note(format!("made version {} of the advisory ({}): {}", last.number, last.stage, last.summary));
-    if let Some(reason) = &last.forced {
-        changes.note(format!("against the time that was agreed, because: {reason}"));
+    for remark in remarks {
+        changes.note(remark);
     }
     let word = if advisory.stage == Stage::Published { "published" } else { "advised" };
     let entry = changes.into_entry(word, update.at, update.by.clone())?;
@@ -203,9 +261,13 @@ pub(super) fn too_many(error: &TooMany) -> Failure {
         .help("move long text elsewhere and link to it as a reference")
 }
 
-fn refused(file: &std::path::Path, refusal: &StageError) -> Failure {
+fn refused(file: &Path, refusal: &StageError) -> Failure {
     let what = format!("there is no next version of `{}`", file.display());
-    let code = if matches!(refusal, StageError::Backwards { .. }) { "stage" } else { "embargo" };
+    let code = match refusal {
+        StageError::Backwards { .. } => "stage",
+        StageError::Forbidden(_) => "disclosure",
+        _ => "embargo",
+    };
     let failure =
         if refusal.is_rule() { Failure::refused(what).with_code(code) } else { Failure::usage(what) };
     failure.why(refusal).help(refusal.help())

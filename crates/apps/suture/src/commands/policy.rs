@@ -2,6 +2,7 @@
 
 mod check;
 mod decision;
+mod disclosure;
 mod examples;
 mod pack;
 mod route;
@@ -54,6 +55,7 @@ fn answer(question: &Example, pack: &suture_policy::Pack, console: &Console) -> 
             decision::answer(&about, &decision, &pack.unknown_names(&question.people), console)
         }
         (_, _, Answer::Route(decision)) => route::answer(&question.facts, &[], &decision, console),
+        (_, _, Answer::Disclosure(decision)) => disclosure::answer(question.protection.as_ref(), &decision, console),
         (_, _, Answer::Decision(_)) => Err(unanswerable(&RequestError::Missing("patch"))),
     }
 }

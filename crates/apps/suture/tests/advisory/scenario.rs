@@ -46,7 +46,7 @@ fn rendered(here: &Path, format: &str) -> String {
 #[test]
 fn the_manual() {
     let here = directory("manual");
-    for command in ["new", "update", "render", "show"] {
+    for command in ["new", "update", "publish", "render", "show"] {
         insta::assert_snapshot!(
             format!("manual_{command}"),
             transcript(&here, &["advisory", command, "--help"])

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{Answer, Example};
 use crate::model::Route;
 use crate::pack::Pack;
-use crate::rule::is_about;
+use crate::rule::{DISCLOSE, is_about};
 
 /// The gaps in rule coverage.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -44,6 +44,7 @@ fn matched_ids(answer: &Answer) -> BTreeSet<String> {
             let rules = decision.rules.iter().map(|rule| rule.rule.clone());
             rules.chain(decision.signing_rules.iter().cloned()).collect()
         }
+        Answer::Disclosure(_) => answer.rules(),
         Answer::Route(decision) => {
             decision.routes.iter().flat_map(|verdict| &verdict.rules).map(|rule| rule.rule.clone()).collect()
         }
@@ -53,6 +54,7 @@ fn matched_ids(answer: &Answer) -> BTreeSet<String> {
 /// The actions that Cedar is asked for by an example.
 fn actions(example: &Example) -> Vec<&'static str> {
     match &example.ask {
+        None if example.is_disclosure => vec![DISCLOSE],
         None => Route::ALL.iter().map(|route| route.word()).collect(),
         Some(ask) => {
             let signing = example.statements.iter().map(|statement| statement.kind.action());

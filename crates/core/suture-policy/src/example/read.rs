@@ -15,6 +15,7 @@ use crate::error::{line_and_column, one_line};
 use crate::model::{
     CaseFacts, Emergency, Facts, Kind, Node, PatchFacts, Principal, RequestKind, Statement, Switch,
 };
+use crate::protection::Protection;
 use crate::timestamp::Moment;
 
 /// Longest file, in bytes.
@@ -61,6 +62,7 @@ struct Written {
     case: Option<CaseFacts>,
     patch: Option<PatchFacts>,
     emergency: Option<Emergency>,
+    protection: Option<Protection>,
     #[serde(default)]
     authors: Vec<String>,
     #[serde(default)]
@@ -88,6 +90,7 @@ enum AskWord {
     Activate,
     Publish,
     Route,
+    Disclose,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -206,20 +209,21 @@ impl Written {
         if self.patch.is_none() && ask.is_some() {
             return Err("a question about a patch needs a table `patch`".to_owned());
         }
+        let is_disclosure = self.ask == Some(AskWord::Disclose);
         let expect = self.expectation()?;
         let kept = self.statements.into_iter().filter(|statement| !self.without.contains(&statement.kind));
         let digest = self.patch.as_ref().map(|patch| patch.digest.clone()).unwrap_or_default();
         let statements =
             kept.chain(self.also).map(|statement| statement.complete(self.now, &digest)).collect();
-        let Self { people, now, case, patch, emergency, authors, .. } = self;
+        let Self { people, now, case, patch, emergency, authors, protection, .. } = self;
         let facts = Facts { now, case, patch, emergency, authors };
-        Ok(Example { name: self.name, line, ask, facts, statements, people, expect })
+        Ok(Example { name: self.name, line, ask, is_disclosure, protection, facts, statements, people, expect })
     }
 
     fn ask(&self) -> Result<Option<RequestKind>, String> {
         let node = || self.node.clone().ok_or_else(|| "the question needs a table `node`".to_owned());
         let word =
-            self.ask.ok_or_else(|| "the question needs `ask`: run, activate, publish or route".to_owned())?;
+            self.ask.ok_or_else(|| "the question needs `ask`: run, activate, publish, route or disclose".to_owned())?;
         Ok(match word {
             AskWord::Run => {
                 Some(RequestKind::Run { node: node()?, switch: self.switch.unwrap_or(Switch::On) })
@@ -231,7 +235,7 @@ impl Written {
                 let by = self.by.clone().ok_or_else(|| "`publish` needs `by`, who does it".to_owned())?;
                 Some(RequestKind::Publish { by })
             }
-            AskWord::Route => None,
+            AskWord::Route | AskWord::Disclose => None,
         })
     }
 

@@ -2,6 +2,7 @@
 
 mod always;
 mod default_pack;
+mod disclosure;
 mod mutants;
 mod packs;
 mod requests;

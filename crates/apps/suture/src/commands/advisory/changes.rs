@@ -6,6 +6,7 @@ use suture_advisory::model::{BuildId, Credit, HotPatch, Reference, ReferenceKind
 use suture_case::values::List;
 use suture_host::Failure;
 use suture_host::files;
+use suture_host::trust::permission;
 
 use super::too_many;
 use crate::args::advisory::{ChangeArgs, PatchChoice};
@@ -24,6 +25,10 @@ pub(super) fn apply(args: &ChangeArgs, advisory: &mut Advisory) -> Result<(), Fa
     let full = |error: TooMany| too_many(&error);
     advisory.name_versions(&args.affected, &args.fixed).map_err(full)?;
     for choice in &args.hot_patches {
+        if choice.file.is_file() && files::is_bundle(&choice.file)? {
+            offer_bundle(choice, args, advisory)?;
+            continue;
+        }
         let patch = hot_patch(choice)?;
         advisory.offer(HotPatch { bundle: args.bundle.clone(), ..patch }).map_err(full)?;
     }
@@ -53,6 +58,32 @@ fn set_some<T: Clone>(field: &mut Option<T>, value: Option<&T>) {
     if value.is_some() {
         *field = value.cloned();
     }
+}
+
+/// Names a bundle and its deltas in the advisory, unless its dossier is about another case.
+fn offer_bundle(choice: &PatchChoice, args: &ChangeArgs, advisory: &mut Advisory) -> Result<(), Failure> {
+    let patch = permission::read_patch(&choice.file)?;
+    let odd = |why: String| {
+        Failure::usage(format!("`{}` can't be named in this advisory", choice.file.display())).why(&why)
+    };
+    if let Some(case) = patch.case.as_ref().filter(|case| *case != advisory.id.as_str()) {
+        return Err(odd(format!("its dossier is about the case {case:?}"))
+            .help(format!("name a bundle of the case {}", advisory.id)));
+    }
+    let bundle = Some(patch.digest.to_string().parse().map_err(odd)?);
+    if args.bundle.is_some() && args.bundle != bundle {
+        return Err(odd("its SHA-256 is not that of --bundle".to_owned()).help("leave --bundle out"));
+    }
+    for (_, facts) in &patch.deltas {
+        let offered = HotPatch {
+            version: choice.version.clone(),
+            build_id: BuildId::try_from(facts.old_build_id.clone()).map_err(odd)?,
+            patch: facts.id.parse().map_err(odd)?,
+            bundle: bundle.clone(),
+        };
+        advisory.offer(offered).map_err(|error| too_many(&error))?;
+    }
+    Ok(())
 }
 
 /// Describes a delta file as a hot patch of the advisory.

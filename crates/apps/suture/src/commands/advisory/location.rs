@@ -59,8 +59,14 @@ impl AdvisoryLocation {
 
     /// Opens and locks the case.
     pub(super) fn open_case(&self) -> Result<Stored, Failure> {
+        let (cases, id) = self.case()?;
+        Store::at(cases).open_to_change(id)
+    }
+
+    /// The directory of all cases, and the id of this one.
+    pub(super) fn case(&self) -> Result<(&Path, &CaseId), Failure> {
         match self {
-            Self::Case { cases, id } => Store::at(cases).open_to_change(id),
+            Self::Case { cases, id } => Ok((cases, id)),
             Self::File(path) => Err(Failure::usage(format!("`{}` is not a case", path.display()))
                 .help("versions can only be created in a case directory: name the case or its directory")),
         }
