@@ -128,6 +128,13 @@ impl PatchRule {
         let named = || self.names.iter().any(|name| *name == process.name || name == program);
         everybody || named() || self.units.iter().any(|unit| process.units.contains(unit))
     }
+
+    /// Whether it is for a process, or may be: without its program, only a shortened name is known.
+    pub fn may_be_for(&self, process: &Process) -> bool {
+        const KERNEL_NAME_BYTES: usize = 15;
+        let is_short = process.program.is_empty() && process.name.len() == KERNEL_NAME_BYTES;
+        self.is_for(process) || is_short && self.names.iter().any(|name| name.starts_with(&process.name))
+    }
 }
 
 #[derive(Deserialize)]

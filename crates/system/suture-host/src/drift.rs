@@ -51,6 +51,8 @@ pub fn audit(bundles: &[PathBuf], pids: &[i32]) -> MemoryAudit {
                 processes += 1;
                 all.add(&process, found);
             }
+            // A process that has ended has no code.
+            Err(_) if !suture_process::runs_a_program(pid) => {}
             Err(why) => all.unchecked.push(format!("{process}: {why}")),
         }
     }

@@ -3,7 +3,8 @@
 use std::collections::{HashMap, HashSet};
 use std::os::unix::fs::MetadataExt as _;
 
-use suture_agent::{PatchState, Process};
+use suture_agent::{PatchRule, PatchState, Process};
+use suture_host::Failure;
 use suture_host::operation::applied::{self, applied};
 use suture_host::operation::processes;
 use suture_livepatch::outcome::Refusal;
@@ -167,6 +168,16 @@ impl Observer {
     pub(super) fn forget_processes(&mut self) {
         self.known.clear();
     }
+}
+
+/// The processes that `rules` cover, whatever their builds, and whether or not they can be examined.
+pub(super) fn covered(rules: &[PatchRule]) -> Result<Vec<i32>, Failure> {
+    let mut pids = processes::all()?;
+    pids.retain(|pid| {
+        let process = process(*pid, Vec::new(), Vec::new());
+        rules.iter().any(|rule| rule.may_be_for(&process)) && suture_process::runs_a_program(*pid)
+    });
+    Ok(pids)
 }
 
 fn process(pid: i32, builds: Vec<String>, patches: Vec<(String, PatchState)>) -> Process {

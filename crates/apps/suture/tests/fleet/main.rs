@@ -2,6 +2,7 @@
 
 mod agents;
 mod api;
+mod audits;
 mod checkpoints;
 #[path = "../../../../system/suture-fleet-store/tests/store/cluster.rs"]
 mod cluster;

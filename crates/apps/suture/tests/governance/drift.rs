@@ -149,7 +149,7 @@ fn what_can_not_be_compared_is_listed() {
     let found =
         suture_host::drift::audit(&[here.join("missing")], &[server.pid().parse().unwrap(), i32::MAX]);
     assert_eq!((found.processes, found.drift.len()), (1, 0));
-    assert_lines(&found.unchecked, &["missing", "anonymous memory", "process 2147483647"]);
+    assert_lines(&found.unchecked, &["missing", "anonymous memory"]);
 }
 
 #[test]

@@ -13,7 +13,7 @@ use super::Driver;
 use crate::agent::link::{Link, News, Outbox};
 use crate::agent::messages::Message;
 use crate::agent::worker::{ProcessResult, Request};
-use crate::agent::{StateDirectory, catalog, duties};
+use crate::agent::{StateDirectory, catalog, duties, observe};
 
 pub(super) struct Fleet {
     member: Member,
@@ -143,17 +143,15 @@ impl Driver {
     }
 
     fn audit(&mut self, id: String) {
-        // Somebody may have patched a process that no bundle of this node concerns.
-        self.observer.forget_processes();
-        self.survey(self.now());
-        // If the bundles can't be listed, the audit names each patch as unknown.
-        let bundles = catalog::files(&self.directory(), &self.settings).unwrap_or_default();
-        self.work_on(&Request::Audit(bundles, self.agent.own_processes()), |result| {
-            let failed = |why| MemoryAudit {
-                unchecked: vec![format!("the worker process failed: {why}")],
-                ..MemoryAudit::default()
-            };
-            Message::Audited(MemoryAudit { id, ..result.unwrap_or_else(failed) })
-        });
+        let failed = |why| MemoryAudit { unchecked: vec![why], ..MemoryAudit::default() };
+        let request = observe::covered(&self.settings.patches)
+            .and_then(|pids| Ok(Request::Audit(catalog::files(&self.directory(), &self.settings)?, pids)));
+        match request {
+            Ok(request) => self.work_on(&request, move |result| {
+                let audit = result.unwrap_or_else(|why| failed(format!("the worker process failed: {why}")));
+                Message::Audited(MemoryAudit { id, ..audit })
+            }),
+            Err(failure) => self.take_audit(MemoryAudit { id, ..failed(failure.in_one_line()) }),
+        }
     }
 }

@@ -17,6 +17,7 @@ use crate::console::{Console, Progress};
 use crate::exit::Exit;
 
 const ASK_EVERY: Duration = Duration::from_millis(500);
+const NO_PROCESS: &str = "no process was compared; start the service, or correct the node's [[patch]] rules";
 
 #[derive(Default, Serialize)]
 struct Answers {
@@ -51,7 +52,10 @@ impl Answers {
     fn take(&mut self, nodes: Vec<NodeView>) {
         self.unanswered.clear();
         for NodeView { node, state, audit, .. } in nodes {
-            if let Some(audit) = audit.filter(|audit| audit.id == self.id) {
+            if let Some(mut audit) = audit.filter(|audit| audit.id == self.id) {
+                if audit.processes == 0 && audit.unchecked.is_empty() {
+                    audit.unchecked.push(NO_PROCESS.to_owned());
+                }
                 self.nodes.insert(node.name, audit);
             } else if !matches!(state, NodeState::Invited | NodeState::Retired)
                 && !self.nodes.contains_key(&node.name)
@@ -120,8 +124,12 @@ mod tests {
     use super::*;
 
     fn node(id: &str, unchecked: &[String]) -> NodeView {
-        let audit =
-            Some(MemoryAudit { id: id.to_owned(), unchecked: unchecked.to_vec(), ..MemoryAudit::default() });
+        let audit = Some(MemoryAudit {
+            id: id.to_owned(),
+            processes: 1,
+            drift: Vec::new(),
+            unchecked: unchecked.to_vec(),
+        });
         NodeView {
             node: suture_rollout::Node::default(),
             state: NodeState::Online,
