@@ -73,6 +73,11 @@ impl StateDirectory {
         self.fleet().join("bundles")
     }
 
+    /// Bundles that the server no longer lists. Audits compare the code of reverted patches with them.
+    fn withdrawn(&self) -> PathBuf {
+        self.fleet().join("withdrawn")
+    }
+
     /// The checkpoints made before the bundle with this digest.
     fn checkpoints(&self, bundle: &str) -> PathBuf {
         self.fleet().join("checkpoints").join(bundle)

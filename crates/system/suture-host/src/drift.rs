@@ -13,7 +13,7 @@ mod fix;
 mod patches;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use suture_delta::Delta;
@@ -22,31 +22,44 @@ use suture_livepatch::outcome::Refusal;
 use suture_process::TargetProcess;
 
 use self::findings::Findings;
+use crate::Failure;
 use crate::trust::permission;
 
 /// Time for an operation to finish before a process that differs is compared again.
 const SECOND_LOOK_AFTER: Duration = Duration::from_millis(250);
 
-/// Audits the processes `pids`. `bundles` are the files of the patches that they may have. The
-/// result has no id.
-pub fn audit(bundles: &[PathBuf], pids: &[i32]) -> MemoryAudit {
-    let mut all = Findings::default();
-    let mut deltas = BTreeMap::new();
+/// Deltas by their ids.
+type Deltas = BTreeMap<String, Delta>;
+
+/// What the processes are compared with.
+#[derive(Default)]
+struct Known {
+    deltas: Deltas,
+    /// These explain only the code that a reverted patch leaves.
+    withdrawn: Deltas,
+}
+
+/// Audits the processes `pids`. `bundles` are the files of the patches that they may have, and
+/// `withdrawn` those of patches that they may have had. The result has no id.
+pub fn audit(bundles: &[PathBuf], withdrawn: &[PathBuf], pids: &[i32]) -> MemoryAudit {
+    let (mut all, mut known) = (Findings::default(), Known::default());
     for path in bundles {
-        match permission::read_patch(path) {
-            Ok(patch) => deltas.extend(patch.deltas.into_iter().map(|(delta, facts)| (facts.id, delta))),
+        match read(path) {
+            Ok(deltas) => known.deltas.extend(deltas),
             Err(failure) => all.unchecked.push(failure.in_one_line()),
         }
     }
+    // A file that can't be read matters only to a process with its code, which is then listed.
+    known.withdrawn = withdrawn.iter().flat_map(|path| read(path)).flatten().collect();
     let pids: BTreeSet<i32> = pids.iter().copied().collect();
-    let first: Vec<_> = pids.iter().map(|pid| look(*pid, &deltas)).collect();
+    let first: Vec<_> = pids.iter().map(|pid| look(*pid, &known)).collect();
     if first.iter().flatten().any(|found| !found.drift.is_empty()) {
         std::thread::sleep(SECOND_LOOK_AFTER);
     }
     let mut processes = 0;
     for (pid, first) in pids.into_iter().zip(first) {
         let process = format!("process {pid} ({})", suture_process::process_name(pid));
-        match first.and_then(|first| confirm(first, pid, &deltas)) {
+        match first.and_then(|first| confirm(first, pid, &known)) {
             Ok(found) => {
                 processes += 1;
                 all.add(&process, found);
@@ -59,21 +72,25 @@ pub fn audit(bundles: &[PathBuf], pids: &[i32]) -> MemoryAudit {
     all.into_audit(processes)
 }
 
-fn look(pid: i32, deltas: &BTreeMap<String, Delta>) -> Result<Findings, Refusal> {
+fn read(bundle: &Path) -> Result<Deltas, Failure> {
+    Ok(permission::read_patch(bundle)?.deltas.into_iter().map(|(delta, facts)| (facts.id, delta)).collect())
+}
+
+fn look(pid: i32, known: &Known) -> Result<Findings, Refusal> {
     let target = TargetProcess::examine(pid)?;
     let mut found = Findings::default();
-    let written = patches::compare(&target, deltas, &mut found);
-    fix::compare(&target, deltas, &mut found);
+    let written = patches::compare(&target, &known.deltas, &known.withdrawn, &mut found);
+    fix::compare(&target, &known.deltas, &mut found);
     code::compare(&target, &written, &mut found);
     Ok(found)
 }
 
 /// Keeps the drift that a second look shows too. The first may have met an operation or a `dlclose`.
-fn confirm(first: Findings, pid: i32, deltas: &BTreeMap<String, Delta>) -> Result<Findings, Refusal> {
+fn confirm(first: Findings, pid: i32, known: &Known) -> Result<Findings, Refusal> {
     if first.drift.is_empty() {
         return Ok(first);
     }
-    let Findings { drift, mut unchecked } = look(pid, deltas)?;
+    let Findings { drift, mut unchecked } = look(pid, known)?;
     let (drift, new): (Vec<_>, Vec<_>) = drift.into_iter().partition(|line| first.drift.contains(line));
     unchecked.extend(new.iter().map(|line| format!("it changed during the audit: {line}")));
     Ok(Findings { drift, unchecked })

@@ -84,7 +84,7 @@ impl<'j> Run<'j> {
             return Err("a process has the patch".to_owned().into());
         }
         let patches: Vec<_> = (0..=self.job.bases).map(patch_path).collect();
-        let audit = suture_host::drift::audit(&patches, &self.service.pids());
+        let audit = suture_host::drift::audit(&patches, &[], &self.service.pids());
         if !audit.drift.is_empty() {
             return Err(listed(&audit.drift, 2).into());
         }

@@ -48,7 +48,7 @@ pub(super) enum Request {
     /// Work on the data of services, with the checkpoints in this directory.
     Data(PathBuf, DataJob),
     /// Compare the code of these processes with their builds and these bundles.
-    Audit(Vec<PathBuf>, Vec<i32>),
+    Audit { bundles: Vec<PathBuf>, withdrawn: Vec<PathBuf>, pids: Vec<i32> },
 }
 
 /// Bundle files, and the trust settings for authorizing them.
@@ -140,8 +140,8 @@ pub(crate) fn run(console: &Console) -> Result<Exit, Failure> {
                 answer(console, &data::work(&directory, &job))?;
                 break;
             }
-            Request::Audit(bundles, pids) => {
-                answer(console, &suture_host::drift::audit(&bundles, &pids))?;
+            Request::Audit { bundles, withdrawn, pids } => {
+                answer(console, &suture_host::drift::audit(&bundles, &withdrawn, &pids))?;
                 break;
             }
             Request::Operate(operation) => {

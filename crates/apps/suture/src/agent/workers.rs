@@ -47,7 +47,7 @@ impl Workers {
     /// Sends `request` to the standby worker, or else to a new one.
     pub(super) fn begin(&mut self, request: &Request) -> io::Result<Job> {
         // Work that is not urgent leaves the standby worker for a program that may start.
-        let is_urgent = !matches!(request, Request::Data(..) | Request::Audit(..));
+        let is_urgent = !matches!(request, Request::Data(..) | Request::Audit { .. });
         match self.ready.take_if(|_| is_urgent).map(|worker| send(worker.child, request)) {
             Some(Ok(child)) => Ok(Job(child)),
             _ => send(start()?, request).map(Job),

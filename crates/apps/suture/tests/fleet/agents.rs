@@ -8,8 +8,9 @@ use serde_json::Value;
 use suture_fleet_api::act::{Command, Steering};
 use suture_fleet_api::view::RolloutState::{Completed, RolledBack};
 
+use crate::audits::audit;
 use crate::fixture::open;
-use crate::harness::{Fleet, Node, QUICK, answered, until};
+use crate::harness::{Fleet, Node, QUICK, until};
 use crate::isolation::{is_isolated, shell};
 use crate::transcript::run;
 
@@ -141,10 +142,12 @@ fn an_earlier_fix_returns_in_the_same_process_and_passes_an_audit() {
     assert_eq!(until("the rollback", || node.runs(), |code| code != "later"), "fixed");
     fleet.await_state("later", RolledBack);
 
-    fleet.act(Command::Audit).unwrap();
-    let audit = || answered(|| fleet.client.fleet(&fleet.credentials())).unwrap().nodes.remove(0).audit;
-    let audit = until("the audit", audit, Option::is_some).unwrap();
-    assert_eq!((audit.processes, audit.drift), (1, Vec::new()));
+    let bundles = || {
+        let files = fs::read_dir(node.here.join("state/fleet/bundles")).unwrap().flatten();
+        files.filter(|file| file.path().extension().is_some_and(|ending| ending == "bundle")).count()
+    };
+    until("the end of the later bundle", bundles, |count| *count == 1);
+    assert_eq!(audit(&fleet, 0)["processes"], 1);
 }
 
 #[test]

@@ -34,6 +34,7 @@ fn a_process_is_compared_without_a_bundle_and_on_any_build() {
     assert_eq!(audit(&fleet, 0)["processes"], 2);
     fleet.steer("fix", Steering::RollBack(1)).unwrap();
     fleet.await_state("fix", RolledBack);
+    assert_eq!(audit(&fleet, 0)["processes"], 2);
 
     node.target = None;
     drop(other);

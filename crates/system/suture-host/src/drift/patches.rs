@@ -17,12 +17,14 @@ use super::findings::Findings;
 pub(super) fn compare(
     target: &TargetProcess,
     deltas: &BTreeMap<String, Delta>,
+    withdrawn: &BTreeMap<String, Delta>,
     found: &mut Findings,
 ) -> Vec<Written> {
     found.unchecked.extend(target.unreadable.iter().map(ToString::to_string));
     let (mut written, mut constants) = (Vec::new(), Vec::new());
     for image in &target.images {
-        let linked = compare_image(target, image, deltas.get(&image.record.id), found);
+        let reverted = withdrawn.get(&image.record.id).filter(|_| image.head.state != ImageState::Applied);
+        let linked = compare_image(target, image, deltas.get(&image.record.id).or(reverted), found);
         // The process can write to its record. It counts only where the audit has already objected.
         let record = linked.as_ref().map_or(&image.record, |linked| &linked.image.record);
         let module = target.module_of(image);

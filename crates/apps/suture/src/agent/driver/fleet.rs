@@ -144,8 +144,10 @@ impl Driver {
 
     fn audit(&mut self, id: String) {
         let failed = |why| MemoryAudit { unchecked: vec![why], ..MemoryAudit::default() };
-        let request = observe::covered(&self.settings.patches)
-            .and_then(|pids| Ok(Request::Audit(catalog::files(&self.directory(), &self.settings)?, pids)));
+        let request = observe::covered(&self.settings.patches).and_then(|pids| {
+            let bundles = catalog::files(&self.directory(), &self.settings)?;
+            Ok(Request::Audit { bundles, withdrawn: duties::withdrawn(&self.state), pids })
+        });
         match request {
             Ok(request) => self.work_on(&request, move |result| {
                 let audit = result.unwrap_or_else(|why| failed(format!("the worker process failed: {why}")));
