@@ -199,3 +199,43 @@ fn a_fix_of_the_same_length_is_proven_only_with_symbols() {
     assert_lines(&found.drift, &[]);
     assert_lines(&found.unchecked, &["what this function refers to: check"]);
 }
+
+/// Audits a release of `source` that has a further function, and so a build-id that no delta has.
+fn release(here: &Path, source: &str, is_stripped: bool, patches: &[&str]) -> MemoryAudit {
+    let source = format!("#include <stdlib.h>\nlong feature(char *n) {{ return atol(n); }}{source}");
+    library(here, "libcheck.so", &source, "");
+    assert!(!is_stripped || Command::new("strip").arg(here.join("libcheck.so")).status().unwrap().success());
+    audit(here, &Server::start(here, "server"), patches)
+}
+
+#[test]
+fn a_later_release_has_the_fix_or_lacks_it_or_does_not_tell() {
+    let here = project("drift-release", "");
+    let stacked = fixed().replace("%d", "%x").replace("7}", "8}");
+    delta(&here, "one", &fixed(), &[]);
+    delta(&here, "two", &stacked, &["--base", "one"]);
+    for is_stripped in [false, true] {
+        assert_eq!(release(&here, &fixed(), is_stripped, &["one"]), clean());
+        let unfixed = release(&here, LIBRARY, is_stripped, &["one"]);
+        assert_lines(&unfixed.drift, &["still has the vulnerable limits"]);
+        assert_lines(&unfixed.unchecked, &["probably lacks the fix: check"]);
+        let changed = release(&here, &stacked, is_stripped, &["one"]);
+        assert_lines(&changed.drift, &[]);
+        assert_lines(&changed.unchecked, &["whether check is fixed", "whether limits is fixed"]);
+    }
+    assert_eq!(release(&here, &stacked, false, &["one", "two"]), clean());
+}
+
+#[test]
+fn a_release_is_recognized_by_its_symbols_or_its_name() {
+    let here = project("drift-renamed", "");
+    library(&here, "before", LIBRARY, "");
+    library(&here, "after", &LIBRARY.replace("name[0] + 1", "(int)strlen(name)"), "");
+    done(&here, &["diff", "--old", "before", "--new", "after", "-o", "unnamed"]);
+    assert_lines(&release(&here, LIBRARY, false, &["unnamed"]).unchecked, &["probably lacks the fix"]);
+
+    library(&here, "libcheck.so", LIBRARY, "");
+    delta(&here, "named", &LIBRARY.replace("* 3", "* 77"), &[]);
+    let renamed = LIBRARY.replace("never", "seldom");
+    assert_lines(&release(&here, &renamed, true, &["named"]).unchecked, &["whether never is fixed"]);
+}

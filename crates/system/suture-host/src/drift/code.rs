@@ -113,7 +113,7 @@ fn describe(target: &TargetProcess, module: &Module, places: &[Range], found: &m
     }
 }
 
-fn first_mapping<'t>(target: &'t TargetProcess, module: &Module) -> io::Result<&'t Mapping> {
+pub(super) fn first_mapping<'t>(target: &'t TargetProcess, module: &Module) -> io::Result<&'t Mapping> {
     let first = target.mappings().iter().find(|mapping| mapping.range.contains(module.base));
     first.ok_or_else(|| io::ErrorKind::NotFound.into())
 }

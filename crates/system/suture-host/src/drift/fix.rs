@@ -16,8 +16,8 @@ use super::findings::Findings;
 const CONSTANT: &str = ".Lconstant.";
 
 /// Whether a build has one part of a fix.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Proof {
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Proof {
     Absent,
     Open(&'static str),
     Present,
@@ -45,7 +45,8 @@ pub(super) fn compare(target: &TargetProcess, deltas: &BTreeMap<String, Delta>, 
     }
 }
 
-fn proofs<'d>(delta: &'d Delta, build: &Build<'_>) -> Vec<(&'d str, Proof)> {
+/// The proof for each function and object of a fix, by name.
+pub(super) fn proofs<'d>(delta: &'d Delta, build: &Build<'_>) -> Vec<(&'d str, Proof)> {
     let report = &delta.meta.report;
     let changed = report.changed.iter().map(|f| (&f.name, &f.symbol, f.old_size, f.new_size));
     let new = report.new.iter().map(|f| (&f.name, &f.symbol, 0, f.size));
@@ -62,12 +63,20 @@ fn proofs<'d>(delta: &'d Delta, build: &Build<'_>) -> Vec<(&'d str, Proof)> {
     functions.chain(objects).collect()
 }
 
+/// Whether `build` has the content that a constant has without the fix.
+pub(super) fn has_old_constant(delta: &Delta, build: &Build<'_>, name: &str) -> bool {
+    let old = || {
+        let object = delta.meta.overwrites.iter().find(|object| object.name == name)?;
+        let change = delta.meta.report.data.iter().find(|change| change.name == name)?;
+        let content = delta.symbols.get(object.expected.as_ref()?.content as usize)?;
+        Piece::of(delta, content)?.object(build, &change.symbol)
+    };
+    old() == Some(Proof::Present)
+}
+
 /// The weakest proof among a function and its cold parts. The sizes include those.
 fn function(delta: &Delta, build: &Build<'_>, symbol: &str, (old_size, size): (u64, u64)) -> Option<Proof> {
-    let is_part = |own: &&Symbol| {
-        own.name.strip_prefix(symbol).is_some_and(|rest| rest.is_empty() || rest.starts_with(".cold"))
-    };
-    let parts = || delta.symbols.iter().filter(is_part);
+    let parts = || delta.symbols.iter().filter(|own| is_part(&own.name, symbol));
     if parts().map(|part| part.size).sum::<u64>() != size {
         return None;
     }
@@ -75,6 +84,11 @@ fn function(delta: &Delta, build: &Build<'_>, symbol: &str, (old_size, size): (u
         Piece::of(delta, part).map_or(REWRITTEN, |piece| piece.code(build, &part.name, old_size == size))
     };
     parts().map(proof).min()
+}
+
+/// Whether the symbol `name` is `function` or a cold part of it.
+pub(super) fn is_part(name: &str, function: &str) -> bool {
+    name.strip_prefix(function).is_some_and(|rest| rest.is_empty() || rest.starts_with(".cold"))
 }
 
 /// A function or object of a delta.
@@ -185,7 +199,7 @@ fn unversioned(name: &str) -> &str {
     name.split_once('@').map_or(name, |(name, _)| name)
 }
 
-fn addresses(build: &Build<'_>, name: &str) -> Vec<u64> {
+pub(super) fn addresses(build: &Build<'_>, name: &str) -> Vec<u64> {
     let defined =
         build.symbols().iter().chain(build.dynamic_symbols()).filter(|symbol| symbol.section.is_some());
     defined.filter(|symbol| unversioned(symbol.name) == name).map(|symbol| symbol.address).collect()

@@ -1,0 +1,168 @@
+//! Looks for a fix in builds of its program that no delta of its bundle names, such as a later release.
+//!
+//! Equal code proves a fix. Other code proves nothing, because a release may change the same function
+//! again. A delta has its old constants, but only the length and the first bytes of old functions.
+
+use std::collections::HashMap;
+
+use suture_delta::model::{BuildKind, Delta};
+use suture_elf::Build;
+use suture_livepatch::modules::Module;
+use suture_process::TargetProcess;
+
+use super::code;
+use super::findings::Findings;
+use super::fix::{self, Proof};
+
+/// Without a symbol, a shorter function could be found by chance, in bytes.
+const SEARCHED_MIN: u64 = 24;
+/// The names of hooks begin so. A release needs none.
+const HOOK: &str = "suture_";
+
+/// A delta with its id.
+pub(super) type Patch<'d> = (&'d str, &'d Delta);
+
+/// What a build has of one function or object, from worst to best.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    Vulnerable,
+    LikeVulnerable,
+    Unknown,
+    Fixed,
+}
+
+/// Examines each file once, however many processes have mapped it.
+pub(super) struct OtherBuilds<'d> {
+    bundles: Vec<Vec<Patch<'d>>>,
+    /// By name, device and inode.
+    seen: HashMap<(String, (u32, u32), u64), Findings>,
+}
+
+impl<'d> OtherBuilds<'d> {
+    pub(super) fn new(bundles: Vec<Vec<Patch<'d>>>) -> Self {
+        Self { bundles, seen: HashMap::new() }
+    }
+
+    pub(super) fn compare(&mut self, target: &TargetProcess, found: &mut Findings) {
+        for module in target.modules.iter().filter(|module| !module.is_vdso()) {
+            let Ok(file) = code::first_mapping(target, module) else { continue };
+            let own = self.seen.entry((module.name.clone(), file.device, file.inode));
+            let own = own.or_insert_with(|| examine(&self.bundles, target, module));
+            found.drift.extend_from_slice(&own.drift);
+            found.unchecked.extend_from_slice(&own.unchecked);
+        }
+    }
+}
+
+fn examine(bundles: &[Vec<Patch<'_>>], target: &TargetProcess, module: &Module) -> Findings {
+    let mut found = Findings::default();
+    let names_it = |(_, delta): &Patch<'_>| {
+        [&delta.meta.old, &delta.meta.new]
+            .iter()
+            .any(|build| Some(&build.build_id) == module.build_id.as_ref())
+    };
+    let is_of_kind =
+        |(_, delta): &&Patch<'_>| module.is_executable != (delta.meta.old.kind == BuildKind::SharedLibrary);
+    let others = bundles.iter().filter(|bundle| !bundle.iter().any(names_it));
+    let candidates = others.map(|bundle| bundle.iter().filter(is_of_kind));
+    if candidates.clone().flatten().next().is_none() {
+        return found;
+    }
+    let file = code::read_file(target, module);
+    let build = file.as_ref().map_err(ToString::to_string);
+    let build = match build.and_then(|file| Build::parse(file).map_err(|why| why.to_string())) {
+        Ok(build) => build,
+        Err(why) => {
+            let lines = candidates.flatten().filter(|(_, delta)| has_name(delta, module)).map(|(id, _)| {
+                format!("{} may lack the fix in patch {id:.12}, and can't be read: {why}", module.name)
+            });
+            found.unchecked.extend(lines);
+            return found;
+        }
+    };
+    for bundle in candidates {
+        let related = bundle.filter(|(_, delta)| has_name(delta, module) || has_symbols(delta, &build));
+        // A bundle has the same fix for several builds, so one delta that fits is enough.
+        let best = related
+            .map(|patch| (patch.0, states(*patch, bundles, &build)))
+            .max_by_key(|(_, states)| states.iter().all(|(_, state)| *state == State::Fixed));
+        let Some((id, states)) = best else { continue };
+        let other = format!("{} is another build than those of patch {id:.12}", module.name);
+        for (name, state) in states {
+            match state {
+                State::Vulnerable => {
+                    found.drift.push(format!("{other}, and still has the vulnerable {name}"))
+                }
+                State::LikeVulnerable => found.unchecked.push(format!(
+                    "{other}, and probably lacks the fix: {name} has the length and the first bytes of the \
+                     vulnerable code"
+                )),
+                State::Unknown => {
+                    found
+                        .unchecked
+                        .push(format!("{other}, and its code doesn't tell whether {name} is fixed"));
+                }
+                State::Fixed => {}
+            }
+        }
+    }
+    found
+}
+
+/// Whether the names are equal without endings such as `.so.6` and `.old`.
+fn has_name(delta: &Delta, module: &Module) -> bool {
+    let stem = module.name.split('.').next();
+    [&delta.meta.old, &delta.meta.new].iter().any(|build| build.name.split('.').next() == stem)
+}
+
+/// Whether `build` defines at least half of what the fix replaces. Every program has a `main`.
+fn has_symbols(delta: &Delta, build: &Build<'_>) -> bool {
+    let functions = delta.meta.sites.iter().map(|site| &site.symbol);
+    let objects = delta.meta.overwrites.iter().map(|object| &object.name);
+    let names = functions.chain(objects).filter(|name| *name != "main");
+    let defined = names.clone().filter(|name| !fix::addresses(build, name).is_empty()).count();
+    defined > 0 && 2 * defined >= names.count()
+}
+
+fn states<'d>((id, delta): Patch<'d>, all: &[Vec<Patch<'d>>], build: &Build<'_>) -> Vec<(&'d str, State)> {
+    let proven = |delta: &'d Delta| {
+        let proofs = fix::proofs(delta, build).into_iter().filter(|(name, _)| !name.starts_with(HOOK));
+        proofs.map(move |(name, proof)| (name, proof == Proof::Present && !may_be_chance(delta, build, name)))
+    };
+    // A patch on top of this one has its fix too.
+    let stacked = all.iter().flatten().filter(|(_, later)| later.meta.on.iter().any(|base| base == id));
+    let later: Vec<_> = stacked.flat_map(|(_, later)| proven(later)).collect();
+    let state = |(name, is_proven)| match () {
+        () if is_proven || later.contains(&(name, true)) => (name, State::Fixed),
+        () if fix::has_old_constant(delta, build, name) => (name, State::Vulnerable),
+        () if is_like_old(delta, build, name) => (name, State::LikeVulnerable),
+        () => (name, State::Unknown),
+    };
+    proven(delta).map(state).collect()
+}
+
+fn may_be_chance(delta: &Delta, build: &Build<'_>, name: &str) -> bool {
+    let report = &delta.meta.report;
+    let changed = report.changed.iter().map(|function| (&function.name, &function.symbol, function.new_size));
+    let mut all =
+        changed.chain(report.new.iter().map(|function| (&function.name, &function.symbol, function.size)));
+    all.any(|(own, symbol, size)| {
+        own == name && size < SEARCHED_MIN && fix::addresses(build, symbol).is_empty()
+    })
+}
+
+/// Whether a function has all that the delta knows about the old one, and not the length of the new one.
+fn is_like_old(delta: &Delta, build: &Build<'_>, name: &str) -> bool {
+    let is_like = || {
+        let site = delta.meta.sites.iter().find(|site| site.name == name)?;
+        let sizes = delta.meta.report.changed.iter().find(|function| function.symbol == site.symbol)?;
+        let table = if build.symbols().is_empty() { build.dynamic_symbols() } else { build.symbols() };
+        let parts = table.iter().filter(|symbol| fix::is_part(symbol.name, &site.symbol));
+        let entry = *fix::addresses(build, &site.symbol).first()?;
+        let first = entry.wrapping_add(site.jump_address.wrapping_sub(site.address));
+        let first = build.read(first, site.expected.len() as u64 / 2)?;
+        let size = parts.map(|part| part.size).fold(0, u64::saturating_add);
+        Some(size == sizes.old_size && size != sizes.new_size && hex::encode(first) == site.expected)
+    };
+    is_like() == Some(true)
+}
