@@ -2,6 +2,7 @@
 
 mod ring;
 mod series;
+mod window;
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -9,6 +10,7 @@ use std::time::Duration;
 use suture_fleet_api::signal::{Reading, Sample};
 
 pub(crate) use series::{BLOCK, BLOCKS, Bad, Requests, Series, Sum};
+pub(crate) use window::Standing;
 
 pub(crate) const NAME_BYTES_MAX: usize = 64;
 const SIGNALS_MAX: usize = 32;

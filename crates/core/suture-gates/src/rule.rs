@@ -57,6 +57,7 @@ pub(crate) struct Counted {
 pub(crate) struct Threshold {
     pub(crate) signal: String,
     pub(crate) quantile: f64,
+    pub(crate) min_requests: u64,
     pub(crate) range: Range,
 }
 

@@ -10,14 +10,21 @@ use suture_text::page::counted;
 use super::moment::{Member, Moment, STALE};
 use super::rounded;
 use crate::chart::Chart;
+use crate::history::Standing;
 use crate::rule::Threshold;
 
-/// For each node outside the limits: for how many measured seconds, and its last value.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Breaches(BTreeMap<String, (u64, f64)>);
+#[serde(transparent)]
+pub(super) struct Breaches {
+    /// For each node outside the limits: for how many seconds, and its last value.
+    nodes: BTreeMap<String, (u64, f64)>,
+    /// The second of that value. It doesn't outlive the clock.
+    #[serde(skip)]
+    read_at: BTreeMap<String, u64>,
+}
 
-fn level(rule: &Threshold, node: &Member<'_>, second: u64) -> Option<f64> {
-    node.series(&rule.signal)?.level(node.since, second, rule.quantile)
+fn level(rule: &Threshold, node: &Member<'_>, second: u64) -> Option<(f64, Standing)> {
+    node.series(&rule.signal)?.level(node.since, second, rule)
 }
 
 impl Breaches {
@@ -27,16 +34,18 @@ impl Breaches {
         {
             chart.unit = series.unit(&rule.signal, rule.quantile);
         }
-        self.0.retain(|name, _| moment.canary.binary_search_by_key(&name.as_str(), |node| node.name).is_ok());
+        self.nodes
+            .retain(|name, _| moment.canary.binary_search_by_key(&name.as_str(), |node| node.name).is_ok());
+        self.read_at.retain(|name, _| self.nodes.contains_key(name));
         let recent = moment.clock.as_secs().saturating_sub(STALE)..moment.seconds.end;
-        let is_measured =
-            |node: &Member<'_>| recent.clone().rev().any(|second| level(rule, node, second).is_some());
+        let newest = |node| recent.clone().rev().find_map(|second| level(rule, node, second));
+        let newest: BTreeMap<_, _> =
+            moment.canary.iter().filter_map(|node| Some((node.name, newest(node)?))).collect();
         // A breach counts even if it has ended within the same report.
         let ended: Vec<_> =
             moment.seconds.clone().flat_map(|second| self.judge(rule, moment, second, chart)).collect();
-        let lasting = moment.canary.iter().filter_map(|node| {
-            self.0.get(node.name).filter(|_| is_measured(node)).map(|breach| (node.name, *breach))
-        });
+        let outside = newest.iter().filter(|(_, (_, standing))| *standing == Standing::Outside);
+        let lasting = outside.filter_map(|(name, _)| Some((*name, *self.nodes.get(*name)?)));
         let (unit, allowed) = (&chart.unit, rule.range.words());
         if let Some((node, (seconds, value))) = lasting.chain(ended).max_by_key(|(_, breach)| breach.0) {
             let text = format!(
@@ -45,13 +54,22 @@ impl Breaches {
             );
             return if is_too_long(rule, seconds) { Verdict::Fail(text) } else { Verdict::Unsure(text) };
         }
-        match moment.lack(&format!("value of `{}`", rule.signal), is_measured) {
-            Some(why) => Verdict::Wait(why),
-            None => Verdict::Pass(format!(
-                "{unit} is {allowed} on {}",
-                counted(moment.canary.len(), "patched node")
-            )),
-        }
+        let undecided = newest.iter().filter_map(|(node, (value, standing))| match standing {
+            Standing::Doubtful => Some(Verdict::Unsure(format!(
+                "{node} may be outside the limit by chance: {unit} is {}, and must be {allowed}",
+                rounded(*value)
+            ))),
+            Standing::TooFew(count) => Some(Verdict::Wait(format!(
+                "{node} has had {count} of the {} requests that the gate needs",
+                rule.min_requests
+            ))),
+            Standing::Inside | Standing::Outside => None,
+        });
+        let lack = moment.lack(&format!("value of `{}`", rule.signal), |node| newest.contains_key(node.name));
+        let waiting = lack.map(Verdict::Wait).into_iter().chain(undecided);
+        waiting.min_by_key(|verdict| !matches!(verdict, Verdict::Wait(_))).unwrap_or_else(|| {
+            Verdict::Pass(format!("{unit} is {allowed} on {}", counted(moment.canary.len(), "patched node")))
+        })
     }
 
     /// Takes one second. Returns the breaches that were too long and have ended in it.
@@ -68,17 +86,27 @@ impl Breaches {
         let [worst, other] = [&canary, &control].map(|levels| {
             levels
                 .iter()
-                .map(|one| one.1)
+                .map(|(_, (value, _))| *value)
                 .max_by(|a, b| rule.range.excess(*a).total_cmp(&rule.range.excess(*b)))
         });
         chart.add(moment.time_of(second), [worst, other, rule.range.nearest(worst.or(other).unwrap_or(0.0))]);
         let mut ended = Vec::new();
-        for (name, value) in canary {
-            if rule.range.excess(value) > 0.0 {
-                let breach = self.0.entry(name.to_owned()).or_default();
-                *breach = (breach.0.saturating_add(1), value);
-            } else if let Some(breach) = self.0.remove(name).filter(|breach| is_too_long(rule, breach.0)) {
-                ended.push((name, breach));
+        for (name, (value, standing)) in canary {
+            match standing {
+                Standing::Outside => {
+                    // A slow source skips seconds. Those count, unless the signal was missing.
+                    let before = self.read_at.insert(name.to_owned(), second);
+                    let passed =
+                        before.map(|before| second.saturating_sub(before)).filter(|gap| *gap <= STALE);
+                    let breach = self.nodes.entry(name.to_owned()).or_default();
+                    *breach = (breach.0.saturating_add(passed.unwrap_or(1)), value);
+                }
+                Standing::Inside => {
+                    self.read_at.remove(name);
+                    let breach = self.nodes.remove(name).filter(|breach| is_too_long(rule, breach.0));
+                    ended.extend(breach.map(|breach| (name, breach)));
+                }
+                Standing::Doubtful | Standing::TooFew(_) => drop(self.read_at.remove(name)),
             }
         }
         ended

@@ -9,13 +9,15 @@ use suture_fleet_api::signal::Reading;
 use suture_rollout::judge::Counts;
 
 use super::ring::Ring;
+use super::window::{Standing, Window};
+use crate::rule::Threshold;
 
 /// The seconds that are kept one by one.
 const SECONDS: u64 = 24;
 /// Older requests are kept in blocks of this many seconds.
 pub(crate) const BLOCK: u64 = 5;
 pub(crate) const BLOCKS: u64 = 120;
-/// A share or a quantile is taken over this many seconds.
+/// A share or a quantile is taken over at least this many seconds.
 const LEVEL_SECONDS: u64 = 10;
 const EDGES_MAX: usize = 64;
 /// No node serves more between two samples.
@@ -150,13 +152,17 @@ impl Series {
     }
 
     /// The gauge, the percentage of failures or the quantile in `second`. Nothing before `since` counts.
-    pub(crate) fn level(&self, since: u64, second: u64, quantile: f64) -> Option<f64> {
+    pub(crate) fn level(&self, since: u64, second: u64, rule: &Threshold) -> Option<(f64, Standing)> {
         match self {
             _ if second < since || second > self.latest() => None,
-            Self::Gauge(ring) => ring.row(second).first().copied().filter(|value| !value.is_nan()),
-            Self::Requests(requests) => {
-                requests.level(since.max(second.saturating_sub(LEVEL_SECONDS - 1)), second, quantile)
+            Self::Gauge(ring) => {
+                let value = ring.row(second).first().copied().filter(|value| !value.is_nan())?;
+                Some((
+                    value,
+                    if rule.range.excess(value) > 0.0 { Standing::Outside } else { Standing::Inside },
+                ))
             }
+            Self::Requests(requests) => requests.level(since, second, rule),
         }
     }
 
@@ -202,21 +208,24 @@ impl Requests {
         blocks.map(|block| pick(self.blocks.row(block), column)).sum()
     }
 
-    fn level(&self, first: u64, last: u64, quantile: f64) -> Option<f64> {
-        let share = |column| (first..=last).map(|second| self.in_second(second, column)).sum::<Sum>().share();
-        if self.edges.is_empty() {
-            return Some(100.0 * share(1)?);
+    /// Looks back from `last` until the requests decide.
+    fn level(&self, since: u64, last: u64, rule: &Threshold) -> Option<(f64, Standing)> {
+        let (first, mut window) =
+            (since.max(last.saturating_sub(LEVEL_SECONDS - 1)), Window::new(&self.edges));
+        (first..=last).for_each(|second| window.add(self.seconds.row(second)));
+        if window.is_empty() {
+            return None;
         }
-        let (mut lower, mut below) = (0.0, 0.0);
-        for (&edge, column) in self.edges.iter().zip(1..) {
-            let up_to = 1.0 - share(column)?;
-            if up_to >= quantile {
-                return Some(lower + (edge - lower) * (quantile - below) / (up_to - below));
+        let block = first / BLOCK;
+        let seconds = (since.max(block * BLOCK)..first).rev().map(|second| self.seconds.row(second));
+        let blocks = (since.div_ceil(BLOCK)..block).rev().take(BLOCKS as usize);
+        for row in seconds.chain(blocks.map(|block| self.blocks.row(block))) {
+            if matches!(window.standing(rule), Standing::Inside | Standing::Outside) {
+                break;
             }
-            (lower, below) = (edge, up_to);
+            window.add(row);
         }
-        // The last edge itself would pass a limit at that edge, however slow the requests are.
-        Some(2.0 * lower)
+        Some((window.level(rule.quantile), window.standing(rule)))
     }
 }
 

@@ -78,7 +78,8 @@ impl GateTable {
             (None, Some(signal), None, None, None) => {
                 let quantile = self.quantile.take().unwrap_or(QUANTILE);
                 require(quantile > 0.0 && quantile < 1.0, "give a `quantile` between 0 and 1")?;
-                Ok(Rule::Threshold(Threshold { signal: name(signal)?, quantile, range: self.range()? }))
+                let (min_requests, range) = (self.min_requests()?, self.range()?);
+                Ok(Rule::Threshold(Threshold { signal: name(signal)?, quantile, min_requests, range }))
             }
             (None, None, Some(signal), None, None) => self.slo(signal).map(Rule::Slo),
             (None, None, None, Some(query), None) => {
@@ -92,9 +93,14 @@ impl GateTable {
         }
     }
 
-    fn counted(&mut self, signal: String) -> Result<Counted, String> {
+    fn min_requests(&mut self) -> Result<u64, String> {
         let min_requests = self.min_requests.take().unwrap_or(Limits::default().least_requests);
         require(min_requests > 0, "give `min_requests` above zero")?;
+        Ok(min_requests)
+    }
+
+    fn counted(&mut self, signal: String) -> Result<Counted, String> {
+        let min_requests = self.min_requests()?;
         let slower_than = self.slower_than.take().map(|span| span.0.as_secs_f64());
         Ok(Counted { signal: name(signal)?, slower_than, min_requests })
     }

@@ -1,6 +1,9 @@
 //! Gates with fixed limits: thresholds, burn rates, queries and alerts.
 
-use suture_fleet_api::signal::{Query, Reading::Gauge};
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
+use suture_fleet_api::signal::Query;
+use suture_fleet_api::signal::Reading::{Counts, Gauge};
 use suture_fleet_api::view::GateVerdict;
 use suture_gates::Arms;
 use suture_rollout::judge::Verdict;
@@ -39,14 +42,62 @@ fn one_bad_second_within_a_report_is_seen() {
 
 #[test]
 fn thresholds_take_percentages_and_quantiles_since_the_patch() {
-    says(&fleet("threshold = 'errors'\nmax = 2").run(2, &[errors(3)]), "Fail", "% errors is 3,");
+    says(&fleet("threshold = 'errors'\nmax = 2").run(12, &[errors(6)]), "Fail", "% errors is 6,");
     let run = |max, counts| {
-        fleet(&format!("threshold = 'errors'\nquantile = 0.9\nmax = {max}")).run(2, &[latency(counts)])
+        fleet(&format!("threshold = 'errors'\nquantile = 0.9\nmax = {max}")).run(12, &[latency(counts)])
     };
-    says(&run(0.1, [0, 80, 20, 0]), "Fail", "is 0.15,");
+    says(&run(0.1, [0, 60, 40, 0]), "Fail", "is 0.2,");
     says(&run(0.25, [0, 80, 20, 0]), "Pass", "");
-    says(&run(0.25, [0, 0, 0, 9]), "Fail", "");
+    says(&run(0.25, [0, 0, 0, 100]), "Fail", "");
     says(&run(0.25, [0; 4]), "Wait", "");
+}
+
+#[test]
+fn a_threshold_counts_the_seconds_between_the_readings_of_a_slow_source() {
+    let mut fleet = fleet("threshold = 'errors'\nmax = 5\nfor = '10s'");
+    for (kind, time) in [("Unsure", "for 1 s"), ("Unsure", "for 6 s"), ("Fail", "for 11 s")] {
+        says(&fleet.run(1, &[Gauge(6.0)]), kind, time);
+        fleet.run(4, &[NOTHING]);
+    }
+}
+
+#[test]
+fn a_threshold_waits_for_enough_requests_however_slowly_they_come() {
+    let ten = |bad| [Counts { requests: 10, bad }];
+    for (bad, kind) in [(0, "Pass"), (2, "Fail")] {
+        let mut fleet = Fleet::new(3, "threshold = 'errors'\nmax = 5").after(20, &ten(0));
+        fleet.run(1, &ten(0));
+        says(&fleet.run(1, &ten(1)), "Wait", "n0 has had 10 of the 1000 requests");
+        says(&fleet.run(90, &ten(bad)), "Wait", "");
+        says(&fleet.run(20, &ten(bad)), kind, "");
+    }
+    let mut slow = fleet("threshold = 'errors'\nmax = 0.1");
+    says(&slow.run(1, &[latency([9, 0, 0, 1])]), "Wait", "10 of the 1000");
+}
+
+#[test]
+fn a_threshold_fails_only_on_more_than_chance() {
+    let mut slightly = fleet("threshold = 'errors'\nmax = 2");
+    says(&slightly.run(12, &[errors(3)]), "Unsure", "by chance: % errors is 3,");
+    says(&slightly.run(60, &[errors(3)]), "Fail", "");
+    let mut strict = fleet("threshold = 'errors'\nmax = 0\nmin_requests = 1");
+    says(&strict.run(1, &[errors(1)]), "Unsure", "by chance");
+    says(&strict.run(1, &[errors(9)]), "Fail", "");
+    says(&fleet("threshold = 'errors'\nmin = 50").run(12, &[errors(49)]), "Unsure", "");
+    says(&fleet("threshold = 'errors'\nmin = 50").run(12, &[errors(20)]), "Fail", "");
+}
+
+#[test]
+fn random_errors_below_a_threshold_never_fail_it() {
+    let mut random = SmallRng::seed_from_u64(1);
+    for (requests, share) in [(10, 0.01), (10, 0.045), (200, 0.045)].repeat(10) {
+        let mut fleet = fleet("threshold = 'errors'\nmax = 5");
+        for _ in 0..300 {
+            let bad = (0..requests).map(|_| u32::from(random.random_bool(share))).sum();
+            let verdict = fleet.run(1, &[Counts { requests, bad }]);
+            assert!(!matches!(verdict, Verdict::Fail(_)), "{verdict:?}");
+        }
+    }
 }
 
 #[test]
