@@ -84,7 +84,7 @@ pub(crate) const TIMED: usize = 1;
 pub(crate) struct Phase {
     pub(crate) runs: u32,
     pub(crate) fastest: Duration,
-    /// SHA-256 of all that they printed.
+    /// SHA-256 of what the last one printed, after the digest of those before.
     pub(crate) digest: [u8; 32],
     /// The beginning of what the last one printed.
     pub(crate) output: String,

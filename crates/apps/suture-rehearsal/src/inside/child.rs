@@ -18,7 +18,7 @@ const QUOTED_MAX: u64 = 400;
 
 /// A started command. Errors are sentences that name it.
 pub(super) struct Child {
-    name: &'static str,
+    pub(super) name: &'static str,
     process: process::Child,
     pub(super) stdout: File,
     stderr: File,
@@ -62,10 +62,16 @@ impl Child {
         self.status().is_none() && self.begun.elapsed() < self.timeout
     }
 
-    pub(super) fn wait(&mut self) -> Result<ExitStatus, String> {
-        while self.is_at_work() {
+    /// Waits while `condition` holds. Returns whether the command is still at work.
+    pub(super) fn wait_while(&mut self, condition: impl Fn() -> bool) -> bool {
+        while self.is_at_work() && condition() {
             std::thread::sleep(POLL);
         }
+        self.is_at_work()
+    }
+
+    pub(super) fn wait(&mut self) -> Result<ExitStatus, String> {
+        self.wait_while(|| true);
         self.status().ok_or_else(|| {
             // Whatever survives this ends with the sandbox.
             let _ = killpg(Pid::from_raw(self.process.id() as i32), Signal::SIGKILL);

@@ -53,6 +53,16 @@ pub(super) struct Operation {
 
 impl Operation {
     pub(super) fn begin(verb: &'static str, patch: &Path, service: &Service<'_>) -> Result<Self, Fault> {
+        Self::begin_on(&service.pids(), verb, patch, service)
+    }
+
+    /// The same for processes that were listed earlier.
+    pub(super) fn begin_on(
+        pids: &[i32],
+        verb: &'static str,
+        patch: &Path,
+        service: &Service<'_>,
+    ) -> Result<Self, Fault> {
         let (timeout, may_go) = (service.settings.timeout(), service.settings.short_lived_workers);
         let mut command = Command::new(SUTURE);
         command
@@ -63,7 +73,7 @@ impl Operation {
         if may_go {
             command.arg("--all");
         } else {
-            command.args(service.pids().iter().map(|pid| format!("--pid={pid}")));
+            command.args(pids.iter().map(|pid| format!("--pid={pid}")));
         }
         Ok(Self { verb, child: Child::start(verb, &mut command, timeout).map_err(Fault::Setup)?, may_go })
     }

@@ -1,5 +1,6 @@
 //! One copy of the service: its start, its processes, and the commands that use it.
 
+use std::fs;
 use std::io::{self, Seek as _};
 use std::time::{Duration, Instant};
 
@@ -28,6 +29,17 @@ pub(super) struct Service<'s> {
 pub(super) fn processes() -> impl Iterator<Item = TargetProcess> {
     let pids = suture_process::processes().unwrap_or_default();
     pids.into_iter().filter(|pid| *pid > std::process::id() as i32).flat_map(TargetProcess::examine)
+}
+
+/// A value that changes when a thread of these processes has run.
+pub(super) fn activity(pids: &[i32]) -> (u64, Duration) {
+    let threads = pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/task"))).flatten().flatten();
+    let switches = threads.flat_map(|thread| fs::read(thread.path().join("status"))).map(|status| {
+        let status = String::from_utf8_lossy(&status);
+        let counts = status.lines().filter_map(|line| line.split_once("_ctxt_switches:"));
+        counts.flat_map(|(_, count)| count.trim().parse::<u64>()).sum::<u64>()
+    });
+    (switches.sum(), pids.iter().copied().filter_map(suture_process::cpu_time).sum())
 }
 
 impl<'s> Service<'s> {
@@ -81,7 +93,11 @@ impl<'s> Service<'s> {
 
     /// Runs a command that must succeed, and that the service must survive.
     pub(super) fn run(&mut self, name: &'static str, line: &str) -> Result<Child, String> {
-        let ended = Child::shell(name, line, self.settings)?.succeed();
+        self.finish(Child::shell(name, line, self.settings)?)
+    }
+
+    fn finish(&mut self, command: Child) -> Result<Child, String> {
+        let (name, ended) = (command.name, command.succeed());
         // Output that was cut off would compare as equal.
         if nix::sys::statvfs::statvfs("/").is_ok_and(|space| space.blocks_available() == 0) {
             return Err(format!("the sandbox is full after `{name}`; raise `limits.space_mib`"));
@@ -89,24 +105,24 @@ impl<'s> Service<'s> {
         self.alive().map_err(|why| format!("during `{name}` {why}")).and(ended)
     }
 
-    /// Runs the load once, and again while `again` says so after that many runs.
-    pub(super) fn load(
+    /// Adds one run of the load to `phase`. `meanwhile` is called when it has started.
+    pub(super) fn load<T>(
         &mut self,
         phase: &mut Phase,
-        mut again: impl FnMut(u32) -> bool,
-    ) -> Result<(), String> {
-        phase.fastest = Duration::MAX;
-        let mut digest = Sha256::new();
-        while phase.runs == 0 || again(phase.runs) {
-            phase.runs += 1;
-            let mut load = self.run("load", &self.settings.load)?;
-            phase.fastest = phase.fastest.min(load.begun.elapsed());
-            phase.output = load.output(OUTPUT_MAX);
-            let read = load.stdout.rewind().and_then(|()| io::copy(&mut load.stdout, &mut digest));
-            read.map_err(|error| format!("the output of `load` can't be read: {error}"))?;
-        }
+        meanwhile: impl FnOnce(&Self, &mut Child) -> T,
+    ) -> Result<T, String> {
+        phase.runs += 1;
+        let mut load = Child::shell("load", &self.settings.load, self.settings)?;
+        let result = meanwhile(self, &mut load);
+        let mut load = self.finish(load)?;
+        let time = load.begun.elapsed();
+        phase.fastest = if phase.runs == 1 { time } else { phase.fastest.min(time) };
+        phase.output = load.output(OUTPUT_MAX);
+        let mut digest = Sha256::new_with_prefix(phase.digest);
+        let read = load.stdout.rewind().and_then(|()| io::copy(&mut load.stdout, &mut digest));
+        read.map_err(|error| format!("the output of `load` can't be read: {error}"))?;
         phase.digest = digest.finalize().into();
-        Ok(())
+        Ok(result)
     }
 
     /// Runs the probe. Returns how it showed the hole, if it did.

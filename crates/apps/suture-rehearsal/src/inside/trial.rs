@@ -7,6 +7,9 @@ use super::patching::{Fault, Operation};
 use super::service::{self, Service};
 use crate::messages::{Answer, Broken, Check, Job, Observed, Phase, Trial, patch_path};
 
+/// After so many runs of the load, a service that has not run gets no requests from it.
+const IDLE_RUNS_MAX: u32 = 3;
+
 /// The name of a check, and the step that makes it. A step that succeeds says what it saw.
 type Step<'j> = (&'static str, fn(&mut Run<'j>) -> Result<String, Fault>);
 
@@ -113,25 +116,51 @@ impl<'j> Run<'j> {
         self.hole_shown()
     }
 
-    /// Repeats the load until the operation has ended. The control only has the load.
+    /// Begins the operation when the load has reached the service, and repeats the load until it has
+    /// ended. The control only has the load.
     fn under_load(&mut self, verb: &'static str) -> Result<String, Fault> {
         if let Trial::Control(runs) = &self.job.trial {
             return self.load(runs.get(self.observed.phases.len()).copied().unwrap_or(1));
         }
-        let mut operation = self.begin(verb)?;
-        self.load_while(|_| operation.child.is_at_work())?;
-        Ok(format!("the service was stopped for {} µs", operation.finish()?))
+        // The processes of the load may use a patched library too.
+        let (pids, patch) = (self.service.pids(), patch_path(self.job.bases));
+        let before = service::activity(&pids);
+        let is_idle = || service::activity(&pids) == before;
+        let pause = self.phase(|service, phase| {
+            let mut operation = loop {
+                // A run may be over before its requests show. Then the operation begins with the next.
+                let has_shown = phase.runs > 0 && !is_idle();
+                if !has_shown && phase.runs == IDLE_RUNS_MAX {
+                    return Err(Fault::Setup("`load` sends the service no requests".to_owned()));
+                }
+                let begun = service.load(phase, |service, load| {
+                    let is_loaded = has_shown || load.wait_while(is_idle);
+                    is_loaded.then(|| Operation::begin_on(&pids, verb, &patch, service))
+                })?;
+                if let Some(operation) = begun {
+                    break operation?;
+                }
+            };
+            while operation.child.is_at_work() {
+                service.load(phase, |_, _| ())?;
+            }
+            operation.finish()
+        })?;
+        Ok(format!("the service was stopped for {pause} µs"))
     }
 
     fn load(&mut self, runs: u32) -> Result<String, Fault> {
-        self.load_while(|done| done < runs)?;
+        self.phase(|service, phase| Ok((0..runs).try_for_each(|_| service.load(phase, |_, _| ()))?))?;
         Ok(format!("{} without a failure", counted(runs as usize, "run")))
     }
 
     /// A phase that fails is kept too: the control must get as far.
-    fn load_while(&mut self, again: impl FnMut(u32) -> bool) -> Result<(), String> {
+    fn phase<T>(
+        &mut self,
+        runs: impl FnOnce(&mut Service<'j>, &mut Phase) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
         let mut phase = Phase::default();
-        let ended = self.service.load(&mut phase, again);
+        let ended = runs(&mut self.service, &mut phase);
         self.observed.phases.push(phase);
         ended
     }

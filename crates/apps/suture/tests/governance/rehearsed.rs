@@ -129,7 +129,7 @@ fn a_broken_setup_signs_nothing() {
         (&["ready = 'sleep 600'", "limits.timeout = '1s'"], 2, "`ready` did not end"),
         (&["warm_up = 'yes || true'", "limits.space_mib = 1"], 2, "the sandbox is full"),
         (&["tests = 'false'"], 2, "without the patch, `tests` ended"),
-        (&["load = 'date +%N'"], 2, "two unpatched copies differ too"),
+        (&["load = './service 0; date +%N'"], 2, "two unpatched copies differ too"),
         (&["prove = 'x'"], 2, "line 10: unknown field `prove`"),
         (&["version = 2"], 2, "`version` must be 1"),
         (&["load = ' '"], 2, "`load` must be a command"),
@@ -146,6 +146,18 @@ fn a_broken_setup_signs_nothing() {
         json(&here, 2, &["rehearsal-sandbox"])["error"]["what"],
         "this command runs only in a sandbox"
     );
+}
+
+#[test]
+fn the_patch_waits_for_the_requests_of_the_load() {
+    let here = project("rehearse-loaded", GOOD);
+    let start = "start = 'echo $$ > pid; exec ./service'";
+    let warm_up =
+        "warm_up = 'cd /proc/$(cat pid); until grep -q sleeping status; do :; done; cat maps > ~/maps'";
+    let slow_to_start =
+        "load = 'test ! -e maps || { sleep 1; cat /proc/$(cat pid)/maps | cmp maps; rm maps; }; ./service 0'";
+    assert_eq!(rehearse(&here, 0, &[start, warm_up, slow_to_start])["passed"], true);
+    assert!(rehearse(&here, 2, &[start, warm_up, "load = 'true'"]).to_string().contains("no requests"));
 }
 
 #[test]
