@@ -6,9 +6,8 @@ use std::fs;
 use sha2::{Digest as _, Sha256};
 
 use super::site::Site;
-use crate::probe::Hole;
-use crate::resp::Client;
-use crate::{Failure, server};
+use crate::Failure;
+use crate::scenario::say;
 
 /// Name, team and role.
 const PEOPLE: [[&str; 3]; 4] = [
@@ -18,6 +17,11 @@ const PEOPLE: [[&str; 3]; 4] = [
     ["cora", "ops", "commander"],
 ];
 const SOURCE: &str = "redis_7.0.15.orig.tar.gz";
+/// The demo runs the rehearsal file of this guide.
+const GUIDE: &str = include_str!("../../../docs/guides/rehearse.md");
+/// The load of a rehearsal. It has only one value, so it doesn't find the flaw of the bad patch.
+const REQUESTS: &str = "SET greeting hello\nGET greeting\nINCR visits\nACL WHOAMI\n";
+const REQUESTS_REPEATED: usize = 50;
 
 pub(super) struct Patch {
     /// The name of its case, files and rollout.
@@ -32,6 +36,8 @@ pub(super) struct Patch {
     script: &'static str,
     build: &'static str,
     diff: &'static str,
+    /// What shows its hole in a rehearsal, unless the guide's probe does.
+    probe: Option<&'static str>,
 }
 
 pub(super) const FIX: Patch = Patch {
@@ -43,6 +49,7 @@ pub(super) const FIX: Patch = Patch {
     script: "demo/build-redis",
     build: "redis-server.new",
     diff: "redis/debian/patches/0002-Fix-Read-Write-key-pattern-selector-CVE-2024-51741-1.patch",
+    probe: None,
 };
 
 pub(super) const BAD: Patch = Patch {
@@ -54,6 +61,8 @@ pub(super) const BAD: Patch = Patch {
     script: "demo/build-bad-redis",
     build: "redis-server.subtle",
     diff: "redis-server.subtle.patch",
+    // The author's example of a damaged value.
+    probe: Some("redis-cli set example sample-80; redis-cli get example | grep 'is damaged'"),
 };
 
 /// Makes everybody's key, and a trust root without rules of its own.
@@ -111,23 +120,24 @@ impl Patch {
         site.write(&file, &dossier.to_string())
     }
 
-    /// A smoke test on a spare server. It is too shallow to find the flaw of the bad patch.
+    /// Runs `suture rehearse` on copies of the redis without the fix.
     fn rehearse(&self, site: &Site) -> Result<(), Failure> {
-        let (spare, port) = server::start(&site.redis.join("redis-server.old"), &site.path("."))?;
-        for name in self.base.into_iter().chain([self.name]) {
-            site.run(&format!("apply {name}.bundle --pid {}", spare.pid()))?;
-        }
-        let mut client = Client::connect(port)?;
-        client.text(&["SET", "greeting", "hello"])?;
-        if client.text(&["GET", "greeting"])? != "hello" || Hole::Rule.is_open(port, 0)? {
-            return Err(format!("{} has failed its rehearsal", self.name).into());
-        }
-        let result = r#"{ "result": "PASSED", "configuration": [], "passedTests": ["set-get", "probe"] }"#;
-        site.write("rehearsal.json", result)?;
-        site.run(&format!(
-            "sign --role rehearser --key bot --predicate rehearsal.json {}.bundle",
-            self.name
-        ))?;
-        spare.end()
+        let example = GUIDE.split("```").find_map(|block| block.strip_prefix("toml"));
+        let mut settings: toml::Table = example.ok_or("the guide has no rehearsal file")?.parse()?;
+        settings.extend(self.probe.map(|probe| ("probe".to_owned(), probe.into())));
+        fs::create_dir_all(site.path("rehearsal/data"))?;
+        fs::copy(site.redis.join("redis-server.old"), site.path("rehearsal/redis-server"))?;
+        site.write("rehearsal/requests.txt", &REQUESTS.repeat(REQUESTS_REPEATED))?;
+        site.write("rehearsal/rehearsal.toml", &settings.to_string())?;
+        let (name, base) =
+            (self.name, self.base.map(|base| format!(" --base {base}.bundle")).unwrap_or_default());
+        let answer = site
+            .json(&format!("rehearse {name}.bundle --settings rehearsal/rehearsal.toml --key bot{base}"))?;
+        let checks = answer["checks"].as_array().ok_or("the rehearsal has no checks")?.len();
+        say(
+            "rehearsed",
+            &format!("{name} passes {checks} checks: its probe shows a hole, and none with the patch"),
+        );
+        Ok(())
     }
 }
