@@ -1,8 +1,9 @@
 //! Threads that talk to slow services, so that the leader never waits for one.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use suture_fleet::{Fleet, Question, TrafficTask};
 use suture_notify::Notifier;
@@ -15,40 +16,62 @@ const POLL: Duration = Duration::from_millis(200);
 const QUERY_EVERY: Duration = Duration::from_secs(1);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
 
+/// The last task of each node if it has failed, with the pause after it and the end of that.
+#[derive(Default)]
+struct Failures(HashMap<String, (TrafficTask, Duration, Instant)>);
+
+impl Failures {
+    /// Drops the tasks that must still wait. Another task of the same node needn't.
+    fn hold_back(&mut self, tasks: &mut Vec<(String, TrafficTask)>, now: Instant) {
+        self.0.retain(|node, (failed, ..)| tasks.iter().any(|(other, task)| other == node && task == failed));
+        tasks.retain(|(node, _)| self.0.get(node).is_none_or(|(.., until)| *until <= now));
+    }
+
+    fn note(&mut self, node: String, task: TrafficTask, has_worked: bool, now: Instant) {
+        let pause = RETRY_AFTER_MAX.min(2 * self.0.remove(&node).map_or(POLL, |(_, pause, _)| pause));
+        self.0.extend((!has_worked).then(|| (node, (task, pause, now + pause))));
+    }
+}
+
 /// Drains and restores nodes.
 pub(crate) fn steer_traffic(engine: &Handle, balancer: &dyn Balancer) -> ! {
+    let mut failures = Failures::default();
     loop {
-        for (node, task) in engine.wait_for(|leader| leader.fleet.traffic_tasks()).unwrap_or_default() {
-            let reported = match task {
-                TrafficTask::Save => report(engine, balancer.save(&node), node, Fleet::traffic_saved),
+        let mut tasks = engine.wait_for(|leader| leader.fleet.traffic_tasks()).unwrap_or_default();
+        failures.hold_back(&mut tasks, Instant::now());
+        for (node, task) in tasks {
+            let has_worked = match &task {
+                TrafficTask::Save => report(engine, balancer.save(&node), &node, Fleet::traffic_saved),
                 TrafficTask::Drain => {
                     let is_idle = balancer.drain(&node).and_then(|()| balancer.is_idle(&node));
-                    report(engine, is_idle, node, Fleet::traffic_drained)
+                    report(engine, is_idle, &node, Fleet::traffic_drained)
                 }
                 TrafficTask::Restore(saved) => {
-                    report(engine, balancer.restore(&node, &saved), node, |fleet, node, ()| {
+                    report(engine, balancer.restore(&node, saved), &node, |fleet, node, ()| {
                         fleet.traffic_restored(node);
                     })
                 }
             };
-            if reported.is_none() {
-                break;
-            }
+            let Some(has_worked) = has_worked else { break };
+            failures.note(node, task, has_worked, Instant::now());
         }
         thread::sleep(POLL);
     }
 }
 
+/// Returns whether the task has worked, or `None` if this replica doesn't lead.
 fn report<T: Send + 'static>(
     engine: &Handle,
     outcome: Result<T, suture_traffic::Error>,
-    node: String,
+    node: &str,
     done: fn(&mut Fleet, &str, T),
-) -> Option<()> {
+) -> Option<bool> {
+    let (node, has_worked) = (node.to_owned(), outcome.is_ok());
     engine.wait_for(move |leader| match outcome {
         Ok(value) => done(&mut leader.fleet, &node, value),
         Err(error) => leader.fleet.traffic_failed(&node, &error.to_string()),
-    })
+    })?;
+    Some(has_worked)
 }
 
 /// Asks the queries of gates, each on its own thread: a slow one doesn't delay the others.
@@ -104,4 +127,27 @@ fn deliver(engine: &Handle, fleet: &str, notifier: &Notifier) -> Option<Result<(
         engine.wait_for(move |leader| leader.set_cursor(&receiver, next))?.ok()?;
     }
     Some(Ok(()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failing_task_is_tried_ever_more_rarely_and_delays_no_other() {
+        let (mut failures, begun, mut tried) = (Failures::default(), Instant::now(), Vec::new());
+        for now in (0..600).map(|round| begun + POLL * round) {
+            let mut tasks = ["a", "b"].map(|node| (node.to_owned(), TrafficTask::Drain)).to_vec();
+            failures.hold_back(&mut tasks, now);
+            assert_eq!(tasks.pop().unwrap().0, "b");
+            if let Some((node, task)) = tasks.pop() {
+                tried.push((now - begun).as_secs());
+                failures.note(node, task, false, now);
+            }
+        }
+        assert_eq!(tried, [0, 0, 1, 2, 6, 12, 25, 50, 80, 110]);
+        let mut tasks = vec![("a".to_owned(), TrafficTask::Restore(String::new()))];
+        failures.hold_back(&mut tasks, begun);
+        assert_eq!(tasks.len(), 1);
+    }
 }

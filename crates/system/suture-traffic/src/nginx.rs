@@ -7,8 +7,8 @@ pub mod upstreams;
 
 use std::cell::RefCell;
 use std::fmt::Display;
-use std::fs;
-use std::io::Write as _;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
 use std::path::PathBuf;
 
 use serde::Deserialize;
@@ -59,9 +59,23 @@ impl Nginx {
         fs::read_to_string(&self.file).map_err(|error| self.failed(error))
     }
 
-    fn write(&self, text: &str) -> Result<()> {
-        let replace = |path: PathBuf| suture_fs::replace(&path, |file| file.write_all(text.as_bytes()));
-        self.file.canonicalize().and_then(replace).map_err(|error| self.failed(error))
+    /// Replaces the file, unless somebody has changed it since it had the text `before`.
+    fn write(&self, before: &str, text: &str) -> Result<()> {
+        let write = |file: &mut File| {
+            // The slow part comes before the last look.
+            file.write_all(text.as_bytes()).and_then(|()| file.sync_all())?;
+            let is_same = fs::read(&self.file)? == before.as_bytes();
+            if is_same { Ok(()) } else { Err(io::Error::other("somebody else has just changed it")) }
+        };
+        let replaced = self.file.canonicalize().and_then(|path| suture_fs::replace(&path, write));
+        replaced.map_err(|error| self.failed(error))
+    }
+
+    /// Takes the marks of a drain that failed out of the file as it is now.
+    fn unmark(&self, name: &str) -> Result<()> {
+        let now = self.read()?;
+        let restored = Upstreams::parse(&now).restored(name);
+        if restored == now { Ok(()) } else { self.write(&now, &restored) }
     }
 
     fn master(&self) -> Master<'_> {
@@ -69,9 +83,9 @@ impl Nginx {
     }
 
     /// The file alone doesn't tell what nginx runs, because a crash may have come before the reload.
-    fn load(&self, text: &str) -> Result<()> {
-        if self.read()? != text {
-            self.write(text)?;
+    fn load(&self, before: &str, text: &str) -> Result<()> {
+        if before != text {
+            self.write(before, text)?;
         } else if self.loaded.borrow().as_deref() == Some(text) {
             return Ok(());
         }
@@ -99,7 +113,11 @@ impl Balancer for Nginx {
         {
             return Err(Error::LastServer { node: node.to_owned(), pool: pool.to_owned() });
         }
-        self.load(&upstreams.drained(name)).or_else(|error| self.write(&before).and(Err(error)))
+        let drained = upstreams.drained(name);
+        match self.load(&before, &drained) {
+            Err(error) if drained != before => self.unmark(name).and(Err(error)),
+            loaded => loaded,
+        }
     }
 
     fn is_idle(&self, node: &str) -> Result<bool> {
@@ -108,6 +126,7 @@ impl Balancer for Nginx {
     }
 
     fn restore(&self, _node: &str, saved: &str) -> Result<()> {
-        self.load(&Upstreams::parse(&self.read()?).restored(saved))
+        let before = self.read()?;
+        self.load(&before, &Upstreams::parse(&before).restored(saved))
     }
 }

@@ -90,6 +90,16 @@ fn a_failed_drain_changes_nothing() {
 }
 
 #[test]
+fn a_failed_drain_keeps_an_edit_from_the_time_of_its_test() {
+    let nginx = Nginx::start(&Nodes::start());
+    let before = nginx.upstreams();
+    let edit = format!("sed -i s/weight=3/wieght=4/ {}; exec \"$@\"", nginx.path("web.conf").display());
+    let settings = nginx.settings.replace("command = [", &format!("command = ['sh', '-c', '{edit}', 'sh', "));
+    assert_fails(open(&settings).drain("a"), "wieght");
+    assert_eq!(nginx.upstreams(), before.replace("weight=3", "wieght=4"));
+}
+
+#[test]
 fn a_restore_can_be_repeated_and_keeps_the_changes_of_others() {
     let nginx = Nginx::start(&Nodes::start());
     let (balancer, before) = (open(&nginx.settings), nginx.upstreams());
