@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use reqwest::blocking::Client;
 use serde_json::json;
 use suture_fleet_api::signal::{Query, Reading};
-use suture_signals::Monitoring;
+use suture_signals::{Monitoring, Sampler};
 
 use crate::rig::{Daemon, complains, counts, next, sampler, until};
 
@@ -48,6 +48,34 @@ fn redis_counts_the_commands_of_others() {
     assert_eq!((&limited["errors"], limited.get("latency")), (&counts(0, 0), None));
     complains(&mut preset(&socket, "nobody"), "refuses the user");
     complains(&mut sampler(&format!("preset = 'redis'\naddress = '{socket}'")), "NOAUTH");
+}
+
+#[test]
+fn a_child_that_saves_is_no_restart_and_doubles_nothing() {
+    let settings = "bind 127.0.0.1\nport PORT\nenable-debug-command yes\nrdb-key-save-delay 1000000";
+    let redis = Daemon::start("redis-server conf", settings);
+    talk(&redis, "DEBUG POPULATE 1000 key 65536\r\nQUIT\r\n");
+    let mut sampler = Sampler::new(&[]).unwrap();
+    let mut sample = |count: usize| {
+        let children = until(|| {
+            let list = std::fs::read_to_string(format!("/proc/{0}/task/{0}/children", redis.pid())).unwrap();
+            let pids: Vec<i32> = list.split_whitespace().map(|pid| pid.parse().unwrap()).collect();
+            (pids.len() == count).then_some(pids)
+        });
+        sampler.sample(&[&[redis.pid()], &children[..]].concat()).0
+    };
+    let alone = sample(0);
+    for _ in 0..2 {
+        talk(&redis, "BGSAVE\r\nQUIT\r\n");
+        let forked = sample(1);
+        // This ends the child, and saves nothing.
+        talk(&redis, "CONFIG SET save \"\"\r\nFLUSHALL\r\nDEBUG POPULATE 1000 key 65536\r\nQUIT\r\n");
+        assert_eq!([&forked["restarts"], &sample(0)["restarts"]], [&Reading::Gauge(0.0); 2]);
+        for name in ["memory", "descriptors"] {
+            let [Reading::Gauge(one), Reading::Gauge(two)] = [&alone[name], &forked[name]] else { panic!() };
+            assert!(*two < 1.5 * one, "{name}: {one}, and {two} with a child");
+        }
+    }
 }
 
 #[test]
