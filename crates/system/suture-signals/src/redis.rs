@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use suture_fleet_api::signal::Reading;
 
@@ -15,8 +15,18 @@ use crate::source::{self, Last, Outcome, Source};
 /// The edges are the powers of two from a microsecond to about a second.
 const EDGES: usize = 21;
 /// The agent's own commands are no traffic.
-const OWN: [&str; 3] = ["auth", "info", "latency|histogram"];
+const OWN: [&str; 4] = ["auth", "info", "latency", "latency|histogram"];
 const PASSWORD_BYTES_MAX: u64 = 4096;
+/// The pause after a refusal of `LATENCY HISTOGRAM` doubles, because the server logs each one.
+const RETRY_MIN: Duration = Duration::from_secs(1);
+const RETRY_MAX: Duration = Duration::from_mins(1);
+
+/// Why `latency` is missing, and when the server is asked again.
+struct NoLatency {
+    why: String,
+    pause: Duration,
+    until: Instant,
+}
 
 #[derive(Default)]
 pub(crate) struct Redis {
@@ -24,9 +34,10 @@ pub(crate) struct Redis {
     user: Option<String>,
     password_file: Option<PathBuf>,
     timeout: Duration,
-    /// Each refusal of `LATENCY HISTOGRAM` would count as an error of the server.
-    lacks_latency: bool,
-    /// Commands, errors, rejections, and then the buckets.
+    no_latency: Option<NoLatency>,
+    /// How many of the agent's own commands were refused. The server counts them as errors.
+    refused: u64,
+    /// Commands, errors, rejections, own refusals, and then the buckets.
     last: Last<Vec<u64>>,
 }
 
@@ -59,6 +70,7 @@ impl Redis {
         let mut call = |words: &[&str]| {
             stream.get_mut().write_all(resp::command(words).as_bytes())?;
             Reply::read(&mut stream)
+                .inspect(|reply| self.refused += u64::from(matches!(reply, Reply::Refusal(_))))
         };
         if let Some(path) = &self.password_file {
             let password =
@@ -69,16 +81,28 @@ impl Redis {
                 return Err(io::Error::other("the server refuses the user or the password"));
             }
         }
-        let latency = if self.lacks_latency { None } else { Some(call(&["LATENCY", "HISTOGRAM"])?) };
+        let is_due = self.no_latency.as_ref().is_none_or(|last| last.until <= Instant::now());
+        let latency = is_due.then(|| call(&["LATENCY", "HISTOGRAM"])).transpose()?;
         let mut counters = match call(&["INFO", "all"])? {
             Reply::Refusal(why) => return Err(io::Error::other(why)),
             info => {
                 totals(info.text()).ok_or_else(|| io::Error::other("the preset needs Redis 6.2 or later"))?
             }
         };
+        counters.push(self.refused);
         match latency {
-            Some(reply @ Reply::List(_)) => counters.extend(buckets(&reply)),
-            _ => self.lacks_latency = true,
+            Some(reply @ Reply::List(_)) => {
+                self.no_latency = None;
+                counters.extend(buckets(&reply));
+            }
+            Some(reply) => {
+                let answer = if let Reply::Refusal(why) = &reply { why } else { reply.text() };
+                let why =
+                    format!("it needs Redis 7.0 and `+latency|histogram`; the server says: {answer:.200}");
+                let pause = self.no_latency.as_ref().map_or(RETRY_MIN, |last| RETRY_MAX.min(2 * last.pause));
+                self.no_latency = Some(NoLatency { why, pause, until: Instant::now() + pause });
+            }
+            None => {}
         }
         Ok(counters)
     }
@@ -131,15 +155,17 @@ impl Source for Redis {
         let readings = self.last.advance(counters, |old, new, elapsed| {
             let grown = old.iter().zip(new).map(|(old, new)| u32::try_from(new.checked_sub(*old)?).ok());
             let grown: Vec<u32> = grown.collect::<Option<_>>()?;
-            let (&[all, errors, rejections], buckets) = grown.split_first_chunk()?;
+            let (&[all, errors, rejections, own], buckets) = grown.split_first_chunk()?;
             let edges = (0..EDGES).map(|power| f64::from(1 << power) / 1e6).collect();
             Some([
-                Some(source::counts(all, errors)),
+                Some(source::counts(all, errors.saturating_sub(own))),
                 Some(source::counts(all, rejections)),
                 Some(source::rate(all.into(), elapsed)),
                 (!buckets.is_empty()).then(|| Reading::Histogram { edges, counts: buckets.to_vec() }),
             ])
         });
-        Ok(readings.into_iter().flatten().map(Ok).collect())
+        let [errors, rejections, throughput, latency] = readings.unwrap_or_default().map(Ok);
+        let problem = self.no_latency.as_ref().map(|last| Err(format!("{}: {}", self.address, last.why)));
+        Ok(vec![errors, rejections, throughput, problem.unwrap_or(latency)])
     }
 }

@@ -44,8 +44,20 @@ fn redis_counts_the_commands_of_others() {
     assert_eq!(above(&readings["latency"], 0.0), 4);
     assert!((1..4).contains(&above(&readings["latency"], 0.05)));
 
-    let limited = next(&mut preset(&socket, "reader"));
-    assert_eq!((&limited["errors"], limited.get("latency")), (&counts(0, 0), None));
+    let mut limited = preset(&socket, "reader");
+    complains(&mut limited, "latency: ");
+    // The refusals of its own question are no errors of the service.
+    let mut refusals = 0;
+    until(|| {
+        let readings = next(&mut limited);
+        assert_eq!((&readings["errors"], readings.get("latency")), (&counts(0, 0), None));
+        let Reading::Counts { bad, .. } = next(&mut full)["errors"] else { panic!() };
+        refusals += bad;
+        (refusals >= 3).then_some(())
+    });
+    talk(&redis, "AUTH secret\r\nACL SETUSER reader +latency|histogram\r\nQUIT\r\n");
+    until(|| next(&mut limited).remove("latency"));
+    assert_eq!(limited.sample(&[]).1, [""; 0]);
     complains(&mut preset(&socket, "nobody"), "refuses the user");
     complains(&mut sampler(&format!("preset = 'redis'\naddress = '{socket}'")), "NOAUTH");
 }
