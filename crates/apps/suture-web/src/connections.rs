@@ -47,8 +47,8 @@ impl Connections {
         Slot { all: self.clone(), number, close, owner: Mutex::new(Owner::Anonymous) }
     }
 
-    /// How many are open. The listener holds one reference, and each [`Slot`] another.
-    pub(crate) fn count(self: &Arc<Self>) -> usize {
+    /// How many files they have open. The listener holds one reference, and each file another.
+    pub(crate) fn files(self: &Arc<Self>) -> usize {
         Arc::strong_count(self) - 1
     }
 
@@ -82,6 +82,11 @@ pub(crate) struct Slot {
 }
 
 impl Slot {
+    /// Counts a further file until the result is dropped.
+    pub(crate) fn second_file(&self) -> Arc<Connections> {
+        self.all.clone()
+    }
+
     pub(crate) fn is_anonymous(&self) -> bool {
         *lock(&self.owner) == Owner::Anonymous
     }

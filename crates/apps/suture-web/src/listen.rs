@@ -28,6 +28,7 @@ const SPARE_FILES: usize = 128;
 /// How many connections a listener keeps open.
 struct Limits {
     anonymous: usize,
+    /// One that is passed to the leader counts twice.
     all: usize,
 }
 
@@ -43,8 +44,11 @@ pub async fn serve<B: Backend>(listener: TcpListener, tls: Arc<ServerConfig>, ba
     _ = SockRef::from(&listener).listen(BACKLOG);
     listen(listener, limits, |stream, caller| {
         let (mut changes, tls, router) = (changes.clone(), tls.clone(), router.clone());
+        let route = changes.borrow().clone();
+        // It counts before the next connection is accepted.
+        let to_leader = (route != Route::Here).then(|| caller.slot.second_file());
         async move {
-            let route = changes.borrow().clone();
+            let _to_leader = to_leader;
             let served = async {
                 match &route {
                     Route::Here => connection::https(stream, tls, router, &caller).await,
@@ -92,7 +96,7 @@ where
                 Ok((stream, address)) => {
                     _ = connection::tune(&stream);
                     connections.make_room(limits.anonymous).await;
-                    while connections.count() >= limits.all {
+                    while connections.files() >= limits.all {
                         free_a_file(&connections, &refusals, "few files are left").await;
                     }
                     let caller =
@@ -111,7 +115,11 @@ where
 }
 
 async fn free_a_file(connections: &Connections, refusals: &Refusals, why: &str) {
-    refusals.note("Accept", None, format_args!("{why}; allow two open files for each agent, and 4,000 more"));
+    refusals.note(
+        "Accept",
+        None,
+        format_args!("{why}; allow each replica four open files for each agent, and 4,000 more"),
+    );
     connections.evict_or_wait(GRACE).await;
     tokio::task::yield_now().await;
 }

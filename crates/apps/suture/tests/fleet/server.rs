@@ -2,12 +2,16 @@
 
 use std::fs;
 use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::process::Command;
 
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use suture_fleet_api::ErrorKind;
+use suture_transport::{Endpoint, OperatorClient};
 
-use crate::harness::{Fleet, Running, free_address, until};
+use crate::cluster::Cluster;
+use crate::harness::{Fleet, Running, answered, free_address, until};
 use crate::patch::json;
 
 #[test]
@@ -29,6 +33,31 @@ fn mistakes_in_the_settings_are_named_and_no_password_is_shown() {
         let answer = json(&fleet.here, 2, &["server", "--settings", "server/other.toml"]).to_string();
         assert!(answer.contains(expected) && !answer.contains("hunter2"), "{expected}: {answer}");
     }
+}
+
+#[test]
+fn a_replica_that_passes_connections_on_keeps_files_for_its_database() {
+    let database = Cluster::start();
+    let fleet = Fleet::start("few-files", &format!("database = \"{}\"\n", database.url()));
+    let (address, log) = (free_address(), fleet.here.join("replica.log"));
+    let settings = fs::read_to_string(fleet.here.join("server/server.toml")).unwrap();
+    let settings = settings.replace(fleet.endpoint.urls[0].trim_start_matches("https://"), &address);
+    fs::write(fleet.here.join("server/replica.toml"), settings).unwrap();
+    let mut command = Command::new("prlimit");
+    command.args([
+        "--nofile=400",
+        env!("CARGO_BIN_EXE_suture"),
+        "server",
+        "--settings",
+        "server/replica.toml",
+    ]);
+    let _replica = Running::start(command.current_dir(&fleet.here), &log);
+    let endpoint = Endpoint { urls: vec![format!("https://{address}")], ca: fleet.endpoint.ca.clone() };
+    answered(|| OperatorClient::new(&endpoint).unwrap().info()).unwrap();
+
+    let _idle: Vec<_> = (0..250).map(|_| TcpStream::connect(&address).unwrap()).collect();
+    let text = until("the limit", || fs::read_to_string(&log).unwrap(), |log| log.contains("open files for"));
+    assert!(text.contains("few files are left") && !text.contains("Too many open files"), "{text}");
 }
 
 #[test]
@@ -54,7 +83,7 @@ fn a_server_has_metrics_and_a_log_in_json_and_follows_its_trust_root() {
     fleet.log_in();
     fleet.invite("a");
     let metrics = || {
-        let (mut stream, mut text) = (std::net::TcpStream::connect(&address).unwrap(), String::new());
+        let (mut stream, mut text) = (TcpStream::connect(&address).unwrap(), String::new());
         stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
         stream.read_to_string(&mut text).unwrap();
         text
