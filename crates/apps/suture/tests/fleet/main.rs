@@ -34,3 +34,4 @@ mod traffic;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../cli/transcript.rs"]
 mod transcript;
+mod upgrades;
