@@ -2,6 +2,7 @@
 
 mod agents;
 mod api;
+mod audits;
 mod checkpoints;
 #[path = "../../../../system/suture-fleet-store/tests/store/cluster.rs"]
 mod cluster;
@@ -34,3 +35,4 @@ mod traffic;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../cli/transcript.rs"]
 mod transcript;
+mod upgrades;
