@@ -3,15 +3,17 @@
 mod child;
 mod patching;
 mod service;
+mod snapshot;
 mod trial;
 
-use std::io;
+use std::fs::File;
+use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 
 use nix::sys::resource::{Resource, setrlimit};
 use suture_host::Failure;
 
-use crate::messages::{Answer, Broken, SUTURE};
+use crate::messages::{Answer, Broken, Observed, SNAPSHOT, SUTURE};
 use crate::transfer;
 
 /// Carries out the job on standard input, and writes the answer to standard output. Call it before
@@ -25,8 +27,16 @@ pub fn serve() -> Result<(), Failure> {
     }
     let job = seal().and_then(|()| transfer::receive(io::stdin().lock()));
     let answer: Answer = job.map_err(|error| unreceived(&error)).and_then(|job| trial::run(&job));
-    serde_json::to_writer(io::stdout(), &answer)
-        .map_err(|error| Failure::unexpected("the answer is lost").why(&error))
+    send(&answer).map_err(|error| Failure::unexpected("the answer is lost").why(&error))
+}
+
+fn send(answer: &Answer) -> io::Result<()> {
+    let mut pipe = io::stdout().lock();
+    writeln!(pipe, "{}", serde_json::to_string(answer)?)?;
+    if let Ok(Observed { saved: Some(saved), .. }) = answer {
+        io::copy(&mut File::open(SNAPSHOT)?.take(saved.len), &mut pipe)?;
+    }
+    pipe.flush()
 }
 
 /// Closes the descriptors that the user's shell passed on, and keeps crashes from filling the space.

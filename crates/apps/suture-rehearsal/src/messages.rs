@@ -12,6 +12,9 @@ pub(crate) const DIRECTORY: &str = "/rehearsal";
 /// This program in a sandbox.
 pub(crate) const SUTURE: &str = "/run/rehearsal/suture";
 
+/// The snapshot in a sandbox.
+pub(crate) const SNAPSHOT: &str = "/run/rehearsal/snapshot";
+
 /// The file of a patch in a sandbox. The bundle follows its base patches.
 pub(crate) fn patch_path(index: usize) -> PathBuf {
     format!("/run/rehearsal/patch-{index}").into()
@@ -37,6 +40,27 @@ pub(crate) enum Trial {
     /// The same without the patch. It repeats the number of runs in each phase of the load, so that
     /// a service with state gives the same answers.
     Control(Vec<u32>),
+    /// One run of the load, and a snapshot.
+    Save { is_patched: bool },
+    /// Loads the snapshot of another copy, and expects the state that it had.
+    Restore { is_patched: bool, state: Fingerprint },
+}
+
+/// What `snapshot.fingerprint` has printed.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Fingerprint {
+    /// SHA-256 of all of it.
+    pub(crate) digest: [u8; 32],
+    pub(crate) beginning: String,
+}
+
+/// A snapshot that a copy has taken. Its content follows the line of the answer.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Saved {
+    pub(crate) state: Fingerprint,
+    pub(crate) len: u64,
+    #[serde(skip)]
+    pub(crate) content: Vec<u8>,
 }
 
 /// One thing that a rehearsal has checked.
@@ -66,6 +90,9 @@ pub(crate) struct Observed {
     pub(crate) phases: Vec<Phase>,
     /// Resident memory of the service after the timed phase, in bytes.
     pub(crate) memory: u64,
+    /// The longest stop of a process by an apply or revert of the bundle, in microseconds.
+    pub(crate) pause_us: Option<u64>,
+    pub(crate) saved: Option<Saved>,
 }
 
 impl Observed {

@@ -3,7 +3,7 @@
 use suture_host::{Failure, Note};
 
 use crate::compare;
-use crate::messages::{Check, Observed, Trial};
+use crate::messages::{Check, Observed, Saved, Trial};
 use crate::sandbox::{Setup, broken};
 
 /// The result of a rehearsal whose set-up works.
@@ -13,6 +13,8 @@ pub struct Outcome {
     pub deltas: Vec<String>,
     /// What was checked. Some checks can't follow a failed one.
     pub checks: Vec<Check>,
+    /// The longest stop of a process by an apply or revert, in microseconds. Absent if none succeeded.
+    pub pause_us: Option<u64>,
 }
 
 /// Rehearses a bundle, and tells `progress` of each copy that it starts.
@@ -23,7 +25,8 @@ pub fn rehearse(setup: &Setup<'_>, progress: Note<'_>) -> Result<Outcome, Failur
     progress("probing a copy without the patch");
     let Observed { deltas, mut checks, .. } = unpatched(setup, Trial::Exposed)?;
     progress("probing a copy with the patch");
-    checks.extend(setup.run(Trial::Protected)?.checks);
+    let protected = setup.run(Trial::Protected)?;
+    checks.extend(protected.checks);
     progress("patching a copy under load");
     let patched = setup.run(Trial::Patched)?;
     checks.extend_from_slice(&patched.checks);
@@ -47,11 +50,48 @@ pub fn rehearse(setup: &Setup<'_>, progress: Note<'_>) -> Result<Outcome, Failur
         }
         checks.extend(compared);
     }
-    Ok(Outcome { deltas, checks })
+    let mut outcome = Outcome { deltas, checks, pause_us: protected.pause_us.max(patched.pause_us) };
+    if setup.settings.has_snapshot() && outcome.checks.iter().all(|check| check.passed) {
+        snapshots(setup, progress, &mut outcome)?;
+    }
+    Ok(outcome)
+}
+
+/// Each snapshot is loaded by a new copy. The copy that took it has the state anyway, and would hide a loss.
+fn snapshots(setup: &Setup<'_>, progress: Note<'_>, outcome: &mut Outcome) -> Result<(), Failure> {
+    let restore = |saved: &Saved, is_patched| {
+        setup.run_with(Trial::Restore { is_patched, state: saved.state.clone() }, Some(&saved.content))
+    };
+    let check = |name, observed: &Observed, passed| match observed.failure() {
+        Some(failed) => Check::new(name, false, failed.detail.as_str()),
+        None => Check::new(name, true, passed),
+    };
+    progress("saving and loading a snapshot without the patch");
+    let old = unpatched(setup, Trial::Save { is_patched: false })?.saved.unwrap_or_default();
+    sound(restore(&old, false)?)?;
+    progress("loading that snapshot with the patch");
+    let forward = restore(&old, true)?;
+    drop(old);
+    progress("saving a snapshot with the patch, and loading it without");
+    let new = setup.run(Trial::Save { is_patched: true })?;
+    outcome.pause_us = outcome.pause_us.max(forward.pause_us).max(new.pause_us);
+    let backward = match &new.saved {
+        Some(saved) => restore(saved, false)?,
+        None => new,
+    };
+    outcome.checks.extend([
+        check("snapshot-forward", &forward, "the patched code loads a snapshot of the old code"),
+        check("snapshot-backward", &backward, "the old code loads a snapshot of the patched code"),
+    ]);
+    Ok(())
 }
 
 fn unpatched(setup: &Setup<'_>, trial: Trial) -> Result<Observed, Failure> {
-    let observed = setup.run(trial)?;
+    sound(setup.run(trial)?)
+}
+
+/// A check that fails without the patch says nothing about it.
+fn sound(observed: Observed) -> Result<Observed, Failure> {
     match observed.failure() {
         Some(check) => Err(broken(&format!("without the patch, {}", check.detail))),
         None => Ok(observed),

@@ -4,7 +4,7 @@
 //! when this process ends, however that happens.
 
 use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io::{self, BufRead as _, BufReader, Read};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::CommandExt as _;
@@ -15,7 +15,7 @@ use std::sync::mpsc;
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use suture_host::Failure;
 
-use crate::messages::{Answer, Broken, DIRECTORY, Job, Observed, SUTURE, Trial, patch_path};
+use crate::messages::{Answer, Broken, DIRECTORY, Job, Observed, SNAPSHOT, SUTURE, Trial, patch_path};
 use crate::settings::Settings;
 use crate::transfer::Sender;
 
@@ -65,18 +65,23 @@ fn no_sandbox(why: &str) -> Failure {
 
 impl Setup<'_> {
     pub(crate) fn run(&self, trial: Trial) -> Result<Observed, Failure> {
+        self.run_with(trial, None)
+    }
+
+    /// The same with a snapshot in the sandbox.
+    pub(crate) fn run_with(&self, trial: Trial, snapshot: Option<&[u8]>) -> Result<Observed, Failure> {
         let mut child =
             self.spawn().map_err(|error| no_sandbox(&format!("`bwrap` can't be started: {error}")))?;
         let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
         let limit = self.settings.timeout() * (STEPS_MAX + self.settings.compare.runs);
         let (done, finished) = mpsc::channel::<()>();
-        let (sent, answer) = std::thread::scope(|scope| {
+        let (sent, (answer, content)) = std::thread::scope(|scope| {
             scope.spawn(move || {
                 let _ = finished.recv_timeout(limit);
                 // It has usually ended by itself.
                 let _ = child.kill().and_then(|()| child.wait());
             });
-            let exchanged = (stdin.map(|pipe| self.send(pipe, trial)), read(stdout));
+            let exchanged = (stdin.map(|pipe| self.send(pipe, trial, snapshot)), self.receive(stdout));
             drop(done);
             exchanged
         });
@@ -85,8 +90,18 @@ impl Setup<'_> {
         {
             return Err(broken(&error.to_string()));
         }
-        match serde_json::from_str::<Answer>(&answer) {
-            Ok(Ok(observed)) => Ok(observed),
+        match serde_json::from_slice::<Answer>(&answer) {
+            Ok(Ok(mut observed)) => {
+                if let Some(saved) = &mut observed.saved {
+                    if saved.len != content.len() as u64 {
+                        return Err(broken(
+                            "the snapshot can't be read, or is larger than `limits.space_mib`",
+                        ));
+                    }
+                    saved.content = content;
+                }
+                Ok(observed)
+            }
             Ok(Err(Broken::Setup(why))) => Err(broken(&why)),
             Ok(Err(Broken::OtherBuild(why))) => {
                 Err(Failure::by_target("the service runs no build that the bundle patches")
@@ -98,7 +113,23 @@ impl Setup<'_> {
         }
     }
 
-    fn send(&self, pipe: ChildStdin, trial: Trial) -> io::Result<()> {
+    /// The line of the answer, and the snapshot after it.
+    fn receive(&self, pipe: Option<impl Read>) -> (Vec<u8>, Vec<u8>) {
+        let (mut line, mut snapshot) = (Vec::new(), Vec::new());
+        if let Some(mut pipe) = pipe.map(BufReader::new) {
+            // The caller notices if either is cut short.
+            let _ = (&mut pipe).take(ANSWER_BYTES_MAX).read_until(b'\n', &mut line);
+            let _ = pipe.take(self.space()).read_to_end(&mut snapshot);
+        }
+        (line, snapshot)
+    }
+
+    /// The room for files in a sandbox, in bytes.
+    fn space(&self) -> u64 {
+        u64::from(self.settings.limits.space_mib) << 20
+    }
+
+    fn send(&self, pipe: ChildStdin, trial: Trial, snapshot: Option<&[u8]>) -> io::Result<()> {
         let mut sender = Sender::new(pipe, self.secrets);
         for path in &self.settings.copy {
             sender.tree(&self.directory.join(path), &Path::new(DIRECTORY).join(path))?;
@@ -106,6 +137,7 @@ impl Setup<'_> {
         for (index, patch) in self.bases.iter().map(Vec::as_slice).chain([self.bundle]).enumerate() {
             sender.bytes(patch, &patch_path(index))?;
         }
+        snapshot.map_or(Ok(()), |content| sender.bytes(content, Path::new(SNAPSHOT)))?;
         sender.finish(Job { settings: self.settings.clone(), bases: self.bases.len(), trial })
     }
 
@@ -127,7 +159,7 @@ impl Setup<'_> {
     }
 
     fn mounts(&self, bwrap: &mut Command) {
-        let space = (u64::from(self.settings.limits.space_mib) << 20).to_string();
+        let space = self.space().to_string();
         let empty = ["--size", &space, "--tmpfs"];
         bwrap.args(empty).args(["/", "--proc", "/proc", "--dev", "/dev"]).args(empty).arg("/dev/shm");
         for path in SYSTEM {
@@ -171,7 +203,7 @@ fn sockets() -> std::collections::BTreeSet<PathBuf> {
 
 fn read(pipe: Option<impl Read>) -> String {
     let mut bytes = Vec::new();
-    // A text that is cut short is no answer.
+    // A text that is cut short still helps.
     let _ = pipe.map(|pipe| pipe.take(ANSWER_BYTES_MAX).read_to_end(&mut bytes));
     String::from_utf8_lossy(&bytes).into_owned()
 }

@@ -21,6 +21,7 @@ pub struct Settings {
     pub(crate) load: String,
     pub(crate) tests: Option<String>,
     pub(crate) probe: String,
+    pub(crate) snapshot: Option<Snapshot>,
     /// Whether processes of the service, other than the first, end in normal use.
     #[serde(default)]
     pub(crate) short_lived_workers: bool,
@@ -30,6 +31,16 @@ pub struct Settings {
     pub(crate) compare: Compare,
     #[serde(default)]
     pub(crate) limits: Limits,
+}
+
+/// The commands for the state of the running service. `$SNAPSHOT` names the file.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Snapshot {
+    pub(crate) save: String,
+    pub(crate) load: String,
+    /// Prints the same for the same state.
+    pub(crate) fingerprint: String,
 }
 
 /// How the patched copy is compared with the unpatched one.
@@ -75,6 +86,11 @@ impl Settings {
         settings.mistake().map_or(Ok(settings), Err)
     }
 
+    /// Whether a rehearsal checks snapshots.
+    pub fn has_snapshot(&self) -> bool {
+        self.snapshot.is_some()
+    }
+
     pub(crate) fn timeout(&self) -> Duration {
         self.limits.timeout.unsigned_abs()
     }
@@ -99,6 +115,9 @@ impl Settings {
             ("load", is_command(&self.load), COMMAND),
             ("tests", self.tests.iter().all(is_command), COMMAND),
             ("probe", is_command(&self.probe), COMMAND),
+            ("snapshot.save", self.snapshot.iter().all(|keys| is_command(&keys.save)), COMMAND),
+            ("snapshot.load", self.snapshot.iter().all(|keys| is_command(&keys.load)), COMMAND),
+            ("snapshot.fingerprint", self.snapshot.iter().all(|keys| is_command(&keys.fingerprint)), COMMAND),
             ("environment", self.environment.iter().all(is_variable), "have names without `=`, and no NUL"),
             ("compare.runs", (1..=100).contains(&self.compare.runs), "be from 1 to 100"),
             ("compare.time_ratio", is_ratio(self.compare.time_ratio), RATIO),

@@ -92,9 +92,10 @@ impl Advisory {
         match (permits(self, to, update), &update.force) {
             (Ok(()), Some(_)) => Err(StageError::NothingToForce),
             (Ok(()), None) => Ok(None),
-            (Err(StageError::TooEarly(_) | StageError::Forbidden(_) | StageError::Shortened { .. }), Some(reason)) => {
-                Ok(Some(reason.clone()))
-            }
+            (
+                Err(StageError::TooEarly(_) | StageError::Forbidden(_) | StageError::Shortened { .. }),
+                Some(reason),
+            ) => Ok(Some(reason.clone())),
             (Err(refusal), _) => Err(refusal),
         }
     }

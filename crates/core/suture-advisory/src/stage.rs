@@ -120,6 +120,13 @@ impl StageError {
 
     /// Whether a disclosure rule refused the update, as opposed to a usage or content error.
     pub fn is_rule(&self) -> bool {
-        matches!(self, Self::TooEarly(_) | Self::Forbidden(_) | Self::Shortened { .. } | Self::Backwards { .. } | Self::TooOpen(_))
+        matches!(
+            self,
+            Self::TooEarly(_)
+                | Self::Forbidden(_)
+                | Self::Shortened { .. }
+                | Self::Backwards { .. }
+                | Self::TooOpen(_)
+        )
     }
 }

@@ -124,7 +124,11 @@ pub(crate) fn route_request(facts: &Facts, case: &CaseFacts, action: &str) -> Re
 }
 
 /// May the advisory of the case be published?
-pub(crate) fn disclosure_request(facts: &Facts, case: &CaseFacts, protection: Option<&Protection>) -> Result<Request, RequestError> {
+pub(crate) fn disclosure_request(
+    facts: &Facts,
+    case: &CaseFacts,
+    protection: Option<&Protection>,
+) -> Result<Request, RequestError> {
     let mut fields = case_context(facts, case);
     fields.extend(protection.map(|protection| ("protection", protection_record(protection))));
     request(uid("Team", &case.owner), DISCLOSE, uid("Case", &case.id), fields)

@@ -12,7 +12,10 @@ pub const DEFAULT_PACK: [Source<'static>; 5] = [
         text: include_str!("../../../../policies/default/3-emergency.cedar"),
     },
     Source { name: "4-route.cedar", text: include_str!("../../../../policies/default/4-route.cedar") },
-    Source { name: "5-disclosure.cedar", text: include_str!("../../../../policies/default/5-disclosure.cedar") },
+    Source {
+        name: "5-disclosure.cedar",
+        text: include_str!("../../../../policies/default/5-disclosure.cedar"),
+    },
 ];
 
 /// Its example cases.
@@ -21,7 +24,10 @@ pub const DEFAULT_EXAMPLES: [Source<'static>; 8] = [
         name: "consensus.toml",
         text: include_str!("../../../../policies/default/tests/consensus.toml"),
     },
-    Source { name: "disclosure.toml", text: include_str!("../../../../policies/default/tests/disclosure.toml") },
+    Source {
+        name: "disclosure.toml",
+        text: include_str!("../../../../policies/default/tests/disclosure.toml"),
+    },
     Source {
         name: "emergency.toml",
         text: include_str!("../../../../policies/default/tests/emergency.toml"),

@@ -107,7 +107,8 @@ impl Example {
     /// The request is invalid.
     pub fn ask(&self, pack: &Pack) -> Result<Answer, RequestError> {
         if self.is_disclosure {
-            return disclose(pack, &self.facts, self.protection.as_ref(), &self.people).map(Answer::Disclosure);
+            return disclose(pack, &self.facts, self.protection.as_ref(), &self.people)
+                .map(Answer::Disclosure);
         }
         let Some(ask) = &self.ask else {
             let signed = self.statements.iter().filter(|statement| statement.kind == Kind::Authored);

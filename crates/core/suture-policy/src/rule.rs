@@ -115,7 +115,10 @@ pub(crate) fn annotations(policy: &Policy) -> Result<Annotations, Fault> {
             "only a rule like this does: forbid (principal, action == Action::\"disclose\", resource) unless {…}",
         );
     }
-    if effect == Effect::Forbid && !written.contains_key("needs") && (names_disclosure || concerns_use(policy)) {
+    if effect == Effect::Forbid
+        && !written.contains_key("needs")
+        && (names_disclosure || concerns_use(policy))
+    {
         return fault(
             format!("rule `{id}` forbids, and does not say what is missing when it does"),
             "add what would have to be there: @needs(\"a review by …\")",
@@ -243,7 +246,8 @@ pub(crate) fn schema_actions() -> impl Iterator<Item = (&'static str, &'static s
 /// A rule is about disclosure only by name, because packs of version 0.1.0 know no such question.
 pub(crate) fn is_about(named: &[String], action: &str) -> bool {
     let group = schema_actions().find(|(other, _)| *other == action).map(|(_, group)| group);
-    (named.is_empty() && action != DISCLOSE) || named.iter().any(|name| name == action || Some(name.as_str()) == group)
+    (named.is_empty() && action != DISCLOSE)
+        || named.iter().any(|name| name == action || Some(name.as_str()) == group)
 }
 
 fn fault<T>(what: impl Into<String>, help: impl Into<String>) -> Result<T, Fault> {

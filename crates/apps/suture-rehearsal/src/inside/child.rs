@@ -1,7 +1,7 @@
 //! A command in the sandbox, with its output in files and a limit on its time.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Seek as _};
 use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::{self, Command, ExitStatus, Stdio};
@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use sha2::{Digest as _, Sha256};
 
+use crate::messages::SNAPSHOT;
 use crate::settings::Settings;
 
 const POLL: Duration = Duration::from_millis(2);
@@ -20,7 +22,7 @@ const QUOTED_MAX: u64 = 400;
 pub(super) struct Child {
     pub(super) name: &'static str,
     process: process::Child,
-    pub(super) stdout: File,
+    stdout: File,
     stderr: File,
     pub(super) begun: Instant,
     timeout: Duration,
@@ -29,11 +31,12 @@ pub(super) struct Child {
 impl Child {
     /// Starts the command `line` of the rehearsal file.
     pub(super) fn shell(name: &'static str, line: &str, settings: &Settings) -> Result<Self, String> {
-        Self::start(
-            name,
-            Command::new("/bin/sh").args(["-ec", line]).envs(&settings.environment),
-            settings.timeout(),
-        )
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-ec", line]).envs(&settings.environment);
+        if settings.has_snapshot() {
+            shell.env("SNAPSHOT", SNAPSHOT);
+        }
+        Self::start(name, &mut shell, settings.timeout())
     }
 
     pub(super) fn start(
@@ -91,6 +94,14 @@ impl Child {
     /// The beginning of its standard output.
     pub(super) fn output(&self, len: u64) -> String {
         text(&self.stdout, 0, len)
+    }
+
+    /// SHA-256 of `prefix` and all its standard output.
+    pub(super) fn digest(&mut self, prefix: &[u8]) -> Result<[u8; 32], String> {
+        let mut digest = Sha256::new_with_prefix(prefix);
+        let read = self.stdout.rewind().and_then(|()| io::copy(&mut self.stdout, &mut digest));
+        read.map_err(|error| format!("the output of `{}` can't be read: {error}", self.name))?;
+        Ok(digest.finalize().into())
     }
 
     /// The end of its output, to be appended to a sentence.

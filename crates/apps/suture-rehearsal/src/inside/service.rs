@@ -1,10 +1,8 @@
 //! One copy of the service: its start, its processes, and the commands that use it.
 
 use std::fs;
-use std::io::{self, Seek as _};
 use std::time::{Duration, Instant};
 
-use sha2::{Digest as _, Sha256};
 use suture_process::TargetProcess;
 
 use super::child::Child;
@@ -118,10 +116,7 @@ impl<'s> Service<'s> {
         let time = load.begun.elapsed();
         phase.fastest = if phase.runs == 1 { time } else { phase.fastest.min(time) };
         phase.output = load.output(OUTPUT_MAX);
-        let mut digest = Sha256::new_with_prefix(phase.digest);
-        let read = load.stdout.rewind().and_then(|()| io::copy(&mut load.stdout, &mut digest));
-        read.map_err(|error| format!("the output of `load` can't be read: {error}"))?;
-        phase.digest = digest.finalize().into();
+        phase.digest = load.digest(&phase.digest)?;
         Ok(result)
     }
 

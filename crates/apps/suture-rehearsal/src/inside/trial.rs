@@ -5,6 +5,7 @@ use suture_text::page::{counted, listed};
 
 use super::patching::{Fault, Operation};
 use super::service::{self, Service};
+use super::snapshot;
 use crate::messages::{Answer, Broken, Check, Job, Observed, Phase, Trial, patch_path};
 
 /// After so many runs of the load, a service that has not run gets no requests from it.
@@ -30,6 +31,7 @@ pub(super) fn run(job: &Job) -> Answer {
             ("revert-under-load", |run| run.under_load("revert")),
             ("code-restored", Run::restored),
         ],
+        Trial::Save { .. } | Trial::Restore { .. } => &[("snapshot", Run::snapshot)],
     };
     let mut run = Run::start(job)?;
     for (name, step) in steps.iter().filter(|(name, _)| *name != "tests" || job.settings.tests.is_some()) {
@@ -75,8 +77,10 @@ impl<'j> Run<'j> {
         Ok(Self { job, service, observed: Observed { deltas, ..Observed::default() } })
     }
 
-    fn begin(&self, verb: &'static str) -> Result<Operation, Fault> {
-        Operation::begin(verb, &patch_path(self.job.bases), &self.service)
+    fn operate(&mut self, verb: &'static str) -> Result<(), Fault> {
+        let pause = Operation::begin(verb, &patch_path(self.job.bases), &self.service)?.finish()?;
+        self.observed.pause_us = self.observed.pause_us.max(Some(pause));
+        Ok(())
     }
 
     /// Checks that the service runs the code of its files and base patches, and no other.
@@ -104,7 +108,7 @@ impl<'j> Run<'j> {
     }
 
     fn hole_closed(&mut self) -> Result<String, Fault> {
-        self.begin("apply")?.finish()?;
+        self.operate("apply")?;
         match self.service.probe()? {
             None => Ok("`probe` shows no hole, and the service still answers".to_owned()),
             Some(how) => Err(how.into()),
@@ -112,7 +116,7 @@ impl<'j> Run<'j> {
     }
 
     fn hole_returns(&mut self) -> Result<String, Fault> {
-        self.begin("revert")?.finish()?;
+        self.operate("revert")?;
         self.hole_shown()
     }
 
@@ -146,6 +150,7 @@ impl<'j> Run<'j> {
             }
             operation.finish()
         })?;
+        self.observed.pause_us = self.observed.pause_us.max(Some(pause));
         Ok(format!("the service was stopped for {pause} µs"))
     }
 
@@ -175,6 +180,21 @@ impl<'j> Run<'j> {
     fn tests(&mut self) -> Result<String, Fault> {
         self.service.run("tests", self.job.settings.tests.as_deref().unwrap_or_default())?;
         Ok("they pass with and without the patch".to_owned())
+    }
+
+    /// Saves or loads. The check that gets a name is made of two copies.
+    fn snapshot(&mut self) -> Result<String, Fault> {
+        let Job { settings, trial, .. } = self.job;
+        let commands =
+            settings.snapshot.as_ref().ok_or_else(|| Fault::Setup("there is no `[snapshot]`".to_owned()))?;
+        if matches!(trial, Trial::Save { is_patched: true } | Trial::Restore { is_patched: true, .. }) {
+            self.operate("apply")?;
+        }
+        match trial {
+            Trial::Restore { state, .. } => snapshot::restore(&mut self.service, commands, state)?,
+            _ => self.observed.saved = Some(snapshot::save(&mut self.service, commands)?),
+        }
+        Ok(String::new())
     }
 
     fn restored(&mut self) -> Result<String, Fault> {

@@ -13,6 +13,10 @@ const FILE: &str = r#"The rehearsal file (a shell runs the commands):
   load = "checks/replay"               # must print the same with and without the patch
   tests = "checks/all"                 # optional; must pass with and without the patch
   probe = "checks/hole"                # 0: safe; 1, or a crash of the service: vulnerable
+  # Optional: a snapshot from before the patch must load after it, and the reverse.
+  snapshot.save = "checks/dump > $SNAPSHOT"
+  snapshot.load = "checks/restore < $SNAPSHOT"
+  snapshot.fingerprint = "checks/root" # prints the same for the same state
   # The defaults of the other keys:
   short_lived_workers = false
   environment = {}

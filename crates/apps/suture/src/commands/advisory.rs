@@ -30,7 +30,8 @@ use super::case::store::Stored;
 use super::case::{now, who};
 use super::connection::Connection;
 use crate::args::advisory::{
-    AdvisoryArgs, AdvisoryCommand, Category, Format, NewArgs, PublishArgs, RenderArgs, ShowArgs, StageChoice, UpdateArgs, VersionArgs,
+    AdvisoryArgs, AdvisoryCommand, Category, Format, NewArgs, PublishArgs, RenderArgs, ShowArgs, StageChoice,
+    UpdateArgs, VersionArgs,
 };
 use crate::args::connection::ConnectionArgs;
 use crate::console::Console;
@@ -103,7 +104,12 @@ fn update(args: &UpdateArgs, act: &Act, console: &Console) -> Result<Exit, Failu
 fn publish(args: &PublishArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let PublishArgs { case, note, connection, rollouts, version } = args;
     let rollouts = Some((connection, rollouts.as_slice()));
-    revise(&Request { case, to: Some(Stage::Published), note, editorial: false, rollouts }, version, act, console)
+    revise(
+        &Request { case, to: Some(Stage::Published), note, editorial: false, rollouts },
+        version,
+        act,
+        console,
+    )
 }
 
 fn revise(request: &Request<'_>, args: &VersionArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
@@ -233,13 +239,21 @@ fn remarks(before: &Advisory, update: &Update, protection: Option<&Protection>) 
         if before.revised(&Update { force: None, forbidden: None, ..update.clone() }).is_err() {
             remarks.push(format!("against the time that was agreed, because: {reason}"));
         }
-        remarks.extend(update.forbidden.iter().map(|why| format!("against the policy ({why:.1000}), because: {reason}")));
+        remarks.extend(
+            update.forbidden.iter().map(|why| format!("against the policy ({why:.1000}), because: {reason}")),
+        );
     }
     remarks
 }
 
 /// Writes the version into the timeline of the case.
-fn note(stored: Stored, update: &Update, advisory: &Advisory, remarks: Vec<String>, act: &Act) -> Result<(), Failure> {
+fn note(
+    stored: Stored,
+    update: &Update,
+    advisory: &Advisory,
+    remarks: Vec<String>,
+    act: &Act,
+) -> Result<(), Failure> {
     let Some(last) = advisory.revision.last() else { return Ok(()) };
     act.word("version", &last.number.to_string());
     act.word("stage", last.stage.name());

@@ -55,7 +55,9 @@ fn answer(question: &Example, pack: &suture_policy::Pack, console: &Console) -> 
             decision::answer(&about, &decision, &pack.unknown_names(&question.people), console)
         }
         (_, _, Answer::Route(decision)) => route::answer(&question.facts, &[], &decision, console),
-        (_, _, Answer::Disclosure(decision)) => disclosure::answer(question.protection.as_ref(), &decision, console),
+        (_, _, Answer::Disclosure(decision)) => {
+            disclosure::answer(question.protection.as_ref(), &decision, console)
+        }
         (_, _, Answer::Decision(_)) => Err(unanswerable(&RequestError::Missing("patch"))),
     }
 }

@@ -6,18 +6,21 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
+use suture_dossier::Dossier;
 use suture_host::audit::act::{Act, content};
 use suture_host::trust::statement_file;
 use suture_host::{Failure, files, signer};
 use suture_rehearsal::{Check, Outcome, Settings, Setup};
 use suture_text::page::{INDENT, Look, Page, Tone, clean};
-use suture_trust::{Digest, KeyId, Kind, Statement, Subject};
+use suture_trust::{Digest, KeyId, Kind, Statement, Subject, TestResult};
 
 use crate::args::RehearseArgs;
 use crate::console::{Console, Progress};
 use crate::exit::Exit;
 
 const SETTINGS: &str = "the rehearsal file";
+const NO_SNAPSHOT: &str = "the dossier says that the patch modifies data, but snapshots were not checked; \
+                           add `[snapshot]` to the rehearsal file";
 const SETTINGS_BYTES_MAX: u64 = 64 << 10;
 
 #[derive(Serialize)]
@@ -30,6 +33,10 @@ struct Document {
     /// The ids of the deltas that were tried, and of those for other builds.
     deltas: Vec<String>,
     untried: Vec<String>,
+    /// The longest stop of a process.
+    longest_pause_us: Option<u64>,
+    /// What the rehearsal file should check, and doesn't.
+    warnings: Vec<&'static str>,
     signed: Option<Signed>,
 }
 
@@ -53,12 +60,22 @@ pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<E
     let path = args.statements.clone().unwrap_or_else(|| statement_file::beside(&args.file));
     signer.as_ref().map_or(Ok(()), |_| files::check_directory_of(&path))?;
 
-    let Outcome { deltas, checks } = rehearse(args, &settings, &bundle)?;
+    let Outcome { deltas, checks, pause_us } = rehearse(args, &settings, &bundle)?;
+    let is_unchecked = !settings.has_snapshot() && modifies_data(contents.dossier);
     let ids = contents.deltas.into_iter().map(|delta| delta.facts.id);
     let (deltas, untried) = ids.partition(|id| deltas.contains(id));
     let passed = checks.iter().all(|check| check.passed);
-    let mut document =
-        Document { schema: 1, id: Digest::of(&bundle), passed, checks, deltas, untried, signed: None };
+    let mut document = Document {
+        schema: 1,
+        id: Digest::of(&bundle),
+        passed,
+        checks,
+        deltas,
+        untried,
+        longest_pause_us: pause_us,
+        warnings: Vec::from_iter(is_unchecked.then_some(NO_SNAPSHOT)),
+        signed: None,
+    };
     if let Some(signer) = signer {
         let key = signer.public_key().id();
         act.by(key.as_str());
@@ -74,6 +91,11 @@ pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<E
     }
     console.answer(&document, |look| text(&document, *look))?;
     Ok(if passed { Exit::Done } else { Exit::PolicyRefused })
+}
+
+fn modifies_data(dossier: &str) -> bool {
+    let is_data = |answer: &String| !answer.trim().eq_ignore_ascii_case("none");
+    Dossier::parse(dossier).is_ok_and(|dossier| dossier.answers.data.modified.iter().any(is_data))
 }
 
 fn read_settings(path: &Path) -> Result<(Settings, Digest), Failure> {
@@ -111,12 +133,13 @@ fn statement(args: &RehearseArgs, document: &Document, settings: Digest) -> Resu
     };
     let settings = json!({"name": name(&args.settings), "digest": {"sha256": settings}});
     let deltas = document.deltas.iter().map(|id| json!({"name": "delta", "digest": {"sha256": id}}));
-    let fields = Map::from_iter([
+    let mut fields = Map::from_iter([
         ("result".to_owned(), json!(if document.passed { "PASSED" } else { "FAILED" })),
         ("configuration".to_owned(), std::iter::once(settings).chain(deltas).collect()),
         ("passedTests".to_owned(), checks(true)),
         ("failedTests".to_owned(), checks(false)),
     ]);
+    fields.extend(document.longest_pause_us.map(|pause| (TestResult::PAUSE.to_owned(), json!(pause))));
     let subject = Subject { name: name(&args.file), digest: document.id };
     let now = Timestamp::now();
     Statement::from_fields(
@@ -137,6 +160,9 @@ fn text(document: &Document, look: Look) -> String {
     }
     for id in &document.untried {
         page.prose(INDENT, "not tried:", Tone::Strong, &format!("delta {id:.12} is for another build"));
+    }
+    for warning in &document.warnings {
+        page.prose(INDENT, "warning:", Tone::Warn, warning);
     }
     page.gap();
     let signed = match &document.signed {

@@ -63,17 +63,25 @@ fn an_advisory_waits_for_more_than_two_thirds_of_the_voting_power() {
     fleet.steer("hole", Steering::Start).unwrap();
     let awaits_approval = |power| {
         fleet.await_view("hole", |view| {
-            view.groups[0].patched == power && view.blockers.iter().any(|blocker| blocker.contains("approval"))
+            view.groups[0].patched == power
+                && view.blockers.iter().any(|blocker| blocker.contains("approval"))
         })
     };
     awaits_approval(40);
-    refused(&fleet, PUBLISH, "more than two thirds of the voting power of each BFT group; group validators has 40 of");
+    refused(
+        &fleet,
+        PUBLISH,
+        "more than two thirds of the voting power of each BFT group; group validators has 40 of",
+    );
 
     fleet.steer("hole", Steering::Promote(2)).unwrap();
     awaits_approval(50);
     run(&fleet, 0, PUBLISH);
     assert!(file(&fleet, "advisory.toml").contains("stage = \"published\""));
-    assert!(file(&fleet, "timeline.jsonl").contains("50 of its voting power of 60 patched; the patch is in effect on 5 of 6"));
+    assert!(
+        file(&fleet, "timeline.jsonl")
+            .contains("50 of its voting power of 60 patched; the patch is in effect on 5 of 6")
+    );
     let log = run(&fleet, 0, "audit show").to_string();
     assert!(log.matches("advisory.stage").count() == 3 && log.contains("disclosure"), "{log}");
 }
@@ -106,7 +114,11 @@ fn a_pack_that_demands_protection_is_overruled_only_on_record() {
     run(&fleet, 0, &format!("{publish} hole --force leaked"));
     assert!(file(&fleet, "advisory.toml").contains("forced = \"leaked\""));
     let timeline = file(&fleet, "timeline.jsonl");
-    assert!(timeline.contains("against the policy (the rule `all-nodes`") && !timeline.contains("against the time"), "{timeline}");
+    assert!(
+        timeline.contains("against the policy (the rule `all-nodes`")
+            && !timeline.contains("against the time"),
+        "{timeline}"
+    );
     // What is public already can be corrected.
     run(&fleet, 0, &format!("{update} --summary Worse"));
 }
@@ -114,7 +126,11 @@ fn a_pack_that_demands_protection_is_overruled_only_on_record() {
 #[test]
 fn a_group_whose_members_are_unknown_is_unprotected() {
     let fleet = with_case("disclosure-unknown");
-    let node = suture_rollout::Node { name: "a".to_owned(), groups: ["ring".to_owned()].into(), ..Default::default() };
+    let node = suture_rollout::Node {
+        name: "a".to_owned(),
+        groups: ["ring".to_owned()].into(),
+        ..Default::default()
+    };
     let mut agent = fleet.prepare_node("a", "");
     let token = digest(&fs::read(agent.here.join("token")).unwrap());
     let expires = jiff::Timestamp::now() + std::time::Duration::from_hours(1);

@@ -26,6 +26,7 @@ mod recorded;
 mod refusals;
 mod refused;
 mod rehearsed;
+mod rehearsed_state;
 mod released;
 mod reproduced;
 mod revoked;

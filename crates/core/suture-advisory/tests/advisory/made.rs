@@ -83,7 +83,16 @@ pub(crate) fn full() -> Advisory {
 
 pub(crate) fn update(to: Option<Stage>, at: &str) -> Update {
     let summary = line(if to.is_none() { "What is new" } else { "Another stage" });
-    Update { to, summary, editorial: false, force: None, case_until: None, forbidden: None, at: moment(at), by: line("alice") }
+    Update {
+        to,
+        summary,
+        editorial: false,
+        force: None,
+        case_until: None,
+        forbidden: None,
+        at: moment(at),
+        by: line("alice"),
+    }
 }
 
 /// The full one in a stage.

@@ -217,13 +217,24 @@ impl Written {
             kept.chain(self.also).map(|statement| statement.complete(self.now, &digest)).collect();
         let Self { people, now, case, patch, emergency, authors, protection, .. } = self;
         let facts = Facts { now, case, patch, emergency, authors };
-        Ok(Example { name: self.name, line, ask, is_disclosure, protection, facts, statements, people, expect })
+        Ok(Example {
+            name: self.name,
+            line,
+            ask,
+            is_disclosure,
+            protection,
+            facts,
+            statements,
+            people,
+            expect,
+        })
     }
 
     fn ask(&self) -> Result<Option<RequestKind>, String> {
         let node = || self.node.clone().ok_or_else(|| "the question needs a table `node`".to_owned());
-        let word =
-            self.ask.ok_or_else(|| "the question needs `ask`: run, activate, publish, route or disclose".to_owned())?;
+        let word = self.ask.ok_or_else(|| {
+            "the question needs `ask`: run, activate, publish, route or disclose".to_owned()
+        })?;
         Ok(match word {
             AskWord::Run => {
                 Some(RequestKind::Run { node: node()?, switch: self.switch.unwrap_or(Switch::On) })

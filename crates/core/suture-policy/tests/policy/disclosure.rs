@@ -12,7 +12,11 @@ fn load(rule: &str) -> Result<Pack, PackError> {
 }
 
 fn group(quorum: Quorum, patched: u64, power: u64) -> Protection {
-    Protection { patched: 1, targets: 2, groups: vec![Group { name: "g".to_owned(), quorum, patched, power }] }
+    Protection {
+        patched: 1,
+        targets: 2,
+        groups: vec![Group { name: "g".to_owned(), quorum, patched, power }],
+    }
 }
 
 fn allows(pack: &Pack, protection: Option<&Protection>) -> bool {
@@ -36,7 +40,10 @@ fn rules_for_all_actions_load_and_do_not_count() {
 fn a_rule_that_would_not_count_or_has_a_mistake_is_refused() {
     for (rule, what) in [
         (format!("permit {HEAD}"), "would not count"),
-        ("forbid (principal, action, resource) when { action == Action::\"disclose\" }".to_owned(), "would not count"),
+        (
+            "forbid (principal, action, resource) when { action == Action::\"disclose\" }".to_owned(),
+            "would not count",
+        ),
         (format!("forbid {HEAD} when {{ context.protection.patched == 0 }}"), "protection"),
     ] {
         let error = load(&rule).unwrap_err();

@@ -19,7 +19,11 @@ use crate::commands::connection::Connection;
 
 /// What these rollouts protect now. A group counts for each rollout by itself, because two plans may
 /// use one name for different groups.
-pub(super) fn protection(server: &Connection<'_>, names: &[String], advisory: &Advisory) -> Result<Protection, Failure> {
+pub(super) fn protection(
+    server: &Connection<'_>,
+    names: &[String],
+    advisory: &Advisory,
+) -> Result<Protection, Failure> {
     let nodes = server.ask(suture_transport::OperatorClient::fleet)?.nodes;
     let mut protection = Protection::default();
     for name in names.iter().collect::<BTreeSet<_>>() {
@@ -40,7 +44,11 @@ pub(super) fn protection(server: &Connection<'_>, names: &[String], advisory: &A
 }
 
 /// Why the rules forbid disclosure, if they do.
-pub(super) fn objection(location: &AdvisoryLocation, protection: Option<&Protection>, trust: Option<&Path>) -> Result<Option<String>, Failure> {
+pub(super) fn objection(
+    location: &AdvisoryLocation,
+    protection: Option<&Protection>,
+    trust: Option<&Path>,
+) -> Result<Option<String>, Failure> {
     let (cases, id) = location.case()?;
     let (case, found) = case::classified(cases, id)?;
     let rules = trust_dir::rules_or_default(trust)?;
@@ -67,10 +75,13 @@ fn check(view: &RolloutView, advisory: &Advisory) -> Result<(), Failure> {
     let name = clean(&view.summary.name);
     let mut bundles = advisory.hot_patch.iter().filter_map(|patch| patch.bundle.as_ref());
     if !bundles.any(|bundle| bundle.to_string() == view.bundle) {
-        return Err(Failure::usage(format!("the rollout `{name}` is not known to be for the case {}", advisory.id))
-            .with_code("other-case")
-            .why(&clean(&format!("the advisory doesn't name its bundle {:.12}", view.bundle)))
-            .help("name a rollout of this case, or add the bundle's file with --hot-patch BUNDLE"));
+        return Err(Failure::usage(format!(
+            "the rollout `{name}` is not known to be for the case {}",
+            advisory.id
+        ))
+        .with_code("other-case")
+        .why(&clean(&format!("the advisory doesn't name its bundle {:.12}", view.bundle)))
+        .help("name a rollout of this case, or add the bundle's file with --hot-patch BUNDLE"));
     }
     if view.summary.targets == 0 {
         return Err(Failure::usage(format!("the rollout `{name}` has no nodes"))
@@ -91,7 +102,12 @@ fn group(view: &GroupView, protects: bool) -> Group {
         suture_rollout::Quorum::Bft => Quorum::Bft,
         suture_rollout::Quorum::Majority => Quorum::Majority,
     };
-    Group { name: view.name.clone(), quorum, patched: if protects { view.patched } else { 0 }, power: view.power }
+    Group {
+        name: view.name.clone(),
+        quorum,
+        patched: if protects { view.patched } else { 0 },
+        power: view.power,
+    }
 }
 
 /// The groups that a rollout touches without knowing their voting power. A group from the nodes'
@@ -108,7 +124,8 @@ fn unknown_groups(view: &RolloutView, nodes: &[NodeView]) -> BTreeSet<String> {
     unknown.retain(|name| view.groups.iter().all(|known| known.name != *name));
     // Each node of such a rollout is in a consensus group.
     if view.class != Class::Local {
-        let voters: BTreeSet<_> = view.groups.iter().flat_map(|group| &group.members).map(|voter| &voter.name).collect();
+        let voters: BTreeSet<_> =
+            view.groups.iter().flat_map(|group| &group.members).map(|voter| &voter.name).collect();
         let outside = view.nodes.iter().find(|node| !node.skipped && !voters.contains(&node.name));
         unknown.extend(outside.map(|node| format!("(that of node {})", node.name)));
     }

@@ -16,7 +16,11 @@ struct Document<'a> {
     protection: Option<&'a Protection>,
 }
 
-pub(super) fn answer(protection: Option<&Protection>, decision: &DisclosureDecision, console: &Console) -> Result<Exit, Failure> {
+pub(super) fn answer(
+    protection: Option<&Protection>,
+    decision: &DisclosureDecision,
+    console: &Console,
+) -> Result<Exit, Failure> {
     let document = Document { schema: 1, decision, protection };
     console.answer(&document, |look| text(&document, *look))?;
     Ok(if decision.allowed { Exit::Done } else { Exit::PolicyRefused })
@@ -24,12 +28,21 @@ pub(super) fn answer(protection: Option<&Protection>, decision: &DisclosureDecis
 
 fn text(Document { decision, protection, .. }: &Document<'_>, look: Look) -> String {
     let mut page = Page::new(look);
-    page.heading(if decision.allowed { "The advisory may be published" } else { "The advisory may not be published" });
+    page.heading(if decision.allowed {
+        "The advisory may be published"
+    } else {
+        "The advisory may not be published"
+    });
     if let Some(protection) = protection {
         page.prose(2, "facts", Tone::Strong, &clean(&protection.to_string()));
     }
     for (rule, needs) in decision.rules.iter().zip(&decision.missing) {
-        page.prose(2, "missing", Tone::Bad, &clean(&format!("{needs} ({}, {}:{})", rule.rule, rule.file, rule.line)));
+        page.prose(
+            2,
+            "missing",
+            Tone::Bad,
+            &clean(&format!("{needs} ({}, {}:{})", rule.rule, rule.file, rule.line)),
+        );
     }
     for failed in &decision.failed {
         page.prose(2, "failed", Tone::Bad, &clean(failed));
