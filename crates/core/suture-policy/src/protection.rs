@@ -77,7 +77,7 @@ impl fmt::Display for Protection {
         let majority = self.least(Quorum::Majority).filter(|group| Some(*group) != bft);
         for Group { name, quorum, patched, power } in bft.into_iter().chain(majority) {
             match quorum {
-                Quorum::Unknown => write!(f, "the members of group {name} are unknown; ")?,
+                Quorum::Unknown => write!(f, "the members of the group {name} are unknown; ")?,
                 _ => write!(f, "group {name} has {patched} of its voting power of {power} patched; ")?,
             }
         }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
+use suture_agent::DataBoundary;
 use suture_dossier::Dossier;
 use suture_host::audit::act::{Act, content};
 use suture_host::trust::statement_file;
@@ -94,8 +95,8 @@ pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<E
 }
 
 fn modifies_data(dossier: &str) -> bool {
-    let is_data = |answer: &String| !answer.trim().eq_ignore_ascii_case("none");
-    Dossier::parse(dossier).is_ok_and(|dossier| dossier.answers.data.modified.iter().any(is_data))
+    Dossier::parse(dossier)
+        .is_ok_and(|dossier| DataBoundary::of(&dossier.answers.data.modified, &[]).modifies)
 }
 
 fn read_settings(path: &Path) -> Result<(Settings, Digest), Failure> {

@@ -132,12 +132,30 @@ fn a_group_whose_members_are_unknown_is_unprotected() {
         ..Default::default()
     };
     let mut agent = fleet.prepare_node("a", "");
-    let token = digest(&fs::read(agent.here.join("token")).unwrap());
+    let token = suture_transport::secret();
+    fs::write(agent.here.join("token"), &token).unwrap();
+    let token = digest(token.as_bytes());
     let expires = jiff::Timestamp::now() + std::time::Duration::from_hours(1);
     fleet.act(Command::Invite { node, token, expires }).unwrap();
     agent.start_agent();
     fleet.await_node("a", suture_fleet_api::view::NodeState::Online);
     fleet.create("hole", "hole", QUICK).unwrap();
     let publish = "advisory publish hole --rollout hole --hot-patch hole.bundle --by ann";
-    refused(&fleet, publish, "the members of group ring are unknown");
+    refused(&fleet, publish, "the members of the group ring are unknown");
+
+    // A patch that changes messages is for a group, even if nobody has named one.
+    fleet.bundle("wire", "\"new\"", |dossier| {
+        dossier
+            .replace("\"answer to id\"", "\"hole\"")
+            .replace("consensus_class = \"local\"", "consensus_class = \"wire\"")
+    });
+    fleet.steer("hole", Steering::Start).unwrap();
+    fleet.await_state("hole", Completed);
+    fleet.create("wire", "wire", QUICK).unwrap();
+    refused(
+        &fleet,
+        &format!("{publish} --rollout wire --hot-patch wire.bundle"),
+        "the group of node a are unknown",
+    );
+    run(&fleet, 0, publish);
 }

@@ -130,6 +130,22 @@ fn the_route_of_a_case() {
 }
 
 #[test]
+fn a_question_about_disclosure() {
+    let here = directory("policy-disclose");
+    let answers = [20, 21, 31].map(|patched| {
+        let group = format!("{{ name = \"chain\", quorum = \"bft\", patched = {patched}, power = 30 }}");
+        let protection = format!("protection = {{ patched = 2, targets = 3, groups = [{group}] }}");
+        write(
+            &here,
+            "question.toml",
+            &format!("ask = \"disclose\"\nnow = 2026-03-01T12:00:00Z\n{protection}{CASE}"),
+        );
+        transcript(&here, &["policy", "eval", "question.toml"])
+    });
+    insta::assert_snapshot!(answers.join("\n"));
+}
+
+#[test]
 fn an_operators_own_pack() {
     let here = directory("policy-own");
     own_pack(&here);

@@ -122,12 +122,12 @@ fn unknown_groups(view: &RolloutView, nodes: &[NodeView]) -> BTreeSet<String> {
     let exposed = nodes.iter().filter(is_exposed).flat_map(|node| &node.node.groups);
     let mut unknown: BTreeSet<_> = exposed.filter(|name| touched.contains(name)).cloned().collect();
     unknown.retain(|name| view.groups.iter().all(|known| known.name != *name));
-    // Each node of such a rollout is in a consensus group.
+    // Each node of such a rollout is in a consensus group. The server leaves out one whose nodes are all skipped.
     if view.class != Class::Local {
         let voters: BTreeSet<_> =
             view.groups.iter().flat_map(|group| &group.members).map(|voter| &voter.name).collect();
-        let outside = view.nodes.iter().find(|node| !node.skipped && !voters.contains(&node.name));
-        unknown.extend(outside.map(|node| format!("(that of node {})", node.name)));
+        let outside = view.nodes.iter().find(|node| !voters.contains(&node.name));
+        unknown.extend(outside.map(|node| format!("of node {}", node.name)));
     }
     unknown
 }
