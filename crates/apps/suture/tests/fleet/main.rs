@@ -2,11 +2,13 @@
 
 mod agents;
 mod api;
+mod audits;
 mod checkpoints;
 #[path = "../../../../system/suture-fleet-store/tests/store/cluster.rs"]
 mod cluster;
 mod commands;
 mod databases;
+mod disclosure;
 mod environment;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../governance/fixture.rs"]
@@ -33,3 +35,4 @@ mod traffic;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../cli/transcript.rs"]
 mod transcript;
+mod upgrades;
