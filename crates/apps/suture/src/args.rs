@@ -12,6 +12,7 @@ mod choices;
 pub(crate) mod connection;
 mod data_choice;
 mod dossier;
+pub(crate) mod drill;
 mod duration;
 pub(crate) mod fleet;
 mod key;
@@ -124,6 +125,7 @@ pub(crate) enum Command {
     Server(server::ServerArgs),
     Fleet(fleet::FleetArgs),
     Rollout(rollout::RolloutArgs),
+    Drill(drill::DrillArgs),
     Report(report::ReportArgs),
     Case(Box<case::CaseArgs>),
     Policy(PolicyArgs),

@@ -76,6 +76,7 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         // The server records these in the fleet's log.
         | Command::Fleet(_)
         | Command::Rollout(_)
+        | Command::Drill(_)
         // The agent records each of its operations separately.
         | Command::Agent(_)
         // The server has a log of its own.

@@ -16,6 +16,7 @@ mod connection;
 mod diff;
 mod doctor;
 mod dossier;
+mod drill;
 mod fetch;
 mod fleet;
 mod inspect;
@@ -83,6 +84,7 @@ pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exi
         Command::Fetch(args) => fetch::run(args, act, console),
         Command::Fleet(args) => fleet::run(args, console),
         Command::Rollout(args) => rollout::run(args, console),
+        Command::Drill(args) => drill::run(args, console),
         Command::Report(args) => report::run(args, console),
         Command::Completions(args) => completions::run(args),
         Command::ManPages(args) => man_pages::run(args),

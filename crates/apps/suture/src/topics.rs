@@ -29,6 +29,7 @@ const TOPICS: &[Topic] = topics! {
     "server-settings": "server.toml: addresses, database and roles of a fleet",
     "agent-settings": "agent.toml: which patches the agent keeps in place",
     "plan-format": "the plan of a rollout: stages, windows and gates",
+    "drill-format": "the scenario of a drill, and the target file of a site",
     "statement-format": "signed statements, and what each needs",
     "case-format": "case.toml: the record of a vulnerability",
     "advisory-format": "advisory.toml: the public text about it",

@@ -6,6 +6,8 @@ use suture_rollout::{Activation, Node};
 use suture_trust::{Digest, Envelope, SignError, Signer};
 use utoipa::ToSchema;
 
+use crate::drill::{Report, Schedule};
+
 /// The DSSE payload type under which acts are signed.
 pub const PAYLOAD_TYPE: &str = "application/vnd.suture.act+json";
 /// How long a signature counts at most.
@@ -87,6 +89,15 @@ pub enum Command {
     RevokeTokens(String),
     /// Has every node compare the code in memory with builds and patches.
     Audit,
+    /// Says when a scenario is to be drilled. The server only reminds, and runs nothing.
+    ScheduleDrill {
+        /// Its name.
+        scenario: String,
+        /// Absent to remove the schedule.
+        schedule: Option<Schedule>,
+    },
+    /// Keeps the report of a drill.
+    ReportDrill(Box<Report>),
 }
 
 /// What a rollout can be told. Stages count from 1.
@@ -195,6 +206,8 @@ impl Command {
             Self::IssueToken { .. } => "issue-token",
             Self::RevokeTokens(_) => "revoke-tokens",
             Self::Audit => "audit",
+            Self::ScheduleDrill { .. } => "schedule-drill",
+            Self::ReportDrill(_) => "report-drill",
         }
     }
 

@@ -10,6 +10,7 @@
 #![forbid(unsafe_code)]
 
 pub mod act;
+pub mod drill;
 mod error;
 pub mod node;
 pub mod record;

@@ -87,6 +87,13 @@ pub enum Record {
     Restored(String),
     /// This node has seen entries of this term that the database lost, in a fail-over or a restore.
     EntriesLost(String, Term),
+    /// A scheduled drill has not been run in time.
+    DrillOverdue {
+        /// The name of its scenario.
+        scenario: String,
+        /// When it was due.
+        due: Timestamp,
+    },
     /// Something happened in the rollout with this name.
     Rollout(String, RolloutRecord),
 }

@@ -33,6 +33,8 @@ const DEFAULT_ROLES: [(&[&str], &[Role]); 4] = [
             "revoke",
             "retire",
             "audit",
+            "schedule-drill",
+            "report-drill",
         ],
         &[Operator, Commander],
     ),

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
+use suture_drill::Calendar;
 use suture_fleet_api::act::{Act, Command, Steering};
 use suture_fleet_api::record::{Record, RolloutRecord};
 use suture_gates::{History, PlanFile};
@@ -72,6 +73,7 @@ pub struct Fleet {
     new_plan: Option<PlanFile>,
     /// The id of the last audit.
     audit: Option<String>,
+    drills: Calendar,
     traffic: traffic::Traffic,
     history: History,
     anonymous: refusals::Anonymous,
@@ -91,6 +93,7 @@ impl Fleet {
     /// A fleet with an empty log. All of its servers have the same `secret`.
     pub fn new(facilities: Facilities, secret: &[u8]) -> Self {
         Self {
+            drills: Calendar::new(facilities.zones.clone()),
             facilities,
             now: Timestamp::UNIX_EPOCH,
             clock: Duration::ZERO,
@@ -235,8 +238,9 @@ impl Fleet {
                 let rollout = self.rollout_mut(name)?;
                 rollout.longest_pause_us = rollout.longest_pause_us.max(*pause_us);
             }
-            Record::Rollout(..) | Record::Refused { .. } => {}
+            Record::Rollout(..) | Record::Refused { .. } | Record::DrillOverdue { .. } => {}
         }
+        self.drills.apply(self.now, record);
         self.terms.size += 1;
         self.note_changes(record);
         Some(())
@@ -255,7 +259,7 @@ impl Fleet {
             Command::Steer { rollout, request: Steering::Activate(_) } => {
                 self.rollout_mut(rollout)?.acts.push(act.clone())
             }
-            Command::Login | Command::Steer { .. } => {}
+            Command::Login | Command::Steer { .. } | Command::ScheduleDrill { .. } | Command::ReportDrill(_) => {}
             Command::Invite { node, token, expires } => self.nodes.invite(node, token, *expires),
             Command::Label(node) => self.nodes.label(node)?,
             Command::Revoke(node) => self.nodes.exclude(node, Standing::Revoked)?,

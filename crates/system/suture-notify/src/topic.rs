@@ -25,10 +25,11 @@ impl Topic {
     pub(crate) fn of(kind: &str) -> Option<Self> {
         Some(match kind.split_once('.')? {
             ("rollout", "stage" | "soak" | "completed") => Self::Stages,
-            ("rollout", "verdict" | "gate") => Self::Verdicts,
+            ("rollout", "verdict" | "gate") | ("operator", "report-drill") => Self::Verdicts,
             // A request has a line only if the server paused, and an audit only if it found drift.
             ("rollout", "alarm" | "request" | "attempt-failed")
             | ("node", "audit")
+            | ("drill", "overdue")
             | ("server", "entries-lost") => Self::Alarms,
             ("rollout", "rolling-back" | "rolled-back") => Self::Rollbacks,
             (

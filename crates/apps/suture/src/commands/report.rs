@@ -76,7 +76,7 @@ fn read(args: &ReportArgs, console: &Console) -> Result<Report, Failure> {
     suture_report::report(&args.rollout, &log, policy.is_some()).ok_or_else(|| unknown(&args.rollout, &log))
 }
 
-fn records(export: &[u8]) -> Result<Vec<Logged>, Box<dyn Error>> {
+pub(super) fn records(export: &[u8]) -> Result<Vec<Logged>, Box<dyn Error>> {
     let (mut reader, mut log) = (ExportReader::new(export)?, Vec::new());
     while let Some(next) = reader.next_record()? {
         let ExportRecord::Entry { index, entry, .. } = next else { continue };

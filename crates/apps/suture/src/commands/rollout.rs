@@ -1,9 +1,9 @@
 //! `suture rollout …`: dispatches the subcommands, and steers rollouts.
 
 mod consensus;
-mod create;
+pub(super) mod create;
 mod gates;
-mod plan;
+pub(super) mod plan;
 mod status;
 mod watch;
 

@@ -18,6 +18,7 @@ impl Record {
             Self::Audited { .. } => "node.audit",
             Self::Draining { .. } => "node.drain",
             Self::Restored(_) => "node.restore",
+            Self::DrillOverdue { .. } => "drill.overdue",
             Self::Rollout(_, record) => return format!("rollout.{}", record.kind()),
         };
         name.to_owned()
@@ -43,6 +44,9 @@ impl Record {
             Self::Draining { node, .. } => format!("{node} is drained"),
             Self::Restored(node) => format!("{node} has its traffic again"),
             Self::EntriesLost(node, _) => format!("the database has lost entries that {node} has seen"),
+            Self::DrillOverdue { scenario, due } => {
+                format!("the drill {scenario} was due at {due:.0}; run it with `suture drill run --due`")
+            }
             Self::Rollout(_, record) => record.text()?,
         })
     }
@@ -141,6 +145,15 @@ fn command(command: &Command) -> String {
         Command::IssueToken { role, expires, .. } => format!("made a token as {role}, until {expires:.0}"),
         Command::RevokeTokens(principal) => format!("revoked the tokens of {principal}"),
         Command::Audit => "asked for an audit of all nodes".to_owned(),
+        Command::ScheduleDrill { scenario, schedule: Some(schedule) } => {
+            format!("scheduled the drill {scenario} for {:?} in {}", schedule.cron, schedule.zone)
+        }
+        Command::ScheduleDrill { scenario, schedule: None } => {
+            format!("removed the schedule of the drill {scenario}")
+        }
+        Command::ReportDrill(report) => {
+            format!("ran the drill {}: {}, score {}", report.scenario, report.outcome, report.score)
+        }
     }
 }
 

@@ -112,6 +112,14 @@ impl Fleet {
                 self.record(acted);
             }
             Command::Audit => self.record(acted),
+            Command::ScheduleDrill { scenario, schedule } => {
+                self.drills.check(scenario, schedule.as_ref(), self.now).map_err(|why| BadInput.because(why))?;
+                self.record(acted);
+            }
+            Command::ReportDrill(report) => {
+                suture_drill::check_report(report).map_err(|why| BadInput.because(why))?;
+                self.record(acted);
+            }
         }
         Ok(())
     }

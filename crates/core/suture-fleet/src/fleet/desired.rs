@@ -90,6 +90,7 @@ impl Fleet {
             Record::Rollout(..)
             | Record::Refused { .. }
             | Record::Draining { .. }
+            | Record::DrillOverdue { .. }
             | Record::EntriesLost(..) => return,
         };
         match node {

@@ -32,6 +32,9 @@ impl Fleet {
             self.census_until = Duration::ZERO;
         }
         self.summarize_refusals();
+        for reminder in self.drills.reminders(self.now) {
+            self.record(reminder);
+        }
         for rollout in 0..self.rollouts.len() {
             if is_new_second && self.rollouts[rollout].state().phase().is_in_stage() {
                 self.judge(rollout);

@@ -63,7 +63,7 @@ pub(super) fn upload(
 }
 
 /// Reads both files before it sends either. Returns the digest of the bundle, and its approvals.
-fn send(
+pub(in crate::commands) fn send(
     server: &Connection<'_>,
     path: &Path,
     statements: Option<&Path>,

@@ -15,7 +15,7 @@ use crate::console::Console;
 use crate::exit::Exit;
 
 /// The text of a plan file that a rollout would accept, and its plan without a bundle.
-pub(super) fn read(path: &Path) -> Result<(String, Plan), Failure> {
+pub(crate) fn read(path: &Path) -> Result<(String, Plan), Failure> {
     let text = files::read_text(path, "the plan")?;
     let unusable = || {
         Failure::usage(format!("the plan `{}` can't be used", path.display()))
