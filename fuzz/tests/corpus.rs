@@ -121,6 +121,11 @@ fn home_read() {
 }
 
 #[test]
+fn drill_read() {
+    check("drill_read", suture_fuzz::drill::drill_read);
+}
+
+#[test]
 fn plan_read() {
     check("plan_read", suture_fuzz::gates::plan_read);
 }

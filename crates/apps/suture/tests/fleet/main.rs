@@ -7,6 +7,7 @@ mod checkpoints;
 mod cluster;
 mod commands;
 mod databases;
+mod drills;
 mod environment;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../governance/fixture.rs"]

@@ -1,6 +1,7 @@
 //! The server's state machine with invented operators and nodes.
 
 mod consensus;
+mod drills;
 mod nodes;
 mod operators;
 mod rollouts;
