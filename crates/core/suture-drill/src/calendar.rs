@@ -82,9 +82,10 @@ impl Calendar {
         let (scenario, schedule) = match record {
             Record::Acted { act, .. } => match &act.command {
                 Command::ScheduleDrill { scenario, schedule } => (scenario, schedule.clone()),
-                Command::ReportDrill(report) if is_finished(report.outcome) => {
-                    (&report.scenario, self.appointments.get(&report.scenario).map(|own| own.schedule.clone()))
-                }
+                Command::ReportDrill(report) if is_finished(report.outcome) => (
+                    &report.scenario,
+                    self.appointments.get(&report.scenario).map(|own| own.schedule.clone()),
+                ),
                 _ => return,
             },
             Record::DrillOverdue { scenario, .. } => {
@@ -103,20 +104,27 @@ impl Calendar {
     /// The reminders that the server has yet to record.
     pub fn reminders(&self, now: Timestamp) -> Vec<Record> {
         let overdue = self.appointments.iter().filter(|(_, own)| !own.is_reminded && own.is_overdue(now));
-        overdue.filter_map(|(name, own)| Some(Record::DrillOverdue { scenario: name.clone(), due: own.due? })).collect()
+        overdue
+            .filter_map(|(name, own)| Some(Record::DrillOverdue { scenario: name.clone(), due: own.due? }))
+            .collect()
     }
 }
 
 /// The first time of `schedule` that is later than `after`.
-pub fn next_time(schedule: &Schedule, after: Timestamp, zones: &TimeZoneDatabase) -> Result<Timestamp, String> {
+pub fn next_time(
+    schedule: &Schedule,
+    after: Timestamp,
+    zones: &TimeZoneDatabase,
+) -> Result<Timestamp, String> {
     if schedule.cron.len().max(schedule.zone.len()) > TEXT_BYTES_MAX {
         return Err(format!("the cron expression or zone is longer than {TEXT_BYTES_MAX} bytes; shorten it"));
     }
     let (text, zone) = (clean(&schedule.cron), clean(&schedule.zone));
-    let cron = CronParser::builder().year(Year::Disallowed).build().parse(&schedule.cron).map_err(|error| {
-        let why = clean(error.to_string().trim_end_matches('.'));
-        format!("`{text}` is not a cron expression ({why}); write for example \"0 9 * * MON\"")
-    })?;
+    let cron =
+        CronParser::builder().year(Year::Disallowed).build().parse(&schedule.cron).map_err(|error| {
+            let why = clean(error.to_string().trim_end_matches('.'));
+            format!("`{text}` is not a cron expression ({why}); write for example \"0 9 * * MON\"")
+        })?;
     let zone = zones
         .get(&schedule.zone)
         .map_err(|_| format!("the time zone `{zone}` is unknown; write for example Europe/Berlin or UTC"))?;

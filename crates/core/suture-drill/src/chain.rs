@@ -62,7 +62,8 @@ impl Chain {
             block.is_compared |= block.node != node;
             if block.root != root && self.fork.is_none() {
                 let (other, theirs) = (&block.node, &block.root);
-                self.fork = Some(format!("at height {height}, {other} has {theirs:.16} and {node} {root:.16}"));
+                self.fork =
+                    Some(format!("at height {height}, {other} has {theirs:.16} and {node} {root:.16}"));
             }
         }
         self.first = self.first.or(self.top());
@@ -98,7 +99,10 @@ impl Chain {
         let mut late = own().filter(|(_, block)| block.round > 0);
         if let Some((height, block)) = late.next() {
             let (count, all) = (late.count() + 1, top - first);
-            return Err(format!("{count} of {all} heights missed round 0; {height} took round {}", block.round));
+            return Err(format!(
+                "{count} of {all} heights missed round 0; {height} took round {}",
+                block.round
+            ));
         }
         match own().zip(first..top).find(|((height, _), before)| **height != before + 1) {
             Some((_, before)) => Err(format!("the probe never showed height {}", before + 1)),

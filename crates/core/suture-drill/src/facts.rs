@@ -42,7 +42,9 @@ impl Facts {
     fn add(&mut self, at: Timestamp, record: &RolloutRecord) {
         match record {
             RolloutRecord::Event(event) => match event {
-                Event::Ordered(_, order) if order.desired == Desired::On => _ = self.ordered.get_or_insert(at),
+                Event::Ordered(_, order) if order.desired == Desired::On => {
+                    _ = self.ordered.get_or_insert(at)
+                }
                 Event::Raised(_, Action::Hold | Action::RollBack, text) if self.ordered.is_some() => {
                     self.alarm.get_or_insert_with(|| (at, text.clone()));
                 }

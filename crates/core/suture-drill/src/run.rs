@@ -168,7 +168,11 @@ impl Drill<'_> {
     }
 
     /// Looks until it is done, for `timeout` at most, and samples the chain meanwhile.
-    fn until<T>(&mut self, timeout: Duration, mut look: impl FnMut(&mut Self) -> Look<T>) -> Result<T, String> {
+    fn until<T>(
+        &mut self,
+        timeout: Duration,
+        mut look: impl FnMut(&mut Self) -> Look<T>,
+    ) -> Result<T, String> {
         let end = self.site.clock() + timeout;
         loop {
             match look(self) {

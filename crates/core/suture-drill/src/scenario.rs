@@ -125,7 +125,10 @@ impl WrittenStep {
         let (rolls_out, steers) = (self.roll_out.is_some(), self.steer.is_some());
         require(rolls_out == self.plan.is_some(), "`roll_out` and `plan` belong together; give both")?;
         require(rolls_out || self.start.is_none(), "`start` is only for `roll_out`; remove it")?;
-        require(self.steer == Some(Order::Arm) || self.ahead.is_none(), "`ahead` is only for `arm`; remove it")?;
+        require(
+            self.steer == Some(Order::Arm) || self.ahead.is_none(),
+            "`ahead` is only for `arm`; remove it",
+        )?;
         require(self.check.is_some() || self.answer.is_none(), "`answer` is only for `check`; remove it")?;
         require(
             rolls_out || steers || self.refused.is_none(),
@@ -147,7 +150,9 @@ impl WrittenStep {
         ];
         let mut actions = actions.into_iter().flatten();
         let (Some(action), None) = (actions.next(), actions.next()) else {
-            return Err("a step does one thing; give one of roll_out, wait, steer, inject, heal, check".into());
+            return Err(
+                "a step does one thing; give one of roll_out, wait, steer, inject, heal, check".into()
+            );
         };
         let (within, timeout) = (self.within.map(|span| span.0), self.timeout.map(|span| span.0));
         Ok(Step { name: self.name, action, refused: self.refused, within, timeout })
@@ -175,7 +180,9 @@ impl Scenario {
                     has_rollout |= step.refused.is_none();
                     Ok(())
                 }
-                Action::Steer { order: Order::Activate, .. } if !file.irreversible && step.refused.is_none() => {
+                Action::Steer { order: Order::Activate, .. }
+                    if !file.irreversible && step.refused.is_none() =>
+                {
                     Err("an activation can't be taken back; write `irreversible = true` at the top".into())
                 }
                 Action::Wait(_) | Action::Steer { .. } => needs_rollout,

@@ -55,7 +55,8 @@ pub fn trends(log: &[(Timestamp, Record)]) -> Vec<Trend> {
         let finished = drills.iter().filter(|past| is_finished(past.report.outcome));
         let scores: Vec<_> = finished.map(|past| past.report.score).collect();
         let change = scores.split_last().filter(|(_, earlier)| !earlier.is_empty());
-        let change = change.map(|(last, earlier)| i16::from(*last) - i16::from(mean(earlier.iter().copied())));
+        let change =
+            change.map(|(last, earlier)| i16::from(*last) - i16::from(mean(earlier.iter().copied())));
         Trend { scenario: scenario.to_owned(), change, drills }
     };
     scenarios.into_iter().map(trend).collect()

@@ -259,7 +259,10 @@ impl Fleet {
             Command::Steer { rollout, request: Steering::Activate(_) } => {
                 self.rollout_mut(rollout)?.acts.push(act.clone())
             }
-            Command::Login | Command::Steer { .. } | Command::ScheduleDrill { .. } | Command::ReportDrill(_) => {}
+            Command::Login
+            | Command::Steer { .. }
+            | Command::ScheduleDrill { .. }
+            | Command::ReportDrill(_) => {}
             Command::Invite { node, token, expires } => self.nodes.invite(node, token, *expires),
             Command::Label(node) => self.nodes.label(node)?,
             Command::Revoke(node) => self.nodes.exclude(node, Standing::Revoked)?,

@@ -30,7 +30,10 @@ pub(super) fn run(args: &DrillArgs, console: &Console) -> Result<Exit, Failure> 
     }
 }
 
-fn connect<'c>(args: &SiteArgs, console: &'c Console) -> Result<(Connection<'c>, Option<TargetFile>), Failure> {
+fn connect<'c>(
+    args: &SiteArgs,
+    console: &'c Console,
+) -> Result<(Connection<'c>, Option<TargetFile>), Failure> {
     let Some(path) = &args.target else { return Ok((Connection::new(&args.connection, console)?, None)) };
     let file = TargetFile::read(path)?;
     Ok((file.connect(&file.target.commander, args.connection.timeout, console)?, Some(file)))
@@ -74,7 +77,11 @@ fn schedule(args: &ScheduleArgs, console: &Console) -> Result<Exit, Failure> {
     let ((server, file), scenario) = (connect(&args.site, console)?, args.scenario.clone());
     let Some(cron) = args.cron.clone() else {
         let done = format!("{scenario} has no schedule now");
-        return server.act_and_answer(Command::ScheduleDrill { scenario, schedule: None }, &args.reason, &done);
+        return server.act_and_answer(
+            Command::ScheduleDrill { scenario, schedule: None },
+            &args.reason,
+            &done,
+        );
     };
     if files::scenarios(file.as_ref())?.iter().all(|known| known.name != scenario) {
         return Err(files::unknown(&scenario));

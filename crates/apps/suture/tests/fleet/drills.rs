@@ -1,6 +1,7 @@
 //! `suture drill` on a real fleet. A fault's commands make and remove a file, and the test obeys it.
 
 use std::fs::{self, File};
+use std::process::{Command, Stdio};
 
 use nix::sys::signal::Signal;
 use serde_json::Value;
@@ -20,17 +21,19 @@ consensus = false
 timeout = "90s"
 keys = { commander = "cora" }
 plans = { staged = "staged.toml", held = "held.toml" }
-bundles = { good = "fix.bundle", crashing = "bad.bundle", unsigned = "fix.bundle" }
+bundles = { good = "fix.bundle", crashing = "bad.bundle", unsigned = "fix.bundle", writing = "writes.bundle" }
 
 [faults]
 agent-lost = { inject = ["touch", "{canary}/no agent"], heal = ["rm", "{canary}/no agent"] }
 server-lost = { inject = ["touch", "no server"], heal = ["rm", "no server"] }
 load = { inject = ["touch", "load"], heal = ["rm", "load"] }
-stolen-server = { inject = ["cp", "all.cedar", "lax/policy"], heal = ["rm", "lax/policy/all.cedar"] }
+damage = { inject = ["redis-cli", "-s", "redis.sock", "set", "key", "damaged"], heal = ["true"] }
+stolen-server = { inject = ["mv", "policy", "lax"], heal = ["rm", "-r", "lax/policy"] }
 expired-approvals = { inject = ["cp", "expired.toml", "trust/root.toml"], heal = ["cp", "root.toml", "trust"] }
 
 [probes]
 writes = ["test", "!", "-e", "lost"]
+data = ["sh", "-c", "redis-cli -s redis.sock get key | grep -x sound"]
 vulnerable = ["grep", "-q", "old", "answers"]
 "#;
 
@@ -43,8 +46,11 @@ struct Site {
 
 impl Site {
     fn start(name: &str, settings: &str) -> Self {
-        let fleet = Fleet::start(&format!("drill-{name}"), settings);
-        let site = Self { nodes: fleet.nodes(["a", "b"], ""), fleet, may_crash: false };
+        Self::of(Fleet::start(&format!("drill-{name}"), settings), "")
+    }
+
+    fn of(fleet: Fleet, node_settings: &str) -> Self {
+        let site = Self { nodes: fleet.nodes(["a", "b"], node_settings), fleet, may_crash: false };
         site.write("target.toml", &format!("server = '{}'{TARGET}", site.fleet.endpoint.urls[0]));
         site.write("staged.toml", &format!("version = 1\n{QUICK}"));
         site.write("held.toml", &format!("version = 1\nfresh_for = '8s'\n{APPROVED}"));
@@ -89,7 +95,9 @@ impl Site {
     fn begin(&mut self, words: &str) -> Running {
         self.serve();
         let words: Vec<_> = words.split(' ').collect();
-        let mut command = self.fleet.command(&[&["drill", "run", "--json", "--target", "target.toml"], &words[..]].concat());
+        let mut command = self
+            .fleet
+            .command(&[&["drill", "run", "--json", "--target", "target.toml"], &words[..]].concat());
         // Only the target file names the server.
         command.env("SUTURE_SERVER", "").stdout(File::create(self.fleet.here.join("drill.json")).unwrap());
         Running::start(&mut command, &self.fleet.here.join("drill.log"))
@@ -201,13 +209,35 @@ fn nodes_refuse_what_a_stolen_server_allows() {
     let mut site = Site::start("stolen", "");
     shell(
         &site.fleet.here,
-        r#": > fix.bundle.intoto.jsonl; cp -r trust lax; mkdir lax/policy
-           echo '@id("all") @says("All may run.") permit (principal, action, resource);' > all.cedar
-           echo '@id("none") @says("None may run.") permit (principal, action, resource) when { false };' > lax/policy/none.cedar
+        r#": > fix.bundle.intoto.jsonl; cp -r trust lax; mkdir policy
+           echo '@id("all") @says("All may run.") permit (principal, action, resource);' > policy/all.cedar
            sed -i 's|^trust = .*|trust = "../lax"|' server/server.toml"#,
     );
     site.fleet.start_server();
     site.passes("stolen-server-key");
+}
+
+const CHECKPOINT: &str = r#"
+[patch.checkpoint]
+preset = "redis"
+client = ["redis-cli", "-s", "../redis.sock"]
+restore = ["sh", "-ec", 'cp "$SUTURE_CHECKPOINT" ../dump.rdb; redis-cli -s ../redis.sock debug reload nosave']
+"#;
+
+#[test]
+fn a_rollback_restores_damaged_data_from_the_checkpoint() {
+    let fleet = Fleet::start("drill-restore", "");
+    fleet.bundle("writes", "\"writing\"", |dossier| {
+        dossier.replace("modified = [\"none\"]", "modified = [\"all keys\"]")
+    });
+    let mut redis = Command::new("redis-server");
+    redis.args(["--port", "0", "--unixsocket", "redis.sock", "--save", "", "--enable-debug-command", "yes"]);
+    let _redis =
+        Running::start(redis.current_dir(&fleet.here).stdout(Stdio::null()), &fleet.here.join("redis.log"));
+    let mut set = Command::new("redis-cli");
+    set.args(["-s", "redis.sock", "set", "key", "sound"]).current_dir(&fleet.here);
+    until("redis", || set.output().unwrap().stdout, |answer| answer == b"OK\n");
+    Site::of(fleet, CHECKPOINT).passes("restore-from-checkpoint");
 }
 
 /// Its last step waits for a state that doesn't come.

@@ -21,9 +21,10 @@ impl Drill<'_> {
         });
         let healed = faults.collect();
         self.sum_up("heal the faults", healed);
-        let rollouts = self.rollouts.clone().into_iter().rev().map(|name| {
-            self.take_back(&name).map_err(|why| format!("{name} may still be in effect: {why}"))
-        });
+        let rollouts =
+            self.rollouts.clone().into_iter().rev().map(|name| {
+                self.take_back(&name).map_err(|why| format!("{name} may still be in effect: {why}"))
+            });
         let taken_back = rollouts.collect();
         self.sum_up("take the rollouts back", taken_back);
         if let Some(reset) = &self.target.reset {
@@ -53,7 +54,8 @@ impl Drill<'_> {
                 Err(Trouble::NotFound(_)) => return Look::Done(String::new()),
                 Err(trouble) => return Look::NotYet(trouble.to_string()),
             };
-            let is_active = view.activation.as_ref().is_some_and(|own| own.progress == Some(Progress::Active));
+            let is_active =
+                view.activation.as_ref().is_some_and(|own| own.progress == Some(Progress::Active));
             if view.summary.state == RolloutState::RolledBack {
                 return Look::Done(String::new());
             } else if is_active && drill.scenario.is_irreversible {

@@ -27,7 +27,9 @@ impl Drill<'_> {
         self.check_log();
         self.check_chain();
         if self.scenario.expect.nothing_lost {
-            self.expect("nothing lost", None, |drill| untimed(drill.check(WRITES, true, drill.target.timeout)));
+            self.expect("nothing lost", None, |drill| {
+                untimed(drill.check(WRITES, true, drill.target.timeout))
+            });
         }
     }
 

@@ -79,7 +79,10 @@ impl Drill<'_> {
         created?;
         self.current.clone_from(&rollout);
         if start {
-            self.act(Person::Commander, Command::Steer { rollout: rollout.clone(), request: Steering::Start })?;
+            self.act(
+                Person::Commander,
+                Command::Steer { rollout: rollout.clone(), request: Steering::Start },
+            )?;
         }
         Ok(rollout)
     }
@@ -109,7 +112,12 @@ impl Drill<'_> {
         })
     }
 
-    fn steering(&mut self, order: Order, ahead: Option<u32>, timeout: Duration) -> Result<(Steering, String), String> {
+    fn steering(
+        &mut self,
+        order: Order,
+        ahead: Option<u32>,
+        timeout: Duration,
+    ) -> Result<(Steering, String), String> {
         let ahead = ahead.map_or(self.target.ahead, u64::from);
         let request = match order {
             Order::Start => Steering::Start,
@@ -133,7 +141,10 @@ impl Drill<'_> {
                     Ok(Terms { bundle: view.bundle.clone(), activation: own.activation.clone(), at })
                 })?;
                 let point = terms.point();
-                return Ok((if order == Order::Arm { Steering::Arm(terms) } else { Steering::Activate(terms) }, point));
+                return Ok((
+                    if order == Order::Arm { Steering::Arm(terms) } else { Steering::Activate(terms) },
+                    point,
+                ));
             }
         };
         Ok((request, String::new()))
@@ -144,8 +155,12 @@ impl Drill<'_> {
         let names = || commands.iter().flat_map(|command| command.placeholders());
         match names().next() {
             None => Ok(Values::new()),
-            Some(name) if self.current.is_empty() => Err(format!("{{{name}}} needs a rollout, and there is none")),
-            Some(_) => self.read(timeout, |view| names().map(|name| Ok((name.to_owned(), value(name, view)?))).collect()),
+            Some(name) if self.current.is_empty() => {
+                Err(format!("{{{name}}} needs a rollout, and there is none"))
+            }
+            Some(_) => self.read(timeout, |view| {
+                names().map(|name| Ok((name.to_owned(), value(name, view)?))).collect()
+            }),
         }
     }
 

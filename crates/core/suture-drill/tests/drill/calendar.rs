@@ -57,9 +57,14 @@ fn a_bad_schedule_is_refused() {
     assert!(calendar.check("x", None, now).unwrap_err().contains("has no schedule"));
     let daily = schedule("@daily", "UTC");
     for index in 0..100 {
-        calendar.apply(now, &acted(Command::ScheduleDrill { scenario: format!("s{index}"), schedule: Some(daily.clone()) }));
+        calendar.apply(
+            now,
+            &acted(Command::ScheduleDrill { scenario: format!("s{index}"), schedule: Some(daily.clone()) }),
+        );
     }
-    assert!(calendar.check("x", Some(&daily), now).is_err() && calendar.check("s1", Some(&daily), now).is_ok());
+    assert!(
+        calendar.check("x", Some(&daily), now).is_err() && calendar.check("s1", Some(&daily), now).is_ok()
+    );
 }
 
 #[test]
@@ -88,9 +93,12 @@ fn an_overdue_drill_gets_one_reminder_and_only_a_finished_drill_settles_it() {
 fn a_trend_compares_the_last_finished_drill_with_those_before() {
     let mut log = vec![reported("a", Outcome::Failed, 0); 5];
     log.extend(vec![reported("a", Outcome::Passed, 100); 8]);
-    log.extend([("z", Outcome::Passed, 100), ("a", Outcome::Failed, 70), ("a", Outcome::Interrupted, 5)]
-        .map(|(name, outcome, score)| reported(name, outcome, score)));
+    log.extend(
+        [("z", Outcome::Passed, 100), ("a", Outcome::Failed, 70), ("a", Outcome::Interrupted, 5)]
+            .map(|(name, outcome, score)| reported(name, outcome, score)),
+    );
     let log: Vec<_> = log.into_iter().map(|record| (Timestamp::UNIX_EPOCH, record)).collect();
-    let trends: Vec<_> = trends(&log).into_iter().map(|own| (own.scenario, own.drills.len(), own.change)).collect();
+    let trends: Vec<_> =
+        trends(&log).into_iter().map(|own| (own.scenario, own.drills.len(), own.change)).collect();
     assert_eq!(trends, [("z".to_owned(), 1, None), ("a".to_owned(), 10, Some(-30))]);
 }

@@ -17,7 +17,10 @@ fn sampled(samples: &[&str]) -> Chain {
 fn a_height_is_missed_in_a_later_round_or_if_no_sample_has_it() {
     let missed = |samples| sampled(samples).no_height_missed();
     assert_eq!(missed(&["a 5 3 x", "a 6 0 y\r\n\na 7 0 z"]).unwrap(), "heights 6 to 7, each in round 0");
-    assert_eq!(missed(&["a 5 0 x", "a 6 0 y\nb 6 2 y"]).unwrap_err(), "1 of 1 heights missed round 0; 6 took round 2");
+    assert_eq!(
+        missed(&["a 5 0 x", "a 6 0 y\nb 6 2 y"]).unwrap_err(),
+        "1 of 1 heights missed round 0; 6 took round 2"
+    );
     assert_eq!(missed(&["a 5 0 x", "a 6 0 y\na 8 0 z"]).unwrap_err(), "the probe never showed height 7");
     assert!(missed(&["a 5 0 x", "a 5 0 x"]).is_err());
     assert!(missed(&["a 0 0 x", "a 18446744073709551615 0 x"]).is_err());

@@ -8,7 +8,8 @@ const PAGE: &str = include_str!("../../../../../docs/reference/formats/drills.md
 
 #[test]
 fn the_manual_has_usable_examples_and_names_all_that_built_in_scenarios_need() {
-    let examples: Vec<_> = PAGE.split("```toml\n").skip(1).map(|rest| rest.split_once("```").unwrap().0).collect();
+    let examples: Vec<_> =
+        PAGE.split("```toml\n").skip(1).map(|rest| rest.split_once("```").unwrap().0).collect();
     Target::parse(examples[0]).unwrap();
     Scenario::parse(examples[1]).unwrap();
     let empty = "version = 1\nname = 'x'\nfor_drills = true\nserver = ''\nca = ''\nkeys.commander = ''";

@@ -25,13 +25,19 @@ fn placeholders_stay_single_arguments_and_the_clean_up_undoes_all_in_reverse() {
     let mut site = Invented::default();
     let report = site.drill(&FAULTS, "");
     assert_eq!((report.outcome, report.score), (Outcome::Passed, 100));
-    assert_eq!(site.done, ["create", "start", "load", "cut|ns-c b|a", "pause", "join|c|${x}", "unload", "roll-back"]);
+    assert_eq!(
+        site.done,
+        ["create", "start", "load", "cut|ns-c b|a", "pause", "join|c|${x}", "unload", "roll-back"]
+    );
 }
 
 #[test]
 fn a_failure_or_a_signal_at_any_point_leaves_nothing_behind() {
     for (index, failing) in ["create", "start", "load", "cut", "pause"].into_iter().enumerate() {
-        let failed = Invented { troubles: vec![(failing, Trouble::Unavailable(String::new()))], ..Invented::default() };
+        let failed = Invented {
+            troubles: vec![(failing, Trouble::Unavailable(String::new()))],
+            ..Invented::default()
+        };
         let interrupted = Invented { interrupt_after: Some(index), ..Invented::default() };
         for (mut site, outcome) in [(failed, Outcome::Failed), (interrupted, Outcome::Interrupted)] {
             assert_eq!(site.drill(&FAULTS, "").outcome, outcome, "{failing}");
@@ -87,7 +93,8 @@ fn only_the_expected_refusal_passes() {
         (Some(Trouble::Other("replicated.bundle can't be read".to_owned())), Failed),
         (None, Failed),
     ] {
-        let mut site = Invented { troubles: Vec::from_iter(trouble.map(|own| ("create", own))), ..Invented::default() };
+        let mut site =
+            Invented { troubles: Vec::from_iter(trouble.map(|own| ("create", own))), ..Invented::default() };
         assert_eq!(site.drill(&[&format!("{ROLL_OUT}, refused = 'replicated'")], "").lines[0].mark, mark);
         assert_eq!(site.rollouts, site.rolled_back);
     }
@@ -124,7 +131,8 @@ fn budgets_are_measured_in_the_log_of_the_own_rollout() {
     assert!(check_report(&Report { score: 100, ..report }).is_err());
 
     let notes = vec!["restored the checkpoint sha256:00".to_owned()];
-    let operated = RolloutRecord::Operated { node: "a".to_owned(), desired: Desired::On, pause_us: None, notes };
+    let operated =
+        RolloutRecord::Operated { node: "a".to_owned(), desired: Desired::On, pause_us: None, notes };
     let log = vec![(0, operated), (1, RolloutRecord::Event(Event::StageStarted(1)))];
     let report = Invented { log, ..Invented::default() }.drill(&[ROLL_OUT], expect);
     assert_eq!(marks(&report), [Passed, Failed, Failed, Failed, Failed, Passed, Passed]);
@@ -171,9 +179,11 @@ fn the_longest_report_fits_into_the_log() {
     let long = "\"".repeat(1000);
     let step = format!("[[step]]\nname = '{long}'\nroll_out = 'good'\nplan = 'staged'\nrefused = ''\n");
     let mut site = Invented { troubles: vec![("start", refusal(&long))], ..Invented::default() };
-    let expect = "[expect]\ndetected_within = '1s'\nrolled_back_within = '1s'\nno_fork = true\nnothing_lost = true";
+    let expect =
+        "[expect]\ndetected_within = '1s'\nrolled_back_within = '1s'\nno_fork = true\nnothing_lost = true";
     let name = "n".repeat(40);
-    let report = site.run_file(&format!("version = 1\nname = '{name}'\nabout = ''\n{}{expect}", step.repeat(32)));
+    let report =
+        site.run_file(&format!("version = 1\nname = '{name}'\nabout = ''\n{}{expect}", step.repeat(32)));
     assert_eq!(site.rolled_back.len(), 32);
     // The server takes 28 KiB, and eight more lines are possible.
     assert!(serde_json::to_vec(&report).unwrap().len() < 23 << 10);

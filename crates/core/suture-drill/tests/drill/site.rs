@@ -126,7 +126,10 @@ impl Site for Invented {
 
     fn log(&mut self) -> Result<Vec<(Timestamp, Record)>, Trouble> {
         let of = |name: &str, (millis, record): &(i64, RolloutRecord), shift: i64| {
-            (Timestamp::from_millisecond(millis - shift).unwrap(), Record::Rollout(name.to_owned(), record.clone()))
+            (
+                Timestamp::from_millisecond(millis - shift).unwrap(),
+                Record::Rollout(name.to_owned(), record.clone()),
+            )
         };
         let others = self.log.iter().map(|entry| of("other", entry, 99_000));
         Ok(others.chain(self.log.iter().map(|entry| of(&self.rollouts[0], entry, 0))).collect())
@@ -138,7 +141,9 @@ impl Site for Invented {
         }
         let top = 1 + self.clock.as_secs().min(self.halts_at.unwrap_or(u64::MAX));
         let heights = command[1].parse().unwrap()..=top;
-        Ok(heights.flat_map(|height| ["a", "b"].map(|node| format!("{node} {height} 0 r{height}\n"))).collect())
+        Ok(heights
+            .flat_map(|height| ["a", "b"].map(|node| format!("{node} {height} 0 r{height}\n")))
+            .collect())
     }
 
     fn tell(&mut self, _: &Line) {}

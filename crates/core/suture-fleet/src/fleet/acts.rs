@@ -113,7 +113,9 @@ impl Fleet {
             }
             Command::Audit => self.record(acted),
             Command::ScheduleDrill { scenario, schedule } => {
-                self.drills.check(scenario, schedule.as_ref(), self.now).map_err(|why| BadInput.because(why))?;
+                self.drills
+                    .check(scenario, schedule.as_ref(), self.now)
+                    .map_err(|why| BadInput.because(why))?;
                 self.record(acted);
             }
             Command::ReportDrill(report) => {

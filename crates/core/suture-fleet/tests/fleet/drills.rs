@@ -13,7 +13,15 @@ fn schedule(cron: &str) -> Command {
 
 fn report(outcome: Outcome, detail: &str) -> Command {
     let (name, detail) = ("step".to_owned(), detail.to_owned());
-    let line = Line { part: Part::Step, name, mark: Mark::Failed, score: Some(0), took_ms: None, budget_ms: None, detail };
+    let line = Line {
+        part: Part::Step,
+        name,
+        mark: Mark::Failed,
+        score: Some(0),
+        took_ms: None,
+        budget_ms: None,
+        detail,
+    };
     Command::ReportDrill(Box::new(Report {
         scenario: "partition".to_owned(),
         site: "staging".to_owned(),
@@ -40,7 +48,10 @@ fn an_overdue_drill_has_one_reminder_also_under_the_next_leader() {
     assert_eq!(reminders_after(&mut world, 5), 1);
     world.act("operator", report(Outcome::Failed, "")).unwrap();
     assert_eq!([1, 1].map(|hours| reminders_after(&mut world, hours)), [1, 2]);
-    assert_eq!(world.texts("operator.report-drill"), ["operator (operator) ran the drill partition: failed, score 0"]);
+    assert_eq!(
+        world.texts("operator.report-drill"),
+        ["operator (operator) ran the drill partition: failed, score 0"]
+    );
 }
 
 #[test]
@@ -49,7 +60,9 @@ fn bad_schedules_and_reports_are_refused() {
     for command in [schedule("@daily"), report(Outcome::Failed, "")] {
         assert_eq!(world.act("reviewer", command).unwrap_err().code, Forbidden);
     }
-    for command in [schedule("often"), report(Outcome::Passed, ""), report(Outcome::Failed, &"x".repeat(30_000))] {
+    for command in
+        [schedule("often"), report(Outcome::Passed, ""), report(Outcome::Failed, &"x".repeat(30_000))]
+    {
         assert_eq!(world.act("operator", command).unwrap_err().code, BadInput);
     }
 }

@@ -55,7 +55,9 @@ pub(super) fn scenario(path: &Path) -> Result<Scenario, Failure> {
 pub(super) fn scenarios(file: Option<&TargetFile>) -> Result<Vec<Scenario>, Failure> {
     let built_in = BUILT_IN.iter().map(|(_, text)| Scenario::parse(text).expect("a test reads them all"));
     let mut all: Vec<_> = built_in.collect();
-    for path in file.iter().flat_map(|file| file.target.scenarios.iter().map(|path| file.directory.join(path))) {
+    for path in
+        file.iter().flat_map(|file| file.target.scenarios.iter().map(|path| file.directory.join(path)))
+    {
         let own = scenario(&path)?;
         match all.iter_mut().find(|other| other.name == own.name) {
             Some(other) => *other = own,

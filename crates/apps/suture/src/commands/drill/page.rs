@@ -84,8 +84,15 @@ fn report(page: &mut Page, report: &Report) {
         format!("score {}, {}", report.score, seconds(report.took_ms))
     };
     page.gap();
-    page.line(&format!("{} at {}: {outcome}, {}", clean(&report.scenario), clean(&report.site), clean(&rest)));
-    for (part, heading) in [(Part::Step, "steps"), (Part::Expectation, "expectations"), (Part::CleanUp, "clean-up")] {
+    page.line(&format!(
+        "{} at {}: {outcome}, {}",
+        clean(&report.scenario),
+        clean(&report.site),
+        clean(&rest)
+    ));
+    for (part, heading) in
+        [(Part::Step, "steps"), (Part::Expectation, "expectations"), (Part::CleanUp, "clean-up")]
+    {
         for (index, own) in report.lines.iter().filter(|own| own.part == part).enumerate() {
             if index == 0 {
                 page.prose(INDENT, "", Tone::Strong, heading);
@@ -110,8 +117,11 @@ pub(super) fn reports(reports: &[Report], look: &Look) -> String {
 fn times(page: &mut Page, drills: &[Past]) {
     let is_measured = |line: &&Line| line.part == Part::Expectation && line.budget_ms.is_some();
     for last in drills.last().iter().flat_map(|past| &past.report.lines).filter(is_measured) {
-        let took = |past: &Past| past.report.lines.iter().filter(is_measured).find(|own| own.name == last.name)?.took_ms;
-        let times: Vec<_> = drills.iter().map(|past| took(past).map_or_else(|| "-".to_owned(), seconds)).collect();
+        let took = |past: &Past| {
+            past.report.lines.iter().filter(is_measured).find(|own| own.name == last.name)?.took_ms
+        };
+        let times: Vec<_> =
+            drills.iter().map(|past| took(past).map_or_else(|| "-".to_owned(), seconds)).collect();
         page.prose(2 * INDENT, &format!("{}:", clean(&last.name)), Tone::Faint, &times.join(", "));
     }
 }

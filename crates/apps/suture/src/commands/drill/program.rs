@@ -29,7 +29,8 @@ fn attempt(words: &[String], directory: &Path, timeout: Duration) -> io::Result<
     command.args(&words[1..]).current_dir(directory).process_group(0);
     // These may name a fleet that isn't for drills.
     command.env_remove("SUTURE_SERVER").env_remove("SUTURE_SERVER_CA").env_remove("SUTURE_TOKEN");
-    let mut child = command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
+    let mut child =
+        command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
     let began = Instant::now();
     let status = loop {
         let status = child.try_wait()?;
@@ -56,7 +57,8 @@ fn attempt(words: &[String], directory: &Path, timeout: Duration) -> io::Result<
     }
     let errors = text(&stderr)?;
     let last = output.lines().chain(errors.lines()).rfind(|line| !line.trim().is_empty());
-    let why = format!("`{name}` ended with {status}{}", last.map(|line| format!(": {line}")).unwrap_or_default());
+    let why =
+        format!("`{name}` ended with {status}{}", last.map(|line| format!(": {line}")).unwrap_or_default());
     Ok(Err(if status.code() == Some(1) { Trouble::Refused(why) } else { Trouble::Other(why) }))
 }
 

@@ -43,7 +43,8 @@ pub(super) fn run(args: &RunArgs, console: &Console) -> Result<Exit, Failure> {
             let command = Command::ReportDrill(Box::new(report.clone()));
             unrecorded = site.commander.act(command, &Reason { text: String::new() }).err();
         }
-        let is_clean = report.lines.iter().all(|line| line.part != Part::CleanUp || line.mark == Mark::Passed);
+        let is_clean =
+            report.lines.iter().all(|line| line.part != Part::CleanUp || line.mark == Mark::Passed);
         reports.push(report);
         if !is_clean || unrecorded.is_some() {
             console.note("no further drill begins; look at the site first");
@@ -53,7 +54,8 @@ pub(super) fn run(args: &RunArgs, console: &Console) -> Result<Exit, Failure> {
     let answer = document(json!({ "reports": reports, "recorded": unrecorded.is_none() }));
     console.answer(&answer, |look| page::reports(&reports, look))?;
     if let Some(cause) = unrecorded {
-        let failure = Failure::unexpected("the last report is not in the fleet's log").why(&cause.in_one_line());
+        let failure =
+            Failure::unexpected("the last report is not in the fleet's log").why(&cause.in_one_line());
         return Ok(console.explain(&failure.help("keep the report above, and check the server")));
     }
     let exit = if reports.len() < scenarios.len() { Exit::Failed } else { exit(&reports, args.all) };

@@ -37,7 +37,9 @@ pub(super) struct RealSite<'a> {
 /// The whole log of a fleet.
 pub(super) fn log(server: &Connection<'_>) -> Result<Vec<(Timestamp, Record)>, Failure> {
     let log = records(&server.ask(OperatorClient::export)?).map_err(|error| {
-        Failure::unexpected("the server's log can't be read").why(&error).help("use a version as new as the server")
+        Failure::unexpected("the server's log can't be read")
+            .why(&error)
+            .help("use a version as new as the server")
     })?;
     Ok(log.into_iter().map(|logged| (logged.at, logged.record)).collect())
 }
@@ -104,7 +106,8 @@ impl Site for RealSite<'_> {
     fn upload(&mut self, bundle: &str, plan: &str) -> Result<(String, String), Trouble> {
         let upload = || {
             let (plan, _) = plan::read(&self.file.directory.join(plan))?;
-            let (bundle, _) = create::send(&self.commander, &self.file.directory.join(bundle), None, self.console)?;
+            let (bundle, _) =
+                create::send(&self.commander, &self.file.directory.join(bundle), None, self.console)?;
             Ok((bundle, plan))
         };
         // A file that can't be used must not pass for the refusal that a step expects.
