@@ -10,6 +10,7 @@ mod cluster;
 mod commands;
 mod databases;
 mod disclosure;
+mod drills;
 mod environment;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../governance/fixture.rs"]
