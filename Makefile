@@ -39,7 +39,7 @@ demo: setup ## puts security updates into a stock redis under load, and takes th
 	@demo/run
 
 # The demo chain is a workspace of its own. All its targets share one build of its dependencies.
-.PHONY: chain test-chain lint-chain bench-chain
+.PHONY: chain drill test-chain lint-chain bench-chain
 CHAIN = cd demo/chain && CARGO_TARGET_DIR=$(CURDIR)/target/chain
 
 chain: ## builds the demo chain, and a delta for each patch in demo/fixes (four minutes, the first time)
@@ -52,6 +52,9 @@ test-chain: chain ## runs validators, and patches them live (a minute)
 lint-chain: ## format and lints of the demo chain
 	cd demo/chain && $(CARGO) fmt --check
 	$(CHAIN) RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings $(CARGO) build --quiet --locked --workspace --all-targets
+
+drill: setup ## all drills on seven validators under load, and a plot in demo/out/drill (ten minutes); ONLY="good-patch partition"
+	@demo/run --drill $(ONLY)
 
 bench-chain: chain ## seven validators under load, patched live and by rolling restart; plot in demo/out (five minutes)
 	$(CHAIN) $(CARGO) run --quiet --locked --bin bench-chain -- $(CURDIR)/demo/out

@@ -9,7 +9,6 @@
 mod load;
 mod release;
 mod services;
-mod site;
 
 use std::io::{self, IsTerminal as _};
 use std::path::Path;
@@ -20,10 +19,10 @@ use serde_json::Value;
 use crate::Failure;
 use crate::probe::Hole;
 use crate::scenario::say;
+use crate::site::{Site, WAIT_MAX};
 use load::Load;
 use release::{BAD, FIX, Patch};
 use services::{NODES, Services};
-use site::{Site, WAIT_MAX};
 
 /// The judge needs traffic from before the first patch.
 const BASELINE_REQUESTS: u64 = 10_000;
@@ -38,8 +37,8 @@ struct Demo<'a> {
 
 /// Runs the scenario, printing and checking each step.
 pub(crate) fn tell(suture: &Path, redis: &Path, out: &Path, manual: bool) -> Result<(), Failure> {
-    let site = &Site::new(suture, redis, &out.join("fleet"))?;
-    release::name_people(site)?;
+    let site = &Site::new(suture, redis, &out.join("fleet"), "127.0.0.1")?;
+    crate::people::name(site)?;
     let services = &Services::start(site)?;
     let demo = Demo { site, services, load: Load::start(services.balancer), manual };
     say("start", &format!("{NODES} redis servers with an agent each, under load through HAProxy"));

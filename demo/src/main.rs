@@ -13,15 +13,18 @@
 #![expect(clippy::cast_precision_loss, reason = "times and counts that people read have no 53 bits")]
 
 mod agent;
+mod drill;
 mod figures;
 mod fleet;
 mod latency;
 mod patching;
+mod people;
 mod plot;
 mod probe;
 mod resp;
 mod scenario;
 mod server;
+mod site;
 mod watched;
 
 use std::path::PathBuf;
@@ -36,7 +39,7 @@ struct Arguments {
     #[arg(long)]
     suture: PathBuf,
     /// Directory in which `demo/build-redis` has built redis without and with a fix
-    #[arg(long, conflicts_with_all = ["stock", "update"], required_unless_present = "stock")]
+    #[arg(long, conflicts_with_all = ["stock", "update"], required_unless_present_any = ["stock", "chain"])]
     redis: Option<PathBuf>,
     /// Directory with the programs of the package `redis-tools` as it was shipped
     #[arg(long, requires = "update")]
@@ -59,6 +62,12 @@ struct Arguments {
     /// Two rollouts over a fleet of the servers in --redis, and who starts and promotes them
     #[arg(long, requires = "redis", conflicts_with = "agent")]
     fleet: Option<Operator>,
+    /// Drills on the chain that `demo/build-chain` has built in this directory
+    #[arg(long, conflicts_with_all = ["redis", "stock"])]
+    chain: Option<PathBuf>,
+    /// Only these drills
+    #[arg(requires = "chain")]
+    drills: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -73,8 +82,14 @@ enum Operator {
 type Failure = Box<dyn std::error::Error>;
 
 fn main() -> ExitCode {
+    if let Some(code) = drill::control::forward() {
+        return code;
+    }
     let arguments = Arguments::parse();
     let told = match &arguments.redis {
+        None if let Some(chain) = &arguments.chain => {
+            drill::run(&arguments.suture, chain, &arguments.out, &arguments.drills)
+        }
         Some(redis) if arguments.agent => agent::tell(&arguments.suture, redis),
         Some(redis) if let Some(operator) = arguments.fleet => {
             fleet::tell(&arguments.suture, redis, &arguments.out, operator == Operator::Person)

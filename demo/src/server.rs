@@ -42,6 +42,11 @@ impl Running {
     pub(crate) fn runs(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }
+
+    /// Whether it has ended with the exit code 0.
+    pub(crate) fn has_succeeded(&mut self) -> bool {
+        self.child.try_wait().is_ok_and(|status| status.is_some_and(|status| status.success()))
+    }
 }
 
 impl From<Child> for Running {

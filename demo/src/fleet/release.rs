@@ -1,21 +1,13 @@
-//! The people of the demo, and the bundles that they make and sign.
+//! The bundles of the demo, from the delta to the signatures.
 
-use std::fmt::Write as _;
 use std::fs;
 
 use sha2::{Digest as _, Sha256};
 
-use super::site::Site;
 use crate::Failure;
 use crate::scenario::say;
+use crate::site::Site;
 
-/// Name, team and role.
-const PEOPLE: [[&str; 3]; 4] = [
-    ["ann", "core", "author"],
-    ["bot", "build", "rehearser"],
-    ["rob", "security", "reviewer"],
-    ["cora", "ops", "commander"],
-];
 const SOURCE: &str = "redis_7.0.15.orig.tar.gz";
 /// The demo runs the rehearsal file of this guide.
 const GUIDE: &str = include_str!("../../../docs/guides/rehearse.md");
@@ -65,29 +57,13 @@ pub(super) const BAD: Patch = Patch {
     probe: Some("redis-cli set example sample-80; redis-cli get example | grep 'is damaged'"),
 };
 
-/// Makes everybody's key, and a trust root without rules of its own.
-pub(super) fn name_people(site: &Site) -> Result<(), Failure> {
-    let mut root = "schema = 1\n".to_owned();
-    for [name, team, role] in PEOPLE {
-        site.run(&format!("key new -o {name} --no-passphrase --comment {name}"))?;
-        writeln!(
-            root,
-            "[[principal]]\nname = '{name}'\nteam = '{team}'\nroles = ['{role}']\n[[principal.key]]\n\
-             public = '{}'\nvalid_from = 2020-01-01T00:00:00Z\nvalid_until = 2099-01-01T00:00:00Z",
-            site.read(&format!("{name}.pub"))?.trim()
-        )?;
-    }
-    fs::create_dir(site.path("trust"))?;
-    site.write("trust/root.toml", &root)
-}
-
 impl Patch {
     /// Writes `NAME.bundle`, signed by its author and its rehearser. It still lacks a review.
     pub(super) fn bundle(&self, site: &Site) -> Result<(), Failure> {
         let Self { name, title, cvss, build, .. } = self;
         site.write("suture.toml", "[critical]\nnone = 'the caches know nothing of each other'\n")?;
         let base = self.base.map(|base| format!(" --base {base}.delta")).unwrap_or_default();
-        let [old, new] = ["redis-server.old", build].map(|file| site.redis.join(file).display().to_string());
+        let [old, new] = ["redis-server.old", build].map(|file| site.builds.join(file).display().to_string());
         site.run_with(&format!("diff -o {name}.delta{base}"), &["--old", &old, "--new", &new])?;
         let case =
             format!("case new {name} --program redis-server --cvss-v3 {cvss} --answer exposed=yes --by cora");
@@ -106,7 +82,7 @@ impl Patch {
         let answers = include_str!("../../fleet/answers.toml");
         site.write(&file, &answers.replace("@TITLE@", self.title).replace("@RISK@", self.risk))?;
         site.run(&format!("dossier new {name}.delta --case {name} --from {file} -o {file}"))?;
-        let digest = |file| fs::read(site.redis.join(file)).map(|bytes| hex::encode(Sha256::digest(bytes)));
+        let digest = |file| fs::read(site.builds.join(file)).map(|bytes| hex::encode(Sha256::digest(bytes)));
         let mut dossier: toml::Table = site.read(&file)?.parse()?;
         let delta = &mut dossier["delta"][0];
         delta["platform"] = "the caches of the demo".into();
@@ -126,7 +102,7 @@ impl Patch {
         let mut settings: toml::Table = example.ok_or("the guide has no rehearsal file")?.parse()?;
         settings.extend(self.probe.map(|probe| ("probe".to_owned(), probe.into())));
         fs::create_dir_all(site.path("rehearsal/data"))?;
-        fs::copy(site.redis.join("redis-server.old"), site.path("rehearsal/redis-server"))?;
+        fs::copy(site.builds.join("redis-server.old"), site.path("rehearsal/redis-server"))?;
         site.write("rehearsal/requests.txt", &REQUESTS.repeat(REQUESTS_REPEATED))?;
         site.write("rehearsal/rehearsal.toml", &settings.to_string())?;
         let (name, base) =

@@ -5,9 +5,9 @@ use std::net::TcpStream;
 use std::os::unix::fs::symlink;
 
 use super::load;
-use super::site::{Site, WAIT_MAX};
 use crate::Failure;
 use crate::server::free_port;
+use crate::site::{Site, WAIT_MAX};
 
 pub(super) const NODES: usize = 6;
 
@@ -45,7 +45,7 @@ fn process_name(port: u16) -> String {
 fn redis(site: &Site, number: usize) -> Result<u16, Failure> {
     let port = free_port()?;
     let program = site.path(&process_name(port));
-    symlink(site.redis.join("redis-server.old"), &program)?;
+    symlink(site.builds.join("redis-server.old"), &program)?;
     let mut command = site.command(program, &format!("--bind 127.0.0.1 --port {port}"));
     site.spawn(&format!("redis-{number}"), command.args(["--save", ""]))?;
     Ok(port)

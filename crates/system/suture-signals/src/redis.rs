@@ -14,7 +14,8 @@ use crate::source::{self, Last, Outcome, Source};
 /// The edges are the powers of two from a microsecond to about a second.
 const EDGES: usize = 21;
 /// The agent's own commands are no traffic.
-const OWN: [&str; 7] = ["auth", "info", "latency", "latency|histogram", "cluster|nodes", "cluster|info", "config|get"];
+const OWN: [&str; 7] =
+    ["auth", "info", "latency", "latency|histogram", "cluster|nodes", "cluster|info", "config|get"];
 
 /// The pause after a refusal of `LATENCY HISTOGRAM` doubles, because the server logs each one.
 const RETRY_MIN: Duration = Duration::from_secs(1);
@@ -134,7 +135,8 @@ impl Source for Redis {
             ])
         });
         let [errors, rejections, throughput, latency] = readings.unwrap_or_default().map(Ok);
-        let problem = self.no_latency.as_ref().map(|last| Err(format!("{}: {}", self.address, last.why)));
+        let problem =
+            self.no_latency.as_ref().map(|last| Err(format!("{}: {}", self.login.address, last.why)));
         Ok(vec![errors, rejections, throughput, problem.unwrap_or(latency)])
     }
 }

@@ -30,7 +30,10 @@ pub(crate) fn answer(node: &Shared, request: &Request) -> Response {
                 .map_or_else(|| Response::text(404, "this validator has no such block"), |block| json(&block))
         }
         ("GET", ("status", "")) => json(&status(&lock(node))),
-        ("GET", ("timings", "")) => json(&lock(node).timings),
+        ("GET", ("timings", from)) if from.is_empty() || from.parse::<u64>().is_ok() => {
+            let from = from.parse().unwrap_or(0);
+            json(&lock(node).timings.iter().filter(|timing| timing.height >= from).collect::<Vec<_>>())
+        }
         ("GET", ("snapshot", "")) => binary(snapshot::encode(&lock(node).store.state)),
         ("GET", ("metrics", "")) => {
             let node = lock(node);

@@ -36,7 +36,7 @@ pub(crate) fn lock(node: &Shared) -> MutexGuard<'_, Node> {
 /// How this validator saw one height.
 #[derive(serde::Serialize)]
 pub(crate) struct Timing {
-    height: u64,
+    pub(crate) height: u64,
     /// The round that decided.
     round: u32,
     /// Unix time of the commit.

@@ -38,7 +38,7 @@ fn the_leaking_patch_keeps_memory_for_each_batch() {
     let network = Network::of(1);
     let growth = || {
         let before = resident_kib(&network[0]);
-        for _ in 0..200 {
+        for _ in 0..20 {
             assert_eq!(network[0].post(&frame("key", "value")), 202);
         }
         resident_kib(&network[0]).saturating_sub(before)

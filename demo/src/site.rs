@@ -1,4 +1,4 @@
-//! The directory of the fleet, and the commands that run in it.
+//! The directory of a fleet, and the commands that run in it.
 
 use std::cell::RefCell;
 use std::fs::{self, File};
@@ -16,80 +16,86 @@ use crate::Failure;
 use crate::server::{self, Running};
 
 /// The longest wait for anything but a person.
-pub(super) const WAIT_MAX: Duration = Duration::from_mins(5);
-const POLL: Duration = Duration::from_millis(500);
+pub(crate) const WAIT_MAX: Duration = Duration::from_mins(5);
+const POLL: Duration = Duration::from_millis(200);
 
 /// Dropping it ends the daemons, and then deletes the directory.
-pub(super) struct Site {
-    daemons: RefCell<Vec<(PathBuf, Running)>>,
+pub(crate) struct Site {
+    daemons: RefCell<Vec<(String, Running)>>,
     directory: tempfile::TempDir,
     interrupted: Arc<AtomicBool>,
-    suture: PathBuf,
-    /// The directory of `demo/build-redis`.
-    pub(super) redis: PathBuf,
+    pub(crate) suture: PathBuf,
+    /// The directory with the programs to run and to patch.
+    pub(crate) builds: PathBuf,
     /// Where reports and logs stay.
-    pub(super) out: PathBuf,
+    pub(crate) out: PathBuf,
     /// The address of `suture server`.
-    pub(super) server: String,
+    pub(crate) server: String,
 }
 
 impl Site {
-    pub(super) fn new(suture: &Path, redis: &Path, out: &Path) -> Result<Self, Failure> {
+    pub(crate) fn new(suture: &Path, builds: &Path, out: &Path, host: &str) -> Result<Self, Failure> {
         let interrupted = Arc::default();
         for signal in [SIGHUP, SIGINT, SIGTERM] {
             signal_hook::flag::register(signal, Arc::clone(&interrupted))?;
         }
+        let _ = fs::remove_dir_all(out.join("logs"));
         fs::create_dir_all(out.join("logs"))?;
         Ok(Self {
             daemons: RefCell::default(),
             directory: tempfile::tempdir()?,
             interrupted,
             suture: suture.canonicalize()?,
-            redis: redis.canonicalize()?,
+            builds: builds.canonicalize()?,
             out: out.canonicalize()?,
-            server: format!("127.0.0.1:{}", server::free_port()?),
+            server: format!("{host}:{}", server::free_port()?),
         })
     }
 
-    pub(super) fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("https://{}", self.server)
     }
 
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
     }
 
-    pub(super) fn read(&self, name: &str) -> Result<String, Failure> {
+    pub(crate) fn read(&self, name: &str) -> Result<String, Failure> {
         Ok(fs::read_to_string(self.path(name))?)
     }
 
-    pub(super) fn write(&self, name: &str, text: &str) -> Result<(), Failure> {
+    pub(crate) fn write(&self, name: &str, text: &str) -> Result<(), Failure> {
         Ok(fs::write(self.path(name), text)?)
     }
 
     /// A program with the words of `line`. It gets no Ctrl-C, so that the demo ends it in order.
-    pub(super) fn command(&self, program: impl AsRef<Path>, line: &str) -> Command {
+    pub(crate) fn command(&self, program: impl AsRef<Path>, line: &str) -> Command {
         let mut command = server::ending_with_us(program.as_ref());
         command.args(line.split(' ')).current_dir(&self.directory).process_group(0);
         command
     }
 
-    /// `suture`, without the settings that the user or the machine has for a real fleet.
-    pub(super) fn suture(&self, line: &str) -> Command {
+    /// `suture` with the words of `line`.
+    pub(crate) fn suture(&self, line: &str) -> Command {
         let mut command = self.command(&self.suture, line);
-        command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
-        command.env("SUTURE_SERVER", self.url()).env("SUTURE_SERVER_CA", self.path("server/ca.pem"));
-        command.env("SUTURE_STATE_DIR", self.path("state")).env("SUTURE_TRUST_DIR", "");
+        self.isolate(&mut command);
         command
     }
 
+    /// Keeps from a command the settings that the user or the machine has for a real fleet.
+    pub(crate) fn isolate<'c>(&self, command: &'c mut Command) -> &'c mut Command {
+        command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
+        command.env("SUTURE_SERVER", self.url()).env("SUTURE_SERVER_CA", self.path("server/ca.pem"));
+        command.env("SUTURE_STATE_DIR", self.path("state")).env("SUTURE_TRUST_DIR", "")
+    }
+
     /// Runs `suture`, which must succeed. Returns what it printed.
-    pub(super) fn run(&self, line: &str) -> Result<String, Failure> {
+    pub(crate) fn run(&self, line: &str) -> Result<String, Failure> {
         self.run_with(line, &[])
     }
 
     /// The same, with further arguments that may contain spaces.
-    pub(super) fn run_with(&self, line: &str, more: &[&str]) -> Result<String, Failure> {
+    pub(crate) fn run_with(&self, line: &str, more: &[&str]) -> Result<String, Failure> {
         let output = self.suture(line).args(more).output()?;
         let said = String::from_utf8(output.stdout)?;
         if output.status.success() {
@@ -99,21 +105,30 @@ impl Site {
         }
     }
 
-    pub(super) fn json(&self, line: &str) -> Result<Value, Failure> {
+    pub(crate) fn json(&self, line: &str) -> Result<Value, Failure> {
         Ok(serde_json::from_str(&self.run_with(line, &["--json"])?)?)
     }
 
-    /// Starts a daemon that must run until the demo ends.
-    pub(super) fn spawn(&self, name: &str, command: &mut Command) -> Result<(), Failure> {
-        let path = self.out.join(format!("logs/{name}.log"));
-        let log = File::create(&path)?;
+    pub(crate) fn log(&self, daemon: &str) -> PathBuf {
+        self.out.join(format!("logs/{daemon}.log"))
+    }
+
+    /// Starts a daemon that must run until it is stopped. It replaces one of the same name.
+    pub(crate) fn spawn(&self, name: &str, command: &mut Command) -> Result<(), Failure> {
+        self.stop(name);
+        let log = File::options().create(true).append(true).open(self.log(name))?;
         let child = command.stdout(log.try_clone()?).stderr(log).spawn()?;
-        self.daemons.borrow_mut().push((path, child.into()));
+        self.daemons.borrow_mut().push((name.to_owned(), child.into()));
         Ok(())
     }
 
+    /// Kills a daemon, if it runs.
+    pub(crate) fn stop(&self, name: &str) {
+        self.daemons.borrow_mut().retain(|(own, _)| own != name);
+    }
+
     /// Waits for a condition. A signal or the end of a daemon is an error.
-    pub(super) fn until(
+    pub(crate) fn until(
         &self,
         what: &str,
         patience: Duration,
@@ -121,9 +136,9 @@ impl Site {
     ) -> Result<(), Failure> {
         let begun = Instant::now();
         while !self.interrupted.load(Ordering::Relaxed) {
-            for (log, daemon) in self.daemons.borrow_mut().iter_mut() {
+            for (name, daemon) in self.daemons.borrow_mut().iter_mut() {
                 if !daemon.runs() {
-                    return Err(format!("a daemon has ended; read {}", log.display()).into());
+                    return Err(format!("a daemon has ended; read {}", self.log(name).display()).into());
                 }
             }
             if holds()? {
