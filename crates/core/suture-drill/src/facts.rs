@@ -43,7 +43,7 @@ impl Facts {
         match record {
             RolloutRecord::Event(event) => match event {
                 Event::Ordered(_, order) if order.desired == Desired::On => {
-                    _ = self.ordered.get_or_insert(at)
+                    self.ordered.get_or_insert(at);
                 }
                 Event::Raised(_, Action::Hold | Action::RollBack, text) if self.ordered.is_some() => {
                     self.alarm.get_or_insert_with(|| (at, text.clone()));

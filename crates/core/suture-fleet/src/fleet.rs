@@ -254,10 +254,10 @@ impl Fleet {
                 self.rollout_mut(rollout)?.replace_file(&PlanFile::parse(plan).ok()?);
             }
             Command::Steer { rollout, request: Steering::Arm(_) } => {
-                self.rollout_mut(rollout)?.acts = vec![act.clone()]
+                self.rollout_mut(rollout)?.acts = vec![act.clone()];
             }
             Command::Steer { rollout, request: Steering::Activate(_) } => {
-                self.rollout_mut(rollout)?.acts.push(act.clone())
+                self.rollout_mut(rollout)?.acts.push(act.clone());
             }
             Command::Login
             | Command::Steer { .. }

@@ -59,16 +59,16 @@ impl Invented {
         report
     }
 
-    fn note(&mut self, what: String) -> Result<(), Trouble> {
+    fn attempt(&mut self, what: String) -> Result<(), Trouble> {
         let trouble = self.troubles.iter().find(|(start, _)| what.starts_with(start));
         self.done.push(what);
         trouble.map_or(Ok(()), |(_, trouble)| Err(trouble.clone()))
     }
 }
 
-fn node(name: &str, stage: Option<usize>) -> Value {
-    let state = if stage.is_some() { "on" } else { "removed" };
-    json!({ "name": name, "stage": stage, "desired": state, "observed": state,
+fn member(name: &str, stage: Option<usize>) -> Value {
+    let desired = if stage.is_some() { "on" } else { "removed" };
+    json!({ "name": name, "stage": stage, "desired": desired, "observed": desired,
             "unavailable": false, "skipped": false, "drained": false })
 }
 
@@ -90,7 +90,7 @@ impl Site for Invented {
     }
 
     fn act(&mut self, by: Person, command: Command, _: &str) -> Result<(), Trouble> {
-        self.note(match &command {
+        self.attempt(match &command {
             Command::Steer { request: Steering::Arm(terms) | Steering::Activate(terms), .. } => {
                 format!("{} {} by {by:?}", command.name(), terms.at)
             }
@@ -112,7 +112,7 @@ impl Site for Invented {
         let mut view = json!({
             "name": name, "title": "", "created": Timestamp::UNIX_EPOCH, "state": "soaking", "stage": 1,
             "patched": 1, "targets": 3, "bundle": "", "plan": "", "blockers": [], "alarms": [], "stages": [],
-            "gates": [], "nodes": [node("a", None), node("b", Some(2)), node("c", Some(1))],
+            "gates": [], "nodes": [member("a", None), member("b", Some(2)), member("c", Some(1))],
             "approvals": { "present": [], "missing": [] },
             "groups": [{ "name": "g", "quorum": "bft", "power": 3, "tolerated": 0, "away": 0, "patched": 1,
                          "members": voters, "bands": [] }],
@@ -137,7 +137,7 @@ impl Site for Invented {
 
     fn run(&mut self, command: &[String], _: Duration) -> Result<String, Trouble> {
         if command[0] != "chain" {
-            return self.note(command.join("|")).map(|()| String::new());
+            return self.attempt(command.join("|")).map(|()| String::new());
         }
         let top = 1 + self.clock.as_secs().min(self.halts_at.unwrap_or(u64::MAX));
         let heights = command[1].parse().unwrap()..=top;

@@ -71,7 +71,7 @@ impl Fleet {
         match &act.command {
             Command::Login => {}
             Command::Create { rollout, bundle, plan } => {
-                self.create(acted, rollout, bundle, plan, inquiry)?
+                self.create(acted, rollout, bundle, plan, inquiry)?;
             }
             Command::Steer { rollout, request } => {
                 let rollout = self.find(rollout)?;
