@@ -1,32 +1,40 @@
 //! The preset `redis`: commands, errors and latency from the server's own statistics.
 
-use std::fs::File;
-use std::io::{self, BufReader, Read, Write};
-use std::os::unix::net::UnixStream;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::io;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
 
+use suture_agent::RedisLogin;
 use suture_fleet_api::signal::Reading;
 
-use crate::probes;
-use crate::resp::{self, Reply};
+use crate::redis_client::{self, Connection};
+use crate::resp::Reply;
 use crate::source::{self, Last, Outcome, Source};
 
 /// The edges are the powers of two from a microsecond to about a second.
 const EDGES: usize = 21;
 /// The agent's own commands are no traffic.
-const OWN: [&str; 3] = ["auth", "info", "latency|histogram"];
-const PASSWORD_BYTES_MAX: u64 = 4096;
+const OWN: [&str; 7] = ["auth", "info", "latency", "latency|histogram", "cluster|nodes", "cluster|info", "config|get"];
+
+/// The pause after a refusal of `LATENCY HISTOGRAM` doubles, because the server logs each one.
+const RETRY_MIN: Duration = Duration::from_secs(1);
+const RETRY_MAX: Duration = Duration::from_mins(1);
+
+/// Why `latency` is missing, and when the server is asked again.
+struct NoLatency {
+    why: String,
+    pause: Duration,
+    until: Instant,
+}
 
 #[derive(Default)]
 pub(crate) struct Redis {
-    address: String,
-    user: Option<String>,
-    password_file: Option<PathBuf>,
+    login: RedisLogin,
     timeout: Duration,
-    /// Each refusal of `LATENCY HISTOGRAM` would count as an error of the server.
-    lacks_latency: bool,
-    /// Commands, errors, rejections, and then the buckets.
+    no_latency: Option<NoLatency>,
+    /// How many of the agent's own commands were refused. The server counts them as errors.
+    refused: u64,
+    /// Commands, errors, rejections, own refusals, and then the buckets.
     last: Last<Vec<u64>>,
 }
 
@@ -37,57 +45,42 @@ impl Redis {
         password_file: Option<PathBuf>,
         timeout: Duration,
     ) -> Result<Self, String> {
-        let address =
-            if address.starts_with('/') { address.to_owned() } else { probes::host_and_port(address)? };
-        Ok(Self { address, user, password_file, timeout, ..Self::default() })
+        let login = RedisLogin { address: address.to_owned(), user, password_file };
+        redis_client::check(&login)?;
+        Ok(Self { login, timeout, ..Self::default() })
     }
 
     fn counters(&mut self) -> io::Result<Vec<u64>> {
-        if self.address.starts_with('/') {
-            let stream = UnixStream::connect(&self.address)?;
-            stream.set_read_timeout(Some(self.timeout))?;
-            self.ask(stream)
-        } else {
-            let stream = probes::connect(&self.address, self.timeout)?;
-            stream.set_read_timeout(Some(self.timeout))?;
-            self.ask(stream)
-        }
-    }
-
-    fn ask(&mut self, stream: impl Read + Write) -> io::Result<Vec<u64>> {
-        let mut stream = BufReader::new(stream);
+        let mut redis = Connection::open(&self.login, self.timeout)
+            .inspect_err(|error| self.refused += u64::from(error.kind() == redis_client::REFUSED_LOGIN))?;
         let mut call = |words: &[&str]| {
-            stream.get_mut().write_all(resp::command(words).as_bytes())?;
-            Reply::read(&mut stream)
+            redis.call(words).inspect(|reply| self.refused += u64::from(matches!(reply, Reply::Refusal(_))))
         };
-        if let Some(path) = &self.password_file {
-            let password =
-                password(path).map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;
-            // A server without this command repeats the password in its refusal.
-            if let Reply::Refusal(_) = call(&["AUTH", self.user.as_deref().unwrap_or("default"), &password])?
-            {
-                return Err(io::Error::other("the server refuses the user or the password"));
-            }
-        }
-        let latency = if self.lacks_latency { None } else { Some(call(&["LATENCY", "HISTOGRAM"])?) };
+        let is_due = self.no_latency.as_ref().is_none_or(|last| last.until <= Instant::now());
+        let latency = is_due.then(|| call(&["LATENCY", "HISTOGRAM"])).transpose()?;
         let mut counters = match call(&["INFO", "all"])? {
             Reply::Refusal(why) => return Err(io::Error::other(why)),
             info => {
                 totals(info.text()).ok_or_else(|| io::Error::other("the preset needs Redis 6.2 or later"))?
             }
         };
+        counters.push(self.refused);
         match latency {
-            Some(reply @ Reply::List(_)) => counters.extend(buckets(&reply)),
-            _ => self.lacks_latency = true,
+            Some(reply @ Reply::List(_)) => {
+                self.no_latency = None;
+                counters.extend(buckets(&reply));
+            }
+            Some(reply) => {
+                let answer = if let Reply::Refusal(why) = &reply { why } else { reply.text() };
+                let why =
+                    format!("it needs Redis 7.0 and `+latency|histogram`; the server says: {answer:.200}");
+                let pause = self.no_latency.as_ref().map_or(RETRY_MIN, |last| RETRY_MAX.min(2 * last.pause));
+                self.no_latency = Some(NoLatency { why, pause, until: Instant::now() + pause });
+            }
+            None => {}
         }
         Ok(counters)
     }
-}
-
-fn password(path: &Path) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    File::open(path)?.take(PASSWORD_BYTES_MAX).read_to_end(&mut bytes)?;
-    Ok(suture_text::decoded(&bytes).map_err(io::Error::other)?.trim_end_matches(['\r', '\n']).to_owned())
 }
 
 fn totals(info: &str) -> Option<Vec<u64>> {
@@ -127,19 +120,21 @@ fn buckets(reply: &Reply) -> [u64; EDGES + 1] {
 
 impl Source for Redis {
     fn read(&mut self) -> Result<Vec<Outcome>, String> {
-        let counters = self.counters().map_err(|error| format!("{}: {error}", self.address))?;
+        let counters = self.counters().map_err(|error| format!("{}: {error}", self.login.address))?;
         let readings = self.last.advance(counters, |old, new, elapsed| {
             let grown = old.iter().zip(new).map(|(old, new)| u32::try_from(new.checked_sub(*old)?).ok());
             let grown: Vec<u32> = grown.collect::<Option<_>>()?;
-            let (&[all, errors, rejections], buckets) = grown.split_first_chunk()?;
+            let (&[all, errors, rejections, own], buckets) = grown.split_first_chunk()?;
             let edges = (0..EDGES).map(|power| f64::from(1 << power) / 1e6).collect();
             Some([
-                Some(source::counts(all, errors)),
+                Some(source::counts(all, errors.saturating_sub(own))),
                 Some(source::counts(all, rejections)),
                 Some(source::rate(all.into(), elapsed)),
                 (!buckets.is_empty()).then(|| Reading::Histogram { edges, counts: buckets.to_vec() }),
             ])
         });
-        Ok(readings.into_iter().flatten().map(Ok).collect())
+        let [errors, rejections, throughput, latency] = readings.unwrap_or_default().map(Ok);
+        let problem = self.no_latency.as_ref().map(|last| Err(format!("{}: {}", self.address, last.why)));
+        Ok(vec![errors, rejections, throughput, problem.unwrap_or(latency)])
     }
 }

@@ -5,7 +5,11 @@ use suture_text::page::{counted, listed};
 
 use super::patching::{Fault, Operation};
 use super::service::{self, Service};
+use super::snapshot;
 use crate::messages::{Answer, Broken, Check, Job, Observed, Phase, Trial, patch_path};
+
+/// After so many runs of the load, a service that has not run gets no requests from it.
+const IDLE_RUNS_MAX: u32 = 3;
 
 /// The name of a check, and the step that makes it. A step that succeeds says what it saw.
 type Step<'j> = (&'static str, fn(&mut Run<'j>) -> Result<String, Fault>);
@@ -27,6 +31,7 @@ pub(super) fn run(job: &Job) -> Answer {
             ("revert-under-load", |run| run.under_load("revert")),
             ("code-restored", Run::restored),
         ],
+        Trial::Save { .. } | Trial::Restore { .. } => &[("snapshot", Run::snapshot)],
     };
     let mut run = Run::start(job)?;
     for (name, step) in steps.iter().filter(|(name, _)| *name != "tests" || job.settings.tests.is_some()) {
@@ -72,8 +77,10 @@ impl<'j> Run<'j> {
         Ok(Self { job, service, observed: Observed { deltas, ..Observed::default() } })
     }
 
-    fn begin(&self, verb: &'static str) -> Result<Operation, Fault> {
-        Operation::begin(verb, &patch_path(self.job.bases), &self.service)
+    fn operate(&mut self, verb: &'static str) -> Result<(), Fault> {
+        let pause = Operation::begin(verb, &patch_path(self.job.bases), &self.service)?.finish()?;
+        self.observed.pause_us = self.observed.pause_us.max(Some(pause));
+        Ok(())
     }
 
     /// Checks that the service runs the code of its files and base patches, and no other.
@@ -84,7 +91,7 @@ impl<'j> Run<'j> {
             return Err("a process has the patch".to_owned().into());
         }
         let patches: Vec<_> = (0..=self.job.bases).map(patch_path).collect();
-        let audit = suture_host::drift::audit(&patches, &self.service.pids());
+        let audit = suture_host::drift::audit(&patches, &[], &self.service.pids());
         if !audit.drift.is_empty() {
             return Err(listed(&audit.drift, 2).into());
         }
@@ -101,7 +108,7 @@ impl<'j> Run<'j> {
     }
 
     fn hole_closed(&mut self) -> Result<String, Fault> {
-        self.begin("apply")?.finish()?;
+        self.operate("apply")?;
         match self.service.probe()? {
             None => Ok("`probe` shows no hole, and the service still answers".to_owned()),
             Some(how) => Err(how.into()),
@@ -109,29 +116,56 @@ impl<'j> Run<'j> {
     }
 
     fn hole_returns(&mut self) -> Result<String, Fault> {
-        self.begin("revert")?.finish()?;
+        self.operate("revert")?;
         self.hole_shown()
     }
 
-    /// Repeats the load until the operation has ended. The control only has the load.
+    /// Begins the operation when the load has reached the service, and repeats the load until it has
+    /// ended. The control only has the load.
     fn under_load(&mut self, verb: &'static str) -> Result<String, Fault> {
         if let Trial::Control(runs) = &self.job.trial {
             return self.load(runs.get(self.observed.phases.len()).copied().unwrap_or(1));
         }
-        let mut operation = self.begin(verb)?;
-        self.load_while(|_| operation.child.is_at_work())?;
-        Ok(format!("the service was stopped for {} µs", operation.finish()?))
+        // The processes of the load may use a patched library too.
+        let (pids, patch) = (self.service.pids(), patch_path(self.job.bases));
+        let before = service::activity(&pids);
+        let is_idle = || service::activity(&pids) == before;
+        let pause = self.phase(|service, phase| {
+            let mut operation = loop {
+                // A run may be over before its requests show. Then the operation begins with the next.
+                let has_shown = phase.runs > 0 && !is_idle();
+                if !has_shown && phase.runs == IDLE_RUNS_MAX {
+                    return Err(Fault::Setup("`load` sends the service no requests".to_owned()));
+                }
+                let begun = service.load(phase, |service, load| {
+                    let is_loaded = has_shown || load.wait_while(is_idle);
+                    is_loaded.then(|| Operation::begin_on(&pids, verb, &patch, service))
+                })?;
+                if let Some(operation) = begun {
+                    break operation?;
+                }
+            };
+            while operation.child.is_at_work() {
+                service.load(phase, |_, _| ())?;
+            }
+            operation.finish()
+        })?;
+        self.observed.pause_us = self.observed.pause_us.max(Some(pause));
+        Ok(format!("the service was stopped for {pause} µs"))
     }
 
     fn load(&mut self, runs: u32) -> Result<String, Fault> {
-        self.load_while(|done| done < runs)?;
+        self.phase(|service, phase| Ok((0..runs).try_for_each(|_| service.load(phase, |_, _| ()))?))?;
         Ok(format!("{} without a failure", counted(runs as usize, "run")))
     }
 
     /// A phase that fails is kept too: the control must get as far.
-    fn load_while(&mut self, again: impl FnMut(u32) -> bool) -> Result<(), String> {
+    fn phase<T>(
+        &mut self,
+        runs: impl FnOnce(&mut Service<'j>, &mut Phase) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
         let mut phase = Phase::default();
-        let ended = self.service.load(&mut phase, again);
+        let ended = runs(&mut self.service, &mut phase);
         self.observed.phases.push(phase);
         ended
     }
@@ -146,6 +180,21 @@ impl<'j> Run<'j> {
     fn tests(&mut self) -> Result<String, Fault> {
         self.service.run("tests", self.job.settings.tests.as_deref().unwrap_or_default())?;
         Ok("they pass with and without the patch".to_owned())
+    }
+
+    /// Saves or loads. The check that gets a name is made of two copies.
+    fn snapshot(&mut self) -> Result<String, Fault> {
+        let Job { settings, trial, .. } = self.job;
+        let commands =
+            settings.snapshot.as_ref().ok_or_else(|| Fault::Setup("there is no `[snapshot]`".to_owned()))?;
+        if matches!(trial, Trial::Save { is_patched: true } | Trial::Restore { is_patched: true, .. }) {
+            self.operate("apply")?;
+        }
+        match trial {
+            Trial::Restore { state, .. } => snapshot::restore(&mut self.service, commands, state)?,
+            _ => self.observed.saved = Some(snapshot::save(&mut self.service, commands)?),
+        }
+        Ok(String::new())
     }
 
     fn restored(&mut self) -> Result<String, Fault> {

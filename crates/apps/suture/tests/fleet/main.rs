@@ -1,18 +1,22 @@
 //! A real server, real agents and real processes: rollouts from end to end.
 
+mod activation;
 mod agents;
 mod api;
+mod audits;
 mod checkpoints;
 #[path = "../../../../system/suture-fleet-store/tests/store/cluster.rs"]
 mod cluster;
 mod commands;
 mod databases;
+mod disclosure;
 mod drills;
 mod environment;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../governance/fixture.rs"]
 mod fixture;
 mod gates;
+mod groups;
 mod harness;
 mod isolation;
 mod kills;
@@ -34,3 +38,4 @@ mod traffic;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../cli/transcript.rs"]
 mod transcript;
+mod upgrades;
