@@ -77,6 +77,7 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         // The server records these in the fleet's log.
         | Command::Fleet(_)
         | Command::Rollout(_)
+        | Command::Drill(_)
         // The agent records each of its operations separately.
         | Command::Agent(_)
         // The server has a log of its own.
@@ -130,6 +131,7 @@ fn advisory(command: &AdvisoryCommand) -> Option<&'static str> {
     match command {
         AdvisoryCommand::New(_) => Some("advisory.new"),
         AdvisoryCommand::Update(args) if args.stage.is_some() => Some("advisory.stage"),
+        AdvisoryCommand::Publish(_) => Some("advisory.stage"),
         AdvisoryCommand::Update(_) => Some("advisory.update"),
         AdvisoryCommand::Render(_) => Some("advisory.render"),
         AdvisoryCommand::Show(_) => None,

@@ -12,6 +12,8 @@ use crate::probes;
 use crate::resp::{self, Reply};
 
 const PASSWORD_BYTES_MAX: u64 = 4096;
+/// The kind of the error when the server has refused the login.
+pub(crate) const REFUSED_LOGIN: io::ErrorKind = io::ErrorKind::InvalidInput;
 
 trait Stream: Read + Write {}
 
@@ -41,7 +43,7 @@ impl Connection {
             // A server without this command repeats the password in its refusal.
             let user = login.user.as_deref().unwrap_or("default");
             if let Reply::Refusal(_) = connection.call(&["AUTH", user, &password])? {
-                return Err(io::Error::other("the server refuses the user or the password"));
+                return Err(io::Error::new(REFUSED_LOGIN, "the server refuses the user or the password"));
             }
         }
         Ok(connection)

@@ -1,7 +1,7 @@
 //! A command in the sandbox, with its output in files and a limit on its time.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Seek as _};
 use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::{self, Command, ExitStatus, Stdio};
@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use sha2::{Digest as _, Sha256};
 
+use crate::messages::SNAPSHOT;
 use crate::settings::Settings;
 
 const POLL: Duration = Duration::from_millis(2);
@@ -18,9 +20,9 @@ const QUOTED_MAX: u64 = 400;
 
 /// A started command. Errors are sentences that name it.
 pub(super) struct Child {
-    name: &'static str,
+    pub(super) name: &'static str,
     process: process::Child,
-    pub(super) stdout: File,
+    stdout: File,
     stderr: File,
     pub(super) begun: Instant,
     timeout: Duration,
@@ -29,11 +31,12 @@ pub(super) struct Child {
 impl Child {
     /// Starts the command `line` of the rehearsal file.
     pub(super) fn shell(name: &'static str, line: &str, settings: &Settings) -> Result<Self, String> {
-        Self::start(
-            name,
-            Command::new("/bin/sh").args(["-ec", line]).envs(&settings.environment),
-            settings.timeout(),
-        )
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-ec", line]).envs(&settings.environment);
+        if settings.has_snapshot() {
+            shell.env("SNAPSHOT", SNAPSHOT);
+        }
+        Self::start(name, &mut shell, settings.timeout())
     }
 
     pub(super) fn start(
@@ -62,10 +65,16 @@ impl Child {
         self.status().is_none() && self.begun.elapsed() < self.timeout
     }
 
-    pub(super) fn wait(&mut self) -> Result<ExitStatus, String> {
-        while self.is_at_work() {
+    /// Waits while `condition` holds. Returns whether the command is still at work.
+    pub(super) fn wait_while(&mut self, condition: impl Fn() -> bool) -> bool {
+        while self.is_at_work() && condition() {
             std::thread::sleep(POLL);
         }
+        self.is_at_work()
+    }
+
+    pub(super) fn wait(&mut self) -> Result<ExitStatus, String> {
+        self.wait_while(|| true);
         self.status().ok_or_else(|| {
             // Whatever survives this ends with the sandbox.
             let _ = killpg(Pid::from_raw(self.process.id() as i32), Signal::SIGKILL);
@@ -85,6 +94,14 @@ impl Child {
     /// The beginning of its standard output.
     pub(super) fn output(&self, len: u64) -> String {
         text(&self.stdout, 0, len)
+    }
+
+    /// SHA-256 of `prefix` and all its standard output.
+    pub(super) fn digest(&mut self, prefix: &[u8]) -> Result<[u8; 32], String> {
+        let mut digest = Sha256::new_with_prefix(prefix);
+        let read = self.stdout.rewind().and_then(|()| io::copy(&mut self.stdout, &mut digest));
+        read.map_err(|error| format!("the output of `{}` can't be read: {error}", self.name))?;
+        Ok(digest.finalize().into())
     }
 
     /// The end of its output, to be appended to a sentence.

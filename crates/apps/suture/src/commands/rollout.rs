@@ -1,7 +1,7 @@
 //! `suture rollout …`: dispatches the subcommands, and steers rollouts.
 
 mod consensus;
-mod create;
+pub(super) mod create;
 mod gates;
 pub(super) mod plan;
 mod status;

@@ -3,11 +3,14 @@
 mod activation;
 mod agents;
 mod api;
+mod audits;
 mod checkpoints;
 #[path = "../../../../system/suture-fleet-store/tests/store/cluster.rs"]
 mod cluster;
 mod commands;
 mod databases;
+mod disclosure;
+mod drills;
 mod environment;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../governance/fixture.rs"]
@@ -35,3 +38,4 @@ mod traffic;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../cli/transcript.rs"]
 mod transcript;
+mod upgrades;
