@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use suture_rollout::Guard;
 use suture_sim::Scenario;
 
-const SEEDS: u64 = 12_000;
+const SEEDS: u64 = 50_000;
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/internals/simulation.md");
 const HEAD: &str = "| guard | seed | broken invariant |\n| --- | --- | --- |\n";
 

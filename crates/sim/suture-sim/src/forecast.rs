@@ -20,7 +20,7 @@ const TIME_MAX: u64 = 7 * 24 * 3600;
 /// The most nodes times seconds in one run.
 const WORK_MAX: u64 = 400_000_000;
 /// The runs with one bad patch share about this many nodes times seconds.
-const RISK_WORK: u64 = 3_000_000;
+const RISK_WORK: u64 = 1_000_000;
 const RISK_RUNS_MAX: u64 = 9;
 /// The share of the nodes that a stage with labels is taken to have.
 const LABELLED_PERCENT: u8 = 10;

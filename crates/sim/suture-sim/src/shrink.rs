@@ -47,3 +47,26 @@ impl Scenario {
         all
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::{Fault, Kind, Milestone, Role};
+    use crate::violation::Invariant;
+
+    #[test]
+    fn only_the_fault_that_breaks_the_invariant_is_left() {
+        let fits = |scenario: &Scenario| {
+            let is_plain = scenario.plan.activation.is_none() && scenario.roles[0] == Role::Target;
+            is_plain && scenario.patch == Patch::Good && scenario.faults.len() > 5 && scenario.nodes() < 8
+        };
+        let mut scenario = (0..).map(|seed| Scenario::generate(seed, None)).find(fits).unwrap();
+        // A node obeys this for an approved patch, and the log knows nothing of it.
+        let forged =
+            Fault { after: Milestone::Beginning, delay: 0, lasts: SECOND, kind: Kind::ForgedOrder(0) };
+        scenario.faults.push(forged);
+        let smallest = scenario.shrink().unwrap();
+        assert_eq!(smallest.faults, [forged]);
+        assert_eq!(smallest.run().violation().unwrap().invariant, Invariant::Exposure);
+    }
+}

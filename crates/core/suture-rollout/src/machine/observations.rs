@@ -39,6 +39,8 @@ struct NodeObservations {
     /// A report from before a jump has no time of arrival.
     arrived: Option<Duration>,
     ordered_at: Duration,
+    /// Whether the report sees any peer as down. Few do, and a tick asks for each pair of members.
+    accuses: bool,
 }
 
 impl Observations {
@@ -60,7 +62,14 @@ impl Observations {
 
     pub(super) fn set_report(&mut self, slot: usize, report: Option<Report>, arrived: Option<Duration>) {
         let node = self.of(slot);
+        let mut peers =
+            report.iter().flat_map(|report| report.groups.iter()).flat_map(|view| view.peers.values());
+        node.accuses = peers.any(|peer| peer.is_up == Some(false));
         (node.report, node.arrived) = (report, arrived);
+    }
+
+    pub(super) fn accuses(&self, slot: usize) -> bool {
+        self.nodes.get(slot).is_some_and(|node| node.accuses)
     }
 
     pub(super) fn set_time(&mut self, now: Timestamp) {

@@ -26,7 +26,7 @@ impl Rollout {
             Phase::Soaking(recorded) => self.soak(recorded, elapsed),
             _ => {}
         }
-        if self.state.phase.patches_nodes() && self.before_next_node().is_empty() {
+        if self.state.phase.patches_nodes() && self.lacks_orders() && self.before_next_node().is_empty() {
             let (nodes, stage) = (self.select().nodes, self.state.stage);
             // A new canary doesn't inherit the soak of another. Later stages keep theirs, or a fleet
             // whose machines come and go would never finish.

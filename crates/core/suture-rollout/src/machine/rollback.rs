@@ -59,7 +59,12 @@ impl Rollout {
     /// remove it.
     pub(super) fn recall(&mut self, node: &str) {
         let member = &self.state.members[node];
-        let waits_for_group = !member.in_flight && self.state.consensus_groups(member).next().is_some();
+        // A fail-over can lose the seats of a node too, and only its next report tells.
+        let may_have_seats = self.state.orders_may_be_lost
+            && self.state.has_consensus_groups()
+            && self.seen.last_report(member.slot).is_none();
+        let waits_for_group =
+            !member.in_flight && (may_have_seats || self.state.consensus_groups(member).next().is_some());
         if self.state.is_active() {
             // There is no way back. The node starts over with the patch.
             self.order(node, Desired::On);

@@ -39,6 +39,10 @@ impl Rollout {
             && !self.state.targets().any(|member| self.state.has_order(member))
     }
 
+    pub(super) fn lacks_orders(&self) -> bool {
+        self.lack(|member| self.state.has_order(member)) > 0
+    }
+
     pub(super) fn is_stage_empty(&self) -> bool {
         self.candidates().next().is_none()
     }

@@ -136,7 +136,7 @@ impl Rollout {
     pub(super) fn missing_data(&self) -> Vec<Blocker> {
         let mut blockers = match self.state.phase {
             Phase::Soaking(time)
-                if self.is_stage_full() && time >= self.state.plan.soak(self.state.stage) =>
+                if time >= self.state.plan.soak(self.state.stage) && self.is_stage_full() =>
             {
                 self.before_next_stage()
             }

@@ -263,6 +263,7 @@ fn an_attempt_that_times_out_is_taken_back_only_after_the_call_off() {
     fleet.agent("n3").hangs = true;
     fleet.ask(Request::Arm(AT)).unwrap();
     fleet.until(|fleet| fleet.orders("n3").contains(&Desired::On));
+    fleet.run(1);
     approve(&mut fleet, AT).unwrap();
     fleet.run(20);
     assert_eq!(fleet.orders("n3"), [Desired::Dark, Desired::On]);
@@ -308,6 +309,6 @@ fn the_approval_waits_until_other_groups_can_spare_the_members_that_would_stop()
         refusal(approve(&mut fleet, AT))
             .contains("group store can't spare the members that would stop (n5, n6)")
     );
-    fleet.run(1);
+    fleet.run(3);
     approve(&mut fleet, AT).unwrap();
 }

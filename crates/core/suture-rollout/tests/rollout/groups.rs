@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use suture_rollout::{
     Absence, Blocker, Class, Desired, Event, Group, Input, Labels, Node, Peer, Plan, Quorum, Request, Scope,
-    Summary,
+    Summary, Term,
 };
 
 use crate::fleet::{Fleet, GROUP, node, plan, seconds};
@@ -333,4 +333,16 @@ fn a_node_whose_member_has_never_answered_waits_for_the_margin_too() {
     assert_eq!(fleet.patched(), "n0 n1 n2");
     fleet.edit_view("n2", |view| view.caught_up = true);
     fleet.until(|fleet| fleet.patched() == "n0 n1 n2 n3");
+}
+
+#[test]
+fn a_node_whose_seat_the_database_has_lost_is_not_rolled_back_before_it_reports() {
+    let mut fleet = Fleet::grouped(wide(), Quorum::Majority, &[1; 3]);
+    // The last step is the seat of n2.
+    fleet.restart(1);
+    fleet.ask(Request::Start).unwrap();
+    fleet.step(Input::Lead(Term { timeline: 1, epoch: 0 })).unwrap();
+    fleet.ask(Request::RollBack(0)).unwrap();
+    assert_eq!(fleet.orders("n2"), []);
+    fleet.reach(Summary::RolledBack);
 }

@@ -29,6 +29,14 @@ impl Invariants {
         for &group in truth.groups_of[node].iter().filter(|group| !self.admits_absence(truth, **group, node))
         {
             let spec = &truth.scenario.groups[group];
+            let is_logged = |(other, _): &(usize, u64)| self.book.nodes[*other].seats.contains(&spec.name);
+            if self.known.last(node).is_none()
+                && truth.scenario.sight != Sight::Declared
+                && !spec.members.iter().any(is_logged)
+            {
+                // The database has lost the whole group, so the server can't know that there is one.
+                continue;
+            }
             let stays = |other| other != node && !self.is_away(truth, group, other);
             Invariant::Margin.require(
                 spec.power(|other| other == node) == 0 || spec.is_quorum(stays),

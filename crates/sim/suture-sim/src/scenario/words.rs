@@ -61,7 +61,7 @@ impl fmt::Display for Scenario {
                 Scope::Labels(_) => "by labels".to_owned(),
                 Scope::Cohort(names) => Vec::from_iter(names.iter().cloned()).join(" "),
             };
-            format!("{scope}{} for {:?}", if stage.is_dark { " dark" } else { "" }, stage.soak)
+            format!("{scope}{} for {} s", if stage.is_dark { " dark" } else { "" }, stage.soak.as_secs())
         });
         write!(f, "stages: {}; {} at once", Vec::from_iter(stages).join(", "), self.plan.max_unavailable)?;
         self.plan.activation.as_ref().map_or(Ok(()), |activation| {

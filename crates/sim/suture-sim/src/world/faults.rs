@@ -104,6 +104,7 @@ impl World<'_> {
         }
         if !was_connected && host.is_connected() {
             self.catch_up(node);
+            self.truth.follow(node)?;
         }
         match trouble {
             Trouble::Retired => self.introduce(node),
