@@ -119,7 +119,7 @@ impl Assumptions {
 impl Forecast {
     /// Simulates a plan and its alternatives.
     pub fn of(plan: &Plan, assumptions: Assumptions) -> Result<Self, ForecastError> {
-        let (scenario, mut notes) = Scenario::of_plan(plan, assumptions)?;
+        let (scenario, mut remarks) = Scenario::of_plan(plan, assumptions)?;
         let mut policies = Vec::new();
         for (name, other) in alternatives(&scenario, assumptions.restart) {
             match policy(name, other) {
@@ -127,27 +127,27 @@ impl Forecast {
                 Err(error) if policies.is_empty() || matches!(error, ForecastError::Broken(_)) => {
                     return Err(error);
                 }
-                Err(_) => notes.push(format!("\"{name}\" is left out, because it is too long to simulate")),
+                Err(_) => remarks.push(format!("\"{name}\" is left out, because it is too long to simulate")),
             }
         }
-        Ok(Self { nodes: scenario.nodes(), policies, notes })
+        Ok(Self { nodes: scenario.nodes(), policies, notes: remarks })
     }
 }
 
 impl Scenario {
-    /// A good patch under a plan, on a fleet without faults. The notes say what the simulation leaves out.
+    /// A good patch under a plan, on a fleet without faults. The texts say what the simulation leaves out.
     pub fn of_plan(plan: &Plan, assumptions: Assumptions) -> Result<(Self, Vec<String>), ForecastError> {
         assumptions.check()?;
         plan.check().map_err(|error| ForecastError::Refused(error.to_string()))?;
-        let mut notes = Vec::new();
-        let group = group(plan, assumptions.nodes, &mut notes);
+        let mut remarks = Vec::new();
+        let group = group(plan, assumptions.nodes, &mut remarks);
         let nodes = group.as_ref().map_or(assumptions.nodes, |group| group.members.len());
         let scenario = Self {
             seed: 0,
             roles: vec![Role::Target; nodes],
             racks: 0,
             sight: Sight::Peers,
-            plan: adapt(plan, group.as_ref(), &mut notes),
+            plan: adapt(plan, group.as_ref(), &mut remarks),
             patch: Patch::Good,
             workload: Workload {
                 requests: assumptions.requests,
@@ -165,7 +165,7 @@ impl Scenario {
             horizon: None,
         };
         let seconds = scenario.estimate()?;
-        Ok((Self { horizon: Some(horizon(seconds)), ..scenario }, notes))
+        Ok((Self { horizon: Some(horizon(seconds)), ..scenario }, remarks))
     }
 
     /// About how many seconds it takes.
@@ -193,7 +193,7 @@ fn horizon(seconds: u64) -> Millis {
 }
 
 /// The one group that stands for those of the plan.
-fn group(plan: &Plan, nodes: usize, notes: &mut Vec<String>) -> Option<GroupSpec> {
+fn group(plan: &Plan, nodes: usize, remarks: &mut Vec<String>) -> Option<GroupSpec> {
     let name = plan.activation.as_ref().map(|activation| &activation.group).or(plan.groups.keys().next())?;
     let declared = plan.groups.get(name);
     let fits = |powers: &Vec<u64>| {
@@ -201,7 +201,7 @@ fn group(plan: &Plan, nodes: usize, notes: &mut Vec<String>) -> Option<GroupSpec
     };
     let powers = declared.map(|group| group.members.values().copied().collect()).filter(fits);
     let powers = powers.unwrap_or_else(|| vec![1; if nodes <= MEMBERS_MAX { nodes } else { GROUP_SIZE }]);
-    notes.push(format!(
+    remarks.push(format!(
         "the fleet is group {name} with {} members, and decides one block each second",
         powers.len()
     ));
@@ -210,8 +210,8 @@ fn group(plan: &Plan, nodes: usize, notes: &mut Vec<String>) -> Option<GroupSpec
 }
 
 /// The plan for nodes that have neither names nor labels of their own, and one signal.
-fn adapt(plan: &Plan, group: Option<&GroupSpec>, notes: &mut Vec<String>) -> Plan {
-    let mut note = |applies: bool, text: &str| notes.extend(applies.then(|| text.to_owned()));
+fn adapt(plan: &Plan, group: Option<&GroupSpec>, remarks: &mut Vec<String>) -> Plan {
+    let mut note = |applies: bool, text: &str| remarks.extend(applies.then(|| text.to_owned()));
     let mut stages = plan.stages.clone();
     note(
         stages.iter().any(|stage| matches!(stage.scope, Scope::Labels(_))),

@@ -233,16 +233,6 @@ impl Scenario {
         self.horizon.is_none()
     }
 
-    /// How many faults it has.
-    pub fn faults(&self) -> usize {
-        self.faults.len()
-    }
-
-    /// Whether its nodes run the real agent's logic instead of the model.
-    pub fn has_real_agents(&self) -> bool {
-        self.has_real_agents
-    }
-
     pub(crate) fn name(&self, node: usize) -> String {
         name(node, self.nodes())
     }

@@ -60,7 +60,7 @@ mod tests {
             let is_plain = scenario.plan.activation.is_none() && scenario.roles[0] == Role::Target;
             is_plain && scenario.patch == Patch::Good && scenario.faults.len() > 5 && scenario.nodes() < 8
         };
-        let mut scenario = (0..).map(|seed| Scenario::generate(seed, None)).find(fits).unwrap();
+        let mut scenario = (0..1000).map(|seed| Scenario::generate(seed, None)).find(fits).unwrap();
         // A node obeys this for an approved patch, and the log knows nothing of it.
         let forged =
             Fault { after: Milestone::Beginning, delay: 0, lasts: SECOND, kind: Kind::ForgedOrder(0) };

@@ -25,13 +25,13 @@ pub(crate) struct Signals {
     judge: Option<Judge>,
     stage: usize,
     /// The number of nodes on each side, when the judge last got a baseline.
-    sizes: [u32; 2],
+    counts: [u32; 2],
 }
 
 impl Signals {
     pub(crate) fn new(scenario: &Scenario) -> Self {
         let (random, stages) = (Random::new(scenario.seed, Stream::Signals), scenario.plan.stages.len());
-        Self { workload: scenario.workload, stages, random, judge: None, stage: 0, sizes: [0; 2] }
+        Self { workload: scenario.workload, stages, random, judge: None, stage: 0, counts: [0; 2] }
     }
 
     fn sample(&mut self, sides: [Side; 2], now: Millis) -> Sample {
@@ -50,22 +50,22 @@ impl Signals {
 
     /// Judges one second of canary and control.
     pub(crate) fn judge(&mut self, sides: [Side; 2], stage: usize, now: Millis) -> Verdict {
-        let sizes = sides.map(|side| side.nodes);
-        let has_both = !sizes.contains(&0);
-        if has_both && sizes != self.sizes {
-            let healthy = sizes.map(|nodes| Side { nodes, errors: nodes.into() });
+        let counts = sides.map(|side| side.nodes);
+        let has_both = !counts.contains(&0);
+        if has_both && counts != self.counts {
+            let healthy = counts.map(|nodes| Side { nodes, errors: nodes.into() });
             let before: Vec<_> = (0..BASELINE).map(|_| self.sample(healthy, now)).collect();
             match &mut self.judge {
                 None => self.judge = Judge::new(Limits::default(), &before).ok(),
                 Some(judge) => judge.regroup(&before),
             }
             if let Some(judge) =
-                self.judge.as_mut().filter(|_| stage > self.stage && sizes[0] > self.sizes[0])
+                self.judge.as_mut().filter(|_| stage > self.stage && counts[0] > self.counts[0])
             {
                 judge.begin_stage((self.stages - stage) as u32);
                 self.stage = stage;
             }
-            self.sizes = sizes;
+            self.counts = counts;
         }
         let sample = self.sample(sides, now);
         if let Some(judge) = &mut self.judge {

@@ -16,7 +16,7 @@ pub(crate) struct Truth<'a> {
     pub(crate) scenario: &'a Scenario,
     pub(crate) now: Millis,
     pub(crate) hosts: Vec<Host>,
-    pub(crate) chains: Vec<Chain>,
+    chains: Vec<Chain>,
     /// The groups of each node.
     pub(crate) groups_of: Vec<Vec<usize>>,
     /// The blocks of the first group, if the plan has an activation.
@@ -27,12 +27,10 @@ pub(crate) struct Truth<'a> {
 }
 
 #[derive(Default)]
-pub(crate) struct Chain {
+struct Chain {
     height: u64,
     /// The place of the leader among the members.
     leader: usize,
-    /// The seconds without a block.
-    pub(crate) halted: u64,
 }
 
 struct Block {
@@ -136,7 +134,6 @@ impl<'a> Truth<'a> {
         let spec = &self.scenario.groups[group];
         spec.members.iter().try_for_each(|(node, _)| self.follow(*node))?;
         if !self.has_quorum(group) {
-            self.chains[group].halted += 1;
             return Ok(false);
         }
         let voters: Vec<_> =

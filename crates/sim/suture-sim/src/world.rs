@@ -26,6 +26,9 @@ use crate::violation::{Checked, Invariant, Violation};
 
 /// Things happen at multiples of this time.
 const SLOT: Millis = 100;
+/// In a larger fleet, nodes report in the order of their names, and a report arrives at once unless the
+/// network has a fault. That saves much time.
+const SMALL_NODES_MAX: usize = 100;
 /// How long an attended rollout may take after its last fault.
 const PATIENCE: Millis = 900 * SECOND;
 
@@ -60,8 +63,6 @@ pub struct Run {
     /// How many nodes ran the patch in each second.
     pub protected: Vec<u32>,
 
-    /// The seconds in which groups had no quorum, added over all groups.
-    pub halted_seconds: u64,
     /// Whether a new rule became active.
     pub has_activated: bool,
     /// What happened, if the run was to explain it.
@@ -149,7 +150,6 @@ impl<'a> World<'a> {
             digest: self.story.digest,
             steps: self.server.steps,
             protected: self.protected,
-            halted_seconds: self.truth.chains.iter().map(|chain| chain.halted).sum(),
             has_activated: self.truth.active_since().is_some(),
             story: self.story.lines.unwrap_or_default(),
         }
@@ -160,7 +160,12 @@ impl<'a> World<'a> {
         // The nodes whose report is due in each slot of a period.
         let mut due = vec![Vec::new(); (self.scenario.timing.report_every / SLOT) as usize];
         for node in (0..self.scenario.nodes()).filter(|node| self.scenario.roles[*node] != Role::Foreign) {
-            let slot = self.chance.below(due.len());
+            let is_large = self.scenario.nodes() > SMALL_NODES_MAX;
+            let slot = if is_large {
+                node * due.len() / self.scenario.nodes()
+            } else {
+                self.chance.below(due.len())
+            };
             due[slot].push(node);
         }
         self.reach(Milestone::Beginning);

@@ -221,7 +221,7 @@ impl Rollout {
         match point.progress {
             // Without a commit nothing activates, but a fail-over of the database may have lost one.
             Progress::Arming if !self.state.orders_may_be_lost => {
-                self.set_point(point.at, Progress::CalledOff)
+                self.set_point(point.at, Progress::CalledOff);
             }
             Progress::Arming | Progress::Committed => self.set_point(point.at, Progress::CallingOff),
             Progress::CallingOff | Progress::CalledOff | Progress::Active => {}

@@ -31,7 +31,7 @@ impl Rollout {
             Request::RollBackNow => self.roll_back(0),
             Request::RollBack(from) => self.roll_back(from),
             Request::Skip(node) if !self.state.is_active() => {
-                self.take_back(|member| member.node.name == node)
+                self.take_back(|member| member.node.name == node);
             }
             Request::Replace(_) if self.state.phase.is_in_stage() => {
                 self.record(Event::StageStarted(self.state.stage));

@@ -295,7 +295,7 @@ fn completed(quorum: Quorum, powers: &[u64]) -> Fleet {
 fn a_member_that_accuses_all_others_does_not_get_them_rolled_back_at_once() {
     let mut fleet = completed(Quorum::Bft, &[1; 4]);
     fleet.edit_view("n0", |view| {
-        view.peers.iter_mut().for_each(|(name, peer)| peer.is_up = Some(name == "m0"))
+        view.peers.iter_mut().for_each(|(name, peer)| peer.is_up = Some(name == "m0"));
     });
     fleet.ask(Request::RollBack(0)).unwrap();
     fleet.run(20);

@@ -210,7 +210,9 @@ impl<'a> Real<'a> {
         running.has_fetched = true;
         let files = running.member.duties().files();
         self.input(Input::Catalog(vec![self.bundle()]));
-        files.into_iter().for_each(|files| self.give(Event::Fetched(files, Ok(()))));
+        for files in files {
+            self.give(Event::Fetched(files, Ok(())));
+        }
     }
 
     /// Tells the agent what has happened to its operation and its process, and what time it is.
@@ -317,7 +319,9 @@ impl Agent for Real<'_> {
             self.start(now);
         }
         self.notice(host, now);
-        std::mem::take(&mut self.inbox).into_iter().for_each(|assignment| self.receive(assignment));
+        for assignment in std::mem::take(&mut self.inbox) {
+            self.receive(assignment);
+        }
         for _ in 0..TASKS_MAX {
             let task = self.running.as_mut()?.tasks.pop_front()?;
             if let Some(code) = self.execute(task, host) {

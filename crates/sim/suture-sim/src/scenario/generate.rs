@@ -124,6 +124,19 @@ impl Scenario {
                 fault(3, 1, rollback),
             ]);
         }
+        // The worst time to lose the server: a liar has got the point approved with too few members armed.
+        if self.plan.activation.is_some() && self.may_lie(liar) && random.percent(3) {
+            let fault = |after, lasts, kind| Fault { after, delay: 0, lasts: lasts * SECOND, kind };
+            let lie = Kind::Node(liar, Trouble::Lies(Lie::Says(Readiness::Armed)));
+            self.faults
+                .extend([fault(Milestone::Armed, 30, lie), fault(Milestone::Approved, 60, Kind::Partition)]);
+        }
+    }
+
+    /// Only a node that its groups can spare lies.
+    fn may_lie(&self, liar: usize) -> bool {
+        self.roles[liar] != Role::Foreign
+            && self.groups.iter().all(|group| group.is_quorum(|node| node != liar))
     }
 
     fn moment(&self, random: &mut Random) -> (Milestone, Millis) {
@@ -141,8 +154,7 @@ impl Scenario {
         use Trouble::{
             AgentDown, Blind, Busy, CutOff, Down, Isolated, NoWayBack, OtherWork, ProcessDown, Retired, Slow,
         };
-        let may_lie = self.groups.iter().all(|group| group.is_quorum(|node| node != liar));
-        if may_lie && self.roles[liar] != Role::Foreign && random.percent(20) {
+        if self.may_lie(liar) && random.percent(20) {
             let says = Lie::Says(random.pick(&[Readiness::Armed, Readiness::CalledOff, Readiness::Active]));
             let lie = random.pick(&[Lie::Healthy, Lie::Accuses, Lie::Accuses, says, says, Lie::FarAhead]);
             return Kind::Node(liar, Trouble::Lies(lie));

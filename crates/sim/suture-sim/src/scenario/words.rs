@@ -34,7 +34,7 @@ impl Scenario {
         for group in self.groups.iter().take(GROUPS_SHOWN) {
             let quorum = if group.quorum == Quorum::Bft { "BFT" } else { "majority" };
             let members = group.members.iter().map(|(node, power)| format!("{}={power}", self.name(*node)));
-            writeln!(f, "{}: {quorum}, {}; {sight}", group.name, Vec::from_iter(members).join(" "))?;
+            writeln!(f, "{}: {quorum}, {}; {sight}", group.name, members.collect::<Vec<_>>().join(" "))?;
         }
         match self.groups.len().saturating_sub(GROUPS_SHOWN) {
             0 => Ok(()),
@@ -59,11 +59,16 @@ impl fmt::Display for Scenario {
                 Scope::Count(count) => count.to_string(),
                 Scope::Percent(percent) => format!("{percent} %"),
                 Scope::Labels(_) => "by labels".to_owned(),
-                Scope::Cohort(names) => Vec::from_iter(names.iter().cloned()).join(" "),
+                Scope::Cohort(names) => names.iter().cloned().collect::<Vec<_>>().join(" "),
             };
             format!("{scope}{} for {} s", if stage.is_dark { " dark" } else { "" }, stage.soak.as_secs())
         });
-        write!(f, "stages: {}; {} at once", Vec::from_iter(stages).join(", "), self.plan.max_unavailable)?;
+        write!(
+            f,
+            "stages: {}; {} at once",
+            stages.collect::<Vec<_>>().join(", "),
+            self.plan.max_unavailable
+        )?;
         self.plan.activation.as_ref().map_or(Ok(()), |activation| {
             write!(f, "; activation with {} % and a wait of {}", activation.threshold, activation.wait)
         })

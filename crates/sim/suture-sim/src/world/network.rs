@@ -2,14 +2,11 @@
 
 use suture_rollout::Report;
 
-use super::{Happening, SLOT, World};
+use super::{Happening, SLOT, SMALL_NODES_MAX, World};
 use crate::agent::Assignment;
 use crate::invariants::Evidence;
 use crate::scenario::{Kind, Millis, SECOND, Trouble};
 use crate::violation::Checked;
-
-/// In a larger fleet, a report arrives at once unless the network has a fault. That saves much time.
-const DELAYED_NODES_MAX: usize = 100;
 
 impl World<'_> {
     /// When a message and its double arrive.
@@ -36,7 +33,7 @@ impl World<'_> {
         if !self.is_linked(node) {
             return Ok(());
         }
-        if self.scenario.nodes() > DELAYED_NODES_MAX && !self.ongoing.contains(&Kind::Network) {
+        if self.scenario.nodes() > SMALL_NODES_MAX && !self.ongoing.contains(&Kind::Network) {
             return self.deliver_report(node, report, evidence);
         }
         let [first, double] = self.delays();

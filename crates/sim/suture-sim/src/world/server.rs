@@ -75,7 +75,7 @@ impl World<'_> {
                 }
             }
             Event::Accepted(Signed { request: Request::Start, .. }) => {
-                self.server.durable = self.server.log.len() + 1
+                self.server.durable = self.server.log.len() + 1;
             }
             Event::StageStarted(stage) => self.reach(Milestone::Stage(*stage)),
             Event::RollbackStarted(_) => self.reach(Milestone::Rollback),
@@ -98,7 +98,9 @@ impl World<'_> {
             (server.last_state, self.invariants.is_disturbed) = (None, true);
             self.invariants.book = Book::new(self.scenario);
             for (time, events) in &server.log {
-                events.iter().for_each(|event| self.invariants.book.note(event, *time));
+                for event in events {
+                    self.invariants.book.note(event, *time);
+                }
             }
         }
     }
