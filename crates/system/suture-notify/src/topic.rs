@@ -24,7 +24,7 @@ impl Topic {
 
     pub(crate) fn of(kind: &str) -> Option<Self> {
         Some(match kind.split_once('.')? {
-            ("rollout", "stage" | "soak" | "completed") => Self::Stages,
+            ("rollout", "stage" | "soak" | "activation" | "completed") => Self::Stages,
             ("rollout", "verdict" | "gate") | ("operator", "report-drill") => Self::Verdicts,
             // A request has a line only if the server paused, and an audit only if it found drift.
             ("rollout", "alarm" | "request" | "attempt-failed")
@@ -35,7 +35,7 @@ impl Topic {
             (
                 "operator",
                 "start" | "pause" | "hold" | "resume" | "promote" | "waive" | "abort" | "roll-back" | "skip"
-                | "retry" | "replace",
+                | "retry" | "replace" | "roll-back-now" | "arm" | "activate" | "call-off",
             ) => Self::Decisions,
             ("rollout", "operated") | ("node", _) => Self::Nodes,
             ("operator", "refused") => Self::Refusals,
