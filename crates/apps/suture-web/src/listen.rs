@@ -48,7 +48,6 @@ pub async fn serve<B: Backend>(listener: TcpListener, tls: Arc<ServerConfig>, ba
         // It counts before the next connection is accepted.
         let to_leader = (route != Route::Here).then(|| caller.slot.second_file());
         async move {
-            let _to_leader = to_leader;
             let served = async {
                 match &route {
                     Route::Here => connection::https(stream, tls, router, &caller).await,
@@ -59,6 +58,7 @@ pub async fn serve<B: Backend>(listener: TcpListener, tls: Arc<ServerConfig>, ba
                 () = served => {}
                 Ok(_) = changes.wait_for(|now| *now != route) => {}
             }
+            drop(to_leader);
         }
     })
     .await;

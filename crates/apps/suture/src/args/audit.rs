@@ -43,8 +43,8 @@ pub(crate) enum AuditCommand {
 
 /// Have every node of a fleet compare the code in memory with its builds and patches
 ///
-/// The answer names each difference, what couldn't be compared, and the nodes that didn't answer. A
-/// newer build that claims a fix is checked for it.
+/// The answer names each difference, what couldn't be compared, and the nodes that didn't answer. Any
+/// other build of a patched program is checked for the fix.
 ///
 /// The exit code is 5 if there is a difference, and otherwise 1 if the audit is incomplete.
 #[derive(Debug, Args)]

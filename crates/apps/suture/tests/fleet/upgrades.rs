@@ -37,7 +37,7 @@ impl Package {
             old.signal(Signal::SIGTERM);
             assert!(until("the end", || old.0.try_wait().unwrap(), Option::is_some).unwrap().success());
         }
-        Running::start(&mut suture_in(&self.0, log.parent().unwrap(), arguments), log)
+        Running::start(suture_in(&self.0, log.parent().unwrap(), arguments).env("SUTURE_LOG", "info"), log)
     }
 
     fn restart_server(&self, fleet: &mut Fleet) {
@@ -62,10 +62,9 @@ fn is_replaced(daemon: &Running) -> bool {
     fs::read_link(format!("/proc/{}/exe", daemon.0.id())).unwrap().to_string_lossy().ends_with(" (deleted)")
 }
 
-/// What the agents of a node have said about applying and removing the patch.
-fn operations(node: &Node) -> Vec<String> {
-    let log = fs::read_to_string(node.here.join("agent.log")).unwrap();
-    log.lines().filter(|line| line.contains("OPERATION")).map(str::to_owned).collect()
+/// How often the agents of a node have applied, switched or removed the patch.
+fn operations(node: &Node) -> usize {
+    fs::read_to_string(node.here.join("agent.log")).unwrap().matches(".bundle` is ").count()
 }
 
 #[test]
@@ -108,7 +107,8 @@ fn a_rollout_goes_on_while_server_and_agents_are_upgraded() {
     assert_eq!(fleet.records()[..before.len()], before);
     let kinds = ["node.join", "rollout.order", "rollout.operated", "rollout.stage", "server.entries-lost"];
     assert_eq!(kinds.map(|kind| fleet.count(kind)), [3, 3, 3, 3, 0]);
-    assert!(nodes.iter().all(|node| operations(node).len() <= 1));
+    // The agent of `b` may have stopped before it heard from its worker.
+    assert!(matches!(nodes.each_ref().map(operations), [1, 0 | 1, 1]));
     fleet.steer("fix", Steering::RollBack(1)).unwrap();
     fleet.await_state("fix", RolledBack);
     assert_eq!(running(&mut nodes, "old"), 3);

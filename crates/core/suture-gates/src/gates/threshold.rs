@@ -92,21 +92,20 @@ impl Breaches {
         chart.add(moment.time_of(second), [worst, other, rule.range.nearest(worst.or(other).unwrap_or(0.0))]);
         let mut ended = Vec::new();
         for (name, (value, standing)) in canary {
-            match standing {
-                Standing::Outside => {
-                    // A slow source skips seconds. Those count, unless the signal was missing.
-                    let before = self.read_at.insert(name.to_owned(), second);
-                    let passed =
-                        before.map(|before| second.saturating_sub(before)).filter(|gap| *gap <= STALE);
-                    let breach = self.nodes.entry(name.to_owned()).or_default();
-                    *breach = (breach.0.saturating_add(passed.unwrap_or(1)), value);
+            if standing == Standing::Outside {
+                // A slow source skips seconds. Those count, unless the signal was missing.
+                let before = self.read_at.insert(name.to_owned(), second);
+                let passed = before.map(|before| second.saturating_sub(before)).filter(|gap| *gap <= STALE);
+                let breach = self.nodes.entry(name.to_owned()).or_default();
+                *breach = (breach.0.saturating_add(passed.unwrap_or(1)), value);
+            } else if let Some(&breach) = self.nodes.get(name) {
+                self.read_at.remove(name);
+                // A value that doesn't decide only interrupts a breach that is still tolerated.
+                let has_failed = is_too_long(rule, breach.0);
+                if has_failed || standing == Standing::Inside {
+                    self.nodes.remove(name);
                 }
-                Standing::Inside => {
-                    self.read_at.remove(name);
-                    let breach = self.nodes.remove(name).filter(|breach| is_too_long(rule, breach.0));
-                    ended.extend(breach.map(|breach| (name, breach)));
-                }
-                Standing::Doubtful | Standing::TooFew(_) => drop(self.read_at.remove(name)),
+                ended.extend(has_failed.then_some((name, breach)));
             }
         }
         ended

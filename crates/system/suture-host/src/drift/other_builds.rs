@@ -91,7 +91,7 @@ fn examine(bundles: &[Vec<Patch<'_>>], target: &TargetProcess, module: &Module) 
         for (name, state) in states {
             match state {
                 State::Vulnerable => {
-                    found.drift.push(format!("{other}, and still has the vulnerable {name}"))
+                    found.drift.push(format!("{other}, and still has the vulnerable {name}"));
                 }
                 State::LikeVulnerable => found.unchecked.push(format!(
                     "{other}, and probably lacks the fix: {name} has the length and the first bytes of the \
@@ -161,8 +161,8 @@ fn is_like_old(delta: &Delta, build: &Build<'_>, name: &str) -> bool {
         let entry = *fix::addresses(build, &site.symbol).first()?;
         let first = entry.wrapping_add(site.jump_address.wrapping_sub(site.address));
         let first = build.read(first, site.expected.len() as u64 / 2)?;
-        let size = parts.map(|part| part.size).fold(0, u64::saturating_add);
-        Some(size == sizes.old_size && size != sizes.new_size && hex::encode(first) == site.expected)
+        let len = parts.map(|part| part.size).fold(0, u64::saturating_add);
+        Some(len == sizes.old_size && len != sizes.new_size && hex::encode(first) == site.expected)
     };
     is_like() == Some(true)
 }

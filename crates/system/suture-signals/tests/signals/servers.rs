@@ -64,7 +64,7 @@ fn redis_counts_the_commands_of_others() {
 
 #[test]
 fn a_child_that_saves_is_no_restart_and_doubles_nothing() {
-    let settings = "bind 127.0.0.1\nport PORT\nenable-debug-command yes\nrdb-key-save-delay 1000000";
+    let settings = "bind 127.0.0.1\nport PORT\nsave ''\nenable-debug-command yes\nrdb-key-save-delay 100000";
     let redis = Daemon::start("redis-server conf", settings);
     talk(&redis, "DEBUG POPULATE 1000 key 65536\r\nQUIT\r\n");
     let mut sampler = Sampler::new(&[]).unwrap();
@@ -78,10 +78,12 @@ fn a_child_that_saves_is_no_restart_and_doubles_nothing() {
     };
     let alone = sample(0);
     for _ in 0..2 {
-        talk(&redis, "BGSAVE\r\nQUIT\r\n");
+        // The child inherits this connection, so it isn't closed.
+        let mut client = TcpStream::connect(&redis.address).unwrap();
+        client.write_all(b"BGSAVE\r\n").unwrap();
         let forked = sample(1);
-        // This ends the child, and saves nothing.
-        talk(&redis, "CONFIG SET save \"\"\r\nFLUSHALL\r\nDEBUG POPULATE 1000 key 65536\r\nQUIT\r\n");
+        // This ends the child.
+        talk(&redis, "FLUSHALL\r\nDEBUG POPULATE 1000 key 65536\r\nQUIT\r\n");
         assert_eq!([&forked["restarts"], &sample(0)["restarts"]], [&Reading::Gauge(0.0); 2]);
         for name in ["memory", "descriptors"] {
             let [Reading::Gauge(one), Reading::Gauge(two)] = [&alone[name], &forked[name]] else { panic!() };
