@@ -220,9 +220,9 @@ impl Member {
                 (duty.arming.open, self.is_dirty) = (point, true);
             }
             // An earlier call-off says nothing about what follows.
-            duty.arming
-                .heard
-                .take_if(|heard| heard.round.occasion == Occasion::Leaving && !is_leaving(&round));
+            duty.arming.heard.take_if(|heard| {
+                heard.round.occasion == Occasion::Leaving && round.occasion != Occasion::Leaving
+            });
             (duty.arming.asking, duty.arming.next) = (Some(round), None);
             tasks.push(Task::Ask(duty.files.bundle.clone(), questions));
         }
@@ -270,8 +270,4 @@ impl Member {
             }
         }
     }
-}
-
-fn is_leaving(round: &Round) -> bool {
-    round.occasion == Occasion::Leaving
 }

@@ -92,16 +92,12 @@ impl Arming {
                 None => check(offered),
             }
         });
+        // An active rule has had its point. The same one may be signed again, with other keys.
+        let is_same = self.offered.as_ref().map(terms) == self.signed.as_ref().map(terms);
         match &offered {
-            // An active rule has had its point. The same one may be signed again, with other keys.
-            Some(Ok(point)) if self.is_active => {
-                if point.approval.is_ok()
-                    && self.offered.as_ref().map(terms) == self.signed.as_ref().map(terms)
-                {
-                    self.signed.clone_from(&self.offered);
-                }
+            Some(Ok(point)) if !self.is_active || is_same && point.approval.is_ok() => {
+                self.signed.clone_from(&self.offered);
             }
-            Some(Ok(_)) => self.signed.clone_from(&self.offered),
             _ if is_idle && !self.is_active && self.open.is_none() => self.signed = None,
             _ => {}
         }

@@ -233,10 +233,14 @@ impl Duties {
             };
             duty.described = Some(match duty.described.take() {
                 Some(known) => Bundle { verdict, ..known },
-                None => {
-                    let (data, road) = (DataBoundary::default(), Road::default());
-                    Bundle { file, digest, deltas: Vec::new(), verdict, data, road }
-                }
+                None => Bundle {
+                    file,
+                    digest,
+                    deltas: Vec::new(),
+                    verdict,
+                    data: DataBoundary::default(),
+                    road: Road::default(),
+                },
             });
         }
     }

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use suture_agent::Road;
-use suture_agent::member::Event;
+use suture_agent::member::{Event, Task};
 use suture_fleet_api::act::{Steering, Terms};
 use suture_fleet_api::node::{Assignment, Directive};
 use suture_rollout::Desired::{self, Dark, Off, On, Removed};
@@ -10,7 +10,7 @@ use suture_rollout::Progress::{self, Active, Arming, CalledOff, CallingOff, Comm
 use suture_rollout::{Activation, Generation, Observed, Point, Readiness, Unit};
 
 use crate::node::{Fault, Node, assignment};
-use crate::program::{FLEET, signed, signers};
+use crate::program::{FLEET, Program, signed, signers};
 
 const GROUP: &str = "[[patch.check]]\ncommand = ['true']\n[[group]]\nname = 'chain'\nactivation = 'socket'";
 
@@ -203,7 +203,7 @@ fn a_restarted_program_is_patched_and_committed_without_the_server_and_whatever_
     let mut node = committed();
     node.direct(2, On, Directive { acts: Vec::new(), ..directive(30, Arming, 2) });
     node.restart();
-    node.program = crate::program::Program::new();
+    *node.program = Program::new();
     node.start(1, "web", "old");
     node.pass(0);
     assert_eq!((node.running(1).as_str(), node.readiness()), ("a", Readiness::Committed));
@@ -270,7 +270,7 @@ fn an_active_patch_is_not_taken_off_even_if_the_agent_had_yet_to_notice() {
         |node| node.order(&[("a", 3, Removed)]),
         |node| {
             node.fork(1, 2);
-            node.execute(suture_agent::member::Task::Survey);
+            node.execute(Task::Survey);
             node.crash(2);
         },
     ];

@@ -49,7 +49,7 @@ pub(crate) struct Node {
     /// The reports after each event.
     pub(crate) reports: Vec<PatchReport>,
     /// The process 1 as a member of a chain, and the requests that it has got.
-    pub(crate) program: Program,
+    pub(crate) program: Box<Program>,
     pub(crate) asked: Vec<String>,
     /// The questions that a slow member has left open.
     pub(crate) tickets: Vec<u64>,
@@ -109,7 +109,7 @@ impl Node {
             faults: BTreeSet::new(),
             done: Vec::new(),
             reports: Vec::new(),
-            program: Program::new(),
+            program: Box::new(Program::new()),
             asked: Vec::new(),
             tickets: Vec::new(),
         };
@@ -285,7 +285,7 @@ impl Node {
             }
             Task::Discard(_) => self.done.push("discard".to_owned()),
             Task::Discover(ticket, _) if self.faults.contains(&Fault::SlowMember) => {
-                self.tickets.push(ticket)
+                self.tickets.push(ticket);
             }
             Task::Discover(ticket, group) => {
                 let seen = Membership { group: group.name, caught_up: true, ..Membership::default() };

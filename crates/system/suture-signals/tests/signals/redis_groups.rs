@@ -107,8 +107,8 @@ fn sentinels_with_a_hand_over_that_loses_no_write() {
 
     let is_over = AtomicBool::new(false);
     let (notes, acknowledged) = std::thread::scope(|scope| {
-        let writes = std::iter::from_fn(|| cli(&host, first, "incr count").parse::<u64>().ok());
-        let writer = scope.spawn(|| writes.take_while(|_| !is_over.load(Ordering::Relaxed)).last());
+        let counts = std::iter::from_fn(|| cli(&host, first, "incr count").parse::<u64>().ok());
+        let writer = scope.spawn(|| counts.take_while(|_| !is_over.load(Ordering::Relaxed)).last());
         until(|| cli(&host, first, "get count").parse::<u64>().ok());
         let notes = hand_over(std::slice::from_ref(&master));
         is_over.store(notes.is_err(), Ordering::Relaxed);

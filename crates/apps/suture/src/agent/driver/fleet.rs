@@ -79,7 +79,7 @@ impl Driver {
                     self.in_thread(move || Event::Discovered(ticket, groups::discover(&group)));
                 }
                 Task::HandOver(members) => {
-                    self.in_thread(move || Event::HandedOver(groups::hand_over(&members)))
+                    self.in_thread(move || Event::HandedOver(groups::hand_over(&members)));
                 }
                 Task::Ask(bundle, questions) => {
                     self.in_thread(move || Event::Answered(bundle, activation::ask(&questions)));
