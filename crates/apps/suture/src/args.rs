@@ -26,6 +26,7 @@ pub(crate) mod rollout;
 pub(crate) mod server;
 mod sign;
 mod signer;
+pub(crate) mod sim;
 mod statements;
 mod type_choice;
 
@@ -127,6 +128,7 @@ pub(crate) enum Command {
     Rollout(rollout::RolloutArgs),
     Drill(drill::DrillArgs),
     Report(report::ReportArgs),
+    Sim(sim::SimArgs),
     Case(Box<case::CaseArgs>),
     Policy(PolicyArgs),
     Key(KeyArgs),

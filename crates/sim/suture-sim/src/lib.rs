@@ -1,0 +1,34 @@
+//! Runs the real rollout over an invented fleet, in virtual time and with faults.
+//!
+//! ```text
+//!  seed ─► Scenario ─► world: machines, agents, chains, network, server, operators ─► Run
+//!                        │ inputs          ▲ events             │ the truth
+//!                        ▼                 │                    ▼
+//!                        suture-rollout ───┴──────────────► invariants
+//! ```
+//!
+//! A scenario decides its run completely, so a seed is a test case. `docs/internals/simulation.md` says
+//! which parts are real.
+#![forbid(unsafe_code)]
+
+mod agent;
+mod book;
+mod forecast;
+mod host;
+mod invariants;
+mod random;
+mod scenario;
+mod shrink;
+mod signals;
+mod story;
+mod sweep;
+mod truth;
+mod violation;
+mod world;
+
+pub use forecast::{Assumptions, Forecast, ForecastError, Policy, Risk};
+pub use scenario::{NODES_MAX, Scenario};
+pub use story::Line;
+pub use sweep::Sweep;
+pub use violation::{Invariant, Violation};
+pub use world::{End, Run};
