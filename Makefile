@@ -27,6 +27,8 @@ test: setup test-programs ## all tests; after a change of the code that patches,
 	fi
 	@demo/run --short
 	@scripts/test-dashboard
+	@$(MAKE) --no-print-directory test-chain
+	@demo/run --drill good-patch stalling-patch rule-activation
 
 every-call: setup test-programs ## kills patchers after each of their system calls, and notes that this code has been tried so (ten minutes)
 	SUTURE_TEST_EVERY_CALL=1 $(CARGO) test --release --package suture --test livepatch -- killed interruption
@@ -138,6 +140,7 @@ style:
 	$(CARGO) run --release --quiet --package xtask -- tidy
 
 lint: style ## format, lints, tidiness, scripts, dependencies
+	@$(MAKE) --no-print-directory lint-chain
 	@scripts/lint-scripts
 	$(CARGO) run --release --quiet --package xtask -- withdrawn
 	@scripts/deny

@@ -50,6 +50,7 @@ export function groupCards(groups) {
 
 /** @param {Group} group */
 function groupCard({ name, quorum, power, tolerated, away, patched, members, bands }) {
+  if (members.length === 0) return panel(`Group ${name}`, false, h("p", {}, "No member has answered yet."));
   const shown = members.filter((member) => members.length <= MEMBERS_MAX || member.leads || member.away);
   const chips = shown.slice(0, MEMBERS_MAX).map((member) => {
     const notes = [member.leads && "leads", member.away].filter(Boolean).join(", ");

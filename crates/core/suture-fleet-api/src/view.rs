@@ -157,7 +157,7 @@ pub struct RolloutView {
     /// The risks that the planner sees.
     #[serde(default)]
     pub warnings: Vec<String>,
-    /// The consensus groups of its nodes, as far as their members are known.
+    /// The consensus groups of its nodes.
     #[serde(default)]
     pub groups: Vec<GroupView>,
     /// Present if the plan has one.

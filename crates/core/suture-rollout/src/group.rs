@@ -104,7 +104,7 @@ pub enum Absence {
 }
 
 /// The members of a group, as the plan or one of them lists them.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Roster {
     /// What the group needs.
     pub quorum: Quorum,

@@ -32,7 +32,7 @@ pub struct Review {
     pub refusals: Vec<String>,
     /// Risks that an operator should know.
     pub warnings: Vec<String>,
-    /// The groups whose members are known.
+    /// The groups of its nodes.
     pub groups: Vec<GroupReview>,
 }
 
@@ -41,7 +41,7 @@ pub struct Review {
 pub struct GroupReview {
     /// Its name.
     pub name: String,
-    /// Its members.
+    /// Its members. It has none while they are unknown.
     pub roster: Roster,
     /// The most voting power that may be away.
     pub tolerated: u128,
@@ -102,18 +102,18 @@ pub(crate) fn review<'a>(
         for roster in &group.rosters {
             review.check_margin(plan, &group, roster);
         }
-        if let Some(roster) = group.rosters.into_iter().next() {
-            review.groups.push(GroupReview {
-                name: group.name,
-                tolerated: tolerated(roster.quorum, roster.total()),
-                patched: roster
-                    .power(|voter| voter.node.as_ref().is_some_and(|node| group.patched.contains(node))),
-                leaders: group.leaders,
-                timeout,
-                bands: if roster.quorum == Quorum::Bft { bands(roster.total()) } else { Vec::new() },
-                roster,
-            });
-        }
+        let roster = group.rosters.into_iter().next().unwrap_or_default();
+        let (total, is_bft) = (roster.total(), roster.quorum == Quorum::Bft);
+        review.groups.push(GroupReview {
+            name: group.name,
+            tolerated: tolerated(roster.quorum, total),
+            patched: roster
+                .power(|voter| voter.node.as_ref().is_some_and(|node| group.patched.contains(node))),
+            leaders: group.leaders,
+            timeout,
+            bands: if is_bft && total > 0 { bands(total) } else { Vec::new() },
+            roster,
+        });
     }
     review.refusals.dedup();
     review.warnings.dedup();

@@ -21,7 +21,7 @@ pub struct GroupView {
     pub patched: u64,
     /// The shortest timeout of its consensus.
     pub timeout_ms: Option<u64>,
-    /// Its members.
+    /// Its members. It has none while they are unknown.
     pub members: Vec<VoterView>,
     /// For a BFT group: what patched power achieves, from the least.
     pub bands: Vec<BandView>,

@@ -58,8 +58,8 @@ impl Rollout {
         !rosters.is_empty() && rosters.iter().all(agrees)
     }
 
-    fn quorum_says(&self, activation: &Activation, at: u64, outcome: Readiness) -> bool {
-        self.is_quorum(activation, |voter| self.says(voter, Age::Any, at, &[outcome]))
+    fn quorum_says(&self, activation: &Activation, at: u64, outcome: &[Readiness]) -> bool {
+        self.is_quorum(activation, |voter| self.says(voter, Age::Any, at, outcome))
     }
 
     /// Whether the group is beyond a point, and has the old rule. A node that was never armed names no
@@ -237,11 +237,12 @@ impl Rollout {
         let point = activation.unit.describe(at);
         let why = match progress {
             Progress::Active => return,
-            _ if self.quorum_says(activation, at, Readiness::Active) => {
+            // A member stops only for a rule that the chain has activated.
+            _ if self.quorum_says(activation, at, &[Readiness::Active, Readiness::Stopped]) => {
                 return self.finish_activation(at, &point);
             }
             Progress::CalledOff => return,
-            _ if self.quorum_says(activation, at, Readiness::CalledOff) => {
+            _ if self.quorum_says(activation, at, &[Readiness::CalledOff]) => {
                 self.set_point(at, Progress::CalledOff);
                 (progress != Progress::CallingOff).then(|| "the group itself has declined it".to_owned())
             }

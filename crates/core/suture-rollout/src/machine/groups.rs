@@ -314,8 +314,10 @@ impl Rollout {
     /// What the planner says about the plan and its groups. `pause` is the longest stop of a process
     /// that the patch is known to need.
     pub fn review(&self, pause: Option<Duration>) -> Review {
-        let groups: BTreeSet<_> =
-            self.state.targets().flat_map(|member| self.state.consensus_groups(member)).collect();
+        // A group whose nodes are all skipped is still one that the patch was meant for.
+        let planned =
+            self.state.members.values().filter(|member| !member.retired && self.state.covers(member));
+        let groups: BTreeSet<_> = planned.flat_map(|member| self.state.consensus_groups(member)).collect();
         let targets = self.state.targets().map(|member| member.node.name.as_str());
         planner::review(
             &self.state.plan,

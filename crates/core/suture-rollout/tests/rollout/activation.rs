@@ -312,3 +312,13 @@ fn the_approval_waits_until_other_groups_can_spare_the_members_that_would_stop()
     fleet.run(3);
     approve(&mut fleet, AT).unwrap();
 }
+
+#[test]
+fn members_that_have_stopped_for_the_rule_show_that_it_is_active() {
+    let mut fleet = committed();
+    fleet.agents.values_mut().for_each(|agent| agent.lie = Some(Readiness::Stopped));
+    fleet.ask(Request::RollBackNow).unwrap();
+    fleet.run(3);
+    assert_eq!((fleet.summary(), progress(&fleet)), (Summary::Completed, Progress::Active));
+    assert!(fleet.agents.keys().all(|name| fleet.orders(name).last() == Some(&Desired::On)));
+}

@@ -346,3 +346,19 @@ fn a_node_whose_seat_the_database_has_lost_is_not_rolled_back_before_it_reports(
     assert_eq!(fleet.orders("n2"), []);
     fleet.reach(Summary::RolledBack);
 }
+
+#[test]
+fn the_review_has_the_groups_that_are_unknown_or_skipped() {
+    let mut fleet = Fleet::new(wide(), [node(0)]);
+    fleet.seat_all(Quorum::Bft, &[1; 4]);
+    fleet.edit_view("n0", |view| view.problem = Some("refused".into()));
+    fleet.run(1);
+    let groups = |fleet: &Fleet| -> Vec<_> {
+        fleet.rollout.review(None).groups.iter().map(|group| (group.roster.total(), group.patched)).collect()
+    };
+    assert_eq!(groups(&fleet), [(0, 0)]);
+    fleet.edit_view("n0", |view| view.problem = None);
+    fleet.ask(Request::Skip("n0".into())).unwrap();
+    fleet.run(1);
+    assert_eq!(groups(&fleet), [(4, 0)]);
+}

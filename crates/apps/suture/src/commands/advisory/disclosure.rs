@@ -122,7 +122,7 @@ fn unknown_groups(view: &RolloutView, nodes: &[NodeView]) -> BTreeSet<String> {
     let exposed = nodes.iter().filter(is_exposed).flat_map(|node| &node.node.groups);
     let mut unknown: BTreeSet<_> = exposed.filter(|name| touched.contains(name)).cloned().collect();
     unknown.retain(|name| view.groups.iter().all(|known| known.name != *name));
-    // Each node of such a rollout is in a consensus group. The server leaves out one whose nodes are all skipped.
+    // Each node of such a rollout is in a consensus group.
     if view.class != Class::Local {
         let voters: BTreeSet<_> =
             view.groups.iter().flat_map(|group| &group.members).map(|voter| &voter.name).collect();

@@ -66,6 +66,9 @@ pub(super) fn activation(page: &mut Page, view: &ActivationView) {
 /// One line for a group, and with `in_full` its leaders, absent members and bands.
 pub(super) fn group(page: &mut Page, group: &GroupView, in_full: bool) {
     let GroupView { name, power, tolerated, away, patched, .. } = group;
+    if group.members.is_empty() {
+        return page.prose(INDENT, &format!("{name}:"), Tone::Warn, "no member has answered yet");
+    }
     let kind = if group.quorum == Quorum::Bft { "BFT" } else { "majority" };
     let line = format!("{kind}, voting power {power}: {patched} patched, {away} away, can spare {tolerated}");
     page.prose(INDENT, &format!("{name}:"), if away > tolerated { Tone::Bad } else { Tone::Plain }, &line);
