@@ -151,8 +151,9 @@ impl Rollout {
             .flat_map(|roster| &roster.voters)
             .filter(|voter| !self.says(voter, Age::Fresh, at, &READY));
         let unarmed: BTreeSet<_> = unarmed.map(Voter::name).collect();
-        let mut groups =
+        let groups =
             self.state.carriers(&activation.group).flat_map(|member| self.state.consensus_groups(member));
+        let mut groups = groups.collect::<BTreeSet<_>>().into_iter();
         let halts = |roster: &Roster| !roster.goes_on_without(|voter| unarmed.contains(voter.name()));
         let group = groups
             .find(|group| self.rosters(group, Age::Any).iter().any(halts) && is_on(Guard::OtherGroups))?;
