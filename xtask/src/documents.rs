@@ -173,7 +173,7 @@ fn is_code_path(code: &str) -> bool {
 }
 
 fn is_there(code: &str, root: &Path) -> bool {
-    let layers = ["", "crates/core", "crates/system", "crates/apps"];
+    let layers = ["", "crates/core", "crates/sim", "crates/system", "crates/apps"];
     layers.iter().any(|layer| root.join(layer).join(code).exists())
 }
 

@@ -6,9 +6,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::activation::Point;
+use crate::generation::Term;
 use crate::group::Seat;
 use crate::input::Signed;
-use crate::node::{Node, Order, Term};
+use crate::node::{Node, Order};
 use crate::plan::Action;
 
 /// One change of the state. Stages count from 0.

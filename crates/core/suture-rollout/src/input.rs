@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::generation::Term;
 use crate::judge::Verdict;
-use crate::node::{Node, Report, Term};
+use crate::node::{Node, Report};
 use crate::plan::{Plan, PlanError};
 
 /// Something that happened outside the rollout.

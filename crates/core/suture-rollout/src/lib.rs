@@ -12,6 +12,7 @@
 
 mod activation;
 mod event;
+mod generation;
 mod group;
 mod guard;
 mod input;
@@ -26,12 +27,13 @@ mod window;
 
 pub use activation::{Activation, Class, Point, Progress, Readiness, Standing, Unit};
 pub use event::{Alarm, Event};
+pub use generation::{Generation, Term};
 pub use group::{Absence, Group, Membership, Peer, Quorum, Roster, Seat, Voter};
 #[cfg(feature = "mutants")]
 pub use guard::Guard;
 pub use input::{Input, Refusal, Request, Signed};
 pub use machine::Rollout;
-pub use node::{Desired, Generation, Labels, Node, Observed, Order, Report, Term};
+pub use node::{Desired, Labels, Node, Observed, Order, Report};
 pub use plan::{Action, Gate, Plan, PlanError, Scope, Stage};
 pub use planner::{Band, GroupReview, Review};
 pub use state::{Member, Phase, State};

@@ -14,9 +14,10 @@ use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
 
 use crate::event::Event;
+use crate::generation::Generation;
 use crate::guard::{Guard, is_on};
 use crate::input::{Input, Refusal};
-use crate::node::{Desired, Generation, Node, Order};
+use crate::node::{Desired, Node, Order};
 use crate::plan::Plan;
 use crate::state::{Member, State};
 use observations::Observations;

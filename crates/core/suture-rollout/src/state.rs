@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use crate::activation::{Point, Progress};
 use crate::event::{Alarm, Event};
+use crate::generation::{Generation, Term};
 use crate::group::Seat;
 use crate::input::{Request, Signed};
-use crate::node::{Desired, Generation, Node, Order, Term};
+use crate::node::{Desired, Node, Order};
 use crate::plan::{Action, Plan};
 
 /// The result of all events so far.

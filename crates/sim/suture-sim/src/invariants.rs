@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use suture_rollout::{Action, Desired, Event, Generation, Order, Status};
 
-pub(crate) use knowledge::{Evidence, Glimpse, Knowledge};
+pub(crate) use knowledge::{Evidence, GroupView, Knowledge};
 
 use crate::book::Book;
 use crate::host::Code;

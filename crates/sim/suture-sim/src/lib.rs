@@ -20,15 +20,15 @@ mod random;
 mod scenario;
 mod shrink;
 mod signals;
-mod story;
 mod sweep;
+mod trace;
 mod truth;
 mod violation;
 mod world;
 
 pub use forecast::{Assumptions, Forecast, ForecastError, Policy, Risk};
 pub use scenario::{NODES_MAX, Scenario};
-pub use story::Line;
 pub use sweep::Sweep;
+pub use trace::Line;
 pub use violation::{Invariant, Violation};
 pub use world::{End, Run};

@@ -7,7 +7,7 @@ use crate::scenario::Scenario;
 use crate::violation::{Invariant, Violation};
 use crate::world::End;
 
-/// One in this many seeds runs twice, with its whole story.
+/// One in this many seeds runs twice, with its whole trace.
 const TWICE_EVERY: u64 = 50;
 /// A sweep ends after this many failures.
 const FAILURES_MAX: usize = 20;

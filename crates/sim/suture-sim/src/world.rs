@@ -20,7 +20,7 @@ use crate::invariants::{Evidence, Invariants};
 use crate::random::{Random, Stream};
 use crate::scenario::{Fault, Kind, Milestone, Millis, Role, SECOND, Scenario};
 use crate::signals::Signals;
-use crate::story::{Line, Story};
+use crate::trace::{Line, Trace};
 use crate::truth::Truth;
 use crate::violation::{Checked, Invariant, Violation};
 
@@ -66,7 +66,7 @@ pub struct Run {
     /// Whether a new rule became active.
     pub has_activated: bool,
     /// What happened, if the run was to explain it.
-    pub story: Vec<Line>,
+    pub trace: Vec<Line>,
 }
 
 impl Run {
@@ -94,7 +94,7 @@ struct World<'a> {
     operator: Operator,
     signals: Signals,
     invariants: Invariants,
-    story: Story,
+    trace: Trace,
     /// What happens in each of the next slots.
     future: VecDeque<Vec<Happening>>,
     network: Random,
@@ -130,7 +130,7 @@ impl<'a> World<'a> {
             operator: Operator::new(scenario),
             signals: Signals::new(scenario),
             invariants: Invariants::new(&truth),
-            story: Story::new(explains),
+            trace: Trace::new(explains),
             future: VecDeque::new(),
             network: Random::new(scenario.seed, Stream::Network),
             chance: Random::new(scenario.seed, Stream::Machines),
@@ -147,11 +147,11 @@ impl<'a> World<'a> {
         Run {
             end,
             time: Duration::from_millis(self.truth.now),
-            digest: self.story.digest,
+            digest: self.trace.digest,
             steps: self.server.steps,
             protected: self.protected,
             has_activated: self.truth.active_since().is_some(),
-            story: self.story.lines.unwrap_or_default(),
+            trace: self.trace.lines.unwrap_or_default(),
         }
     }
 
@@ -195,7 +195,7 @@ impl<'a> World<'a> {
     }
 
     fn tell(&mut self, text: impl FnOnce(&Scenario) -> String) {
-        self.story.tell(self.truth.now, || Some(text(self.scenario)));
+        self.trace.tell(self.truth.now, || Some(text(self.scenario)));
     }
 
     fn happen(&mut self, happening: Happening) -> Checked {

@@ -30,12 +30,12 @@ fn fleets_of_a_thousand_nodes_keep_all_invariants() {
 }
 
 #[test]
-fn telling_the_story_does_not_change_the_run() {
+fn explaining_does_not_change_the_run() {
     for seed in 0..50 {
         let scenario = Scenario::generate(seed, None);
         let (quiet, told) = (scenario.run(), scenario.explain());
         assert_eq!((quiet.digest, &quiet.end, quiet.steps), (told.digest, &told.end, told.steps));
-        assert!(quiet.story.is_empty() && !told.story.is_empty() && scenario.shrink().is_none());
+        assert!(quiet.trace.is_empty() && !told.trace.is_empty() && scenario.shrink().is_none());
     }
 }
 

@@ -37,8 +37,8 @@ fn one(args: &SimArgs, console: &Console) -> Result<Exit, Failure> {
         (run, scenario) = (smallest.explain(), smallest);
     }
     drop(progress);
-    let story: Vec<_> =
-        run.story.iter().map(|line| json!({ "at": line.at.as_secs_f64(), "text": line.text })).collect();
+    let trace: Vec<_> =
+        run.trace.iter().map(|line| json!({ "at": line.at.as_secs_f64(), "text": line.text })).collect();
     let answer = document(json!({
         "seed": args.seed,
         "scenario": scenario.to_string(),
@@ -46,9 +46,9 @@ fn one(args: &SimArgs, console: &Console) -> Result<Exit, Failure> {
         "seconds": run.time.as_secs(),
         "digest": format!("{:016x}", run.digest),
         "violation": run.violation().map(violation),
-        "story": story,
+        "trace": trace,
     }));
-    console.answer(&answer, |look| story_text(args.seed, &scenario, &run, look))?;
+    console.answer(&answer, |look| trace_text(args.seed, &scenario, &run, look))?;
     Ok(if run.violation().is_some() { Exit::Failed } else { Exit::Done })
 }
 
@@ -64,18 +64,18 @@ fn end(end: &End) -> (&'static str, String) {
     }
 }
 
-fn story_text(seed: u64, scenario: &Scenario, run: &Run, look: &Look) -> String {
+fn trace_text(seed: u64, scenario: &Scenario, run: &Run, look: &Look) -> String {
     let mut page = Page::new(*look);
     let shrunk = if run.violation().is_some() { ", shrunk" } else { "" };
     page.heading(&format!("Seed {seed}{shrunk}"));
     for line in scenario.to_string().lines() {
         page.prose(INDENT, "-", Tone::Plain, line);
     }
-    if !run.story.is_empty() {
+    if !run.trace.is_empty() {
         page.heading("What happened");
     }
     let width = run.time.as_secs().to_string().len() + 2;
-    for line in &run.story {
+    for line in &run.trace {
         page.prose(INDENT, &format!("{:width$.1}s", line.at.as_secs_f64()), Tone::Faint, &line.text);
     }
     page.heading(&format!("After {}", words::time(run.time)));

@@ -23,11 +23,11 @@ fn commands_and_topics_are_explained() {
     insta::assert_snapshot!(transcript(&directory("help"), &["help", "nonsense"]));
 }
 
-/// Rust sources of the program, without its tests.
+/// Rust sources of the program, without its tests and benchmarks.
 fn sources(directory: &Path, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
-        if path.is_dir() && !path.ends_with("tests") {
+        if path.is_dir() && !path.ends_with("tests") && !path.ends_with("benches") {
             sources(&path, found);
         } else if path.extension().is_some_and(|ending| ending == "rs") {
             found.push(path);

@@ -21,11 +21,11 @@ fn json(name: &str, line: &str) -> Value {
 }
 
 #[test]
-fn a_seed_tells_the_same_story_in_each_process() {
-    let (code, story) = answer("sim-story", "sim --seed 6 --explain");
-    assert_eq!((code, &story), (Some(0), &answer("sim-story", "sim --seed 6 --explain").1));
-    assert!(story.contains("stage 1 begins") && story.contains("all invariants held"), "{story}");
-    let digest = |line| json("sim-story", line)["digest"].clone();
+fn a_seed_has_the_same_trace_in_each_process() {
+    let (code, trace) = answer("sim-trace", "sim --seed 6 --explain");
+    assert_eq!((code, &trace), (Some(0), &answer("sim-trace", "sim --seed 6 --explain").1));
+    assert!(trace.contains("stage 1 begins") && trace.contains("all invariants held"), "{trace}");
+    let digest = |line| json("sim-trace", line)["digest"].clone();
     assert_eq!(digest("sim --seed 6"), digest("sim --seed 6 --explain"));
     assert_ne!(digest("sim --seed 6"), digest("sim --seed 7"));
 }

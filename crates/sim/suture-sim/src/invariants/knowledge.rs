@@ -15,12 +15,12 @@ pub(crate) struct Evidence {
     pub(crate) has_way_back: bool,
     /// The position that the report names, and the point that it says it is armed for.
     pub(crate) standing: Option<(u64, Option<u64>)>,
-    pub(crate) glimpses: Vec<Glimpse>,
+    pub(crate) group_views: Vec<GroupView>,
 }
 
 /// What a report says about one group. It is the truth, unless the node lies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Glimpse {
+pub(crate) struct GroupView {
     pub(crate) group: usize,
     /// `None` if the member couldn't be asked.
     pub(crate) is_with_group: Option<bool>,
@@ -30,8 +30,8 @@ pub(crate) struct Glimpse {
 }
 
 impl Evidence {
-    pub(super) fn glimpse(&self, group: usize) -> Option<&Glimpse> {
-        self.glimpses.iter().find(|glimpse| glimpse.group == group)
+    pub(super) fn group_view(&self, group: usize) -> Option<&GroupView> {
+        self.group_views.iter().find(|group_view| group_view.group == group)
     }
 }
 

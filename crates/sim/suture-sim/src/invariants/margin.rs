@@ -62,8 +62,8 @@ impl Invariants {
         let members = &truth.scenario.groups[group].members;
         let place = members.iter().position(|(member, _)| *member == node).unwrap_or_default();
         let witnesses = members.iter().filter(|(witness, _)| self.book.nodes[*witness].is_in_fleet);
-        let mut glimpses = witnesses.filter_map(|(witness, _)| fresh(*witness)?.glimpse(group));
-        glimpses.any(|seen| {
+        let mut group_views = witnesses.filter_map(|(witness, _)| fresh(*witness)?.group_view(group));
+        group_views.any(|seen| {
             seen.is_with_group == Some(true) && seen.up.is_some_and(|up| (up >> place & 1 == 1) == is_up)
         })
     }
@@ -79,7 +79,7 @@ impl Invariants {
             let is_seated = |other: usize| self.book.nodes[other].seats.contains(&spec.name);
             !spec.members.iter().any(|(other, _)| is_seated(*other) && self.is_at_work(truth, *other))
         };
-        evidence.glimpse(group).map_or(!evidence.has_process, |own| match own.is_with_group {
+        evidence.group_view(group).map_or(!evidence.has_process, |own| match own.is_with_group {
             Some(is_with_group) => !is_with_group,
             None => !evidence.has_process || !is_vouched() && is_alone(),
         })
@@ -109,7 +109,7 @@ impl Invariants {
         let Some(evidence) = self.known.perhaps_fresh(node, now).filter(|_| entry.is_in_fleet) else {
             return true;
         };
-        match evidence.glimpse(group) {
+        match evidence.group_view(group) {
             Some(own) => own.is_with_group.is_none_or(|is_with_group| is_down && !is_with_group),
             None => is_down && entry.is_target() && !evidence.has_process,
         }
@@ -119,7 +119,7 @@ impl Invariants {
         if truth.scenario.sight == Sight::Declared {
             return truth.leads(group, node);
         }
-        self.known.last(node).and_then(|evidence| evidence.glimpse(group)).is_some_and(|own| own.leads)
+        self.known.last(node).and_then(|evidence| evidence.group_view(group)).is_some_and(|own| own.leads)
     }
 
     pub(super) fn check_leader(&self, truth: &Truth<'_>, node: usize) -> Checked {

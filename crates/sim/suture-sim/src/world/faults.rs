@@ -21,7 +21,7 @@ impl World<'_> {
     }
 
     pub(super) fn begin(&mut self, Fault { kind, lasts, .. }: Fault) -> Checked {
-        self.story.tell(self.truth.now, || Some(format!("fault: {}", self.scenario.describe(kind)?)));
+        self.trace.tell(self.truth.now, || Some(format!("fault: {}", self.scenario.describe(kind)?)));
         match kind {
             Kind::Operator(mistake) => return self.make_mistake(mistake),
             Kind::Election(group) => {
@@ -52,7 +52,7 @@ impl World<'_> {
     }
 
     pub(super) fn end(&mut self, kind: Kind) -> Checked {
-        self.story.tell(self.truth.now, || Some(format!("over: {}", self.scenario.describe(kind)?)));
+        self.trace.tell(self.truth.now, || Some(format!("over: {}", self.scenario.describe(kind)?)));
         if let Some(place) = self.ongoing.iter().position(|other| *other == kind) {
             self.ongoing.remove(place);
         }

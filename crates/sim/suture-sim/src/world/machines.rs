@@ -7,7 +7,7 @@ use suture_rollout::{Membership, Peer, Readiness, Report, Standing};
 use super::{Happening, World};
 use crate::agent::{self, Agent, Assignment};
 use crate::host::Code;
-use crate::invariants::{Evidence, Glimpse};
+use crate::invariants::{Evidence, GroupView};
 use crate::scenario::{Fault, Kind, Lie, Milestone, Patch, SECOND, Scenario, Sight, Symptom, Trouble};
 use crate::violation::Checked;
 
@@ -25,7 +25,7 @@ pub(super) struct Machine<'a> {
     /// Whether the member has not been asked since the last operation.
     is_outdated: bool,
     /// The groups of its last report, which most reports repeat.
-    views: (Vec<Glimpse>, Arc<[Membership]>),
+    views: (Vec<GroupView>, Arc<[Membership]>),
 }
 
 impl<'a> Machine<'a> {
@@ -125,10 +125,10 @@ impl World<'_> {
         self.wake(node, true)
     }
 
-    fn glimpse(&self, node: usize, group: usize) -> Glimpse {
+    fn group_view(&self, node: usize, group: usize) -> GroupView {
         let (truth, host) = (&self.truth, &self.truth.hosts[node]);
         if !host.has_process() || host.has(Trouble::Blind) || self.machines[node].is_outdated {
-            return Glimpse { group, is_with_group: None, leads: false, up: None };
+            return GroupView { group, is_with_group: None, leads: false, up: None };
         }
         let (mut up, mut own) = (0, 0);
         for (place, (member, _)) in self.scenario.groups[group].members.iter().enumerate() {
@@ -142,17 +142,17 @@ impl World<'_> {
             _ => up,
         };
         let up = (self.scenario.sight == Sight::Peers).then_some(up);
-        Glimpse { group, is_with_group: Some(is_with_group), leads: truth.leads(group, node), up }
+        GroupView { group, is_with_group: Some(is_with_group), leads: truth.leads(group, node), up }
     }
 
-    fn membership(&self, node: usize, glimpse: Glimpse) -> Membership {
-        let spec = &self.scenario.groups[glimpse.group];
+    fn membership(&self, node: usize, group_view: GroupView) -> Membership {
+        let spec = &self.scenario.groups[group_view.group];
         let group = spec.name.clone();
-        let Some(caught_up) = glimpse.is_with_group else {
+        let Some(caught_up) = group_view.is_with_group else {
             return Membership { group, problem: Some("no answer".to_owned()), ..Membership::default() };
         };
         let peers = spec.members.iter().enumerate().map(|(place, &(member, power))| {
-            (format!("m{member}"), Peer { power, is_up: glimpse.up.map(|up| up >> place & 1 == 1) })
+            (format!("m{member}"), Peer { power, is_up: group_view.up.map(|up| up >> place & 1 == 1) })
         });
         let (member, peers) = (format!("m{node}"), peers.collect());
         Membership {
@@ -160,7 +160,7 @@ impl World<'_> {
             member,
             quorum: spec.quorum,
             peers,
-            leads: glimpse.leads,
+            leads: group_view.leads,
             caught_up,
             ..Membership::default()
         }
@@ -168,16 +168,16 @@ impl World<'_> {
 
     fn report(&mut self, node: usize, mut report: Report) -> Checked {
         let groups = self.truth.groups_of[node].iter().filter(|_| self.scenario.sight != Sight::Declared);
-        let glimpses: Vec<_> = groups.map(|group| self.glimpse(node, *group)).collect();
-        if glimpses != self.machines[node].views.0 {
-            let views = glimpses.iter().map(|glimpse| self.membership(node, *glimpse)).collect();
-            self.machines[node].views = (glimpses.clone(), views);
+        let group_views: Vec<_> = groups.map(|group| self.group_view(node, *group)).collect();
+        if group_views != self.machines[node].views.0 {
+            let views = group_views.iter().map(|group_view| self.membership(node, *group_view)).collect();
+            self.machines[node].views = (group_views.clone(), views);
         }
         let (machine, host) = (&mut self.machines[node], &self.truth.hosts[node]);
         machine.sequence += 1;
         machine.is_outdated = false;
         report.sequence = machine.sequence;
-        if !glimpses.is_empty() {
+        if !group_views.is_empty() {
             report.groups = machine.views.1.clone();
         }
         match (host.lie(), &mut report.activation, machine.assignment.and_then(|assignment| assignment.point))
@@ -200,7 +200,7 @@ impl World<'_> {
             has_process: host.has_process(),
             has_way_back: report.can_roll_back,
             standing: report.activation.map(|standing| (standing.position, armed(standing))),
-            glimpses,
+            group_views,
         };
         self.send_report(node, report, evidence)
     }

@@ -5,7 +5,7 @@ use suture_rollout::{Blocker, Input, Phase, Plan, Progress, Refusal, Request, Si
 use super::{End, World};
 use crate::random::{Random, Stream};
 use crate::scenario::{GATE, Millis, Mistake, SECOND, Scenario};
-use crate::story;
+use crate::trace;
 use crate::violation::Checked;
 
 const COMMANDER: &str = "the commander";
@@ -63,7 +63,7 @@ impl World<'_> {
         };
         if let Some(refusal) = self.ask(COMMANDER, request.clone())? {
             self.tell(|_| {
-                format!("{}, and is refused: {refusal}", story::request(&signed(COMMANDER, request)))
+                format!("{}, and is refused: {refusal}", trace::request(&signed(COMMANDER, request)))
             });
         }
         Ok(())
@@ -117,7 +117,7 @@ impl World<'_> {
             None => String::new(),
         };
         if wait != self.operator.wait.0 {
-            self.story
+            self.trace
                 .tell(self.truth.now, || (!wait.is_empty()).then(|| format!("the rollout waits: {wait}")));
             self.operator.wait = (wait, self.truth.now);
         }

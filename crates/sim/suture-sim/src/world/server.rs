@@ -10,7 +10,7 @@ use crate::book::Book;
 use crate::invariants::Evidence;
 use crate::scenario::{GATE, Kind, Lie, Milestone, Millis, Patch, Role, SECOND, Symptom, Trouble, number};
 use crate::signals::Side;
-use crate::story;
+use crate::trace;
 use crate::violation::{Checked, Invariant};
 
 /// The wall clock at the beginning of a run: 2027-01-01.
@@ -46,9 +46,9 @@ impl World<'_> {
             Ok(events) => events,
             Err(refusal) => return Ok(Some(refusal)),
         };
-        self.story.mix(now ^ (events.len() as u64) << 40 ^ server.steps << 20);
+        self.trace.mix(now ^ (events.len() as u64) << 40 ^ server.steps << 20);
         for event in &events {
-            self.story.tell(now, || story::event(event));
+            self.trace.tell(now, || trace::event(event));
         }
         self.invariants.step(&self.truth, &events)?;
         for event in &events {
@@ -61,7 +61,7 @@ impl World<'_> {
     fn react(&mut self, event: &Event) {
         match event {
             Event::Ordered(node, order) => {
-                self.story.mix((number(node) as u64) << 2 | order.desired as u64);
+                self.trace.mix((number(node) as u64) << 2 | order.desired as u64);
                 self.send_assignment(number(node));
             }
             Event::Activation(point) => {

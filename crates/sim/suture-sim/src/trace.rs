@@ -6,7 +6,7 @@ use suture_rollout::{Action, Desired, Event, Progress, Request, Signed};
 
 use crate::scenario::Millis;
 
-/// The most lines of a story. The first ones are dropped.
+/// The most lines of a trace. The first ones are dropped.
 const LINES_MAX: usize = 100_000;
 
 /// Something that happened.
@@ -18,12 +18,12 @@ pub struct Line {
     pub text: String,
 }
 
-pub(crate) struct Story {
+pub(crate) struct Trace {
     pub(crate) digest: u64,
     pub(crate) lines: Option<Vec<Line>>,
 }
 
-impl Story {
+impl Trace {
     pub(crate) fn new(explains: bool) -> Self {
         Self { digest: 0, lines: explains.then(Vec::new) }
     }
