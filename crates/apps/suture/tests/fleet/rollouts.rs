@@ -61,12 +61,17 @@ fn a_refusal_keeps_a_rollout_from_starting_and_no_upload_takes_it_away() {
 }
 
 #[test]
-fn a_patch_that_changes_messages_is_not_rolled_out_in_stages() {
+fn a_patch_that_changes_messages_needs_two_approvals_and_a_replicated_one_an_activation() {
     let fleet = Fleet::start("wire", "");
     fleet.bundle("wire", "\"new\"", |dossier| {
         dossier.replace("consensus_class = \"local\"", "consensus_class = \"wire\"")
     });
     fleet.create("wire", "wire", QUICK).unwrap();
     let error = fleet.steer("wire", Steering::Start).unwrap_err();
-    assert!(error.message.contains("the consensus class `local`"), "{error}");
+    assert!(error.message.contains("approvals by two people of different teams"), "{error}");
+    fleet.bundle("rule", "\"rule\"", |dossier| {
+        dossier.replace("consensus_class = \"local\"", "consensus_class = \"replicated\"")
+    });
+    let error = fleet.create("rule", "rule", QUICK).unwrap_err();
+    assert!(error.message.contains("give dark stages and an [activation]"), "{error}");
 }
