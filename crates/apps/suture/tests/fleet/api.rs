@@ -142,7 +142,7 @@ fn a_rollback_gets_through_when_the_server_has_no_files_left() {
     let pid = fleet.server.as_ref().unwrap().0.id().to_string();
     assert!(Command::new("prlimit").args(["--nofile=200", "--pid", &pid]).status().unwrap().success());
     let _idle = idle_connections(&fleet, 400);
-    await_logged(&fleet, "allow two open files for each agent");
+    await_logged(&fleet, "allow each replica four open files for each agent");
     fleet.client = OperatorClient::new(&fleet.endpoint).unwrap();
     fleet.steer("fix", Steering::RollBack(1)).unwrap();
     fleet.await_state("fix", RolloutState::RolledBack);
