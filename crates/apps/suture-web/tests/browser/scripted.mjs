@@ -6,7 +6,19 @@ import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 import { test } from "node:test";
-import { begin, button, hasFocus, heading, inspect, MARKUP, open, region, sees, steer, visit } from "./chromium.mjs";
+import {
+  begin,
+  button,
+  hasFocus,
+  heading,
+  inspect,
+  MARKUP,
+  open,
+  region,
+  sees,
+  steer,
+  visit,
+} from "./chromium.mjs";
 
 const AT = "2026-01-02T03:04:05.123456789Z";
 const LONG = "long".repeat(40);
