@@ -111,7 +111,7 @@ impl<'s> Incidents<'s> {
             ["leader-change", node] => self.chain.signal(index(node)?, Signal::SIGCONT)?,
             ["load"] => self.site.stop("heavy-load"),
             ["damage", node] => {
-                self.site.write(&settings_file(index(node)?), &self.settings[index(node)?])?
+                self.site.write(&settings_file(index(node)?), &self.settings[index(node)?])?;
             }
             ["stolen-server"] => self.give_server("policy/drill.cedar", str::to_owned)?,
             ["expired-approvals"] => self.give_server("root.toml", str::to_owned)?,
