@@ -83,7 +83,7 @@ fleet-demo: setup ## rolls a fix out over six redis servers under load, takes a 
 test-dashboard: setup ## drives the fleet demo through its page in Chromium; screenshots go to demo/out/fleet
 	@scripts/test-dashboard
 
-bench: setup ## the figures that the documents quote (about fifteen minutes; the first time ten more, for builds)
+bench: setup ## the figures that the documents quote (about half an hour; the first time ten more, for builds)
 	$(CARGO) build --quiet --release --package suture --package suture-bench
 	@programs=$${CARGO_TARGET_DIR:-target}/release; bench="$$programs/suture-bench --suture $$programs/suture"; \
 	  demo/build-redis $(CACHE) >/dev/null; \
@@ -113,7 +113,7 @@ rollouts: ## twenty thousand simulated rollouts with faults, for each property (
 model: ## checks the activation protocol in larger models than the tests do (a minute)
 	$(CARGO) test --release --package suture-activation --test model -- --ignored --nocapture
 
-sim: ## a million simulated rollouts with faults and invariants (an hour); SEEDS=… for another number
+sim: ## a million simulated rollouts with faults and invariants (half an hour); SEEDS=… for another number
 	$(CARGO) run --quiet --release --package suture -- sim --seeds $(or $(SEEDS),1000000)
 
 mutants: ## deletes one guard of the rollout at a time, and writes down the seed that notices (some minutes)
