@@ -85,6 +85,7 @@ impl<'s> Incidents<'s> {
             ["partition", node] => {
                 self.chain.absent = Some(index(node)?);
                 self.network.connect(index(node)?, false)?;
+                self.network.until_isolated(index(node)?)?;
             }
             ["leader-change", node] => self.unseat(index(node)?)?,
             ["load"] => self.chain.load("heavy-load", HEAVY_LOAD)?,

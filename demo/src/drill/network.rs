@@ -102,6 +102,22 @@ impl<'s> Network<'s> {
         let master = if is_connected { "master br0" } else { "nomaster" };
         succeed(&mut self.site.command("ip", &format!("link set v{node} {master}")))
     }
+
+    /// Waits until a node that was taken off the bridge and its peers have given up on each other.
+    ///
+    /// Two validators have two connections. If only one outlives a partition, the engine may never
+    /// again send votes over it.
+    pub(super) fn until_isolated(&self, node: usize) -> Result<(), Failure> {
+        for peer in (0..self.holders.len()).filter(|peer| *peer != node) {
+            for (from, to) in [(node, peer), (peer, node)] {
+                let line = format!("--tcp --no-header state established dst {}", self.host(to));
+                self.site.until("the end of a connection", WAIT_MAX, || {
+                    Ok(self.command(from, Path::new("ss"), &line).output()?.stdout.is_empty())
+                })?;
+            }
+        }
+        Ok(())
+    }
 }
 
 pub(super) fn succeed(command: &mut Command) -> Result<(), Failure> {
