@@ -207,7 +207,7 @@ impl<'s> Chain<'s> {
     /// The resident memory of a validator, in MiB.
     pub(super) fn memory(&self, index: usize) -> Result<u64, Failure> {
         let status = fs::read_to_string(format!("/proc/{}/status", self.validators[index].pid()))?;
-        let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap_or("0");
+        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap_or("0");
         Ok(line.trim().trim_end_matches(" kB").parse::<u64>()? >> 10)
     }
 

@@ -15,8 +15,8 @@ use crate::server::Running;
 use crate::site::{Site, WAIT_MAX};
 
 const HEAVY_LOAD: u32 = 200;
-/// A validator with more memory of its own has run the leaking patch, in MiB.
-const LEAKED: u64 = 40;
+/// A validator with more resident memory has run the leaking patch, in MiB. The gate `memory` allows more.
+const LEAKED: u64 = 45;
 
 pub(super) struct Incidents<'s> {
     site: &'s Site,
