@@ -132,8 +132,10 @@ impl<'a> View<'a> {
                 .member
                 .views(self.agent)
                 .filter(|view| view.bundle().is_some_and(|other| bundle.is_based_on(other)));
+            // A base that is ordered on again finishes its way back first, and this patch would block that.
             let is_leaving = |base: &Self| {
                 base.duty.desired.is_some_and(|desired| desired != Desired::On)
+                    || base.duty.phase == Phase::Returning
                     || base.withheld_itself().is_some()
             };
             let base = bases.find(is_leaving)?;

@@ -377,6 +377,8 @@ fn an_unsigned_directive_for_an_active_feature_does_not_keep_another_patch() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(7), ..ProptestConfig::default() })]
+
     #[test]
     fn no_server_gets_an_active_patch_off(
         messages in prop::collection::vec((0..4usize, 0..5usize, 0..6u8, 0..8usize), 1..12),

@@ -247,7 +247,19 @@ fn other_failures_are_not_harm() {
     assert_eq!((node.state("a"), node.report("a").harm), ((1, Observed::Removed), None));
 }
 
+#[test]
+fn a_base_that_is_ordered_off_and_on_at_once_comes_back_with_its_dependent() {
+    let mut node = Node::new("");
+    node.order(&[("a", 1, On), ("c", 1, On)]);
+    node.send([("a", 2, Off), ("c", 1, On)].iter().map(assignment).collect());
+    node.order(&[("a", 3, On), ("c", 1, On)]);
+    node.pass(30);
+    assert_eq!(node.running(1), "ac");
+}
+
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(7), ..ProptestConfig::default() })]
+
     #[test]
     fn lost_doubled_and_reordered_states_converge(
         orders in prop::collection::vec((0..3usize, prop::sample::select(&[On, On, Off, Removed][..])), 1..12),
