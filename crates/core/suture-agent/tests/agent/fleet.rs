@@ -253,8 +253,9 @@ fn a_base_that_is_ordered_off_and_on_at_once_comes_back_with_its_dependent() {
     node.order(&[("a", 1, On), ("c", 1, On)]);
     node.send([("a", 2, Off), ("c", 1, On)].iter().map(assignment).collect());
     node.order(&[("a", 3, On), ("c", 1, On)]);
+    node.start(2, "web", "old");
     node.pass(30);
-    assert_eq!(node.running(1), "ac");
+    assert_eq!([node.running(1), node.running(2)], ["ac", "ac"]);
 }
 
 proptest! {
