@@ -54,7 +54,7 @@ fn each_patch_has_its_consensus_class() {
         ("state-checksum", "wire"),
         ("bad-slow", "wire"),
         ("bad-leak", "local"),
-        ("bad-lag", "local"),
+        ("bad-lag", "wire"),
         ("bad-crash", "local"),
         ("bad-reject", "local"),
         ("bad-fork", "replicated"),
