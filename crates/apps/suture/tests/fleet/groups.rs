@@ -56,10 +56,15 @@ fn a_rollout_waits_while_a_member_is_down_and_takes_the_leader_last_after_a_hand
     let (down, follower) = ((leader + 1) % 3, (leader + 2) % 3);
     assert!(!leads(&nodes[down]) && !leads(&nodes[follower]));
 
-    members[down] = None;
+    // The server hears of each change later than the node. Only the word of the member's own node lasts.
     fleet.create("fix", "wire", QUICK).unwrap();
     fleet.await_view("fix", |view| {
-        view.groups.first().is_some_and(|group| (group.power, group.away) == (3, 1))
+        view.groups.first().is_some_and(|group| (group.power, group.away) == (3, 0))
+    });
+    members[down] = None;
+    fleet.await_view("fix", |view| {
+        let member = view.groups[0].members.iter().find(|member| member.name == NAMES[down]);
+        member.and_then(|member| member.away.as_ref()).is_some_and(|why| why.contains("Connection refused"))
     });
     fleet.steer("fix", Steering::Start).unwrap();
     fleet.await_blocker("fix", "store");
