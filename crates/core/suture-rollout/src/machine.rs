@@ -1,6 +1,7 @@
 //! The step machine: an input goes in, events come out.
 
 mod arming;
+mod census;
 mod groups;
 mod observations;
 mod progress;
@@ -10,6 +11,8 @@ mod rollback;
 mod selection;
 mod waiting;
 
+use std::sync::OnceLock;
+
 use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
 
@@ -17,9 +20,10 @@ use crate::event::Event;
 use crate::generation::Generation;
 use crate::guard::{Guard, is_on};
 use crate::input::{Input, Refusal};
-use crate::node::{Desired, Node, Order};
+use crate::node::{Desired, Node, Order, Report};
 use crate::plan::Plan;
 use crate::state::{Member, State};
+use census::Census;
 use observations::Observations;
 
 /// One bundle going out under a plan.
@@ -27,6 +31,7 @@ use observations::Observations;
 pub struct Rollout {
     state: State,
     seen: Observations,
+    census: OnceLock<Census>,
     zones: TimeZoneDatabase,
     /// The events of the current step.
     events: Vec<Event>,
@@ -46,11 +51,13 @@ impl Rollout {
         for (index, event) in events.iter().enumerate() {
             state.apply(event).ok_or(Refusal::Replay(index))?;
         }
-        Ok(Self { state, seen: Observations::default(), zones, events: Vec::new() })
+        Ok(Self { state, seen: Observations::default(), census: OnceLock::new(), zones, events: Vec::new() })
     }
 
     /// Replays one more stored event. Returns `None` if it doesn't fit those before it.
     pub fn replay_event(&mut self, event: &Event) -> Option<()> {
+        self.census.take();
+        self.seen.revision += 1;
         self.state.apply(event)
     }
 
@@ -83,11 +90,19 @@ impl Rollout {
                 }
             }
             Input::Busy(nodes) => self.seen.busy = nodes,
-            Input::Drained(nodes) => self.seen.drained = nodes,
+            Input::Drained(nodes) if nodes == self.seen.drained => {}
+            Input::Drained(nodes) => (self.seen.drained, self.census) = (nodes, OnceLock::new()),
             Input::Verdict(gate, verdict) => self.take_verdict(gate, verdict)?,
             Input::Request(signed) => self.take_request(signed)?,
         }
         Ok(std::mem::take(&mut self.events))
+    }
+
+    /// Takes a report that says nothing new, far faster than [`Self::step`]. If it returns `false`, give the
+    /// report to that.
+    pub fn take_repeated(&mut self, now: Timestamp, node: &str, report: &Report) -> bool {
+        self.seen.set_time(now);
+        self.seen.renew(node, report)
     }
 
     fn join(&mut self, node: Node) {
@@ -118,7 +133,7 @@ impl Rollout {
     }
 
     fn record(&mut self, event: Event) {
-        self.state.apply(&event).expect("inputs are checked before they become events");
+        self.replay_event(&event).expect("inputs are checked before they become events");
         self.seen.note(&event, &self.state);
         self.events.push(event);
     }

@@ -111,3 +111,25 @@ pub struct Report {
     /// What its program says about the activation.
     pub activation: Option<Standing>,
 }
+
+impl Report {
+    /// Whether it is newer than `last`, and says the same.
+    pub(crate) fn repeats(&self, last: &Self) -> bool {
+        let Self {
+            sequence,
+            generation,
+            observed,
+            can_roll_back,
+            error,
+            harm,
+            has_process,
+            build,
+            groups,
+            activation,
+        } = self;
+        *sequence > last.sequence
+            && (*generation, *observed, *activation) == (last.generation, last.observed, last.activation)
+            && (*can_roll_back, *has_process) == (last.can_roll_back, last.has_process)
+            && (error, harm, build, groups) == (&last.error, &last.harm, &last.build, &last.groups)
+    }
+}

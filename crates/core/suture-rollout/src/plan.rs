@@ -168,6 +168,11 @@ impl Plan {
         self.group_limits.get(group).copied().unwrap_or(1)
     }
 
+    pub(crate) fn groups_of(&self, node: &str) -> Vec<String> {
+        let own = self.groups.iter().filter(|(_, group)| group.members.contains_key(node));
+        own.map(|(name, _)| name.clone()).collect()
+    }
+
     /// Whether a stage is the first to install the patch, or the first to switch it on.
     pub(crate) fn is_canary(&self, stage: usize) -> bool {
         stage == 0 || self.stages[stage - 1].is_dark != self.stages[stage].is_dark

@@ -97,6 +97,8 @@ pub struct Member {
     pub recalled: bool,
     /// Its members of discovered groups.
     pub seats: BTreeSet<Seat>,
+    /// The groups that the plan declares it for.
+    declared: Vec<String>,
     /// How many nodes joined before it. A tick finds its report by this, and compares no names.
     pub(crate) slot: usize,
     /// Whether it has the labels of the plan, which no child plan changes.
@@ -243,9 +245,7 @@ impl State {
 
     /// The consensus groups of a node, declared or discovered. A name may come twice.
     pub fn consensus_groups<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = &'a String> {
-        let declared =
-            self.plan.groups.iter().filter(|(_, group)| group.members.contains_key(&member.node.name));
-        member.seats.iter().map(|seat| &seat.group).chain(declared.map(|(name, _)| name))
+        member.seats.iter().map(|seat| &seat.group).chain(&member.declared)
     }
 
     /// The existing nodes that have discovered a group.
@@ -284,6 +284,7 @@ impl State {
                 let member = self.members.entry(node.name.clone()).or_insert(new);
                 (member.node, member.retired) = (node.clone(), false);
                 member.has_labels = node.has(&self.plan.labels);
+                member.declared = self.plan.groups_of(&node.name);
                 self.seat(&node.name, None)?;
             }
             Event::Retired(node) => {
@@ -322,6 +323,13 @@ impl State {
             }
         }
         Some(())
+    }
+
+    pub(crate) fn set_plan(&mut self, plan: &Plan) {
+        self.plan.clone_from(plan);
+        for (node, member) in &mut self.members {
+            member.declared = plan.groups_of(node);
+        }
     }
 
     /// Lists a node in its groups again, with new seats if there are some.
@@ -381,7 +389,7 @@ impl State {
                 plan.check_child_of(&self.plan, self.passed_stages()).ok()?;
                 self.deadline_settled &= plan.deadline == self.plan.deadline;
                 self.failed_gates.clear();
-                self.plan.clone_from(plan);
+                self.set_plan(plan);
             }
         }
         Some(())

@@ -134,6 +134,9 @@ impl Fleet {
             groups: groups.clone(),
             activation: patch.activation,
         };
+        if self.rollouts[rollout].machine.take_repeated(self.now, node, &report) {
+            return;
+        }
         // A node that names an order which no server gave counts as silent.
         let events = self.step(rollout, Input::Report(node.to_owned(), report)).unwrap_or_default();
         if matches!(events.first(), Some(Event::Confirmed(_))) {

@@ -70,6 +70,7 @@ impl Rollout {
     }
 
     fn accuser(&self, group: &str, member: &str) -> Option<Absence> {
+        self.seen.has_accusers().then_some(())?;
         self.state.seated_slots(group).find(|(_, slot)| self.seen.accuses(**slot))?;
         let sees_down =
             |view: &Membership| view.peers.get(member).is_some_and(|peer| peer.is_up == Some(false));

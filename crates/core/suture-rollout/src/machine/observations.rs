@@ -1,6 +1,6 @@
 //! What a rollout knows only while it runs: the last reports and verdicts, and its timers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -23,6 +23,12 @@ pub(super) struct Observations {
     pub(super) clock: Duration,
     /// By the slot of each member.
     nodes: Vec<NodeObservations>,
+    /// The slots of the nodes that have reported. It is never iterated, so its order can't matter.
+    slots: HashMap<String, usize>,
+    /// How many of the last reports see a peer as down.
+    accusers: usize,
+    /// Rises with each event.
+    pub(super) revision: u64,
     pub(super) verdicts: BTreeMap<String, (Duration, Verdict)>,
     pub(super) drained: BTreeSet<String>,
     /// The nodes that other rollouts work on.
@@ -41,6 +47,8 @@ struct NodeObservations {
     ordered_at: Duration,
     /// Whether the report sees any peer as down. Few do, and a tick asks for each pair of members.
     accuses: bool,
+    /// The revision in which the report has caused no event.
+    quiet_in: Option<u64>,
 }
 
 impl Observations {
@@ -64,8 +72,31 @@ impl Observations {
         let node = self.of(slot);
         let mut peers =
             report.iter().flat_map(|report| report.groups.iter()).flat_map(|view| view.peers.values());
-        node.accuses = peers.any(|peer| peer.is_up == Some(false));
-        (node.report, node.arrived) = (report, arrived);
+        let accuses = peers.any(|peer| peer.is_up == Some(false));
+        let earlier = std::mem::replace(&mut node.accuses, accuses);
+        (node.report, node.arrived, node.quiet_in) = (report, arrived, None);
+        self.accusers = self.accusers + usize::from(accuses) - usize::from(earlier);
+    }
+
+    /// Notes that the last report of a node causes no event in the present state.
+    pub(super) fn set_quiet(&mut self, name: &str, slot: usize) {
+        if !self.slots.contains_key(name) {
+            self.slots.insert(name.to_owned(), slot);
+        }
+        self.nodes[slot].quiet_in = Some(self.revision);
+    }
+
+    /// Takes a report that only repeats a quiet one, as most do. Returns whether it was such a one.
+    pub(super) fn renew(&mut self, name: &str, report: &Report) -> bool {
+        let Some(node) = self.slots.get(name).map(|slot| &mut self.nodes[*slot]) else { return false };
+        let last = node.report.as_mut().filter(|_| node.quiet_in == Some(self.revision));
+        let Some(last) = last.filter(|last| report.repeats(last)) else { return false };
+        (last.sequence, node.arrived) = (report.sequence, Some(self.clock));
+        true
+    }
+
+    pub(super) fn has_accusers(&self) -> bool {
+        self.accusers > 0
     }
 
     pub(super) fn accuses(&self, slot: usize) -> bool {

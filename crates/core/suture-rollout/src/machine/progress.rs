@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::Rollout;
+use super::selection::Purpose;
 use crate::event::{Alarm, Event};
 use crate::guard::{Guard, is_on};
 use crate::state::{Member, Phase};
@@ -15,11 +16,15 @@ impl Rollout {
     pub(super) fn tick(&mut self) {
         let elapsed = self.seen.since(self.seen.last_tick);
         self.seen.last_tick = self.seen.clock;
-        self.end_overdue_attempts();
+        if self.census().has_in_flight {
+            self.end_overdue_attempts();
+        }
         self.check_deadline();
         self.check_missing_data();
         self.watch_activation();
-        self.release_recalled();
+        if self.census().has_recalled {
+            self.release_recalled();
+        }
         match self.state.phase {
             Phase::RollingBack if self.reverting().next().is_none() => self.record(Event::RollbackFinished),
             Phase::Running if self.is_stage_full() => self.record(Event::Soaked(Duration::ZERO)),
@@ -27,7 +32,7 @@ impl Rollout {
             _ => {}
         }
         if self.state.phase.patches_nodes() && self.lacks_orders() && self.before_next_node().is_empty() {
-            let (nodes, stage) = (self.select().nodes, self.state.stage);
+            let (nodes, stage) = (self.select(Purpose::Orders).nodes, self.state.stage);
             // A new canary doesn't inherit the soak of another. Later stages keep theirs, or a fleet
             // whose machines come and go would never finish.
             let is_soaking = matches!(self.state.phase, Phase::Soaking(_));

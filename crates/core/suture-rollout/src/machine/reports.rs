@@ -21,6 +21,8 @@ impl Rollout {
             return Ok(());
         }
         let (slot, order, in_flight) = (member.slot, member.order, member.in_flight);
+        // The first report can change what a recall does, so only a later one proves that nothing happens.
+        let revision = self.seen.last_report(slot).map(|_| self.seen.revision);
         let is_seated = !member.seats.is_empty() || !report.groups.is_empty();
         // A fail-over of the database can lose an order, and a restored snapshot can bring a patch back.
         let has_lost_order = report.generation > order.generation && self.state.covers(member);
@@ -42,6 +44,9 @@ impl Rollout {
         self.seen.set_report(slot, Some(report), Some(self.seen.clock));
         if let Some(harm) = harm {
             self.raise(Alarm::Harm(node.to_owned()), Action::RollBack, format!("{node} reports: {harm}"));
+        }
+        if revision == Some(self.seen.revision) {
+            self.seen.set_quiet(node, slot);
         }
         Ok(())
     }

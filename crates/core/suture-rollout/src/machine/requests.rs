@@ -99,7 +99,8 @@ impl Rollout {
 
     fn with_plan(&self, plan: &Plan) -> Self {
         let mut trial = self.clone();
-        trial.state.plan.clone_from(plan);
+        trial.state.set_plan(plan);
+        trial.census.take();
         trial
     }
 

@@ -1,12 +1,19 @@
 //! Chooses the nodes that get the patch next, within the windows and limits of the plan.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 
 use super::Rollout;
 use crate::activation::Class;
 use crate::guard::{Guard, is_on};
 use crate::state::{Member, Phase, State};
 use crate::status::Blocker;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// Only the nodes count, so the search ends when no more fit.
+    Orders,
+    Status,
+}
 
 #[derive(Default)]
 pub(super) struct Selection {
@@ -22,12 +29,9 @@ impl Rollout {
         self.state.targets().filter(|member| scope.admits(&member.node))
     }
 
-    /// How many more nodes the stage needs than those that `count`.
-    fn lack(&self, counts: impl Fn(&Member) -> bool) -> usize {
-        let (all, counted) = self
-            .candidates()
-            .fold((0, 0), |(all, counted), member| (all + 1, counted + usize::from(counts(member))));
-        let size = self.state.plan.stages[self.state.stage].scope.size(all);
+    /// How many more nodes the stage needs than `counted`.
+    fn lack(&self, counted: usize) -> usize {
+        let size = self.state.plan.stages[self.state.stage].scope.size(self.census().candidates);
         size.max(usize::from(self.state.stage == 0)).saturating_sub(counted)
     }
 
@@ -40,15 +44,15 @@ impl Rollout {
     }
 
     pub(super) fn lacks_orders(&self) -> bool {
-        self.lack(|member| self.state.has_order(member)) > 0
+        self.lack(self.census().ordered) > 0
     }
 
     pub(super) fn is_stage_empty(&self) -> bool {
-        self.candidates().next().is_none()
+        self.census().candidates == 0
     }
 
     pub(super) fn is_stage_full(&self) -> bool {
-        self.lack(|member| self.state.is_canary(member) && !self.is_at_work(member)) == 0
+        self.lack(self.census().settled) == 0
     }
 
     pub(super) fn is_at_work(&self, member: &Member) -> bool {
@@ -65,9 +69,9 @@ impl Rollout {
         self.is_unavailable(member) && (member.is_target() || is_at_work())
     }
 
-    pub(super) fn select(&self) -> Selection {
+    pub(super) fn select(&self, purpose: Purpose) -> Selection {
         let plan = &self.state.plan;
-        let lacking = self.lack(|member| self.state.has_order(member));
+        let lacking = self.lack(self.census().ordered);
         let needed = if lacking > 1 && self.lacks_canary() { 1 } else { lacking };
         let mut selection = Selection::default();
         if needed == 0 {
@@ -81,7 +85,12 @@ impl Rollout {
         let room = plan
             .max_unavailable
             .saturating_sub(all().filter(|member| self.holds_fleet_place(member)).count());
-        let mut groups = GroupPlaces { state: &self.state, holders: BTreeMap::new() };
+        let is_over =
+            |chosen: usize| purpose == Purpose::Orders && chosen == room && is_on(Guard::FleetLimit);
+        if is_over(0) {
+            return selection;
+        }
+        let mut groups = GroupPlaces { state: &self.state, holders: HashMap::new() };
         all().filter(|member| self.is_unavailable(member)).for_each(|member| groups.take(member));
         let (closed, mut full_groups) = (self.closed_regions(), BTreeSet::new());
         // A patch that fails on one node is tried there again before it touches another.
@@ -89,7 +98,7 @@ impl Rollout {
         let (fresh, failed): (Vec<_>, Vec<_>) = waiting.partition(|member| member.failures.is_empty());
         let mut open = needed;
         for member in failed.into_iter().chain(fresh) {
-            let is_full = |group: &&String| groups.holders(group).len() >= plan.group_limit(group);
+            let is_full = |group: &&String| groups.is_full(group);
             let mut keeps_turn = !member.failures.is_empty();
             if self.is_at_work(member) {
                 selection.blockers.extend(self.obstacle(member));
@@ -109,7 +118,7 @@ impl Rollout {
                 keeps_turn = true;
             }
             open -= usize::from(keeps_turn);
-            if open == 0 {
+            if open == 0 || is_over(selection.nodes.len()) {
                 break;
             }
         }
@@ -177,7 +186,8 @@ impl Rollout {
 /// The unavailable nodes of each group.
 struct GroupPlaces<'a> {
     state: &'a State,
-    holders: BTreeMap<&'a str, Vec<String>>,
+    /// It is never iterated, so its order can't matter.
+    holders: HashMap<&'a str, Vec<String>>,
 }
 
 impl<'a> GroupPlaces<'a> {
@@ -193,6 +203,10 @@ impl<'a> GroupPlaces<'a> {
                 holders.push(member.node.name.clone());
             }
         }
+    }
+
+    fn is_full(&self, group: &str) -> bool {
+        self.holders.get(group).is_some_and(|holders| holders.len() >= self.state.plan.group_limit(group))
     }
 
     fn holders(&self, group: &str) -> &[String] {

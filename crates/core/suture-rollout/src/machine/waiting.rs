@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Rollout;
 use super::groups::Age;
+use super::selection::Purpose;
 use crate::activation::Progress;
 use crate::guard::{Guard, is_on};
 use crate::input::Signed;
@@ -46,7 +47,8 @@ impl Rollout {
 
     /// Nodes that may run the patch and are in doubt, or not with their group. The patch could be the cause.
     pub(super) fn unknown_nodes(&self) -> impl Iterator<Item = Blocker> {
-        let touched = self.state.targets().filter(|member| !member.is_unpatched());
+        let first = self.state.members.values().take(self.census().touched_within);
+        let touched = first.filter(|member| member.is_target() && !member.is_unpatched());
         touched.filter(|member| !member.seats.is_empty() || self.is_in_doubt(member)).filter_map(|member| {
             self.doubt(member).or_else(|| self.lagging(member).filter(|_| !member.in_flight))
         })
@@ -213,7 +215,7 @@ impl Rollout {
         if !blockers.is_empty() {
             return (Summary::Blocked, blockers);
         }
-        let selection = self.select();
+        let selection = self.select(Purpose::Status);
         let is_moving =
             !selection.nodes.is_empty() || self.state.targets().any(|member| self.is_at_work(member));
         let summary = if is_moving || selection.blockers.is_empty() {

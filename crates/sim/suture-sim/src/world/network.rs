@@ -29,6 +29,7 @@ impl World<'_> {
         !self.ongoing.contains(&Kind::Partition) && !host.has(Trouble::CutOff) && !host.has(Trouble::Retired)
     }
 
+    #[inline]
     pub(super) fn send_report(&mut self, node: usize, report: Report, evidence: Evidence) -> Checked {
         if !self.is_linked(node) {
             return Ok(());

@@ -34,14 +34,18 @@ pub(super) struct Server {
     pub(super) steps: u64,
 }
 
+/// The server's wall clock.
+fn clock(now: Millis, error: i64) -> Timestamp {
+    EPOCH + SignedDuration::from_millis(now as i64 + 1000 * error)
+}
+
 impl World<'_> {
     /// Gives the rollout one input, if the server is up. Returns why it was refused.
     pub(super) fn step(&mut self, input: Input) -> Checked<Option<Refusal>> {
         let (server, now) = (&mut self.server, self.truth.now);
         let Some(rollout) = &mut server.rollout else { return Ok(None) };
         server.steps += 1;
-        let clock = EPOCH + SignedDuration::from_millis(now as i64 + 1000 * server.clock_error);
-        let events = match rollout.step(clock, input) {
+        let events = match rollout.step(clock(now, server.clock_error), input) {
             Ok(events) if events.is_empty() => return Ok(None),
             Ok(events) => events,
             Err(refusal) => return Ok(Some(refusal)),
@@ -148,6 +152,7 @@ impl World<'_> {
         self.step(Input::Busy(busy.map(|node| self.scenario.name(node)).collect())).map(drop)
     }
 
+    #[inline]
     pub(super) fn deliver_report(&mut self, node: usize, report: Report, evidence: Evidence) -> Checked {
         let entry = &self.invariants.book.nodes[node];
         let Some(rollout) = self.server.rollout.as_ref().filter(|_| entry.is_in_fleet) else { return Ok(()) };
@@ -157,7 +162,12 @@ impl World<'_> {
             self.ask("the server", Request::Pause)?;
         }
         let is_harm = self.invariants.known.hear(node, evidence, self.truth.now) && report.harm.is_some();
-        self.step(Input::Report(self.machines[node].name.clone(), report))?;
+        let (name, time) = (&self.machines[node].name, clock(self.truth.now, self.server.clock_error));
+        if self.server.rollout.as_mut().is_some_and(|rollout| rollout.take_repeated(time, name, &report)) {
+            self.server.steps += 1;
+        } else {
+            self.step(Input::Report(name.clone(), report))?;
+        }
         if is_harm {
             self.invariants.check_harm(node)?;
         }
