@@ -175,6 +175,7 @@ fn sum(outcomes: &[Outcome]) -> Outcome {
     Outcome {
         end: end.clone(),
         pause_us: outcomes.iter().map(|outcome| outcome.pause_us).max().unwrap_or(0),
+        hooks_ms: outcomes.iter().filter_map(|outcome| outcome.hooks_ms).reduce(u32::saturating_add),
         attempts: outcomes.iter().map(|outcome| outcome.attempts).max().unwrap_or(0),
     }
 }

@@ -164,6 +164,9 @@ pub struct Operation {
     /// The refusal that caused the rollback.
     refusal: Option<Refusal>,
     pause_us_max: u64,
+    hooks_ms: Option<u32>,
+    /// When the last effect was asked for.
+    asked_ms: u64,
     attempts: u32,
     backoff_ms: u64,
 }
@@ -227,6 +230,8 @@ impl Operation {
             at: Step::Begin,
             refusal: None,
             pause_us_max: 0,
+            hooks_ms: None,
+            asked_ms: 0,
             attempts: 0,
             backoff_ms: BACKOFF_FIRST_MS,
         }
@@ -244,6 +249,11 @@ impl Operation {
 
     /// Takes the result of the previous effect and returns the next effect.
     pub fn step(&mut self, input: Input, now: Now) -> Effect {
+        let took = now.steady_ms.saturating_sub(std::mem::replace(&mut self.asked_ms, now.steady_ms));
+        if matches!((self.at, &input), (Step::Hook(_), Input::Returned(_) | Input::Crashed(_))) {
+            self.hooks_ms =
+                Some(self.hooks_ms.unwrap_or(0).saturating_add(took.try_into().unwrap_or(u32::MAX)));
+        }
         match input {
             Input::Failed(why) => self.finish(End::Failed(why)),
             Input::Refused { why, pause_us } => self.refused(why, pause_us, now),
@@ -488,6 +498,11 @@ impl Operation {
 
     fn finish(&mut self, end: End) -> Effect {
         self.at = Step::Over;
-        Effect::Finish(Outcome { end, pause_us: self.pause_us_max, attempts: self.attempts })
+        Effect::Finish(Outcome {
+            end,
+            pause_us: self.pause_us_max,
+            hooks_ms: self.hooks_ms,
+            attempts: self.attempts,
+        })
     }
 }

@@ -15,6 +15,8 @@ pub struct Outcome {
     pub end: End,
     /// The longest time that the process was stopped as a whole, in microseconds; 0 if it was not.
     pub pause_us: u64,
+    /// How long its hooks ran, in milliseconds, if any did. One of its threads did nothing else meanwhile.
+    pub hooks_ms: Option<u32>,
     /// How often the process was stopped.
     pub attempts: u32,
 }

@@ -119,7 +119,7 @@ fn carry_out(config: &Config, pid: i32, requests: &[Request<'_>]) -> Result<Vec<
     let ended = transaction::operate(goal, &out, &levels, &mut patcher)
         .map_err(|(patch, outcome)| (patch.min(requests.len() - 1), outcome))?;
     let total = |patch: usize| {
-        let mut total = Outcome { end: End::Already, pause_us: 0, attempts: 0 };
+        let mut total = Outcome { end: End::Already, pause_us: 0, hooks_ms: None, attempts: 0 };
         for (_, outcome) in ended.iter().filter(|(subject, _)| subject.patch == patch) {
             transaction::add(&mut total, outcome.clone());
         }
@@ -129,7 +129,7 @@ fn carry_out(config: &Config, pid: i32, requests: &[Request<'_>]) -> Result<Vec<
 }
 
 fn refused(why: Refusal) -> Outcome {
-    Outcome { end: End::Refused(why), pause_us: 0, attempts: 0 }
+    Outcome { end: End::Refused(why), pause_us: 0, hooks_ms: None, attempts: 0 }
 }
 
 /// The copies of the module that each request is about, by their load biases; none for a module
@@ -208,7 +208,7 @@ fn once(
     journal: &mut Journal,
 ) -> Result<Vec<Outcome>, Vec<u64>> {
     let all = |which: usize, why: Refusal| {
-        let already = Outcome { end: End::Already, pause_us: 0, attempts: 0 };
+        let already = Outcome { end: End::Already, pause_us: 0, hooks_ms: None, attempts: 0 };
         let mut outcomes = vec![already; tasks.len()];
         outcomes[which] = refused(why);
         Ok(outcomes)

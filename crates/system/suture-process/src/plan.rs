@@ -86,7 +86,7 @@ pub(crate) fn plan(
     }
 }
 
-const ALREADY: Plan = Plan::Over(Outcome { end: End::Already, pause_us: 0, attempts: 0 });
+const ALREADY: Plan = Plan::Over(Outcome { end: End::Already, pause_us: 0, hooks_ms: None, attempts: 0 });
 
 /// The module that a request is about, and the patch in it. `None` if that module is not loaded.
 fn subject<'p>(

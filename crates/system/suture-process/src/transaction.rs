@@ -120,6 +120,7 @@ fn roll_back(changed: &[(Subject, Option<Goal>)], refused: &mut Outcome, operato
 /// Adds another operation's cost and results. A shared stop counts once.
 pub(crate) fn add(total: &mut Outcome, one: Outcome) {
     total.pause_us = total.pause_us.max(one.pause_us);
+    total.hooks_ms = total.hooks_ms.max(one.hooks_ms);
     total.attempts = total.attempts.max(one.attempts);
     if total.end == End::Already {
         total.end = one.end;
@@ -164,7 +165,7 @@ mod tests {
             for subject in subjects.filter(|_| !refuses) {
                 self.states[subject.patch] = next(self.states[subject.patch]);
             }
-            ends.into_iter().map(|end| Outcome { end, pause_us: 7, attempts: 1 }).collect()
+            ends.into_iter().map(|end| Outcome { end, pause_us: 7, hooks_ms: None, attempts: 1 }).collect()
         }
     }
 

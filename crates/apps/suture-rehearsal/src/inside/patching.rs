@@ -41,6 +41,8 @@ struct Row {
     code: Option<String>,
     reason: Option<String>,
     pause_us: u64,
+    #[serde(default)]
+    hooks_ms: u64,
 }
 
 /// An operation that has begun.
@@ -78,7 +80,8 @@ impl Operation {
         Ok(Self { verb, child: Child::start(verb, &mut command, timeout).map_err(Fault::Setup)?, may_go })
     }
 
-    /// Waits for the end, and returns the longest pause of a process in microseconds.
+    /// Waits for the end, and returns the longest pause of a process in microseconds. Hooks count, because
+    /// a process with one busy thread stands still while they run.
     pub(super) fn finish(mut self) -> Result<u64, Fault> {
         let status = self.child.wait()?;
         let Document { mut results } = serde_json::from_str(&self.child.output(ANSWER_BYTES_MAX))
@@ -92,7 +95,7 @@ impl Operation {
                 _ => Fault::Check(why),
             });
         }
-        let longest = results.iter().map(|row| row.pause_us).max();
+        let longest = results.iter().map(|row| row.pause_us + 1000 * row.hooks_ms).max();
         Ok(longest.ok_or_else(|| format!("`suture {}` finds no process of the service", self.verb))?)
     }
 }

@@ -100,6 +100,7 @@ impl From<Goal> for Target {
 pub(super) struct ProcessResult {
     pub(super) pid: i32,
     pub(super) refusal: Option<Reason>,
+    /// The longest stop and the time in hooks. A process with one busy thread stands still for both.
     pub(super) pause_us: u64,
 }
 
@@ -334,5 +335,6 @@ fn result(row: &Row) -> ProcessResult {
             })
         }
     };
-    ProcessResult { pid: row.pid, refusal, pause_us: row.outcome.pause_us }
+    let pause_us = row.outcome.pause_us + 1000 * u64::from(row.outcome.hooks_ms.unwrap_or(0));
+    ProcessResult { pid: row.pid, refusal, pause_us }
 }

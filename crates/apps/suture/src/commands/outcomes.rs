@@ -34,6 +34,9 @@ struct Line<'a> {
     reason: Option<String>,
     help: Option<String>,
     pause_us: u64,
+    /// How long hooks took, if any ran.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hooks_ms: Option<u32>,
     attempts: u32,
     /// The stack of the busy thread, innermost frame first.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
@@ -120,6 +123,7 @@ fn line(row: &Row) -> Line<'_> {
         reason,
         help,
         pause_us: row.outcome.pause_us,
+        hooks_ms: row.outcome.hooks_ms,
         attempts: row.outcome.attempts,
         stack: refusal.map_or(&[], Refusal::stack),
         replaced: &row.replaced,
@@ -202,7 +206,7 @@ mod tests {
             name: "server".to_owned(),
             patch: String::new(),
             replaced: Vec::new(),
-            outcome: Outcome { end, pause_us, attempts },
+            outcome: Outcome { end, pause_us, hooks_ms: None, attempts },
             explanation: None,
         };
         let busy = Refusal::Busy {

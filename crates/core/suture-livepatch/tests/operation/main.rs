@@ -96,6 +96,15 @@ fn hooks_run_around_each_switch() {
 }
 
 #[test]
+fn the_time_of_hooks_is_added_up() {
+    let record = record(2, ALL_HOOKS);
+    let mut model = Model::new(&record);
+    // Each effect of the model takes a millisecond.
+    let times = [DARK, ON].map(|goal| run(&mut model, &record, goal).ok().unwrap().hooks_ms);
+    assert_eq!(times, [None, Some(2)]);
+}
+
+#[test]
 fn a_process_that_stays_busy_is_not_left_prepared_for_the_new_code() {
     let record = record(2, ALL_HOOKS);
     let mut model = Model { busy_stops: u32::MAX, ..Model::new(&record) };

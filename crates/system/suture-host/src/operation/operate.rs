@@ -135,7 +135,12 @@ fn operate(wish: OperationRequest, parts: &[Part<'_>], pid: i32, patience: StopO
     // The applied patches are needed only to revert all of them or to replace some.
     let before = match if is_every || replace { applied(pid) } else { Ok(Vec::new()) } {
         Ok(before) => before,
-        Err(why) => return vec![row("", Outcome { end: End::Refused(why), pause_us: 0, attempts: 0 })],
+        Err(why) => {
+            return vec![row(
+                "",
+                Outcome { end: End::Refused(why), pause_us: 0, hooks_ms: None, attempts: 0 },
+            )];
+        }
     };
     let every = if is_every { &before[..] } else { &[] };
     let patches = chosen.iter().filter_map(|part| match **part {
@@ -147,7 +152,7 @@ fn operate(wish: OperationRequest, parts: &[Part<'_>], pid: i32, patience: StopO
     let requests: Vec<Request<'_>> =
         patches.map(|patch| Request { goal, patch, deadline, stop_all, replace }).collect();
     if requests.is_empty() {
-        let outcome = Outcome { end: End::Already, pause_us: 0, attempts: 0 };
+        let outcome = Outcome { end: End::Already, pause_us: 0, hooks_ms: None, attempts: 0 };
         return vec![row("", outcome)];
     }
     match suture_process::operate(&config::from_environment(), pid, &requests) {
