@@ -54,8 +54,14 @@ pub(super) fn keep(link: &Link, path: &Path) {
 impl Reporter<'_> {
     fn run(&mut self) {
         let (mut retry, mut pause) = (Retry::default(), report_interval(0));
+        let mut follows_samples = false;
         loop {
-            drop(self.link.wait(pause, |shared| shared.is_report_due));
+            drop(
+                self.link.wait(pause, |shared| {
+                    shared.is_report_due || follows_samples && !shared.samples.is_empty()
+                }),
+            );
+            follows_samples = false;
             let client = self.link.client();
             let Some(report) = self.report() else { continue };
             self.store();
@@ -73,7 +79,10 @@ impl Reporter<'_> {
                 let mut shared = self.link.lock();
                 shared.last_report = Some(sent);
                 self.link.changed.notify_all();
-                report_interval(shared.report_every_ms).saturating_sub(sent.elapsed())
+                // With one report for each sample, it goes out at once, and gates see harm a second sooner.
+                let interval = report_interval(shared.report_every_ms);
+                follows_samples = interval == SAMPLE_EVERY;
+                (if follows_samples { interval * 3 / 2 } else { interval }).saturating_sub(sent.elapsed())
             } else if self.link.lock().problems.has("desired") {
                 // The poll finds the server again, and then calls for a report.
                 report_interval(0)
@@ -139,6 +148,7 @@ pub(super) fn sample(link: &Link) {
                 let queue = &mut link.lock().samples;
                 queue.push_back((taken, signals));
                 queue.drain(..queue.len().saturating_sub(SAMPLES_MAX));
+                link.changed.notify_all();
                 problems
             }
             Err(why) => vec![why.to_string()],
