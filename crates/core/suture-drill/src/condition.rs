@@ -18,6 +18,7 @@ pub(crate) struct Condition {
     away: Option<bool>,
     blocker: Option<String>,
     problem: Option<String>,
+    warning: Option<String>,
     /// It stands alone, because no view comes with it.
     pub(crate) server_lost: Option<bool>,
 }
@@ -91,6 +92,7 @@ impl Condition {
             && self.approved.is_none_or(|wanted| view.approvals.missing.is_empty() == wanted)
             && self.away.is_none_or(|wanted| is_away == wanted)
             && self.blocker.as_ref().is_none_or(|text| view.blockers.iter().any(|own| own.contains(text)))
+            && self.warning.as_ref().is_none_or(|text| view.warnings.iter().any(|own| own.contains(text)))
             && self.problem.as_ref().is_none_or(|text| problems.any(|own| own.contains(text)))
     }
 
@@ -109,21 +111,11 @@ impl Condition {
 /// Where a rollout stands, and why.
 pub(crate) fn describe(view: &RolloutView) -> String {
     let summary = &view.summary;
-    let state = match summary.state {
-        RolloutState::Planned => "planned",
-        RolloutState::WaitingForWindow => "waiting for a window",
-        RolloutState::Running => "running",
-        RolloutState::Soaking => "soaking",
-        RolloutState::Activating => "activating",
-        RolloutState::Paused => "paused",
-        RolloutState::Blocked => "blocked",
-        RolloutState::RollingBack => "rolling back",
-        RolloutState::RolledBack => "rolled back",
-        RolloutState::Completed => "completed",
-        RolloutState::Aborted => "aborted",
-    };
+    let state = summary.state.words();
     let problem = |node: &MemberView| Some(format!("{}: {}", node.name, node.problem.as_ref()?));
     let why = view.alarms.first().cloned().or_else(|| view.nodes.iter().find_map(problem));
-    let why = why.or_else(|| view.blockers.first().cloned()).map(|why| format!(": {why}"));
+    let why = why
+        .or_else(|| view.blockers.first().or(view.warnings.first()).cloned())
+        .map(|why| format!(": {why}"));
     format!("{state}, {} of {} patched{}", summary.patched, summary.targets, why.unwrap_or_default())
 }

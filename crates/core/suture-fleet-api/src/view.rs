@@ -127,6 +127,25 @@ pub enum RolloutState {
     Aborted,
 }
 
+impl RolloutState {
+    /// The words that follow "the rollout is".
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Planned => "planned",
+            Self::WaitingForWindow => "waiting for a window",
+            Self::Running => "running",
+            Self::Soaking => "soaking",
+            Self::Activating => "activating",
+            Self::Paused => "paused",
+            Self::Blocked => "blocked",
+            Self::RollingBack => "rolling back",
+            Self::RolledBack => "rolled back",
+            Self::Completed => "completed",
+            Self::Aborted => "aborted",
+        }
+    }
+}
+
 /// One rollout in full.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct RolloutView {

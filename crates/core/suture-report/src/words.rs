@@ -2,26 +2,8 @@
 
 use std::time::Duration;
 
-use suture_fleet_api::view::RolloutState;
 use suture_rollout::{Labels, Scope};
 use suture_text::page::{counted, listed};
-
-/// The words that follow "the rollout is".
-pub fn state(state: RolloutState) -> &'static str {
-    match state {
-        RolloutState::Planned => "planned",
-        RolloutState::WaitingForWindow => "waiting for a window",
-        RolloutState::Running => "running",
-        RolloutState::Soaking => "soaking",
-        RolloutState::Activating => "activating",
-        RolloutState::Paused => "paused",
-        RolloutState::Blocked => "blocked",
-        RolloutState::RollingBack => "rolling back",
-        RolloutState::RolledBack => "rolled back",
-        RolloutState::Completed => "completed",
-        RolloutState::Aborted => "aborted",
-    }
-}
 
 /// The nodes of a stage, such as `25 %`.
 pub fn scope(scope: &Scope) -> String {

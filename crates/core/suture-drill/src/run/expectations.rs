@@ -88,7 +88,7 @@ impl Drill<'_> {
                     still_runs.map(|_| finding)
                 });
             } else if is_expected {
-                self.add(marked(Part::Expectation, name, Mark::NotApplicable, "the site has no consensus"));
+                self.add(marked(Part::Expectation, name, Mark::NotApplicable, "the site has no chain"));
             }
         };
         let halt = expect.halted_at_most;

@@ -10,7 +10,7 @@ use suture_text::page::{counted, grouped, listed};
 
 use super::{Block, ROWS_SHOWN, plot};
 use crate::model::{NodeHistory, NodeOutcome, Report, between};
-use crate::words::{self, milliseconds};
+use crate::words::milliseconds;
 
 const NOT_VERIFIED: &str =
     "The signatures of the log were not checked, so its entries may have been changed.";
@@ -56,7 +56,7 @@ fn summary(report: &Report) -> Vec<Block> {
     };
     let outcome = format!(
         "The rollout {verb}{}{}. The patch runs on {} of {}.{unknown}",
-        words::state(report.state),
+        report.state.words(),
         took.unwrap_or_default(),
         grouped(count(NodeOutcome::Patched) as u64),
         counted(report.nodes.len() - count(NodeOutcome::Left), "node"),

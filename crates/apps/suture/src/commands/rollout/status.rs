@@ -50,7 +50,7 @@ pub(super) fn list(rollouts: &[RolloutSummary], look: &Look) -> String {
     let rows = rollouts.iter().map(|rollout| {
         vec![
             (rollout.name.clone(), Tone::Plain),
-            (words::state(rollout.state).to_owned(), tone(rollout.state)),
+            (rollout.state.words().to_owned(), tone(rollout.state)),
             (rollout.stage.to_string(), Tone::Plain),
             (format!("{}/{}", rollout.patched, rollout.targets), Tone::Plain),
             (format!("{:.0}", rollout.created), Tone::Plain),
@@ -84,7 +84,7 @@ pub(super) fn headline(view: &RolloutView) -> String {
         | RolloutState::RolledBack => String::new(),
         _ => format!(" in stage {number} of {}", view.stages.len()),
     };
-    let (state, patched) = (words::state(*state), grouped(*patched as u64));
+    let (state, patched) = (state.words(), grouped(*patched as u64));
     let dark = if *dark == 0 { String::new() } else { format!(", {} dark", grouped(*dark as u64)) };
     clean(&format!("{name} is {state}{place}: {patched} of {} patched{dark}", counted(*targets, "node")))
 }
@@ -134,7 +134,7 @@ fn stage_row(view: &RolloutView, planned: &StageView, number: usize) -> Vec<Cell
         ("passed".to_owned(), Tone::Good)
     } else if is_taken_back || (number == current && state != RolloutState::Planned) {
         let left = view.soak_left.map(|left| format!(", {} left", seconds(left)));
-        (format!("{}{}", words::state(state), left.unwrap_or_default()), tone(state))
+        (format!("{}{}", state.words(), left.unwrap_or_default()), tone(state))
     } else {
         ("not begun".to_owned(), Tone::Faint)
     };
