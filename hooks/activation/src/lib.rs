@@ -281,7 +281,11 @@ pub unsafe extern "C" fn suture_activation_negotiate(
         // SAFETY: the caller passes `count` entries whose `feature` is a C string. No other field is read.
         let name = |index| Feature::new(unsafe { text((*features.add(index)).feature) });
         let names: Vec<_> = (0..count).map(name).collect::<Result<_, _>>()?;
-        for (index, version) in names.into_iter().map(|feature| agreement.version(feature)).enumerate() {
+        for (index, version) in names
+            .into_iter()
+            .map(|feature| suture_activation::suture_activation_negotiated(&agreement, feature))
+            .enumerate()
+        {
             // SAFETY: the entry is one of the `count` writable ones.
             unsafe {
                 (*features.add(index)).common = version.is_some();

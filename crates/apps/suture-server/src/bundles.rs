@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use suture_authorization::{Authority, Patch, Use, authorize};
-use suture_fleet::{Assessment, Bundle, Inquiry};
+use suture_activation::NEGOTIATION_SYMBOL;
+use suture_authorization::{Authority, Patch, Use, authorize, refers_to};
+use suture_fleet::{Assessment, Bundle, Inquiry, Mixed, Mixing};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{BadInput, NotFound, Unavailable};
 use suture_fleet_api::act::digest;
@@ -107,8 +108,23 @@ pub(crate) fn decide(
         approvals: Approvals { present: present.collect(), missing: missing.collect() },
         class,
         pause: pauses.max(),
+        mixing: mixing(patch),
         builds: builds.collect(),
     })
+}
+
+fn mixing(patch: &Patch) -> Mixing {
+    let said = &patch.compatibility;
+    let (before, after) = (said.protocol_before.trim(), said.protocol_after.trim());
+    Mixing {
+        mixed: match said.mixed_versions.trim() {
+            "no" => Mixed::Never,
+            "limited" => Mixed::Limited(said.mixed_for.trim().to_owned()),
+            _ => Mixed::Always,
+        },
+        protocols: (before != after).then(|| (before.to_owned(), after.to_owned())),
+        negotiates: patch.deltas.iter().any(|(delta, _)| refers_to(delta, NEGOTIATION_SYMBOL)),
+    }
 }
 
 impl Bundles {

@@ -11,6 +11,9 @@ use crate::support::{Support, Version, Versions};
 
 const KIND: Kind = Kind(b'O', "an offer");
 
+/// The symbols of the functions that tell an agreed version contain this text, in Rust and in C.
+pub const NEGOTIATION_SYMBOL: &str = "suture_activation_negotiate";
+
 /// Random bytes that the host draws for one handshake, and never uses again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Nonce(pub [u8; 16]);
@@ -105,11 +108,10 @@ impl Offer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Agreement(Versions);
 
-impl Agreement {
-    /// The highest version that both sides have, or `None` if one side lacks the feature.
-    pub fn version(&self, feature: Feature) -> Option<u32> {
-        self.0.get(&feature).map(|agreed| agreed.version)
-    }
+/// The highest version of `feature` that both sides have, or `None` if one side lacks the feature.
+#[inline(never)]
+pub fn suture_activation_negotiated(agreement: &Agreement, feature: Feature) -> Option<u32> {
+    agreement.0.get(&feature).map(|agreed| agreed.version)
 }
 
 /// Why a handshake fails. The host closes the connection.

@@ -68,7 +68,7 @@ mod terms;
 
 pub use encoding::Bytes;
 pub use error::Error;
-pub use handshake::{Agreement, Nonce, Offer, Rejection};
+pub use handshake::{Agreement, NEGOTIATION_SYMBOL, Nonce, Offer, Rejection, suture_activation_negotiated};
 pub use ledger::{Ledger, Member};
 pub use limits::{
     CALLED_OFF_MAX, FEATURES_MAX, LINE_MAX, MEMBERS_MAX, NAME_MAX, NODE_BYTES_MAX, OFFER_BYTES_MAX,

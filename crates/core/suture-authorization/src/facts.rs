@@ -3,6 +3,7 @@
 use suture_case::consensus::{self, Computed, DeltaFacts, Relation, Touch, class_of};
 use suture_case::values::Line;
 use suture_delta::Delta;
+use suture_delta::model::Target;
 use suture_delta::report::CriticalPath;
 use suture_policy::{Class, PatchFacts, Verdict};
 
@@ -30,6 +31,16 @@ pub fn unseen(delta: &Delta) -> Vec<Line> {
 /// gaps.
 pub fn class(delta: &Delta) -> Class {
     policy_class(compute(delta).class)
+}
+
+/// Whether new code refers to a symbol whose name contains `text`, in the old build or in the delta itself.
+pub fn refers_to(delta: &Delta, text: &str) -> bool {
+    let name = |target| match target {
+        Target::Symbol(at) => delta.symbols.get(at as usize).map(|symbol| &symbol.name),
+        Target::Reference(at) => delta.references.get(at as usize).map(|reference| &reference.name),
+    };
+    let mut relocations = delta.sections.iter().flat_map(|section| &section.relocations);
+    relocations.any(|relocation| name(relocation.target).is_some_and(|name| name.contains(text)))
 }
 
 /// Explains the consensus class of a patch. Each sentence names code that its strictest deltas

@@ -7,7 +7,7 @@ use suture_bundle::{
 };
 use suture_delta::Delta;
 use suture_delta::format::{self, FormatError};
-use suture_dossier::{Dossier, lint};
+use suture_dossier::{Compatibility, Dossier, lint};
 use suture_policy::Class;
 use suture_text::page::counted;
 use suture_trust::Digest;
@@ -28,6 +28,8 @@ pub struct Patch {
     pub case: Option<String>,
     /// The title from its dossier.
     pub title: Option<String>,
+    /// What its dossier says about nodes with and without it.
+    pub compatibility: Compatibility,
     /// Whether it is a bundle.
     pub is_bundle: bool,
     /// The gaps in its dossier. A patch with gaps can only be rolled back.
@@ -91,6 +93,7 @@ fn bare(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
         declared: None,
         case: None,
         title: None,
+        compatibility: Compatibility::default(),
         is_bundle: false,
         gaps: None,
     })
@@ -109,7 +112,18 @@ fn bundle(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
     let gaps = Gaps::of(&dossier, &facts);
     let deltas =
         contents.deltas.into_iter().map(|BundledDelta { delta, facts, .. }| (delta, facts)).collect();
-    Ok(Patch { digest, bytes: bytes.len(), deltas, declared, case, title, is_bundle: true, gaps })
+    let compatibility = dossier.answers.compatibility.clone();
+    Ok(Patch {
+        digest,
+        bytes: bytes.len(),
+        deltas,
+        declared,
+        case,
+        title,
+        compatibility,
+        is_bundle: true,
+        gaps,
+    })
 }
 
 fn declared(class: &str) -> Result<Class, PatchError> {

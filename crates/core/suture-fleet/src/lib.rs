@@ -15,8 +15,10 @@ mod access;
 mod fleet;
 mod gated;
 mod limits;
+mod mixing;
 mod nodes;
 mod terms;
 
 pub use access::{Access, Roles};
 pub use fleet::{Assessment, Bundle, Facilities, Fleet, Inquiry, Question, TrafficTask};
+pub use mixing::{Mixed, Mixing};

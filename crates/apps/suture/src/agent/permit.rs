@@ -7,8 +7,6 @@ use serde::{Deserialize, Serialize};
 use suture_activation::DECISION_SYMBOL;
 use suture_agent::{Road, Settings, Signers, Source};
 use suture_authorization::{Authority, Authorization, Patch, Use};
-use suture_delta::Delta;
-use suture_delta::model::Target;
 use suture_fleet_api::node::Directive;
 use suture_host::Failure;
 use suture_host::trust::permission::{self, Terms};
@@ -121,7 +119,7 @@ impl<'a> Question<'a> {
         let deltas = || self.patch.deltas.iter().map(|(delta, _)| delta);
         let strictest = deltas().map(suture_authorization::class).max();
         let mut decisive = deltas().filter(|delta| Some(suture_authorization::class(delta)) == strictest);
-        if let Some(delta) = decisive.find(|delta| !asks_library(delta)) {
+        if let Some(delta) = decisive.find(|delta| !suture_authorization::refers_to(delta, DECISION_SYMBOL)) {
             let changed: Vec<_> = delta.meta.sites.iter().map(|site| site.name.clone()).collect();
             return Err(Failure::refused(format!(
                 "the patch of `{}` is `replicated`, but never calls `{DECISION_SYMBOL}`",
@@ -133,16 +131,6 @@ impl<'a> Question<'a> {
         }
         self.require(&self.ask(&Use::ActivateAtPoint)?)
     }
-}
-
-/// Whether new code refers to the decision function, in the old build or in the delta itself.
-fn asks_library(delta: &Delta) -> bool {
-    let name = |target| match target {
-        Target::Symbol(at) => delta.symbols.get(at as usize).map(|symbol| &symbol.name),
-        Target::Reference(at) => delta.references.get(at as usize).map(|reference| &reference.name),
-    };
-    let mut relocations = delta.sections.iter().flat_map(|section| &section.relocations);
-    relocations.any(|relocation| name(relocation.target).is_some_and(|name| name.contains(DECISION_SYMBOL)))
 }
 
 fn directory(settings: &Trust) -> Result<PathBuf, Failure> {

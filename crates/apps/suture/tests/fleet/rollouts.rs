@@ -67,6 +67,13 @@ fn a_patch_that_changes_messages_needs_two_approvals_and_a_replicated_one_an_act
         dossier.replace("consensus_class = \"local\"", "consensus_class = \"wire\"")
     });
     fleet.create("wire", "wire", QUICK).unwrap();
+    let warnings = fleet.await_view("wire", |_| true).warnings.concat();
+    assert!(warnings.contains("from answer to protocol_before to answer to protocol_after"), "{warnings}");
+    fleet.bundle("alone", "\"alone\"", |dossier| {
+        dossier.replace("mixed_versions = \"yes", "mixed_versions = \"no")
+    });
+    let error = fleet.create("alone", "alone", QUICK).unwrap_err();
+    assert!(error.message.contains("can't run side by side"), "{error}");
     let error = fleet.steer("wire", Steering::Start).unwrap_err();
     assert!(error.message.contains("approvals by two people of different teams"), "{error}");
     fleet.bundle("rule", "\"rule\"", |dossier| {

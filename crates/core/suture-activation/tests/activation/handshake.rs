@@ -23,7 +23,7 @@ fn offer(member: usize, chain: ChainId, versions: Option<RangeInclusive<u32>>, f
 
 fn negotiate(own: &Offer, theirs: &Offer, member: usize) -> Result<Option<u32>, Rejection> {
     let agreement = own.negotiate(theirs, (1 - member as u64).into(), NONCES[member])?;
-    Ok(agreement.version(feature("wire")))
+    Ok(suture_activation::suture_activation_negotiated(&agreement, feature("wire")))
 }
 
 #[test]

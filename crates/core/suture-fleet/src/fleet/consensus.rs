@@ -11,6 +11,7 @@ use suture_rollout::{Class, Phase, Progress};
 
 use super::{Bundle, Fleet};
 use crate::limits::require;
+use crate::mixing::Mixing;
 
 /// What the server has found out about a bundle.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -21,6 +22,8 @@ pub struct Assessment {
     pub class: Class,
     /// The longest stop of a process in its rehearsals.
     pub pause: Option<Duration>,
+    /// How its nodes get on with unpatched ones.
+    pub mixing: Mixing,
     /// For each delta, the build-ids without and with the patch.
     pub builds: Vec<(String, String)>,
 }

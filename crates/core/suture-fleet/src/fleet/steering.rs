@@ -6,9 +6,9 @@ use suture_fleet_api::act::{Act, Steering};
 use suture_fleet_api::record::{Record, RolloutRecord};
 use suture_fleet_api::signal::Query;
 use suture_gates::{Arms, Gates, PlanFile};
-use suture_rollout::{Class, Input, Phase, Plan, Refusal, Request, Rollout, Signed};
+use suture_rollout::{Input, Phase, Plan, Refusal, Request, Rollout, Signed};
 
-use super::{Fleet, Inquiry};
+use super::{Assessment, Fleet, Inquiry};
 use crate::limits::{check_name, check_size, require};
 
 fn refused(refusal: &Refusal) -> ApiError {
@@ -48,7 +48,7 @@ impl Fleet {
             NotFound.because("the server doesn't have the bundle; upload it")
         })?;
         let assessment = inquiry.assess(bundle, &self.bundles[bundle])?;
-        let plan = self.read_plan(plan, bundle, assessment.class, None)?;
+        let plan = self.read_plan(plan, bundle, &assessment, None)?;
         Rollout::new(plan.clone(), self.facilities.zones.clone()).map_err(|refusal| refused(&refusal))?;
         let machines = self.nodes.by_name.values().filter(|machine| machine.exists());
         let nodes: Vec<_> = machines
@@ -76,7 +76,7 @@ impl Fleet {
         &self,
         text: &str,
         bundle: &str,
-        class: Class,
+        assessment: &Assessment,
         parent: Option<String>,
     ) -> Result<Plan, ApiError> {
         let file = PlanFile::parse(text)
@@ -95,7 +95,8 @@ impl Fleet {
             };
             needs(is_there, &format!("gate {gate}"), key)?;
         }
-        let plan = Plan { class, ..file.plan(bundle, parent) };
+        let plan = Plan { class: assessment.class, ..file.plan(bundle, parent) };
+        assessment.mixing.check(&plan)?;
         check_size("the plan", &plan)?;
         Ok(plan)
     }
@@ -149,7 +150,8 @@ impl Fleet {
             Steering::Skip(node) => Request::Skip(node.clone()),
             Steering::Retry(node) => Request::Retry(node.clone()),
             Steering::Replace { parent, plan } => {
-                Request::Replace(Box::new(self.read_plan(plan, bundle, class, Some(parent.clone()))?))
+                let assessment = Assessment { class, ..inquiry.assess(bundle, &self.bundles[bundle])? };
+                Request::Replace(Box::new(self.read_plan(plan, bundle, &assessment, Some(parent.clone()))?))
             }
         })
     }

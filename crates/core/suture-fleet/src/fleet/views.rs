@@ -69,7 +69,7 @@ impl Fleet {
             nodes: members.map(|member| self.member(rollout, &status, member)).collect(),
             approvals: assessment.approvals,
             class: plan.class,
-            warnings: review.warnings,
+            warnings: review.warnings.into_iter().chain(assessment.mixing.warnings(plan)).collect(),
             groups: review.groups.iter().map(consensus::group).collect(),
             activation: consensus::activation(&rollout.machine),
         })

@@ -61,6 +61,27 @@ fn the_class_of_the_bundle_chooses_the_road() {
 }
 
 #[test]
+fn a_patch_that_mixes_with_no_old_node_needs_an_activation() {
+    let mut world = chain();
+    (world.facts.class, world.facts.mixing.mixed) = (Class::Wire, suture_fleet::Mixed::Never);
+    let error = world.create("staged", "fix", "").unwrap_err();
+    assert!(error.code == BadInput && error.message.contains("can't run side by side"), "{error}");
+    world.create_with("dark", "fix", DARK).unwrap();
+}
+
+#[test]
+fn a_new_protocol_that_is_not_negotiated_gets_a_warning() {
+    let mut world = chain();
+    (world.facts.class, world.facts.mixing.protocols) = (Class::Wire, Some(("1".into(), "2".into())));
+    world.create("fix", "fix", "").unwrap();
+    assert!(world.view("fix").warnings.concat().contains("changes the protocol from 1 to 2"));
+    world.facts.mixing.negotiates = true;
+    assert_eq!(world.view("fix").warnings, [""; 0]);
+    world.facts.mixing.mixed = suture_fleet::Mixed::Limited("an hour".into());
+    assert!(world.view("fix").warnings.concat().ends_with("may mix: an hour"));
+}
+
+#[test]
 fn the_planner_knows_the_groups_as_soon_as_a_rollout_is_planned() {
     let mut world = chain();
     (world.facts.class, world.facts.pause) = (Class::Wire, Some(std::time::Duration::from_millis(30)));
