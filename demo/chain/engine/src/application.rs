@@ -98,8 +98,8 @@ pub trait Application: Send {
     fn decided(&self, height: u64) -> Option<Decided>;
     /// Takes a message that the application of a member sent.
     fn receive(&mut self, member: usize, message: &[u8]);
-    /// A message for all members. The engine asks after each decision.
-    fn announce(&mut self) -> Option<Vec<u8>>;
+    /// Messages for all members. The engine asks after each decision.
+    fn announce(&mut self) -> Vec<Vec<u8>>;
     /// Takes note of an event.
     fn observe(&mut self, observation: Observation);
 }

@@ -267,7 +267,7 @@ impl Driver {
         let certificate = borsh::to_vec(certificate).map_err(|error| error.to_string())?;
         let mut application = self.application.lock();
         application.commit(&Decided { block: block.value.0, certificate }, round)?;
-        self.outgoing.extend(application.announce().map(Part::Application));
+        self.outgoing.extend(application.announce().into_iter().map(Part::Application));
         self.round = 0;
         Ok(())
     }

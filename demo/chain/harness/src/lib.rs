@@ -18,9 +18,10 @@ pub use validator::Validator;
 const PATIENCE: Duration = Duration::from_mins(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// A file that `demo/build-chain` has made.
+/// A file that `demo/build-chain` has made. `CHAIN_PROGRAMS` can name another directory than its usual one.
 pub fn built(name: &str) -> PathBuf {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/chain/out").join(name);
+    let usual = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/chain/out");
+    let path = std::env::var_os("CHAIN_PROGRAMS").map_or_else(usual, PathBuf::from).join(name);
     assert!(path.exists(), "{} is missing. Run `make chain`", path.display());
     path
 }

@@ -24,7 +24,9 @@ impl Validator {
     /// Starts a built program, and waits for its API.
     pub fn start(&mut self, program: &str) {
         let log = OpenOptions::new().create(true).append(true).open(self.home.join("log")).unwrap();
-        self.process = Some(command(program).arg("run").arg(&self.home).stderr(log).spawn().unwrap());
+        let mut run = command(program);
+        run.arg("run").arg(&self.home).arg("--outbox").arg(self.home.join("outbox"));
+        self.process = Some(run.stderr(log).spawn().unwrap());
         wait_until("the validator answers", || {
             assert!(self.is_running(), "{}", self.log());
             self.request("GET", "/status", b"").is_ok()
@@ -70,6 +72,17 @@ impl Validator {
         let end =
             answer.windows(4).position(|bytes| bytes == b"\r\n\r\n").ok_or(io::ErrorKind::UnexpectedEof)?;
         Ok((String::from_utf8_lossy(&answer[9..12]).parse().unwrap(), answer.split_off(end + 4)))
+    }
+
+    /// Has it send messages to all peers, as a faulty validator could.
+    pub fn send_to_peers(&self, messages: &[Vec<u8>]) {
+        let (draft, outbox) = (self.home.join("draft"), self.home.join("outbox"));
+        fs::create_dir(&draft).unwrap();
+        for (number, message) in messages.iter().enumerate() {
+            fs::write(draft.join(format!("{number:06}")), message).unwrap();
+        }
+        fs::rename(draft, &outbox).unwrap();
+        wait_until("it has sent them", || fs::remove_dir(&outbox).is_ok());
     }
 
     /// Makes an HTTP request.

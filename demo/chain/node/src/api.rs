@@ -2,14 +2,14 @@
 
 use chain_engine::Application;
 use serde_json::{Value, json};
-use suture_activation::Rules;
+use suture_activation::{Rules, suture_activation_negotiated};
 
 use crate::block::Block;
 use crate::home::name;
 use crate::node::{Node, Shared, lock};
 use crate::server::{Request, Response};
 use crate::transaction::{Rejection, Transaction};
-use crate::{batch, snapshot};
+use crate::{batch, gossip, snapshot};
 
 const ROUTES: &str = "use GET /status, /metrics, /timings, /snapshot, /blocks/HEIGHT or /keys/KEY, PUT /keys/KEY, or POST /transactions";
 
@@ -60,12 +60,18 @@ fn submit(node: &Shared, transactions: Result<Vec<Transaction>, Rejection>) -> R
 
 fn status(node: &Node) -> Value {
     let (levels, state) = (node.levels(), &node.store.state);
+    let peer = |member| {
+        let agreed = node.agreement(member).map(|own| suture_activation_negotiated(&own, gossip::feature()));
+        (name(member), agreed.map_or_else(Value::from, Value::from))
+    };
+    let peers = (0..levels.members.len()).filter(|member| *member != levels.own).map(peer);
     json!({
         "member": name(levels.own),
         "height": levels.height,
         "root": hex::encode(state.root()),
         "caught_up": levels.caught_up,
         "rules": rules(state.ledger.rules()),
+        "peers": peers.collect::<serde_json::Map<_, _>>(),
         "stopped": node.fork.clone().or_else(|| node.stop()),
     })
 }

@@ -1,9 +1,9 @@
-//! A validator of a key-value chain. It is a target for patches, and has four planted flaws.
+//! A validator of a key-value chain. It is a target for patches, and has five planted flaws.
 //!
 //! ```text
 //! client ─► server ─► api ─► batch ─┐           ┌─► rules, state ─► store (block log, state file)
 //! agent ──► socket ─────────────────┼─► node ───┤
-//! peers ◄─► chain-engine (Malachite) ┘          └─► pool, gossip, members, metrics
+//! peers ◄─► chain-engine (Malachite) ┘          └─► pool, gossip, handshake, members, metrics
 //! ```
 
 mod api;
@@ -12,11 +12,13 @@ mod block;
 mod block_log;
 mod files;
 mod gossip;
+mod handshake;
 mod home;
 mod load;
 mod members;
 mod metrics;
 mod node;
+mod outbox;
 mod pool;
 mod rules;
 mod server;
@@ -47,7 +49,12 @@ enum Command {
     Run {
         /// The validator's directory
         home: PathBuf,
+        /// Play a faulty validator: send each file in this directory to the peers, and delete it
+        #[arg(long)]
+        outbox: Option<PathBuf>,
     },
+    /// Refuse code below a version for good, in a validator that doesn't run and in its peers
+    Floor { home: PathBuf, feature: String, version: u32 },
     /// Write or load the state of a validator that doesn't run
     #[command(subcommand)]
     Snapshot(Snapshot),
@@ -81,7 +88,16 @@ fn main() -> ExitCode {
 fn carry_out(command: Command) -> Result<(), String> {
     match command {
         Command::Init(init) => init.run()?,
-        Command::Run { home } => run(&home)?,
+        Command::Run { home, outbox } => run(&home, outbox)?,
+        Command::Floor { home, feature, version } => {
+            let (home, feature) = (Home::open(&home)?, feature.parse().map_err(|error| format!("{error}"))?);
+            let store = |bytes: &[u8]| {
+                files::replace(&home.promises(), bytes).inspect_err(|error| eprintln!("{error}"))
+            };
+            // Only one process gets the store, and a running validator would overwrite the floor.
+            let _store = store::Store::open(&home)?;
+            node::promises(&home)?.raise_floor(feature, version, store).map_err(|error| error.to_string())?;
+        }
         Command::Load(load) => load.run(),
         Command::Snapshot(snapshot) => {
             let state = match snapshot {
@@ -94,9 +110,9 @@ fn carry_out(command: Command) -> Result<(), String> {
     Ok(())
 }
 
-fn run(directory: &Path) -> Result<(), String> {
+fn run(directory: &Path, outbox: Option<PathBuf>) -> Result<(), String> {
     let home = Arc::new(Home::open(directory)?);
-    let node = Arc::new(Mutex::new(Node::open(Arc::clone(&home))?));
+    let node = Arc::new(Mutex::new(Node::open(Arc::clone(&home), outbox)?));
     let http =
         TcpListener::bind(home.http).map_err(|error| format!("can't listen at {}: {error}", home.http))?;
     let socket = socket::bind(&home.socket()).map_err(files::at(&home.socket()))?;

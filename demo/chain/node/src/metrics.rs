@@ -1,6 +1,8 @@
 //! The Prometheus metrics.
 
+use std::collections::VecDeque;
 use std::sync::atomic::AtomicU64;
+use std::time::{Duration, Instant};
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -13,6 +15,8 @@ use crate::transaction::Rejection;
 
 const SECONDS: [f64; 16] =
     [0.005, 0.01, 0.02, 0.035, 0.05, 0.075, 0.1, 0.15, 0.25, 0.4, 0.6, 0.9, 1.25, 2.5, 5.0, 10.0];
+/// Longer than the time between two scrapes.
+const RECENT: Duration = Duration::from_secs(3);
 
 type Labelled<M> = Family<[(&'static str, String); 1], M>;
 type Level = Gauge<u64, AtomicU64>;
@@ -43,6 +47,9 @@ pub(crate) struct Metrics {
     pub(crate) transactions: Counter,
     pub(crate) submissions: Counter,
     pub(crate) refused_submissions: Counter,
+    /// When each recent message was done with, and how long that took.
+    handled: VecDeque<(Instant, Duration)>,
+    announcements: Labelled<Counter>,
     rejections: Labelled<Counter>,
 }
 
@@ -59,8 +66,20 @@ impl Metrics {
             transactions: Counter::default(),
             submissions: Counter::default(),
             refused_submissions: Counter::default(),
+            handled: VecDeque::new(),
+            announcements: Family::default(),
             rejections: Family::default(),
         }
+    }
+
+    /// Notes that consensus has waited for the application since `began`.
+    pub(crate) fn note_handling(&mut self, began: Instant) {
+        while self.handled.pop_front_if(|(at, _)| at.elapsed() > RECENT).is_some() {}
+        self.handled.push_back((Instant::now(), began.elapsed()));
+    }
+
+    pub(crate) fn count_announcement(&self, version: u8) {
+        self.announcements.get_or_create(&[("version", version.to_string())]).inc();
     }
 
     pub(crate) fn reject(&self, rejection: Rejection) {
@@ -92,9 +111,24 @@ impl Metrics {
             level.set(value);
             r.register(name, help, level);
         }
-        let timeout = Gauge::<f64, AtomicU64>::default();
-        timeout.set(levels.timeout_seconds);
-        r.register("consensus_timeout_seconds", "The shortest timeout that makes a round fail", timeout);
+        let recent = self.handled.iter().filter(|(at, _)| at.elapsed() <= RECENT);
+        let longest = recent.map(|(_, took)| *took).max().unwrap_or_default().as_secs_f64();
+        for (name, help, value) in [
+            (
+                "consensus_timeout_seconds",
+                "The shortest timeout that makes a round fail",
+                levels.timeout_seconds,
+            ),
+            (
+                "consensus_handling_seconds",
+                "The longest time that a recent proposal or message took",
+                longest,
+            ),
+        ] {
+            let seconds = Gauge::<f64, AtomicU64>::default();
+            seconds.set(value);
+            r.register(name, help, seconds);
+        }
         add(
             r,
             "consensus_rounds_above_zero",
@@ -119,6 +153,7 @@ impl Metrics {
         add(r, "chain_transactions", "Committed transactions", &self.transactions);
         add(r, "chain_submissions", "Requests that submit transactions", &self.submissions);
         add(r, "chain_refused_submissions", "Those that were refused", &self.refused_submissions);
+        add(r, "chain_announcements", "Announcements that were taken from peers", &self.announcements);
         add(r, "chain_rejections", "Rejected requests, messages and blocks", &self.rejections);
         let mut text = String::new();
         prometheus_client::encoding::text::encode(&mut text, &registry).expect("a string takes all text");

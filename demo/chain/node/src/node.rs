@@ -1,18 +1,21 @@
 //! The validator: the application that the consensus engine calls.
 
 use std::collections::VecDeque;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant, SystemTime};
 
 use chain_engine::{Application, Decided, Observation, Pace, Verdict};
-use suture_activation::Reply;
+use suture_activation::{Agreement, Nonce, Offer, Reply};
 
 use crate::block::{Block, SIGNALS_MAX, SignedSignal, TRANSACTIONS_MAX, member_id};
 use crate::files::{self, at};
 use crate::gossip::{self, Announcement};
-use crate::home::Home;
+use crate::handshake::Handshakes;
+use crate::home::{Home, name};
 use crate::members::{Members, Seen};
 use crate::metrics::{Levels, Metrics};
+use crate::outbox;
 use crate::pool::Pool;
 use crate::rules;
 use crate::state::{bytes_of, chain_id};
@@ -26,6 +29,7 @@ const TIMINGS_MAX: usize = 4096;
 const UNREADABLE: Rejection = Rejection { reason: "block", text: "the block can't be decoded" };
 const FUTURE: Rejection = Rejection { reason: "time", text: "the time of the block is in the future" };
 const FORKED: Rejection = Rejection { reason: "forked", text: "this validator has forked and stopped" };
+const UNAGREED: Rejection = Rejection { reason: "handshake", text: "no versions are agreed with the sender" };
 
 pub(crate) type Shared = Arc<Mutex<Node>>;
 
@@ -55,6 +59,10 @@ pub(crate) struct Node {
     pool: Pool,
     members: Members,
     activation: suture_activation::Node,
+    handshakes: Handshakes,
+    outbox: Option<PathBuf>,
+    /// The last refusal of each peer in the log.
+    refused: Vec<String>,
     /// The latest signals of each other member.
     signals: Vec<Vec<SignedSignal>>,
     round: u32,
@@ -73,14 +81,23 @@ fn now_ms() -> u64 {
     unix_time().as_millis() as u64
 }
 
+/// The activation requests that a validator has accepted, and its floors.
+pub(crate) fn promises(home: &Home) -> Result<suture_activation::Node, String> {
+    let (chain, id, path) = (chain_id(&home.engine.chain), member_id(home.engine.own), home.promises());
+    match files::read_if_there(&path)? {
+        Some(bytes) => suture_activation::Node::decode(&bytes, chain, id).map_err(at(&path)),
+        None => Ok(suture_activation::Node::new(chain, id)),
+    }
+}
+
+fn offering<'a>(activation: &'a suture_activation::Node, store: &'a Store) -> impl Fn(Nonce) -> Offer + 'a {
+    let support = gossip::support();
+    move |nonce| activation.offer(&store.state.ledger, &support, nonce)
+}
+
 impl Node {
-    pub(crate) fn open(home: Arc<Home>) -> Result<Self, String> {
-        let (store, engine, path) = (Store::open(&home)?, &home.engine, home.promises());
-        let (chain, id) = (chain_id(&engine.chain), member_id(engine.own));
-        let activation = match files::read_if_there(&path)? {
-            Some(bytes) => suture_activation::Node::decode(&bytes, chain, id).map_err(at(&path))?,
-            None => suture_activation::Node::new(chain, id),
-        };
+    pub(crate) fn open(home: Arc<Home>, outbox: Option<PathBuf>) -> Result<Self, String> {
+        let (store, engine, activation) = (Store::open(&home)?, &home.engine, promises(&home)?);
         let mut seen: Vec<_> =
             engine.members.iter().map(|member| Seen { power: member.power, ..Seen::default() }).collect();
         seen[engine.own].connected = true;
@@ -92,6 +109,9 @@ impl Node {
             pool: Pool::default(),
             members: Members { seen, own: engine.own, silence_max: home.block_time + 3 * engine.timeout },
             activation,
+            handshakes: Handshakes::new(engine.own, engine.members.len()),
+            outbox,
+            refused: vec![String::new(); engine.members.len()],
             signals: vec![Vec::new(); engine.members.len()],
             round: 0,
             started: None,
@@ -103,7 +123,7 @@ impl Node {
 
     /// The reason why the running code must not take part in the next height.
     pub(crate) fn stop(&self) -> Option<String> {
-        self.activation.check(&self.store.state.ledger, &rules::support()).err().map(|stop| stop.to_string())
+        self.activation.check(&self.store.state.ledger, &gossip::support()).err().map(|stop| stop.to_string())
     }
 
     /// Takes the transactions of a client.
@@ -120,7 +140,7 @@ impl Node {
         let store = |bytes: &[u8]| {
             files::replace(&self.home.promises(), bytes).inspect_err(|error| eprintln!("{error}"))
         };
-        self.activation.handle_line(line, &self.store.state.ledger, &rules::support(), store)
+        self.activation.handle_line(line, &self.store.state.ledger, &gossip::support(), store)
     }
 
     pub(crate) fn levels(&self) -> Levels {
@@ -150,8 +170,32 @@ impl Node {
         }
     }
 
+    /// The versions that a member has agreed to, or why there are none.
+    pub(crate) fn agreement(&self, member: usize) -> Result<Agreement, String> {
+        self.handshakes.agreement(member, &offering(&self.activation, &self.store))
+    }
+
+    fn take_greeting(&mut self, member: usize, greeting: &[u8]) -> Result<(), Rejection> {
+        let taken = self.handshakes.take(member, greeting, &offering(&self.activation, &self.store));
+        let Err(why) = taken else { return Ok(()) };
+        if self.refused[member] != why {
+            eprintln!("no handshake with {}: {why}", name(member));
+            self.refused[member] = why;
+        }
+        Err(UNAGREED)
+    }
+
+    fn take_announcement(&mut self, member: usize, message: &[u8]) -> Result<(), Rejection> {
+        self.agreement(member).map_err(|_| UNAGREED)?;
+        let Announcement { height, transactions, signals } =
+            Announcement::decode(message, member, &self.home.engine.members)?;
+        self.metrics.count_announcement(message[0]);
+        self.signals[member] = signals;
+        gossip::take_transactions(transactions, height, &self.store.state, &mut self.pool)
+    }
+
     fn own_signals(&self) -> Vec<SignedSignal> {
-        let (engine, support) = (&self.home.engine, rules::support());
+        let (engine, support) = (&self.home.engine, gossip::support());
         let signals = self.activation.signals(&self.store.state.ledger, &support);
         signals.map(|signal| SignedSignal::new(engine.own, &signal, &engine.key)).collect()
     }
@@ -229,7 +273,9 @@ impl Application for Node {
         if self.pace() == Pace::Hold || self.fork.is_some() {
             return Verdict::Unknown;
         }
+        let began = Instant::now();
         let result = self.check(block, certified);
+        self.metrics.note_handling(began);
         if !certified {
             self.metrics.proposal.observe(self.seconds_in_height());
         }
@@ -278,25 +324,30 @@ impl Application for Node {
     }
 
     fn receive(&mut self, member: usize, message: &[u8]) {
-        let taken =
-            Announcement::decode(message, member, &self.home.engine.members).and_then(|announcement| {
-                self.signals[member] = announcement.signals;
-                gossip::take_transactions(
-                    announcement.transactions,
-                    announcement.height,
-                    &self.store.state,
-                    &mut self.pool,
-                )
-            });
+        let began = Instant::now();
+        let taken = match message {
+            [gossip::GREETING, greeting @ ..] => self.take_greeting(member, greeting),
+            _ => self.take_announcement(member, message),
+        };
+        self.metrics.note_handling(began);
         if let Err(rejection) = taken {
             self.metrics.reject(rejection);
         }
     }
 
-    fn announce(&mut self) -> Option<Vec<u8>> {
+    fn announce(&mut self) -> Vec<Vec<u8>> {
         let (transactions, signals) = (self.pool.take_fresh(TRANSACTIONS_MAX), self.own_signals());
+        let (offer, height) = (offering(&self.activation, &self.store), self.height());
+        let greeting = self.handshakes.greet(&offer).map(|greeting| bytes_of(&(gossip::GREETING, greeting)));
         let has_news = !transactions.is_empty() || !signals.is_empty();
-        has_news.then(|| bytes_of(&Announcement { height: self.height(), transactions, signals }))
+        let announcement = has_news.then(|| {
+            Announcement { height, transactions, signals }.encode(&self.handshakes.agreements(&offer))
+        });
+        greeting
+            .into_iter()
+            .chain(announcement)
+            .chain(self.outbox.iter().flat_map(|path| outbox::take(path)))
+            .collect()
     }
 
     fn observe(&mut self, observation: Observation) {
@@ -306,8 +357,12 @@ impl Application for Node {
                 self.started.get_or_insert_with(Instant::now);
                 self.metrics.late_rounds.inc_by((round > 0).into());
             }
-            Observation::Connected(member) => self.members.seen[member].connected = true,
+            Observation::Connected(member) => {
+                self.members.seen[member].connected = true;
+                self.handshakes.begin(member);
+            }
             Observation::Disconnected(member) => {
+                self.handshakes.end(member);
                 let seen = &mut self.members.seen[member];
                 *seen = Seen { power: seen.power, ..Seen::default() };
             }

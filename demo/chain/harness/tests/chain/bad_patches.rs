@@ -27,6 +27,16 @@ fn the_slow_patch_slows_consensus() {
     network.agree();
 }
 
+#[test]
+fn the_lagging_patch_delays_each_vote() {
+    let network = Network::of(4);
+    network[0].apply("bad-lag");
+    wait_until("a proposal takes long", || network[0].metric("consensus_handling_seconds") >= Some(0.3));
+    network[0].suture("revert", "bad-lag", &[]);
+    wait_until("none does", || network[0].metric("consensus_handling_seconds") < Some(0.3));
+    network.agree();
+}
+
 fn resident_kib(validator: &Validator) -> u64 {
     let status = fs::read_to_string(format!("/proc/{}/status", validator.pid())).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();

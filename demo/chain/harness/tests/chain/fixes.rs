@@ -49,6 +49,8 @@ fn each_patch_has_its_consensus_class() {
     let cases = tempfile::tempdir().unwrap();
     for (patch, class) in [
         ("frame-length", "local"),
+        ("greeting-length", "wire"),
+        ("announcement-checksum", "wire"),
         ("pool-limit", "wire"),
         ("reserved-keys", "replicated"),
         ("state-checksum", "wire"),

@@ -5,6 +5,7 @@ mod bad_input;
 mod bad_patches;
 mod consensus;
 mod fixes;
+mod peers;
 mod state_format;
 
 use std::path::Path;
