@@ -29,6 +29,8 @@ test: setup test-programs ## all tests; after a change of the code that patches,
 	@scripts/test-dashboard
 	@$(MAKE) --no-print-directory test-chain
 	@demo/run --drill good-patch stalling-patch rule-activation
+	@demo/run --redis-cluster good-patch
+	@if unshare --net --mount true 2>/dev/null; then demo/run --corosync good-patch near-timeout; else echo 'left out: corosync needs root'; fi
 
 every-call: setup test-programs ## kills patchers after each of their system calls, and notes that this code has been tried so (ten minutes)
 	SUTURE_TEST_EVERY_CALL=1 $(CARGO) test --release --package suture --test livepatch -- killed interruption
@@ -41,7 +43,7 @@ demo: setup ## puts security updates into a stock redis under load, and takes th
 	@demo/run
 
 # The demo chain is a workspace of its own. All its targets share one build of its dependencies.
-.PHONY: chain drill test-chain lint-chain bench-chain
+.PHONY: chain drill drill-daemons test-chain lint-chain bench-chain
 CHAIN = cd demo/chain && CARGO_TARGET_DIR=$(CURDIR)/target/chain
 
 chain: ## builds the demo chain, and a delta for each patch in demo/fixes (four minutes, the first time)
@@ -58,8 +60,13 @@ lint-chain: ## format and lints of the demo chain
 drill: setup ## all drills on seven validators under load, and a plot in demo/out/drill (ten minutes); ONLY="good-patch partition"
 	@demo/run --drill $(ONLY)
 
-bench-chain: chain ## seven validators under load, patched live and by rolling restart; plot in demo/out (five minutes)
-	$(CHAIN) $(CARGO) run --quiet --locked --bin bench-chain -- $(CURDIR)/demo/out
+drill-daemons: setup ## drills on a corosync ring and a redis cluster, with real security fixes (four minutes; corosync needs root)
+	@demo/run --redis-cluster
+	@demo/run --corosync
+
+bench-chain: setup ## seven validators under load, patched live and by rolling restart; plot in demo/out (five minutes; the first time six more)
+	@programs=$$(demo/build-chain --optimised frame-length); \
+	  $(CHAIN) CHAIN_PROGRAMS=$$programs $(CARGO) run --quiet --locked --release --bin bench-chain -- $(CURDIR)/demo/out
 
 package: setup ## a Debian package and a tarball, in target/package
 	@scripts/package
@@ -83,7 +90,7 @@ fleet-demo: setup ## rolls a fix out over six redis servers under load, takes a 
 test-dashboard: setup ## drives the fleet demo through its page in Chromium; screenshots go to demo/out/fleet
 	@scripts/test-dashboard
 
-bench: setup ## the figures that the documents quote (about half an hour; the first time ten more, for builds)
+bench: setup ## the figures that the documents quote (about forty minutes; the first time twenty more, for builds)
 	$(CARGO) build --quiet --release --package suture --package suture-bench
 	@programs=$${CARGO_TARGET_DIR:-target}/release; bench="$$programs/suture-bench --suture $$programs/suture"; \
 	  demo/build-redis $(CACHE) >/dev/null; \
@@ -102,6 +109,8 @@ bench: setup ## the figures that the documents quote (about half an hour; the fi
 	$(CARGO) bench --quiet --package suture-policy --bench decision
 	$(CARGO) bench --quiet --package suture-gates --bench judge
 	$(CARGO) bench --quiet --package suture-sim --bench figures
+	@$(MAKE) --no-print-directory bench-chain
+	@demo/run --drill stalling-patch
 
 bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes); PARTS="sizing bad-patches rollback restart"
 	$(CARGO) build --quiet --release --package suture --package suture-bench

@@ -39,7 +39,7 @@ struct Arguments {
     #[arg(long)]
     suture: PathBuf,
     /// Directory in which `demo/build-redis` has built redis without and with a fix
-    #[arg(long, conflicts_with_all = ["stock", "update"], required_unless_present_any = ["stock", "chain"])]
+    #[arg(long, conflicts_with_all = ["stock", "update"], required_unless_present_any = ["stock", "builds"])]
     redis: Option<PathBuf>,
     /// Directory with the programs of the package `redis-tools` as it was shipped
     #[arg(long, requires = "update")]
@@ -64,9 +64,12 @@ struct Arguments {
     fleet: Option<Operator>,
     /// Drills on the chain that `demo/build-chain` has built in this directory
     #[arg(long, conflicts_with_all = ["redis", "stock"])]
-    chain: Option<PathBuf>,
+    builds: Option<PathBuf>,
+    /// Drills on this daemon instead, whose script has built it there
+    #[arg(long, requires = "builds")]
+    daemon: Option<drill::daemons::Kind>,
     /// Only these drills
-    #[arg(requires = "chain")]
+    #[arg(requires = "builds")]
     drills: Vec<String>,
 }
 
@@ -87,8 +90,12 @@ fn main() -> ExitCode {
     }
     let arguments = Arguments::parse();
     let told = match &arguments.redis {
-        None if let Some(chain) = &arguments.chain => {
-            drill::run(&arguments.suture, chain, &arguments.out, &arguments.drills)
+        None if let Some(builds) = &arguments.builds => {
+            let Arguments { suture, out, drills, .. } = &arguments;
+            match arguments.daemon {
+                Some(kind) => drill::daemons::run(kind, suture, builds, out, drills),
+                None => drill::chain::run(suture, builds, out, drills),
+            }
         }
         Some(redis) if arguments.agent => agent::tell(&arguments.suture, redis),
         Some(redis) if let Some(operator) = arguments.fleet => {

@@ -1,4 +1,4 @@
-//! The network of the validators. As root, each has a namespace on one bridge, so that it can be cut off.
+//! The network of the members. As root, each has a namespace on one bridge, so that it can be cut off.
 
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -17,12 +17,12 @@ fn is_inside() -> bool {
     std::env::var_os(INSIDE).is_some()
 }
 
-/// Starts the demo again in a new network namespace, if the user may make one. The machine's own
-/// network then stays as it is.
+/// Starts the demo again in new namespaces, if the user may make them. The machine's own network and
+/// mounts then stay as they are.
 pub(super) fn leave_the_machines_network() -> Result<(), Failure> {
     let unshare = || {
         let mut command = Command::new("unshare");
-        command.arg("--net");
+        command.args(["--net", "--mount"]);
         command
     };
     if is_inside() || !unshare().arg("true").output().is_ok_and(|output| output.status.success()) {
@@ -43,13 +43,14 @@ pub(super) fn server_host() -> &'static str {
 
 pub(super) struct Network<'s> {
     site: &'s Site,
+    pub(super) nodes: usize,
     /// Each keeps the namespace of one node alive.
     holders: Vec<Running>,
 }
 
 impl<'s> Network<'s> {
     pub(super) fn new(site: &'s Site, nodes: usize) -> Result<Self, Failure> {
-        let mut network = Self { site, holders: Vec::new() };
+        let mut network = Self { site, nodes, holders: Vec::new() };
         if !is_inside() {
             return Ok(network);
         }
@@ -83,6 +84,12 @@ impl<'s> Network<'s> {
 
     pub(super) fn is_divided(&self) -> bool {
         !self.holders.is_empty()
+    }
+
+    /// The number of a node that the fleet knows by this name.
+    pub(super) fn index(&self, node: &str) -> Result<usize, Failure> {
+        let index = node.strip_prefix('v').and_then(|number| number.parse().ok());
+        Ok(index.filter(|index| *index < self.nodes).ok_or_else(|| format!("there is no node `{node}`"))?)
     }
 
     pub(super) fn host(&self, node: usize) -> String {

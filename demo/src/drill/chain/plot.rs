@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::chain::Block;
+use super::validators::Block;
 use crate::Failure;
 use crate::site::Site;
 
