@@ -66,7 +66,7 @@ drill-daemons: setup ## drills on a corosync ring and a redis cluster, with real
 
 bench-chain: setup ## seven validators under load, patched live and by rolling restart; plot in demo/out (five minutes; the first time six more)
 	@programs=$$(demo/build-chain --optimised frame-length); \
-	  $(CHAIN) CHAIN_PROGRAMS=$$programs $(CARGO) run --quiet --locked --release --bin bench-chain -- $(CURDIR)/demo/out
+	  $(CHAIN) TMPDIR=/dev/shm CHAIN_PROGRAMS=$$programs $(CARGO) run --quiet --locked --release --bin bench-chain -- $(CURDIR)/demo/out
 
 package: setup ## a Debian package and a tarball, in target/package
 	@scripts/package
@@ -110,7 +110,7 @@ bench: setup ## the figures that the documents quote (about forty minutes; the f
 	$(CARGO) bench --quiet --package suture-gates --bench judge
 	$(CARGO) bench --quiet --package suture-sim --bench figures
 	@$(MAKE) --no-print-directory bench-chain
-	@demo/run --drill stalling-patch
+	@demo/run --drill slow-patch stalling-patch
 
 bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes); PARTS="sizing bad-patches rollback restart"
 	$(CARGO) build --quiet --release --package suture --package suture-bench

@@ -9,7 +9,7 @@ mod plot;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use chain_harness::{Network, Validator, wait_until};
 
@@ -20,6 +20,29 @@ const BLOCK_TIME_MS: u64 = 1000;
 const TIMEOUT_MS: u64 = 3000;
 const TRANSACTIONS_PER_SECOND: u32 = 50;
 const FIX: &str = "frame-length";
+
+/// When a validator is changed.
+#[derive(Clone, Copy)]
+enum Moment {
+    /// In the wait after the height that it has proposed.
+    After,
+    /// In the wait before it proposes.
+    Before,
+    /// So that the change falls into the few milliseconds in which it proposes and the others vote.
+    During,
+}
+
+impl Moment {
+    /// How many heights before its turn.
+    fn turn_in(self) -> u64 {
+        if let Self::After = self { VALIDATORS } else { 1 }
+    }
+
+    /// The time from the last block to the change. It differs for each member.
+    fn delay_ms(self, member: u64) -> u64 {
+        if let Self::During = self { BLOCK_TIME_MS - 3 * member } else { member * BLOCK_TIME_MS / VALIDATORS }
+    }
+}
 
 /// Changes one validator, and returns how long it was away.
 type Step = fn(&mut Validator) -> Duration;
@@ -53,8 +76,9 @@ impl Bench {
         }
     }
 
-    /// Changes each validator in turn, `turn_in` heights before it proposes.
-    fn phase(&mut self, name: &'static str, step: Step, turn_in: u64) -> Phase {
+    /// Changes each validator in turn.
+    fn phase(&mut self, name: &'static str, step: Step, moment: Moment) -> Phase {
+        let turn_in = moment.turn_in();
         eprintln!("{name}");
         let (mut steps, mut away) = (Vec::new(), Duration::ZERO);
         let mut height = self.network[0].height();
@@ -65,8 +89,9 @@ impl Bench {
                 .unwrap();
             self.network[index].reach(height);
             self.fetch(index);
-            // The steps fall on different moments of a height, not all on the quiet one after a commit.
-            std::thread::sleep(Duration::from_millis(member * BLOCK_TIME_MS / VALIDATORS));
+            let made = self.network[index].json(&format!("/blocks/{height}"))["time_ms"].as_u64().unwrap();
+            let due = SystemTime::UNIX_EPOCH + Duration::from_millis(made + moment.delay_ms(member));
+            std::thread::sleep(due.duration_since(SystemTime::now()).unwrap_or_default());
             away = away.max(step(&mut self.network[index]));
             steps.push(height + 1);
             self.network.wait_until_whole();
@@ -95,15 +120,18 @@ fn main() {
     network.load(TRANSACTIONS_PER_SECOND);
     network.agree();
     let mut bench = Bench { network, timings: BTreeMap::new() };
-    let mut phases = vec![bench.phase("no change", |_| Duration::ZERO, VALIDATORS)];
+    let mut phases = vec![bench.phase("no change", |_| Duration::ZERO, Moment::After)];
     phases[0].steps.clear();
-    for (name, turn_in) in [("live, after its proposal", VALIDATORS), ("live, before its proposal", 1)] {
-        phases.push(bench.phase(name, patch, turn_in));
+    for (name, moment) in
+        [("live, before its proposal", Moment::Before), ("live, during its proposal", Moment::During)]
+    {
+        phases.push(bench.phase(name, patch, moment));
         bench.revert();
     }
-    for (name, turn_in) in [("restart, after its proposal", VALIDATORS), ("restart, before its proposal", 1)]
+    for (name, moment) in
+        [("restart, after its proposal", Moment::After), ("restart, before its proposal", Moment::Before)]
     {
-        phases.push(bench.phase(name, restart, turn_in));
+        phases.push(bench.phase(name, restart, moment));
     }
     let table = figures::table(&phases);
     print!("{table}");
