@@ -28,9 +28,13 @@ test: setup test-programs ## all tests; after a change of the code that patches,
 	@demo/run --short
 	@scripts/test-dashboard
 	@$(MAKE) --no-print-directory test-chain
-	@demo/run --drill good-patch stalling-patch rule-activation
 	@demo/run --redis-cluster good-patch
-	@if unshare --net --mount true 2>/dev/null; then demo/run --corosync good-patch near-timeout; else echo 'left out: corosync needs root'; fi
+	@if unshare --net --mount true 2>/dev/null; then \
+	  demo/run --corosync good-patch near-timeout; partition=partition; \
+	else \
+	  echo 'left out: corosync and the drill partition need root'; partition=; \
+	fi; \
+	demo/run --drill good-patch slow-patch leaking-patch stalling-patch forking-patch leader-change $$partition rule-activation
 
 every-call: setup test-programs ## kills patchers after each of their system calls, and notes that this code has been tried so (ten minutes)
 	SUTURE_TEST_EVERY_CALL=1 $(CARGO) test --release --package suture --test livepatch -- killed interruption
