@@ -18,8 +18,9 @@
 //! operation starts from the state in the process, so it can finish or undo one that was killed.
 
 mod describe;
+mod effect;
 
-use suture_delta::model::Range;
+pub use effect::{Call, Commit, Effect, Expected, Input};
 
 use crate::hooks::{Hook, Prepared};
 use crate::image::{CHANGED_AT_OFFSET, ImageState, PatchImage, STATE_OFFSET, UNWINDER_OBJECT_OFFSETS};
@@ -48,98 +49,6 @@ pub struct Now {
     pub steady_ms: u64,
     /// Seconds since 1970, for display.
     pub unix_s: u64,
-}
-
-/// Something to do in the process.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Effect {
-    /// Map the patch image and fill it. Answered by [`Input::Done`].
-    Install(Box<Installation>),
-    /// Refill a retained image, which is still mapped. Answered by [`Input::Done`].
-    Refill(Box<Installation>),
-    /// Run a function of the process on a borrowed thread. Answered by [`Input::Returned`].
-    Call(Call),
-    /// Write into the running process, only ever into the head of a patch image. Answered by
-    /// [`Input::Done`].
-    Poke(Vec<Write>),
-    /// Stop every thread, make sure that none is in a forbidden range, write, and resume. Answered
-    /// by [`Input::Switched`].
-    Commit(Commit),
-    /// Let time pass. Answered by [`Input::Done`].
-    Wait {
-        /// Milliseconds.
-        ms: u64,
-    },
-    /// The operation has ended.
-    Finish(Outcome),
-}
-
-/// A function to be called inside the process.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Call {
-    /// Its description in refusals.
-    pub what: &'static str,
-    /// Its address.
-    pub function: u64,
-    /// Its first two integer arguments.
-    pub arguments: [u64; 2],
-}
-
-/// One stop of the whole process.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Commit {
-    /// Code that no thread may be in or return into, with the function's name.
-    pub forbidden: Vec<(Range, String)>,
-    /// Function entries in forbidden ranges. A thread may be at one, because it has executed
-    /// nothing of the function yet.
-    pub entries: Vec<u64>,
-    /// The only bytes that may be found at the sites before anything is written.
-    pub expected: Vec<Expected>,
-    /// The writes, in order.
-    pub writes: Vec<Write>,
-}
-
-/// The bytes that a patch site may hold before it is written.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Expected {
-    /// The function, demangled.
-    pub function: String,
-    /// The address.
-    pub address: u64,
-    /// Any of these.
-    pub any_of: Vec<[u8; 5]>,
-}
-
-/// The result of an effect.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Input {
-    /// Nothing has happened yet: the first step.
-    Start,
-    /// It is done.
-    Done,
-    /// The function returned this value.
-    Returned(i64),
-    /// The function raised this signal, and the borrowed thread was restored.
-    Crashed(i32),
-    /// All threads were stopped and quiescent, and the writes are done.
-    Switched {
-        /// How long the process was stopped, in microseconds.
-        pause_us: u64,
-    },
-    /// It was not possible, and nothing was changed.
-    Refused {
-        /// The reason.
-        why: Refusal,
-        /// How long the process was stopped to find that out, in microseconds.
-        pause_us: u64,
-    },
-    /// It went wrong.
-    Failed(Fault),
-    /// The effect was not carried out: another operation that belongs to this one was refused.
-    Abandoned {
-        /// The other operation's refusal.
-        why: Refusal,
-    },
 }
 
 /// An operation under way.
