@@ -6,11 +6,11 @@ use std::process::Command;
 
 use suture_fleet_api::act::Steering;
 use suture_fleet_api::view::RolloutState::{Completed, RolledBack};
-use suture_rollout::{Observed, Progress};
+use suture_rollout::{Class, Observed, Progress};
 
 use crate::agents::await_status;
 use crate::fixture::{done, sign, sign_all};
-use crate::harness::{Fleet, Node, running, until};
+use crate::harness::{Fleet, Node, QUICK, running, until};
 use crate::isolation::shell;
 use crate::patch;
 
@@ -58,19 +58,21 @@ fn enrol(here: &Path, trust: &str, name: &str, role: &str) {
     fs::write(&root, fs::read_to_string(&root).unwrap() + &principal).unwrap();
 }
 
-/// A fleet on whose nodes the rollout `keys` is dark. `rule` is the patch's code for the rule.
-fn dark(name: &str, rule: &str) -> (Fleet, [Node; 3]) {
+/// A fleet with the approved bundle `keys`. `rule` is the patch's code for the rule.
+fn with_patch(name: &str, rule: &str, class: &str) -> Fleet {
     let mut fleet = Fleet::prepare(name, "");
     let here = &fleet.here.clone();
     let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../core/suture-activation/src/lib.rs");
     compile(here, "--crate-name suture_activation --crate-type rlib", &library);
-    build(here, "target", MEMBER);
+    // As after an earlier activation, the old build has the library's function, and the patch calls that.
+    let earlier = r#"black_box(suture_activation::suture_activation_is_active(rules, "earlier", 1));"#;
+    build(here, "target", &MEMBER.replace("black_box(rules);", earlier));
     build(here, "new", &MEMBER.replace("black_box(0)", "black_box(1)").replace("\"old\"", rule));
     done(here, &["diff", "--old", "target", "--new", "new", "-o", "keys.delta"]);
     patch::dossier(here, &["keys.delta"]);
     shell(
         here,
-        r#"sed -i 's/answer to modified/none/; s/= "local"/= "replicated"/' dossier.toml; : > chain"#,
+        &format!(r#"sed -i 's/answer to modified/none/; s/= "local"/= "{class}"/' dossier.toml; : > chain"#),
     );
     done(here, &["bundle", "create", "keys.delta", "--dossier", "dossier.toml", "-o", "keys.bundle"]);
     sign_all(here, "keys.bundle");
@@ -80,6 +82,12 @@ fn dark(name: &str, rule: &str) -> (Fleet, [Node; 3]) {
     }
     fleet.start_server();
     fleet.log_in();
+    fleet
+}
+
+/// A fleet on whose nodes the rollout `keys` is dark.
+fn dark(name: &str, rule: &str) -> (Fleet, [Node; 3]) {
+    let fleet = with_patch(name, rule, "replicated");
     let mut nodes = fleet.nodes(["a", "b", "c"], SETTINGS);
     fleet.roll_out("keys", PLAN);
     let view = fleet.await_blocker("keys", "needs a point");
@@ -160,6 +168,18 @@ fn a_rule_changes_at_its_point_after_a_call_off_and_then_stays() {
 
     shell(&nodes[2].here, "sed 's/^probation.*/state = \"removed\"/' agent.toml > new; mv new agent.toml");
     await_code(&mut nodes[2], "stopped");
+}
+
+#[test]
+fn a_new_protocol_gets_no_warning_if_the_patch_asks_for_the_agreed_version() {
+    let asks = r#"let agreed = std::hint::black_box(None).and_then(|(own, feature)| {
+                      suture_activation::suture_activation_negotiated(own, feature)
+                  });
+                  if agreed == Some(2) { "new" } else { "plain" }"#;
+    let fleet = with_patch("negotiated", asks, "wire");
+    fleet.create("keys", "keys", QUICK).unwrap();
+    let view = fleet.await_view("keys", |_| true);
+    assert_eq!((view.class, view.warnings), (Class::Wire, vec![]));
 }
 
 #[test]

@@ -147,11 +147,22 @@ impl<'d> Emitter<'_, '_, '_, 'd> {
         Target::Symbol(symbol)
     }
 
+    /// Names a slot of the new build after what it points to, so that a delta shows what its code calls.
+    fn slot_name(&self, address: u64) -> String {
+        let new = self.same.new;
+        if let Some(Slot::Address(target)) = new.build.slot(address)
+            && let Meaning::Entity(entity, 0) = referent::by_address(new, target)
+        {
+            return format!("{}@got", new.entity(entity).name);
+        }
+        "GOT slot".to_owned()
+    }
+
     /// An equivalent slot of the old build, or else a new slot in the delta.
     pub(super) fn slot(&mut self, address: u64) -> Result<Target, String> {
         let (old, new) = (self.same.old.build, self.same.new.build);
         if let Some(found) = self.old_slot(address) {
-            return Ok(self.image("GOT slot", found));
+            return Ok(self.image(&self.slot_name(address), found));
         }
         if let Some(symbol) = self.same.interposable(address) {
             return Ok(self.import_slot(symbol));
