@@ -4,7 +4,7 @@ use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::BadInput;
 use suture_rollout::{Class, Plan};
 
-use crate::limits::require;
+use crate::limits::{line, require};
 
 /// How long nodes with and without a patch may run side by side.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -30,19 +30,19 @@ pub struct Mixing {
 }
 
 impl Mixing {
-    /// With an activation, all nodes change at one point, so versions never mix.
+    /// Only for a `replicated` patch does each node insist on one point of activation, so that versions never mix.
     pub(crate) fn check(&self, plan: &Plan) -> Result<(), ApiError> {
-        require(self.mixed != Mixed::Never || plan.activation.is_some(), || {
+        require(self.mixed != Mixed::Never || plan.class == Class::Replicated, || {
             BadInput.because(
                 "the dossier says that nodes with and without the patch can't run side by side, and in \
-                 stages they do; give dark stages and an [activation]",
+                 stages they do; declare the class `replicated` there, and plan an [activation]",
             )
         })
     }
 
     pub(crate) fn warnings(&self, plan: &Plan) -> Vec<String> {
         let mut warnings = Vec::new();
-        if plan.activation.is_some() {
+        if plan.class == Class::Replicated {
             return warnings;
         }
         if let Mixed::Limited(limit) = &self.mixed {
@@ -59,6 +59,6 @@ impl Mixing {
                  for no agreed version; make sure that the program negotiates in its own way"
             ));
         }
-        warnings
+        warnings.iter().map(|warning| line(warning)).collect()
     }
 }

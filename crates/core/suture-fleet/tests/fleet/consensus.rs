@@ -66,6 +66,8 @@ fn a_patch_that_mixes_with_no_old_node_needs_an_activation() {
     (world.facts.class, world.facts.mixing.mixed) = (Class::Wire, suture_fleet::Mixed::Never);
     let error = world.create("staged", "fix", "").unwrap_err();
     assert!(error.code == BadInput && error.message.contains("can't run side by side"), "{error}");
+    assert_eq!(world.create_with("dark", "fix", DARK).unwrap_err(), error);
+    world.facts.class = Class::Replicated;
     world.create_with("dark", "fix", DARK).unwrap();
 }
 
@@ -77,8 +79,9 @@ fn a_new_protocol_that_is_not_negotiated_gets_a_warning() {
     assert!(world.view("fix").warnings.concat().contains("changes the protocol from 1 to 2"));
     world.facts.mixing.negotiates = true;
     assert_eq!(world.view("fix").warnings, [""; 0]);
-    world.facts.mixing.mixed = suture_fleet::Mixed::Limited("an hour".into());
-    assert!(world.view("fix").warnings.concat().ends_with("may mix: an hour"));
+    world.facts.mixing.mixed = suture_fleet::Mixed::Limited("an hour\x1b[2J".into());
+    let warning = world.view("fix").warnings.concat();
+    assert!(warning.contains("may mix: an hour") && !warning.contains('\x1b'), "{warning}");
 }
 
 #[test]
