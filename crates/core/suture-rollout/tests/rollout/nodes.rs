@@ -20,6 +20,22 @@ fn a_half_applied_patch_is_taken_back_and_does_not_spread() {
 }
 
 #[test]
+fn only_a_report_that_would_change_nothing_is_taken_as_repeated() {
+    let mut fleet = Fleet::started(plan());
+    fleet.reach_soak(0);
+    fleet.run(1);
+    let (now, last, next) = (fleet.now, fleet.agent("n0").report.clone(), fleet.agent("n0").work());
+    let harmed = Report { harm: Some("it crashed".into()), ..next.clone() };
+    assert!(!fleet.rollout.take_repeated(now, "n0", &last));
+    assert!(!fleet.rollout.take_repeated(now, "n0", &harmed));
+    assert!(!fleet.rollout.take_repeated(now, "stranger", &next));
+    assert!(fleet.rollout.take_repeated(now, "n0", &next));
+    fleet.ask(Request::RollBack(0)).unwrap();
+    let after_event = Report { sequence: next.sequence + 1, ..next };
+    assert!(!fleet.rollout.take_repeated(now, "n0", &after_event));
+}
+
+#[test]
 fn a_canary_that_vanishes_while_it_is_patched_stops_the_rollout() {
     let mut fleet = Fleet::started(plan());
     fleet.run(1);
