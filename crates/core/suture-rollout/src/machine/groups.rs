@@ -134,6 +134,14 @@ impl Rollout {
         Some(Roster { quorum: declared.quorum, voters: voters.collect() })
     }
 
+    /// Whether another rollout works on a node that could carry any member of the group, for all that is known.
+    fn has_unnamed_work(&self, group: &str) -> bool {
+        self.seen.busy.iter().filter_map(|node| self.state.members.get(node)).any(|member| {
+            member.seats.is_empty() && self.seen.last_report(member.slot).is_none()
+                || member.seats.iter().any(|seat| seat.group == group && seat.member.is_empty())
+        })
+    }
+
     fn discovered_voter(&self, group: &str, name: &str, power: u64, carrier: Option<&Member>) -> Voter {
         let is_seat = |seat: &Seat| seat.group == group && seat.member == name;
         let absence = if let Some(member) = carrier {
@@ -141,7 +149,8 @@ impl Rollout {
         } else {
             // A member outside the fleet counts only while the others vouch for it.
             let unseen = (!self.is_vouched_for(group, name)).then_some(Absence::OutOfContact);
-            self.accuser(group, name).or(unseen).filter(|_| is_on(Guard::Outsiders))
+            let at_work = || self.has_unnamed_work(group).then_some(Absence::AtWork);
+            self.accuser(group, name).or(unseen).or_else(at_work).filter(|_| is_on(Guard::Outsiders))
         };
         Voter {
             member: name.to_owned(),

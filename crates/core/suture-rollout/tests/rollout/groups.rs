@@ -200,6 +200,21 @@ fn a_node_that_another_rollout_works_on_is_away() {
 }
 
 #[test]
+fn a_busy_node_counts_before_it_has_said_which_member_it_carries() {
+    for has_reported in [false, true] {
+        let mut fleet = Fleet::new(wide(), (0..3).map(node));
+        fleet.seat_all(Quorum::Majority, &[1; 3]);
+        fleet.agent("n0").away = !has_reported;
+        fleet.edit_view("n0", |view| view.problem = Some("no answer".into()));
+        fleet.run(1);
+        fleet.step(Input::Busy(["n0".into()].into())).unwrap();
+        fleet.ask(Request::Start).unwrap();
+        assert!(blockers_soon(&mut fleet).contains(&margin(&[("m0", Absence::AtWork)])));
+        assert_eq!(fleet.patched(), "");
+    }
+}
+
+#[test]
 fn a_declared_group_counts_its_members_inside_and_outside_the_plan() {
     let members = (0..4).map(|number| (format!("n{number}"), 1)).collect();
     let group = Group { quorum: Quorum::Bft, members, leader: Some("n0".into()), ..Group::default() };
