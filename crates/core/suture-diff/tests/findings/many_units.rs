@@ -1,4 +1,7 @@
-//! Comparing a large structure that every unit describes must take linear time.
+//! Comparing a large structure that every unit describes must take linear work.
+//!
+//! Each comparison of two types allocates, so allocations count the work. Unlike CPU time, their
+//! number does not depend on what else the machine does.
 
 use std::fmt::Write;
 
@@ -45,7 +48,7 @@ fn program(units: usize, is_fixed: bool) -> Program {
     compile_all("gcc", &["-g", "-O1"], &files)
 }
 
-/// The changes, and the CPU time in nanoseconds.
+/// The changes, and the number of allocations.
 fn compared(units: usize) -> (Vec<LayoutChange>, u64) {
     let programs = [program(units, false), program(units, true)];
     let builds = programs.each_ref().map(|program| Build::parse(&program.bytes).unwrap());
@@ -59,13 +62,11 @@ fn compared(units: usize) -> (Vec<LayoutChange>, u64) {
     let pair = |name| FunctionPair { old: find(&builds[0], name), new: find(&builds[1], name).unwrap() };
     let functions: Vec<_> = names.map(pair).collect();
     assert_eq!(functions.len(), 2 * units);
-    let on_processor = || {
-        let told = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
-        told.split(' ').next().unwrap().parse::<u64>().unwrap()
-    };
-    let start = on_processor();
-    let found = compare_layouts(&old, &new, &functions, &Variables::default(), &str::to_owned).unwrap();
-    (found, on_processor() - start)
+    let mut found = Vec::new();
+    let counted = allocation_counter::measure(|| {
+        found = compare_layouts(&old, &new, &functions, &Variables::default(), &str::to_owned).unwrap();
+    });
+    (found, counted.count_total)
 }
 
 #[test]
@@ -76,5 +77,5 @@ fn a_large_structure_in_many_units_costs_what_the_units_do() {
         |found: &[LayoutChange]| found.iter().map(|change| change.type_name.clone()).collect::<Vec<_>>();
     assert_eq!((names(&few), names(&many)), (vec!["big".to_owned()], vec!["big".to_owned()]));
     // With the square of the units it would be 64 times as much.
-    assert!(long < short * TIMES * 3, "{TIMES} times the units take {long} ns in place of {short}");
+    assert!(long < short * TIMES * 2, "{TIMES} times the units take {long} allocations in place of {short}");
 }
