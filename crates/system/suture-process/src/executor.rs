@@ -13,12 +13,13 @@ use suture_livepatch::stack_check::{self, Forbidden, Verdict};
 use suture_livepatch::switch::Write;
 
 use crate::address_space::{self, AddressSpace};
+use crate::backoff::Backoff;
 use crate::install::{self, Caller, InstallError, Leftovers};
 use crate::journal::{Journal, JournalEntry};
 use crate::proc::ThreadPosition;
 use crate::remote_call::{self, BorrowFrom, BorrowedThread, Called};
 use crate::stack_check::{StackCheck, StackChecker};
-use crate::stop_the_world::{self, CriticalSection, StepOutBudget, StopError};
+use crate::stop_the_world::{self, CriticalSection, StepOutBudget, StopError, Stopped};
 use crate::sys::{CpuLatencyGuard, Readiness};
 use crate::target::TargetProcess;
 use crate::writer::{self, Writer};
@@ -37,6 +38,7 @@ pub(crate) struct Executor<'p, 'j> {
     is_alone: bool,
     /// The step-out time limits for the next stop.
     budget: StepOutBudget,
+    backoff: Backoff,
     /// Keeps perf events enabled for breakpoints, if the kernel allows them.
     breakpoints: Option<Readiness>,
 }
@@ -110,6 +112,7 @@ impl<'p, 'j> Executor<'p, 'j> {
                 each: STEP_OUT_EACH_FIRST,
                 last_busy: None,
             },
+            backoff: Backoff::default(),
             breakpoints: None,
         }
     }
@@ -180,6 +183,12 @@ impl<'p, 'j> Executor<'p, 'j> {
         })
     }
 
+    /// Lets time pass before the next commit.
+    pub(crate) fn wait(&mut self, time: Duration) -> Input {
+        self.backoff.wait(time, self.deadline);
+        Input::Done
+    }
+
     /// Stops the process, and writes if every thread is quiescent.
     pub(crate) fn commit(&mut self, commit: &Commit) -> Input {
         let target = self.target;
@@ -195,7 +204,7 @@ impl<'p, 'j> Executor<'p, 'j> {
         let budget = self.budget;
         let next = budget.each * 2;
         self.budget.each = if next > STEP_OUT_EACH_MAX { STEP_OUT_EACH_FIRST } else { next };
-        let stop_all = self.stop_all;
+        let (stop_all, awaited) = (self.stop_all, self.backoff.take_awaited());
         let passage = self.stub().ok().map(|stub| (stub, RETURNING.to_owned()));
         let address_space = match self.refresh_address_space() {
             Ok(address_space) => address_space,
@@ -212,10 +221,12 @@ impl<'p, 'j> Executor<'p, 'j> {
         let can_prefault =
             !stop_all && commit.writes.iter().all(|write| matches!(write, Write::Bytes { .. }));
         let prefault = can_prefault.then_some(&prefault as _);
+        let memory = &target.memory;
         let section =
-            CriticalSection { memory: &target.memory, budget, checker: &checker, action: &action, prefault };
+            CriticalSection { memory, budget, awaited, checker: &checker, action: &action, prefault };
         let _awake = CpuLatencyGuard::begin();
-        let (result, took) = stop_the_world::stop(target.pid, &section);
+        let Stopped { result, took, busy } = stop_the_world::stop(target.pid, &section);
+        self.backoff.note(busy);
         let pause_us = took.as_micros() as u64;
         if let Err(StopError::Refused(Refusal::Busy { thread, .. } | Refusal::UnknownStack { thread, .. })) =
             &result

@@ -21,6 +21,7 @@
 //! - **Signals.** [`operate`] ignores `SIGXFSZ` and installs an empty handler for `SIGRTMIN + 7`,
 //!   without `SA_RESTART`. Neither is restored. Timers send that signal to threads that wait for a
 //!   tracee, so it must not be blocked. A thread briefly blocks all signals to start a CPU stopper.
+//!   `SIGTSTP`, `SIGTTIN` and `SIGTTOU` are ignored while an operation runs.
 //! - **Priorities.** Where permitted, [`operate`] runs the calling thread as `SCHED_IDLE`, and as
 //!   `SCHED_FIFO` during a stop, then restores it. [`use_idle_priority`], [`use_realtime_priority`]
 //!   and [`use_normal_priority`] make lasting changes, which new threads inherit.
@@ -52,6 +53,7 @@
 
 mod access;
 mod address_space;
+mod backoff;
 mod cgroup;
 mod cgroup_memory;
 mod config;

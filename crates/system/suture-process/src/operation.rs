@@ -42,6 +42,7 @@ pub fn operate(
     requests: &[Request<'_>],
 ) -> Result<Vec<Outcome>, (usize, Outcome)> {
     let _idle = IdlePriority::begin();
+    let _running = sys::NoSuspension::begin();
     sys::ignore_sigxfsz();
     carry_out(config, pid, requests).map_err(|(which, outcome)| (which, with_cause(pid, outcome)))
 }
@@ -356,10 +357,7 @@ fn perform(
             Effect::Call(call) => executor.call(joint.image(), call),
             Effect::Poke(writes) => poke(target, &writes),
             Effect::Commit(commit) => executor.commit(&commit),
-            Effect::Wait { ms } => {
-                std::thread::sleep(Duration::from_millis(ms));
-                Input::Done
-            }
+            Effect::Wait { ms } => executor.wait(Duration::from_millis(ms)),
         };
     }
 }

@@ -10,12 +10,11 @@
 mod attach;
 mod barrier;
 mod census;
+mod shared;
 mod short_pause;
 
-use std::collections::BTreeSet;
 use std::io;
 use std::num::NonZeroUsize;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -29,7 +28,9 @@ use crate::tracee::{Stop, Tracee};
 use crate::writer::{self, Writer};
 use crate::{proc, sys};
 
-use barrier::{Barrier, Member};
+use barrier::Member;
+use shared::SharedStop;
+pub(crate) use short_pause::await_return::{Awaited, BusyThread};
 use short_pause::cpu_hold;
 use short_pause::resume_order::ResumeOrder;
 
@@ -39,6 +40,8 @@ pub(crate) struct CriticalSection<'d> {
     pub(crate) memory: &'d RemoteMemory,
     /// Time limits for stepping out busy threads.
     pub(crate) budget: StepOutBudget,
+    /// The thread to wait for before any is stopped.
+    pub(crate) awaited: Option<Awaited>,
     /// Creates a stack checker for each tracer thread. Threads are checked as soon as they stop.
     pub(crate) checker: &'d (dyn Fn() -> Box<dyn StackCheck + 'd> + Sync),
     /// Runs when all threads are stopped and quiescent, and is idempotent. Before each step it
@@ -68,6 +71,15 @@ pub(crate) struct StepOutBudget {
     pub(crate) last_busy: Option<i32>,
 }
 
+/// The result of a stop.
+pub(crate) struct Stopped {
+    pub(crate) result: Result<(), StopError>,
+    /// The time from the stop of the first thread to the release of the last.
+    pub(crate) took: Duration,
+    /// The thread that prevented the action, if its way out is known.
+    pub(crate) busy: Option<BusyThread>,
+}
+
 /// Why a stop failed.
 #[derive(Debug)]
 pub(crate) enum StopError {
@@ -83,15 +95,15 @@ const TRACERS_MAX: usize = 8;
 /// Beyond this many tracees, exiting the tracer thread is faster than detaching each.
 const DETACH_SINGLY_MAX: usize = 48;
 const GONE_RETRY: Duration = Duration::from_micros(10);
-/// Stops all threads, runs the action if all are quiescent, and always releases them. Returns the
-/// time from the first interrupt to the last release.
+
+/// Stops all threads, runs the action if all are quiescent, and always releases them.
 ///
 /// Running busy threads may be stepped out. If most threads are blocked, a CPU hold replaces the
 /// stop.
-pub(crate) fn stop(pid: i32, section: &CriticalSection<'_>) -> (Result<(), StopError>, Duration) {
-    let held = hold(pid, section);
-    let (result, took) = match held.result {
-        Some(result) => (result, Duration::ZERO),
+pub(crate) fn stop(pid: i32, section: &CriticalSection<'_>) -> Stopped {
+    let held = if section.awaited.is_some() { cpu_hold::Held::default() } else { hold(pid, section) };
+    let Stopped { result, took, busy } = match held.result {
+        Some(result) => Stopped { result, took: Duration::ZERO, busy: None },
         None => stop_all(pid, section),
     };
     let result = match result {
@@ -102,7 +114,7 @@ pub(crate) fn stop(pid: i32, section: &CriticalSection<'_>) -> (Result<(), StopE
         }
         result => result,
     };
-    (result, held.took + took)
+    Stopped { result, took: held.took + took, busy }
 }
 
 /// Runs the action under a CPU hold. It uses its own thread, because any tracee stays attached
@@ -125,7 +137,7 @@ fn hold(pid: i32, section: &CriticalSection<'_>) -> cpu_hold::Held {
 }
 
 /// Stops all threads one by one, whatever they do.
-fn stop_all(pid: i32, section: &CriticalSection<'_>) -> (Result<(), StopError>, Duration) {
+fn stop_all(pid: i32, section: &CriticalSection<'_>) -> Stopped {
     let tracers = tracers(pid);
     let shared = SharedStop::new(pid, tracers);
     let mut ended = Instant::now();
@@ -154,7 +166,7 @@ fn stop_all(pid: i32, section: &CriticalSection<'_>) -> (Result<(), StopError>, 
         (None, true) => Err(StopError::Refused(shared.reason.take().unwrap_or(Refusal::Gone))),
         (None, false) => Err(StopError::Action(io::Error::other("a tracer thread is lost"))),
     };
-    (result, took.unwrap_or_default())
+    Stopped { result, took: took.unwrap_or_default(), busy: *lock(&shared.busy) }
 }
 
 /// Waits until the kernel has detached the tracees of exited tracer threads. That is complete when
@@ -170,70 +182,6 @@ fn tracers(pid: i32) -> usize {
     let threads = proc::threads(pid).map_or(0, |threads| threads.len());
     let cpus = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
     (threads / THREADS_PER_TRACER).clamp(1, cpus.min(TRACERS_MAX))
-}
-
-/// State shared by the tracer threads.
-struct SharedStop {
-    pid: i32,
-    /// Signals that the program has handlers for, bit n-1 for signal n.
-    caught_signals: u64,
-    tracer_count: usize,
-    barrier: Barrier,
-    /// Thread ids of the tracer threads.
-    tracers: Mutex<Vec<i32>>,
-    /// Target threads that a tracer has claimed.
-    claimed: Mutex<BTreeSet<i32>>,
-    /// Pairs of (tracer, thread) for threads found to be auto-attached to another tracer thread.
-    strays: Mutex<Vec<(i32, i32)>>,
-    /// The threads that all tracers hold stopped when the action is due.
-    stopped: Mutex<Vec<i32>>,
-    /// Whether the list of threads has to be read again.
-    again: AtomicBool,
-    /// The reason for abandoning the stop.
-    reason: Reason,
-    /// The result of the action, if it ran.
-    result: Mutex<Option<Result<(), StopError>>>,
-}
-
-/// The first refusal of any tracer thread.
-#[derive(Default)]
-struct Reason {
-    is_there: AtomicBool,
-    first: Mutex<Option<Refusal>>,
-}
-
-impl Reason {
-    fn refuse(&self, why: Refusal) {
-        lock(&self.first).get_or_insert(why);
-        self.is_there.store(true, Ordering::SeqCst);
-    }
-
-    fn is_there(&self) -> bool {
-        self.is_there.load(Ordering::SeqCst)
-    }
-
-    fn take(&self) -> Option<Refusal> {
-        lock(&self.first).take()
-    }
-}
-
-impl SharedStop {
-    fn new(pid: i32, tracers: usize) -> Self {
-        Self {
-            pid,
-            // If unknown, assume that all are caught, so that none counts as harmless.
-            caught_signals: proc::status(pid).map_or(u64::MAX, |status| status.caught_signals),
-            tracer_count: tracers,
-            barrier: Barrier::new(tracers),
-            tracers: Mutex::default(),
-            claimed: Mutex::default(),
-            strays: Mutex::default(),
-            stopped: Mutex::default(),
-            again: AtomicBool::default(),
-            reason: Reason::default(),
-            result: Mutex::default(),
-        }
-    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -263,7 +211,7 @@ struct Busy {
 
 /// The result of a tracer thread.
 struct TracerResult<'d> {
-    /// When its first interrupt was.
+    /// When its first thread was stopped.
     begun: Instant,
     /// The time of its last detach, or `None` if it detaches by exiting.
     ended: Option<Instant>,
@@ -283,6 +231,14 @@ impl<'t> TracerThread<'t> {
     fn work<'d>(mut self, section: &CriticalSection<'d>) -> TracerResult<'d> {
         let idle = IdlePriority::begin();
         let mut checker = (section.checker)();
+        let awaited = section.awaited.filter(|_| self.is_leader);
+        // The awaited thread stands still at each signal, and from its return on.
+        let realtime = awaited.map(|_| RealtimePriority::begin());
+        let stepping = awaited.and_then(|awaited| self.await_return(awaited));
+        let held_since = self.threads.iter().any(Tracee::is_stopped).then(Instant::now);
+        if let Some(realtime) = realtime.filter(|_| held_since.is_some()) {
+            realtime.keep();
+        }
         self.seize_all();
         let seized = self.threads.len();
         self.alarm = Alarm::begin().map_err(|error| self.refuse(&error)).ok();
@@ -291,8 +247,11 @@ impl<'t> TracerThread<'t> {
         drop(idle);
         RealtimePriority::begin().keep();
         self.meet();
-        let begun = Instant::now();
+        let begun = held_since.unwrap_or_else(Instant::now);
         self.stop_all();
+        if let Some(stepping) = stepping {
+            self.end_await(stepping);
+        }
         // A tracer that continued would take its CPU from threads that another tracer waits for.
         self.meet();
         let busy = self.check_stacks((0..self.threads.len()).collect(), &mut *checker);
@@ -368,7 +327,7 @@ impl<'t> TracerThread<'t> {
 
     /// Stops the threads of this tracer thread.
     fn stop_all(&mut self) {
-        for thread in &self.threads {
+        for thread in self.threads.iter().filter(|thread| thread.stop.is_none()) {
             if let Err(error) = thread.interrupt() {
                 self.refuse(&error);
             }
@@ -379,7 +338,10 @@ impl<'t> TracerThread<'t> {
         // Start with the last. Once it has stopped, most others have too, so their waits do not
         // block.
         for index in (0..known).rev() {
-            self.wait(index);
+            match self.threads[index].stop {
+                Some(stop) => self.adopt_child(stop),
+                None => self.wait(index),
+            }
         }
         let mut created = known;
         while created < self.threads.len() {
@@ -424,10 +386,19 @@ impl<'t> TracerThread<'t> {
             match found {
                 None => {}
                 Some(obstacle) if self.threads[thread].is_running() => busy.push(Busy { thread, obstacle }),
-                Some(obstacle) => self.shared.reason.refuse(checker.refusal(&self.threads[thread], obstacle)),
+                Some(obstacle) => self.shared.reason.refuse(self.refusal(Busy { thread, obstacle }, checker)),
             }
         }
         busy
+    }
+
+    /// Describes a thread that stays busy, and notes it for the next stop.
+    fn refusal(&self, busy: Busy, checker: &dyn StackCheck) -> Refusal {
+        let thread = &self.threads[busy.thread];
+        if !self.shared.reason.is_there() {
+            *lock(&self.shared.busy) = BusyThread::of(thread, busy.obstacle.way_out);
+        }
+        checker.refusal(thread, busy.obstacle)
     }
 }
 

@@ -13,6 +13,7 @@ mod context_switches;
 mod cpu_stoppers;
 mod entry;
 mod events;
+mod job_control;
 mod name_services;
 mod priority;
 mod queries;
@@ -33,6 +34,7 @@ pub(crate) use call_state::{
 };
 pub(crate) use context_switches::{ContextSwitches, Event, SwitchedOut};
 pub(crate) use cpu_stoppers::CpuStoppers;
+pub(crate) use job_control::NoSuspension;
 pub use name_services::{leave_out_name_services, user_name};
 pub(crate) use priority::{IdlePriority, RealtimePriority};
 pub use priority::{use_idle_priority, use_normal_priority, use_realtime_priority};

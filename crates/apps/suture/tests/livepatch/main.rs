@@ -6,6 +6,7 @@ mod adjoining;
 mod agent;
 mod all;
 mod assembler;
+mod await_return;
 mod busy;
 mod calls;
 mod choices;

@@ -50,6 +50,16 @@ impl TracerThread<'_> {
         self.take_strays();
     }
 
+    /// Seizes one thread before all others, and returns its place in the list. After a failure,
+    /// [`Self::seize_all`] tries again and reports it.
+    pub(super) fn seize_first(&mut self, tid: i32) -> Option<usize> {
+        matches!(self.seize_in_time(tid), Ok(Seized::Ours)).then(|| {
+            lock(&self.shared.claimed).insert(tid);
+            self.threads.push(Tracee::new(tid));
+            self.threads.len() - 1
+        })
+    }
+
     /// Seizes unclaimed threads, at most an equal share if `is_fair`. The tracer with the most
     /// threads determines the pause.
     fn seize_listed(&mut self, is_fair: bool) {

@@ -42,6 +42,7 @@ fn stop_repeatedly(fixture: &str, times: usize) {
     let section = CriticalSection {
         memory: &RemoteMemory::open(pid).unwrap(),
         budget: StepOutBudget { per_thread: none, all: none, each: none, last_busy: None },
+        awaited: None,
         checker: &|| Box::new(NeverBusy),
         action: &|_, _| {
             lock(&missed).extend(proc::threads(pid).unwrap().into_iter().filter(runs));
@@ -49,7 +50,7 @@ fn stop_repeatedly(fixture: &str, times: usize) {
         },
         prefault: None,
     };
-    let succeeds = |_: &usize| match stop(pid, &section).0 {
+    let succeeds = |_: &usize| match stop(pid, &section).result {
         Ok(()) => true,
         Err(StopError::Refused(Refusal::Unstoppable { .. })) => false,
         Err(other) => panic!("{other:?}"),

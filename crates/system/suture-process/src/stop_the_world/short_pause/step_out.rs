@@ -22,17 +22,22 @@ const POLL_RUN_MAX: Duration = Duration::from_micros(32);
 /// Interval of timeout checks while waiting for breakpoints.
 const BREAKPOINT_TICK: Duration = Duration::from_millis(1);
 
-/// A thread that is being stepped out.
-struct Stepping {
-    busy: Busy,
-    breakpoint: Breakpoint,
+/// A thread that runs to a breakpoint.
+pub(crate) struct Stepping {
+    /// Its place in the list of the tracer thread.
+    pub(super) thread: usize,
+    pub(super) breakpoint: Breakpoint,
     /// Whether it has hit the breakpoint.
     has_hit: bool,
 }
 
 impl Stepping {
+    pub(super) fn new(thread: usize, breakpoint: Breakpoint) -> Self {
+        Self { thread, breakpoint, has_hit: false }
+    }
+
     /// Checks whether the breakpoint caused the stop, and suppresses its signal if so.
-    fn see_stop(&mut self, thread: &mut Tracee) {
+    pub(super) fn see_stop(&mut self, thread: &mut Tracee) {
         if let Some(Stop::Signal(_)) = thread.stop
             && self.breakpoint.has_stopped(thread.tid).unwrap_or(false)
         {
@@ -88,7 +93,7 @@ impl TracerThread<'_> {
             let mut stepping = Vec::new();
             for busy in busy {
                 match self.breakpoint(&busy) {
-                    Some(breakpoint) => stepping.push(Stepping { busy, breakpoint, has_hit: false }),
+                    Some(breakpoint) => stepping.push(Stepping::new(busy.thread, breakpoint)),
                     None => without.push(busy),
                 }
             }
@@ -104,7 +109,7 @@ impl TracerThread<'_> {
             }
         }
         if has_any_hit && let Some(late) = busy.pop() {
-            self.shared.reason.refuse(checker.refusal(&self.threads[late.thread], late.obstacle));
+            self.shared.reason.refuse(self.refusal(late, checker));
         }
         // If none was hit, breakpoints may not work at all.
         without.append(&mut busy);
@@ -124,16 +129,16 @@ impl TracerThread<'_> {
     /// `EINTR`.
     fn run_to_breakpoints(&mut self, stepping: &mut [Stepping], until: Instant) {
         let queue = ResumeOrder::new(self.shared.pid, stepping.len(), stepping.len());
-        stepping.sort_by_cached_key(|stepping| queue.place(&self.threads[stepping.busy.thread]));
+        stepping.sort_by_cached_key(|stepping| queue.place(&self.threads[stepping.thread]));
         for stepping in &*stepping {
-            if let Err(error) = self.threads[stepping.busy.thread].resume() {
+            if let Err(error) = self.threads[stepping.thread].resume() {
                 self.refuse(&error);
             }
         }
         let mut late = Vec::new();
         // The last first, as when all are stopped.
         for stepping in stepping.iter_mut().rev() {
-            let index = stepping.busy.thread;
+            let index = stepping.thread;
             match self.threads[index].wait_stopped_until(until) {
                 Ok(Some(stop)) => {
                     self.adopt_child(stop);
@@ -151,21 +156,29 @@ impl TracerThread<'_> {
         for index in late {
             self.wait(index);
         }
-        // A breakpoint that was not hit could still fire after the release.
-        for stepping in stepping.iter_mut().filter(|stepping| !stepping.has_hit) {
-            if let Err(error) = stepping.breakpoint.disarm() {
-                self.refuse(&error);
-            }
-            if let Err(why) = self.take_signal(stepping) {
-                self.shared.reason.refuse(why);
-            }
+        for stepping in stepping {
+            self.disarm(stepping);
+        }
+    }
+
+    /// Disables the breakpoint of a stopped thread. One that was not hit could still fire after the
+    /// release.
+    pub(super) fn disarm(&mut self, stepping: &mut Stepping) {
+        if stepping.has_hit {
+            return;
+        }
+        if let Err(error) = stepping.breakpoint.disarm() {
+            self.refuse(&error);
+        }
+        if let Err(why) = self.take_signal(stepping) {
+            self.shared.reason.refuse(why);
         }
     }
 
     /// Consumes the signal of a breakpoint that was hit just as the thread stopped for another
     /// reason. The target might install a handler before the thread runs again.
     fn take_signal(&mut self, stepping: &mut Stepping) -> Result<(), Refusal> {
-        let index = stepping.busy.thread;
+        let index = stepping.thread;
         while !stepping.has_hit && self.threads[index].has_deliverable_signal(stepping.breakpoint.signal) {
             // It stops for the next pending signal before it executes anything.
             self.threads[index].resume().map_err(|error| refused(self.shared.pid, &error))?;
@@ -179,7 +192,7 @@ impl TracerThread<'_> {
     /// kernel.
     fn still_busy(&mut self, stepping: Vec<Stepping>, checker: &mut dyn StackCheck) -> Vec<Busy> {
         let (threads, spent): (Vec<_>, Vec<_>) =
-            stepping.into_iter().map(|stepping| (stepping.busy.thread, stepping.breakpoint)).unzip();
+            stepping.into_iter().map(|stepping| (stepping.thread, stepping.breakpoint)).unzip();
         self.spent.extend(spent);
         self.check_stacks(threads, checker)
     }
@@ -209,10 +222,10 @@ impl TracerThread<'_> {
             match checker.check(&[&self.threads[index]]).pop().flatten() {
                 None => return Ok(()),
                 Some(again) if self.threads[index].is_running() => obstacle = again,
-                Some(other) => return Err(checker.refusal(&self.threads[index], other)),
+                Some(other) => return Err(self.refusal(Busy { thread: index, obstacle: other }, checker)),
             }
         }
-        Err(checker.refusal(&self.threads[index], obstacle))
+        Err(self.refusal(Busy { thread: index, obstacle }, checker))
     }
 
     /// Waits for the new threads from index `known` on, and for their children. All must be

@@ -1,0 +1,99 @@
+//! A thread that sleeps in the replaced function nearly all the time is caught when it returns.
+
+use crate::busy::{INSIDE, server};
+use crate::effort::stride;
+use crate::support::{LONG, Pair, Patcher, Target};
+
+/// The answer of `napping.c` to 5.
+const OLD: &str = "6";
+const NEW: &str = "1006";
+const WAITS: &str = "waiting for a thread to return";
+
+fn napping() -> (Pair, Target) {
+    let pair = Pair::build("c/napping.c", "gcc -O2");
+    pair.diff();
+    let target = pair.start();
+    (pair, target)
+}
+
+/// The thread is outside for 0.01% of the time, so retries alone would almost never succeed.
+fn back_and_forth(pair: &Pair, target: &mut Target) {
+    for (verb, answer) in
+        [(&["apply"][..], NEW), (&["toggle", "off"], OLD), (&["toggle", "on"], NEW), (&["revert"], OLD)]
+    {
+        let ran = pair.operate(verb, target, &["--deadline", "60s"]);
+        assert_eq!(ran.outcome(), "done", "{verb:?}: {ran:?}");
+        assert_eq!(target.ask("5"), answer, "{verb:?}");
+    }
+}
+
+#[test]
+fn a_thread_that_sleeps_inside_is_caught_and_notices_nothing() {
+    let (pair, mut target) = napping();
+    back_and_forth(&pair, &mut target);
+    // Enough for a CPU hold, and for several tracer threads.
+    assert_eq!(target.ask("threads 100"), "started");
+    back_and_forth(&pair, &mut target);
+    assert_eq!(target.ask("handled"), "0");
+}
+
+#[test]
+fn the_thread_may_start_threads_meanwhile() {
+    let (pair, mut target) = napping();
+    assert_eq!(target.ask("children"), "started");
+    for _ in 0..5 {
+        back_and_forth(&pair, &mut target);
+    }
+}
+
+#[test]
+fn each_signal_of_the_program_arrives_once() {
+    let (pair, mut target) = napping();
+    assert_eq!(target.ask("stay"), "stays");
+    let mut patcher = Patcher::start(&pair.operation(&["apply"], &target, &LONG));
+    for round in 0..10 {
+        patcher.until(WAITS);
+        for sent in 1..=10 {
+            assert_eq!(target.ask("signal"), (round * 10 + sent).to_string());
+        }
+    }
+    assert_eq!(target.ask("go"), "goes");
+    assert_eq!(patcher.outcome(), "done");
+    assert_eq!([target.ask("5"), target.ask("handled")], [NEW, "100"]);
+}
+
+#[test]
+fn a_patcher_killed_while_it_waits_leaves_a_working_process() {
+    let (pair, mut target) = napping();
+    assert_eq!(target.ask("tolerate"), "tolerates");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).outcome(), "done");
+    let mut number = 1;
+    loop {
+        assert_eq!(pair.operate(&["toggle", "on"], &target, &LONG).exit, Some(0));
+        let finished = pair.operate_killed(&["toggle", "off"], &target, number);
+        let is_new = target.ask("5") == NEW;
+        assert_eq!(is_new, pair.state(&target) == "on", "killed behind call {number}");
+        if finished {
+            break;
+        }
+        number += stride();
+    }
+    assert_eq!(target.ask("handled"), "0");
+}
+
+/// A suspended patcher would keep the thread stopped once it has returned.
+#[test]
+fn the_terminal_does_not_suspend_an_operation() {
+    let pair = Pair::build("c/busy.c", "gcc -O2");
+    pair.diff();
+    let mut target = pair.start();
+    server(&target, INSIDE);
+    let mut patcher = Patcher::start(&pair.operation(&["apply"], &target, &LONG));
+    patcher.until(WAITS);
+    for signal in ["TSTP", "TTIN", "TTOU"] {
+        let sent = std::process::Command::new("kill").args(["-s", signal, &patcher.pid()]).status();
+        assert!(sent.unwrap().success());
+    }
+    assert_eq!(target.ask("leave"), "left");
+    assert_eq!(patcher.outcome(), "done");
+}
