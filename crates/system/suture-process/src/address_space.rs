@@ -50,9 +50,7 @@ impl AddressSpace {
 
     /// Reads the layout again.
     pub(crate) fn renew(&mut self, target: &TargetProcess) -> Result<(), Refusal> {
-        let text = proc::read_text(proc::living_thread(target.pid), "maps")
-            .map_err(|error| access::refused(target.pid, &error))?;
-        let maps = maps::parse(&text).map_err(|error| Refusal::Unsupported(error.to_string()))?;
+        let maps = read_maps(target.pid)?;
         if !code(&maps).eq(code(&self.maps)) {
             self.modules = modules::find(&maps, &Paged::new(&target.memory), &target.auxv);
             self.unwinder = Mutex::new(unwinder(target, &maps, &self.modules));
@@ -60,6 +58,17 @@ impl AddressSpace {
         }
         self.maps = maps;
         Ok(())
+    }
+
+    /// Refuses if code has come or gone since the layout was read. Stacks that were checked by this
+    /// layout may then have been misread.
+    pub(crate) fn check_current(&self, pid: i32) -> Result<(), Refusal> {
+        if code(&read_maps(pid)?).eq(code(&self.maps)) {
+            return Ok(());
+        }
+        let why = "code was loaded or unloaded just before the stop".to_owned();
+        tracing::debug!("{why}");
+        Err(Refusal::UnknownStack { thread: pid, thread_name: proc::name(pid), why, stack: Vec::new() })
     }
 
     /// An unwinder for one patcher thread.
@@ -178,6 +187,12 @@ fn guarded(target: &TargetProcess, modules: &[Module]) -> Result<Forbidden, Reso
     let mut ranges = exported?;
     ranges.extend(static_symbols::functions(target, &reentrancy::is_guarded));
     Ok(Forbidden::new(&ranges, &[]))
+}
+
+fn read_maps(pid: i32) -> Result<Vec<Mapping>, Refusal> {
+    let text =
+        proc::read_text(proc::living_thread(pid), "maps").map_err(|error| access::refused(pid, &error))?;
+    maps::parse(&text).map_err(|error| Refusal::Unsupported(error.to_string()))
 }
 
 /// The mappings that hold code.

@@ -215,8 +215,13 @@ impl<'p, 'j> Executor<'p, 'j> {
         let forbidden = Forbidden::new(&forbidden, &commit.entries).with_passage(passage);
         let checker =
             || -> Box<dyn StackCheck> { Box::new(StackChecker::new(target, address_space, &forbidden)) };
-        let action =
-            |writer: &Writer<'_>, all_stopped: &dyn Fn() -> bool| write(target, writer, commit, all_stopped);
+        let action = |writer: &Writer<'_>, all_stopped: &dyn Fn() -> bool| {
+            // The layout is as old as the wait for the thread.
+            if awaited.is_some() {
+                address_space.check_current(target.pid).map_err(StopError::Refused)?;
+            }
+            write(target, writer, commit, all_stopped)
+        };
         let prefault = |writer: &Writer<'_>| prefault(target, writer, commit);
         let can_prefault =
             !stop_all && commit.writes.iter().all(|write| matches!(write, Write::Bytes { .. }));

@@ -2,7 +2,7 @@
 
 use crate::busy::{INSIDE, server};
 use crate::effort::stride;
-use crate::support::{LONG, Pair, Patcher, Target};
+use crate::support::{LONG, Pair, Patcher, Target, finish};
 
 /// The answer of `napping.c` to 5.
 const OLD: &str = "6";
@@ -44,6 +44,22 @@ fn the_thread_may_start_threads_meanwhile() {
     for _ in 0..5 {
         back_and_forth(&pair, &mut target);
     }
+}
+
+/// Stacks are checked by the layout from before the wait. A try without a wait can succeed by chance.
+#[test]
+fn nothing_is_switched_if_code_was_mapped_during_the_wait() {
+    let (pair, mut target) = napping();
+    assert_eq!(target.ask("maps"), "started");
+    let is_refused = |verb: &str| {
+        let mut operation = pair.operation(&[verb], &target, &["--deadline", "500ms"]);
+        let ran = finish(operation.env("SUTURE_LOG", "suture_process=debug"));
+        ran.outcome() == "refused" && ran.stderr.contains("code was loaded or unloaded")
+    };
+    assert!(["apply", "revert"].into_iter().cycle().take(100).any(is_refused));
+    assert_eq!(target.ask("maps"), "ended");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(0));
+    assert_eq!(target.ask("5"), NEW);
 }
 
 #[test]
