@@ -36,7 +36,7 @@ test: setup test-programs ## all tests; after a change of the code that patches,
 	fi; \
 	demo/run --drill good-patch slow-patch leaking-patch stalling-patch forking-patch leader-change $$partition rule-activation
 
-every-call: setup test-programs ## kills patchers after each of their system calls, and notes that this code has been tried so (ten minutes)
+every-call: setup test-programs ## kills patchers after each of their system calls, and notes that this code has been tried so (two minutes)
 	SUTURE_TEST_EVERY_CALL=1 $(CARGO) test --release --package suture --test livepatch -- killed interruption
 	@scripts/every-call done
 
