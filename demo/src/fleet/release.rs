@@ -101,6 +101,8 @@ impl Patch {
         let example = GUIDE.split("```").find_map(|block| block.strip_prefix("toml"));
         let mut settings: toml::Table = example.ok_or("the guide has no rehearsal file")?.parse()?;
         settings.extend(self.probe.map(|probe| ("probe".to_owned(), probe.into())));
+        // The fleet's load shares the CPUs, so the times of two copies can't be compared.
+        settings.insert("compare".to_owned(), toml::toml! { time_ratio = 1000 }.into());
         fs::create_dir_all(site.path("rehearsal/data"))?;
         fs::copy(site.builds.join("redis-server.old"), site.path("rehearsal/redis-server"))?;
         site.write("rehearsal/requests.txt", &REQUESTS.repeat(REQUESTS_REPEATED))?;
