@@ -2,11 +2,9 @@
 
 use crate::busy::{INSIDE, server};
 use crate::effort::stride;
+use crate::step_out::{NEW, back_and_forth};
 use crate::support::{LONG, Pair, Patcher, Target, finish};
 
-/// The answer of `napping.c` to 5.
-const OLD: &str = "6";
-const NEW: &str = "1006";
 const WAITS: &str = "waiting for a thread to return";
 
 fn napping() -> (Pair, Target) {
@@ -17,16 +15,6 @@ fn napping() -> (Pair, Target) {
 }
 
 /// The thread is outside for 0.01% of the time, so retries alone would almost never succeed.
-fn back_and_forth(pair: &Pair, target: &mut Target) {
-    for (verb, answer) in
-        [(&["apply"][..], NEW), (&["toggle", "off"], OLD), (&["toggle", "on"], NEW), (&["revert"], OLD)]
-    {
-        let ran = pair.operate(verb, target, &["--deadline", "60s"]);
-        assert_eq!(ran.outcome(), "done", "{verb:?}: {ran:?}");
-        assert_eq!(target.ask("5"), answer, "{verb:?}");
-    }
-}
-
 #[test]
 fn a_thread_that_sleeps_inside_is_caught_and_notices_nothing() {
     let (pair, mut target) = napping();

@@ -4,9 +4,9 @@ use nix::sys::signal::Signal;
 
 use crate::support::{Pair, Target};
 
-/// The answer of `inside.c` to 5.
+/// The answer of `inside.c` and `napping.c` to 5.
 const OLD: &str = "6";
-const NEW: &str = "1006";
+pub(crate) const NEW: &str = "1006";
 
 fn inside() -> Pair {
     let pair = Pair::build("c/inside.c", "gcc -O2");
@@ -14,7 +14,7 @@ fn inside() -> Pair {
     pair
 }
 
-fn back_and_forth(pair: &Pair, target: &mut Target) {
+pub(crate) fn back_and_forth(pair: &Pair, target: &mut Target) {
     for (verb, answer) in
         [(&["apply"][..], NEW), (&["toggle", "off"], OLD), (&["toggle", "on"], NEW), (&["revert"], OLD)]
     {
