@@ -38,10 +38,10 @@ fn write_commands(root: &Path, program: Option<String>) -> Result<(), String> {
 fn built(root: &Path) -> Result<PathBuf, String> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut build = Command::new(cargo);
-    build.args(["build", "--quiet", "--release", "--package", "suture"]).current_dir(root);
+    build.args(["build", "--quiet", "--package", "suture"]).current_dir(root);
     let is_built = build.status().map_err(|error| format!("cargo: {error}"))?.success();
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from);
-    is_built.then(|| target.join("release/suture")).ok_or_else(|| "`suture` does not build".to_owned())
+    is_built.then(|| target.join("debug/suture")).ok_or_else(|| "`suture` does not build".to_owned())
 }
 
 fn report(findings: Result<Vec<String>, String>) -> ExitCode {
