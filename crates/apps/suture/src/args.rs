@@ -152,7 +152,7 @@ pub(crate) enum Command {
 /// Compare two builds of a program, and write the delta between them
 ///
 /// Make both builds with the same build system and options. Add three options to both; none of them
-/// changes the code:
+/// changes what the program does. The old build must be the deployed one:
 ///
 /// -g, -ffunction-sections -fdata-sections (compiler), -Wl,--emit-relocs (linker)
 ///

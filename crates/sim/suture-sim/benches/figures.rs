@@ -1,4 +1,4 @@
-//! The figures and plots of `docs/internals/simulation.md` and `docs/guides/choose-stages.md`.
+//! The figures and plots of `docs/reference/figures.md` and `docs/guides/fleet.md`.
 //!
 //! Arguments choose parts: `speed`, `exposure`. The plots go to `docs/images`.
 
