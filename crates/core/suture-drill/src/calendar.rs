@@ -8,7 +8,7 @@ use croner::{CivilDate, CivilDateTime, CivilTime, CronDateTime, CronError, Resol
 use jiff::civil::DateTime;
 use jiff::tz::{AmbiguousOffset, TimeZoneDatabase};
 use jiff::{SignedDuration, Timestamp, Zoned};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use suture_fleet_api::act::Command;
 use suture_fleet_api::drill::Schedule;
 use suture_fleet_api::record::Record;
@@ -21,14 +21,15 @@ const SCHEDULES_MAX: usize = 100;
 const TEXT_BYTES_MAX: usize = 100;
 
 /// The schedules of a fleet.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Calendar {
+    #[serde(skip, default = "TimeZoneDatabase::none")]
     zones: TimeZoneDatabase,
     appointments: BTreeMap<String, Appointment>,
 }
 
 /// The next drill of one scenario.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Appointment {
     /// As it was stored.
     #[serde(flatten)]
@@ -57,6 +58,11 @@ impl Calendar {
     /// A calendar without schedules.
     pub fn new(zones: TimeZoneDatabase) -> Self {
         Self { zones, appointments: BTreeMap::new() }
+    }
+
+    /// Gives a deserialized calendar its time zones.
+    pub fn set_zones(&mut self, zones: TimeZoneDatabase) {
+        self.zones = zones;
     }
 
     /// By the name of the scenario.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{Forbidden, Unauthenticated};
 use suture_fleet_api::act::{Act, SIGNATURE_LIFE};
@@ -89,7 +89,7 @@ pub struct Access<'a> {
 }
 
 /// A token counts while the key that issued it does, and while its principal has the role.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Token {
     pub(crate) principal: String,
     pub(crate) key: String,

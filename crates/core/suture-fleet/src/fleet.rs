@@ -5,6 +5,7 @@ mod consensus;
 mod desired;
 mod refusals;
 mod reports;
+mod snapshot;
 mod steering;
 mod tick;
 mod traffic;
@@ -15,6 +16,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
+use serde::{Deserialize, Serialize};
 use suture_drill::Calendar;
 use suture_fleet_api::act::{Act, Command, Steering};
 use suture_fleet_api::record::{Record, RolloutRecord};
@@ -22,6 +24,7 @@ use suture_gates::{History, PlanFile};
 use suture_rollout::{Event, Input, Refusal, Rollout, Term};
 
 use crate::access::Token;
+use crate::done_acts::DoneActs;
 use crate::gated::GatedRollout;
 use crate::limits::line;
 use crate::nodes::{Nodes, SILENCE, Standing};
@@ -44,7 +47,7 @@ pub struct Facilities {
 }
 
 /// A bundle that has been uploaded.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bundle {
     /// The SHA-256 of its statements.
     pub statements: String,
@@ -53,7 +56,11 @@ pub struct Bundle {
 }
 
 /// Nodes, tokens, bundles and rollouts.
+///
+/// A [snapshot](Self::snapshot) has each field. Only one that no record changes may be skipped.
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Fleet {
+    #[serde(skip, default = "snapshot::no_facilities")]
     facilities: Facilities,
     now: Timestamp,
     /// The time since this server began to lead.
@@ -62,20 +69,21 @@ pub struct Fleet {
     nodes: Nodes,
     /// By the SHA-256 of the secret.
     tokens: BTreeMap<String, Token>,
-    /// The commands that were carried out, by principal and id.
-    acts: BTreeMap<(String, String), Command>,
+    acts: DoneActs,
     bundles: BTreeMap<String, Bundle>,
     /// The oldest first.
     rollouts: Vec<GatedRollout>,
     /// Each unconfirmed order, as rollout and node.
     in_flight: BTreeSet<(String, String)>,
-    /// The plan file between the act that creates a rollout and its first record.
-    new_plan: Option<PlanFile>,
+    /// The text of the plan file between the act that creates a rollout and its first record.
+    new_plan: Option<String>,
     /// The id of the last audit.
     audit: Option<String>,
     drills: Calendar,
     traffic: traffic::Traffic,
+    #[serde(skip)]
     history: History,
+    #[serde(skip)]
     anonymous: refusals::Anonymous,
     /// Counts the reports that were taken.
     reports: u64,
@@ -100,7 +108,7 @@ impl Fleet {
             terms: Terms::new(secret),
             nodes: Nodes::default(),
             tokens: BTreeMap::new(),
-            acts: BTreeMap::new(),
+            acts: DoneActs::default(),
             bundles: BTreeMap::new(),
             rollouts: Vec::new(),
             in_flight: BTreeSet::new(),
@@ -223,7 +231,8 @@ impl Fleet {
             Record::Restored(node) => self.traffic.end(node),
             Record::Rollout(name, RolloutRecord::Created(plan)) => {
                 let machine = Rollout::replay((**plan).clone(), self.facilities.zones.clone(), &[]).ok()?;
-                self.rollouts.push(GatedRollout::new(name, self.now, machine, &self.new_plan.take()?));
+                let file = PlanFile::parse(&self.new_plan.take()?).ok()?;
+                self.rollouts.push(GatedRollout::new(name, self.now, machine, &file));
             }
             Record::Rollout(name, RolloutRecord::Event(event)) => {
                 let clock = self.clock;
@@ -247,9 +256,9 @@ impl Fleet {
     }
 
     fn apply_act(&mut self, by: &str, act: &Act) -> Option<()> {
-        self.acts.insert((by.to_owned(), act.id.clone()), act.command.clone());
+        self.acts.add(by, act);
         match &act.command {
-            Command::Create { plan, .. } => self.new_plan = Some(PlanFile::parse(plan).ok()?),
+            Command::Create { plan, .. } => self.new_plan = Some(plan.clone()),
             Command::Steer { rollout, request: Steering::Replace { plan, .. } } => {
                 self.rollout_mut(rollout)?.replace_file(&PlanFile::parse(plan).ok()?);
             }

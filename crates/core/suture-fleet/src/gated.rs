@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 use suture_fleet_api::act::Act;
 use suture_fleet_api::node::Directive;
 use suture_gates::{Arms, Gates, PlanFile};
 use suture_rollout::{Event, Member, Node, Phase, Request, Rollout, Signed, State};
 
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct GatedRollout {
     pub(crate) name: String,
     pub(crate) created: Timestamp,

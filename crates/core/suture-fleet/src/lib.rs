@@ -12,6 +12,7 @@
 #![forbid(unsafe_code)]
 
 mod access;
+mod done_acts;
 mod fleet;
 mod gated;
 mod limits;

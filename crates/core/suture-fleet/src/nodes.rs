@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{NotFound, Unauthenticated};
 use suture_fleet_api::node::{MemoryAudit, NodeReport, PatchReport, Peer};
@@ -15,13 +16,14 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_secs(5);
 /// A node is silent when it has missed three reports.
 pub(crate) const SILENCE: Duration = HEARTBEAT.saturating_mul(3);
 
-#[derive(Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Nodes {
     pub(crate) by_name: BTreeMap<String, Machine>,
     /// By the SHA-256 of the token's secret.
     pub(crate) invitations: BTreeMap<String, Invitation>,
 }
 
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Invitation {
     pub(crate) node: Node,
     expires: Timestamp,
@@ -29,7 +31,7 @@ pub(crate) struct Invitation {
     pub(crate) key: Option<String>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Standing {
     #[default]
     Invited,
@@ -39,7 +41,7 @@ pub(crate) enum Standing {
     Retired,
 }
 
-#[derive(Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Machine {
     pub(crate) node: Node,
     pub(crate) standing: Standing,

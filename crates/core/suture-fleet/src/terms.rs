@@ -4,12 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hmac::{Hmac, Mac as _};
 use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use suture_fleet_api::node::Position;
 use suture_rollout::Term;
 
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Terms {
-    key: Hmac<Sha256>,
+    #[serde(skip, default = "no_key")]
+    pub(crate) key: Hmac<Sha256>,
     pub(crate) leader: String,
     pub(crate) current: Term,
     /// The number of entries in the log.
@@ -18,6 +21,10 @@ pub(crate) struct Terms {
     ends: BTreeMap<Term, u64>,
     /// The terms whose loss has been recorded.
     pub(crate) lost: BTreeSet<Term>,
+}
+
+fn no_key() -> Hmac<Sha256> {
+    Terms::new(&[]).key
 }
 
 impl Terms {

@@ -5,6 +5,7 @@ mod comparison;
 mod moment;
 mod query;
 mod slo;
+mod stored;
 mod threshold;
 
 use std::time::Duration;

@@ -31,6 +31,7 @@ const MISSING_DATA: Duration = Duration::from_mins(5);
 /// A checked plan file.
 #[derive(Debug, Clone)]
 pub struct PlanFile {
+    pub(crate) text: String,
     /// Without bundle, class and parent.
     pub(crate) plan: Plan,
     pub(crate) gates: Vec<GateRule>,
@@ -256,7 +257,7 @@ impl PlanFile {
         }
         let file: File = toml::from_str(text).map_err(mistake)?;
         let gates = file.gates()?;
-        Ok(Self { plan: file.plan(&gates)?, gates, drain: file.drain })
+        Ok(Self { text: text.to_owned(), plan: file.plan(&gates)?, gates, drain: file.drain })
     }
 
     /// The plan for the bundle with this digest. `parent` is the digest of the plan that it replaces.

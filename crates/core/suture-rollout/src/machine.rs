@@ -15,6 +15,7 @@ use std::sync::OnceLock;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
+use serde::{Deserialize, Serialize};
 
 use crate::event::Event;
 use crate::generation::Generation;
@@ -26,12 +27,15 @@ use crate::state::{Member, State};
 use census::Census;
 use observations::Observations;
 
-/// One bundle going out under a plan.
-#[derive(Debug, Clone)]
+/// One bundle going out under a plan. Serialized, it keeps what a replay of its events gives.
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Rollout {
     state: State,
+    #[serde(skip)]
     seen: Observations,
+    #[serde(skip)]
     census: OnceLock<Census>,
+    #[serde(skip, default = "TimeZoneDatabase::none")]
     zones: TimeZoneDatabase,
     /// The events of the current step.
     events: Vec<Event>,
@@ -52,6 +56,11 @@ impl Rollout {
             state.apply(event).ok_or(Refusal::Replay(index))?;
         }
         Ok(Self { state, seen: Observations::default(), census: OnceLock::new(), zones, events: Vec::new() })
+    }
+
+    /// Gives a deserialized rollout the time zones of its windows.
+    pub fn set_zones(&mut self, zones: TimeZoneDatabase) {
+        self.zones = zones;
     }
 
     /// Replays one more stored event. Returns `None` if it doesn't fit those before it.

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::activation::{Point, Progress};
 use crate::event::{Alarm, Event};
 use crate::generation::{Generation, Term};
@@ -12,7 +14,7 @@ use crate::node::{Desired, Node, Order};
 use crate::plan::{Action, Plan};
 
 /// The result of all events so far.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct State {
     pub(crate) plan: Plan,
@@ -45,7 +47,7 @@ pub struct State {
 }
 
 /// How far a rollout is, whatever it waits for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Phase {
     /// It has not been started.
     Planned,
@@ -76,7 +78,7 @@ impl Phase {
 }
 
 /// A node, and what the rollout has done with it.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Member {
     /// The node.

@@ -62,10 +62,8 @@ impl Fleet {
         check_name("the id of an act", &act.id)?;
         check_reason(&act.reason)?;
         check_size("the request", act)?;
-        if let Some(earlier) = self.acts.get(&(sender.name.clone(), act.id.clone())) {
-            return require(*earlier == act.command, || {
-                Conflict.because("another act had this id; make a new one")
-            });
+        if let Some(is_same) = self.acts.repeats(&sender.name, act) {
+            return require(is_same, || Conflict.because("another act had this id; make a new one"));
         }
         let acted = Record::Acted { by: sender.name.clone(), role: role.to_string(), act: act.clone() };
         match &act.command {

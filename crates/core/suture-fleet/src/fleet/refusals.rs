@@ -11,7 +11,7 @@ use crate::limits::{check_name, line};
 const SUMMARY_EVERY: Duration = Duration::from_mins(10);
 
 /// The refusals of unknown senders that have no record yet.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct Anonymous {
     count: u64,
     /// The last one's command and reason.

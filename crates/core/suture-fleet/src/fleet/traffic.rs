@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use suture_fleet_api::record::Record;
 
 use super::Fleet;
@@ -19,13 +20,14 @@ pub enum TrafficTask {
     Restore(String),
 }
 
-#[derive(Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Traffic {
     drains: BTreeMap<String, Drain>,
     /// Why the last task of a node failed.
     pub(super) problems: BTreeMap<String, String>,
 }
 
+#[derive(Debug, Serialize, Deserialize)]
 struct Drain {
     saved: String,
     since: Duration,

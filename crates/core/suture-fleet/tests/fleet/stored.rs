@@ -4,7 +4,7 @@ use suture_audit_log::{Entry, ExportReader, ExportRecord};
 use suture_fleet_api::record::Record;
 use suture_fleet_api::view::RolloutState;
 
-use crate::world::replayed;
+use crate::world::{assert_snapshot_is_replay, replayed};
 
 #[test]
 fn a_stored_log_gives_the_same_fleet_and_the_same_entries() {
@@ -17,6 +17,7 @@ fn a_stored_log_gives_the_same_fleet_and_the_same_entries() {
         assert_eq!(record.draft().at(entry.when), entry);
         log.push(record);
     }
+    (0..=log.len()).for_each(|cut| assert_snapshot_is_replay(&log, cut));
     let view = replayed(&log).view();
     assert_eq!((view.rollouts[0].state, view.rollouts[0].targets), (RolloutState::RolledBack, 4));
 }

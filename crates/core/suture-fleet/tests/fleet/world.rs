@@ -1,4 +1,4 @@
-//! A fleet with its log. When a test ends, replaying the log must give the same orders.
+//! A fleet with its log. When a test ends, replaying the log must give the same orders, and so must a snapshot.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -72,13 +72,32 @@ pub(crate) fn replayed(log: &[Record]) -> Fleet {
     let facilities =
         Facilities { zones: jiff::tz::db().clone(), balancer: true, prometheus: false, alertmanager: false };
     let mut fleet = Fleet::new(facilities, b"secret");
+    replay(&mut fleet, log);
+    fleet
+}
+
+/// All that a fleet holds, but for a counter that only tells whether something has changed.
+fn contents(fleet: &Fleet) -> Vec<String> {
+    let text = format!("{fleet:?}");
+    text.split(", ").filter(|part| !part.starts_with("revision: ")).map(str::to_owned).collect()
+}
+
+/// A snapshot after `cut` records, and the other records, must give what the whole log gives.
+pub(crate) fn assert_snapshot_is_replay(log: &[Record], cut: usize) {
+    let mut restored = replayed(&[]).restored(&replayed(&log[..cut]).snapshot().unwrap()).unwrap();
+    replay(&mut restored, &log[cut..]);
+    let (found, expected) = (contents(&restored), contents(&replayed(log)));
+    let difference = found.iter().zip(&expected).find(|(found, expected)| found != expected);
+    assert_eq!(difference, None, "a snapshot after {cut} records lacks something that records change");
+}
+
+fn replay(fleet: &mut Fleet, log: &[Record]) {
     for record in log {
         let bytes = record.draft().at(Time::from_unix_ms(0).unwrap()).encode().unwrap();
         fleet
             .replay(Timestamp::UNIX_EPOCH, &Record::of(&Entry::parse(&bytes).unwrap()).unwrap().unwrap())
             .unwrap();
     }
-    fleet
 }
 
 /// `more` is added to the table of each key.
@@ -280,6 +299,9 @@ impl Drop for World {
     fn drop(&mut self) {
         if !std::thread::panicking() {
             let mut again = replayed(self.log());
+            for cut in [self.log.len() / 2, self.log.len()] {
+                assert_snapshot_is_replay(&self.log, cut);
+            }
             assert_eq!(again.view().position, self.fleet.view().position);
             for (node, peer) in &self.peers {
                 assert_eq!(
