@@ -64,9 +64,15 @@ impl Default for Compare {
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Limits {
     /// For each command.
+    #[serde(deserialize_with = "duration")]
     timeout: SignedDuration,
     /// For all files of a sandbox.
     pub(crate) space_mib: u32,
+}
+
+fn duration<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<SignedDuration, D::Error> {
+    let time = suture_text::duration::parse(&String::deserialize(deserializer)?);
+    Ok(time.map_err(serde::de::Error::custom)?.try_into().unwrap_or(SignedDuration::MAX))
 }
 
 impl Default for Limits {

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use jiff::SignedDuration;
 use serde::{Deserialize, Deserializer, de};
 use suture_fleet::Roles;
 use suture_host::{Failure, files};
@@ -39,11 +38,8 @@ fn month() -> Duration {
 }
 
 fn life<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
-    let span = String::deserialize(deserializer)?.parse::<jiff::Span>();
-    let life = span.and_then(|span| span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()));
-    let range = SignedDuration::from_secs(1)..=SignedDuration::from_hours(366 * 24);
-    let life = life.ok().filter(|life| range.contains(life));
-    life.map(SignedDuration::unsigned_abs)
+    let life = suture_text::duration::parse(&String::deserialize(deserializer)?).ok();
+    life.filter(|life| (Duration::from_secs(1)..=Duration::from_hours(366 * 24)).contains(life))
         .ok_or_else(|| de::Error::custom("give a time from 1s to 366d, such as 30d"))
 }
 

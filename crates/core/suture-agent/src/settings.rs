@@ -7,7 +7,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use globset::{Glob, GlobMatcher};
-use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -348,10 +347,12 @@ fn probe(table: &CheckTable) -> Result<Probe, &'static str> {
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("`{text}` is not a time; write for example 500ms, 10s, 5m or 1h30m");
-    let parsed: SignedDuration = text.parse().map_err(|_| wrong())?;
-    let parsed = Duration::try_from(parsed).map_err(|_| wrong())?;
-    if parsed.is_zero() || parsed > SPAN_MAX { Err(wrong()) } else { Ok(parsed) }
+    match suture_text::duration::parse(text)? {
+        time if time.is_zero() || time > SPAN_MAX => {
+            Err(format!("`{text}` is not a time above zero and up to a year"))
+        }
+        time => Ok(time),
+    }
 }
 
 impl SettingsError {

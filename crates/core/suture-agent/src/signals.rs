@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use jiff::SignedDuration;
 use serde::Deserialize;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -153,7 +152,7 @@ impl TryFrom<Table> for SignalSettings {
         if !is_plain || name.len() > NAME_BYTES_MAX || name.is_empty() && table.preset.is_none() {
             return Err("give the signal a `name` of up to 48 letters, digits, `_`, `-` and `.`");
         }
-        let parse = |text: String| Duration::try_from(text.parse::<SignedDuration>().ok()?).ok();
+        let parse = |text: String| suture_text::duration::parse(&text).ok();
         let timeout = (table.timeout.take().map_or(Some(TIMEOUT), parse))
             .filter(|timeout| !timeout.is_zero() && *timeout <= TIMEOUT_MAX)
             .ok_or("give a `timeout` of at most 5s, such as 500ms")?;

@@ -4,7 +4,6 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::time::Duration;
 
-use jiff::SignedDuration;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use suture_text::page::clean;
@@ -105,7 +104,7 @@ impl TryFrom<String> for Span {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        match text.parse::<SignedDuration>().and_then(Duration::try_from) {
+        match suture_text::duration::parse(&text) {
             Ok(span) if (Duration::from_millis(1)..=SPAN_MAX).contains(&span) => Ok(Self(span)),
             _ => Err(format!("`{text}` is not a time from 1ms to 24h; write for example 500ms, 30s or 5m")),
         }

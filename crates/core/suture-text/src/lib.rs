@@ -5,13 +5,16 @@
 //! signatures always cover the bytes of the file, never the decoded text.
 #![forbid(unsafe_code)]
 
+pub mod duration;
 pub mod page;
+mod spelling;
 mod written;
 
 use std::borrow::Cow;
 
 use thiserror::Error;
 
+pub use spelling::nearest;
 pub use written::{WrittenTime, mistake};
 
 /// The byte-order mark in UTF-8.

@@ -36,22 +36,17 @@ const UNITS: [(char, i64); 4] = [('d', 86_400), ('h', 3600), ('m', 60), ('s', 1)
 const SHOWN_CHARS_MAX: usize = 40;
 
 impl Lifetime {
-    /// Reads `90d`, `36h`, `15m` or `30s`.
+    /// Reads a duration such as `90d`, `1d12h` or `30s`.
     ///
     /// # Errors
     /// The span is malformed, zero, or longer than ten years.
     pub fn parse(text: &str) -> Result<Self, String> {
         let shown: String = text.chars().take(SHOWN_CHARS_MAX).collect::<String>().escape_debug().collect();
-        let wrong = || format!("`{shown}` is not a time span; write for example 90d, 36h, 15m or 30s");
-        let unit = text.chars().last().ok_or_else(wrong)?;
-        let (_, seconds) = UNITS.into_iter().find(|(name, _)| *name == unit).ok_or_else(wrong)?;
-        let digits = &text[..text.len() - 1];
-        if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-            return Err(wrong());
-        }
-        match digits.parse::<i64>().ok().and_then(|number| number.checked_mul(seconds)) {
-            Some(1..=LIFETIME_S_MAX) => Ok(Self(digits.parse::<i64>().map_err(|_| wrong())? * seconds)),
-            Some(0) => Err(format!("`{shown}` is no time at all")),
+        let time = suture_text::duration::parse(text)?;
+        match i64::try_from(time.as_secs()) {
+            _ if time.subsec_nanos() > 0 => Err(format!("`{shown}` is not a whole number of seconds")),
+            Ok(seconds @ 1..=LIFETIME_S_MAX) => Ok(Self(seconds)),
+            Ok(0) => Err(format!("`{shown}` is no time at all")),
             _ => Err(format!("`{shown}` is longer than ten years")),
         }
     }
@@ -132,6 +127,7 @@ mod tests {
             ("90d", 7_776_000, "90d"),
             ("36h", 129_600, "36h"),
             ("48h", 172_800, "2d"),
+            ("1d12h", 129_600, "36h"),
             ("15m", 900, "15m"),
             ("1s", 1, "1s"),
         ] {

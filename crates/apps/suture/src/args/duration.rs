@@ -1,15 +1,15 @@
-//! Parses durations such as `0`, `500ms`, `10s`, `1m30s`, `48h` or `1d12h`. A day has 24 hours.
+//! The ranges of the durations that options take.
 
 use std::time::Duration;
 
-const DAY_MS: u64 = 24 * 3_600_000;
-const UNITS_MS: [(&str, u64); 5] = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", DAY_MS)];
+use suture_text::duration::parse;
+
 /// Longest time that a command waits.
-const PATIENCE_MAX: Duration = Duration::from_millis(DAY_MS);
+const PATIENCE_MAX: Duration = Duration::from_hours(24);
 /// Shortest time that may be declared.
 const SPAN_MIN: Duration = Duration::from_secs(1);
 /// Longest time that may be declared. The policy may limit it further.
-const SPAN_MAX: Duration = Duration::from_millis(365 * DAY_MS);
+const SPAN_MAX: Duration = Duration::from_hours(365 * 24);
 
 /// Parses a timeout, from zero to one day.
 pub(super) fn patience(text: &str) -> Result<Duration, String> {
@@ -29,68 +29,9 @@ pub(super) fn span(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Parses a duration. Every number needs a unit, except a bare `0`.
-fn parse(text: &str) -> Result<Duration, String> {
-    if text == "0" {
-        return Ok(Duration::ZERO);
-    }
-    let wrong = || format!("`{text}` is not a time; write for example 500ms, 10s, 1m30s, 48h, 1d12h, or 0");
-    let mut rest = text;
-    let mut total_ms = 0_u64;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
-        let (number, tail) = rest.split_at(digits);
-        let unit = tail.find(|c: char| c.is_ascii_digit()).unwrap_or(tail.len());
-        let (unit, tail) = tail.split_at(unit);
-        let (_, ms) = UNITS_MS.into_iter().find(|(name, _)| *name == unit).ok_or_else(wrong)?;
-        let number: u64 = number.parse().map_err(|_| wrong())?;
-        total_ms = number.checked_mul(ms).and_then(|ms| total_ms.checked_add(ms)).ok_or_else(wrong)?;
-        rest = tail;
-    }
-    if text.is_empty() { Err(wrong()) } else { Ok(Duration::from_millis(total_ms)) }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn parses_valid_durations() {
-        let rows = [
-            ("0", 0),
-            ("0s", 0),
-            ("500ms", 500),
-            ("10s", 10_000),
-            ("1m30s", 90_000),
-            ("2h", 7_200_000),
-            ("48h", 172_800_000),
-            ("3d", 259_200_000),
-            ("1d12h", 129_600_000),
-        ];
-        for (text, ms) in rows {
-            assert_eq!(parse(text), Ok(Duration::from_millis(ms)), "{text}");
-        }
-    }
-
-    #[test]
-    fn rejects_invalid_durations() {
-        for text in [
-            "",
-            "10",
-            "s",
-            "10 s",
-            "-1s",
-            "d",
-            "3days",
-            "1.5s",
-            "3d12",
-            "99999999999999999999s",
-            "9999999999999999h",
-            "٣s",
-        ] {
-            assert!(parse(text).is_err(), "{text}");
-        }
-    }
 
     #[test]
     fn a_command_waits_a_day_at_most_and_nothing_is_declared_for_longer_than_a_year() {

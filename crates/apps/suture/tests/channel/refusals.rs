@@ -136,7 +136,7 @@ fn bad_input() {
         ("channel rotate channel --timestamp-key text", "not an OpenSSH public key"),
         ("channel init channel --root-key ada", "there are none"),
         ("channel init other --root-key ada --root-threshold 2", "2 of 1"),
-        ("channel init other --expires timestamp=soon", "not a time span"),
+        ("channel init other --expires timestamp=soon", "not a time"),
         // Reading a FIFO would block forever.
         ("fetch file:///x --root pipe --datastore seen --out got", "it is not a file"),
         ("fetch nowhere --root pinned.json --datastore seen --out got", "not a URL"),

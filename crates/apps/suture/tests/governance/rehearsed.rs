@@ -135,7 +135,7 @@ fn a_broken_setup_signs_nothing() {
         (&["load = ' '"], 2, "`load` must be a command"),
         (&["copy = ['../x']"], 2, "`copy` must"),
         (&["compare.time_ratio = nan"], 2, "`compare.time_ratio` must"),
-        (&["limits.timeout = '-5s'"], 2, "`limits.timeout` must"),
+        (&["limits.timeout = '2d'"], 2, "`limits.timeout` must"),
     ];
     for (changes, exit, why) in cases {
         let answer = rehearse(&here, exit, changes);

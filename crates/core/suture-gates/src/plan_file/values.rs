@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use jiff::civil::Time;
-use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 use suture_text::WrittenTime;
 
@@ -18,9 +18,9 @@ impl TryFrom<String> for Span {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        match text.parse::<SignedDuration>().and_then(Duration::try_from) {
-            Ok(span) if span <= SPAN_MAX => Ok(Self(span)),
-            _ => Err(format!("`{text}` is not a time of up to a year; write for example 30s, 5m or 48h")),
+        match suture_text::duration::parse(&text)? {
+            span if span <= SPAN_MAX => Ok(Self(span)),
+            _ => Err(format!("`{text}` is longer than a year; give a shorter time")),
         }
     }
 }

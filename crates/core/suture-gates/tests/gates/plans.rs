@@ -34,6 +34,12 @@ fn each_setting_reaches_the_plan() {
     assert_eq!(plan.deadline.map(|(at, action)| (at.as_second(), action)), Some((11, Action::Hold)));
 }
 
+#[test]
+fn times_take_days() {
+    let plan = PlanFile::parse(&STAGES.replace("'1m'", "'1d12h'")).unwrap().plan("", None);
+    assert_eq!(plan.soak(0), Duration::from_hours(36));
+}
+
 #[track_caller]
 fn refused(text: &str, line: usize, part: &str) {
     let error = PlanFile::parse(text).unwrap_err();
