@@ -1,6 +1,7 @@
 //! The store in PostgreSQL. Each call is one statement, and keeps no state in its session.
 
 mod primary;
+mod tls;
 mod url;
 
 use std::time::Duration;

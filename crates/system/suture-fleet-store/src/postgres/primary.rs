@@ -1,19 +1,15 @@
 //! Connects to the primary among the hosts of a URL.
 
 use std::error::Error as _;
-use std::sync::Arc;
 use std::time::Duration;
 use std::{env, iter};
 
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
-use tokio_postgres::config::SslMode;
 use tokio_postgres::{Client, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
+use super::tls;
 use super::url::Url;
 use crate::error::{Error, Result};
 
@@ -40,13 +36,8 @@ pub(super) struct Finder {
 
 impl Finder {
     pub(super) fn new(url: Url) -> Result<Self> {
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let config = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(|error| Error::Unavailable(error.to_string()))?
-            .with_root_certificates(roots(&url)?)
-            .with_no_client_auth();
-        Ok(Self { url, tls: MakeRustlsConnect::new(config), timeline: String::new() })
+        let tls = MakeRustlsConnect::new(tls::config(&url)?);
+        Ok(Self { url, tls, timeline: String::new() })
     }
 
     /// Asks all hosts at once, so that a dead one doesn't use up the time.
@@ -88,24 +79,6 @@ async fn connect(mut config: Config, tls: MakeRustlsConnect) -> Result<Primary, 
     driver.spawn(connection);
     let row = client.query_typed_one("select left(pg_walfile_name(pg_current_wal_lsn()), 8)", &[]).await?;
     Ok(Primary { client, timeline: row.try_get(0)?, _driver: driver })
-}
-
-fn roots(url: &Url) -> Result<RootCertStore> {
-    let mut roots = RootCertStore::empty();
-    if let Some(path) = url.roots.as_ref().filter(|path| *path != "system") {
-        let unusable = |why: String| Error::Location(format!("`sslrootcert` `{path}`: {why}"));
-        if !std::fs::metadata(path).map_err(|error| unusable(error.to_string()))?.is_file() {
-            return Err(unusable("it is not a file".into()));
-        }
-        let read = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-        roots.add_parsable_certificates(read.map_err(|error| unusable(error.to_string()))?);
-        if roots.is_empty() {
-            return Err(unusable("it has no certificate in PEM format".into()));
-        }
-    } else if url.hosts.iter().any(|(_, config)| config.get_ssl_mode() != SslMode::Disable) {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    }
-    Ok(roots)
 }
 
 /// The error with its cause, in one line.

@@ -1,6 +1,7 @@
 //! The store against real databases.
 
 mod both;
+mod certificates;
 mod cluster;
 mod postgres;
 mod sqlite;
