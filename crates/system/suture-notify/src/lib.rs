@@ -4,6 +4,7 @@
 #![forbid(unsafe_code)]
 
 mod channel;
+mod greeting;
 mod mail;
 mod topic;
 mod webhook;

@@ -6,11 +6,13 @@ use lettre::message::header::{ContentType, HeaderName, HeaderValue};
 use lettre::message::{Mailbox, MessageBuilder};
 use lettre::transport::smtp::authentication::Credentials;
 use lettre::transport::smtp::client::{Certificate, CertificateStore, Tls, TlsParameters};
+use lettre::transport::smtp::extension::ClientId;
 use lettre::{SmtpTransport, Transport as _};
 use serde::Deserialize;
 use suture_text::page::clean;
 
 use crate::channel::{Channel, Message, TIMEOUT, read, read_roots, shortened};
+use crate::greeting;
 
 const SUBJECT_CHARS_MAX: usize = 120;
 
@@ -22,6 +24,8 @@ pub(crate) struct Mail {
     #[serde(default)]
     security: Security,
     ca_file: Option<PathBuf>,
+    /// The name in `EHLO`.
+    greeting: Option<String>,
     user: Option<String>,
     password_file: Option<PathBuf>,
     from: String,
@@ -61,14 +65,28 @@ impl Mail {
         }
     }
 
-    fn transport(&self) -> Result<SmtpTransport, String> {
-        let (tls, port) = match self.security {
-            Security::Starttls => (Tls::Required(self.tls()?), 587),
-            Security::Tls => (Tls::Wrapper(self.tls()?), 465),
-            Security::Plain => (Tls::None, 25),
+    fn port(&self) -> u16 {
+        self.port.unwrap_or(match self.security {
+            Security::Starttls => 587,
+            Security::Tls => 465,
+            Security::Plain => 25,
+        })
+    }
+
+    fn greeting(&self) -> Result<Option<ClientId>, String> {
+        let read =
+            |text| greeting::of_setting(text).ok_or("`greeting` must be this machine's name or IP address");
+        Ok(self.greeting.as_deref().map(read).transpose()?)
+    }
+
+    fn transport(&self, greeting: ClientId) -> Result<SmtpTransport, String> {
+        let tls = match self.security {
+            Security::Starttls => Tls::Required(self.tls()?),
+            Security::Tls => Tls::Wrapper(self.tls()?),
+            Security::Plain => Tls::None,
         };
         let mut transport =
-            SmtpTransport::builder_dangerous(&self.host).tls(tls).port(self.port.unwrap_or(port));
+            SmtpTransport::builder_dangerous(&self.host).tls(tls).port(self.port()).hello_name(greeting);
         if let Some(credentials) = self.credentials()? {
             transport = transport.credentials(credentials);
         }
@@ -90,7 +108,8 @@ impl Channel for Mail {
         if self.to.is_empty() {
             return Err("`to` needs at least one address".into());
         }
-        self.addressed().and(self.transport()).map(drop)
+        self.addressed()?;
+        self.transport(self.greeting()?.unwrap_or_default()).map(drop)
     }
 
     fn host(&self) -> String {
@@ -120,7 +139,8 @@ impl Channel for Mail {
             .header(ContentType::TEXT_PLAIN)
             .body(body)
             .map_err(|error| error.to_string())?;
-        self.transport()?.send(&mail).map(drop).map_err(|error| error.to_string())
+        let greeting = self.greeting()?.unwrap_or_else(|| greeting::of_machine(&self.host, self.port()));
+        self.transport(greeting)?.send(&mail).map(drop).map_err(|error| error.to_string())
     }
 }
 

@@ -128,6 +128,17 @@ fn mail_keeps_its_id_and_text_stays_text() {
 }
 
 #[test]
+fn mail_greets_with_the_name_in_the_settings() {
+    let receiver = Receiver::start("plain", &[]);
+    for (index, (name, sent)) in
+        [("suture.example.org", "suture.example.org"), ("192.0.2.1", "[192.0.2.1]")].into_iter().enumerate()
+    {
+        send(&format!("{}greeting = '{name}'", receiver.settings)).unwrap();
+        assert_eq!(receiver.received()[index]["greeting"], sent);
+    }
+}
+
+#[test]
 fn a_receiver_gets_what_it_asks_for() {
     let receiver = Receiver::start("http", &[]);
     let lines = [
@@ -174,6 +185,7 @@ fn wrong_settings_are_refused() {
         (mail.replace("mx", "mx:25"), "`port`"),
         (mail.replace("b@", "b"), "not a mail address"),
         (mail.replace("'b@example.org'", ""), "at least one"),
+        (format!("{mail}greeting = \"a\\r\\nRSET\""), "`greeting`"),
         (format!("{mail}user = 'me'"), "`password_file`"),
         (format!("{mail}user = 'me'\npassword_file = 'p'\nsecurity = 'plain'"), "a password needs"),
     ] {

@@ -51,7 +51,8 @@ class Webhook(BaseHTTPRequestHandler):
 class Mailbox:
     async def handle_DATA(self, server, session, envelope):
         mail = email.message_from_bytes(envelope.content, policy=email.policy.default)
-        message = {**mail, "body": mail.get_content(), "recipients": envelope.rcpt_tos, "login": session.authenticated}
+        message = {**mail, "body": mail.get_content(), "recipients": envelope.rcpt_tos, "login": session.authenticated,
+                   "greeting": session.host_name}
         return f"{take(message, 250)} noted"
 
 
