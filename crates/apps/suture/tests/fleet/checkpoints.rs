@@ -1,6 +1,7 @@
 //! The data of a service: checkpoints, restores, and paths that must stay as they are.
 
 use std::fs;
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use suture_fleet_api::act::{Steering, digest};
@@ -23,13 +24,27 @@ restore = ["sh", "-ec", """
 
 #[test]
 fn redis_is_saved_before_the_patch_and_restored_once_although_the_agent_is_killed() {
-    let fleet = Fleet::start("redis", "");
+    saved_and_restored("redis", Path::new("redis-server"));
+}
+
+/// From version 9 on, its dump begins with another word.
+#[test]
+fn valkey_is_saved_and_restored_as_redis_is() {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../scripts/foreign");
+    let output = Command::new(script).args(["conda", "valkey-server=9.1.0"]).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let prefix = String::from_utf8(output.stdout).unwrap();
+    saved_and_restored("valkey", &Path::new(prefix.trim()).join("bin/valkey-server"));
+}
+
+fn saved_and_restored(name: &str, program: &Path) {
+    let fleet = Fleet::start(name, "");
     fleet.bundle("writes", "\"writing\"", |dossier| {
         dossier.replace("modified = [\"none\"]", "modified = [\"all keys\"]")
     });
     let [mut node] = fleet.nodes(["a"], "");
     let here = node.here.clone();
-    let mut server = Command::new("redis-server");
+    let mut server = Command::new(program);
     server.args(["--port", "0", "--unixsocket", "redis.sock", "--save", "", "--enable-debug-command", "yes"]);
     let _server = Running::start(server.current_dir(&here).stdout(Stdio::null()), &here.join("redis.log"));
     let redis = |words: &str| {

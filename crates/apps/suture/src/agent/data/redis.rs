@@ -1,4 +1,4 @@
-//! The checkpoint of redis: `BGSAVE`, wait, and copy the file.
+//! The checkpoint of redis and Valkey: `BGSAVE`, wait, and copy the file.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -9,7 +9,10 @@ use super::{Attempt, command};
 use crate::agent::child;
 
 const ASK_EVERY: Duration = Duration::from_millis(100);
-const MAGIC: &[u8; 5] = b"REDIS";
+/// How a dump begins. Valkey has its own word from version 9 on.
+const MAGICS: [&[u8]; 2] = [b"REDIS", b"VALKEY"];
+/// That word and the version of the format, in bytes.
+const HEADER_LEN: usize = 9;
 
 struct Redis<'a> {
     client: &'a [String],
@@ -40,10 +43,10 @@ fn copy_dump(file: &Path, copy: &Path) -> Attempt<()> {
     if !file.metadata()?.is_file() {
         return Err("it is not a file".into());
     }
-    let (mut dump, mut magic) = (File::open(file)?, [0; MAGIC.len()]);
+    let (mut dump, mut magic) = (File::open(file)?, [0; HEADER_LEN]);
     dump.read_exact(&mut magic)?;
-    if magic != *MAGIC {
-        return Err("it is not a dump of redis".into());
+    if !MAGICS.iter().any(|known| magic.starts_with(known)) {
+        return Err("it is not a dump of redis or Valkey".into());
     }
     io::copy(&mut magic.chain(dump), &mut File::create(copy)?)?;
     Ok(())
