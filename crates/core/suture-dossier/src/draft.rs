@@ -6,7 +6,7 @@ use suture_bundle::Facts;
 use toml::Value;
 
 use crate::model::{Answers, SCHEMA, Signal};
-use crate::question::{Answer, DossierQuestion, OPEN, QUESTIONS, is_open};
+use crate::question::{Answer, DossierQuestion, OPEN, QUESTIONS, UNRECORDED, is_open};
 use crate::{CaseFacts, Origin, Stated};
 
 /// The inputs of a draft.
@@ -196,6 +196,10 @@ fn origin(origin: &Origin, or_open: &dyn Fn(&str, &str) -> Value) -> String {
         or_open(&origin.source_revision, "the author of the patch"),
         or_open(&origin.builder, "the author of the patch"),
     );
+    if !origin.is_known() {
+        text += &comment(UNRECORDED);
+        pair(&mut text, "unrecorded", or_open(&origin.unrecorded, "the author of the patch"));
+    }
     let texts = [
         ("source_sha256", &origin.source_sha256),
         ("patch_sha256", &origin.patch_sha256),

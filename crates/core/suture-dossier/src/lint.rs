@@ -4,7 +4,7 @@ use serde::Serialize;
 use suture_bundle::Facts;
 use suture_text::page::clean;
 
-use crate::question::{Answer, QUESTIONS, is_open};
+use crate::question::{Answer, QUESTIONS, UNRECORDED, is_open};
 use crate::{Dossier, Stated};
 
 /// One thing to be done before a bundle can be made.
@@ -96,9 +96,8 @@ impl Findings<'_> {
             self.add(format!("delta.{index}.platform"), asks, OPERATOR);
         }
         let origin = &stated.origin;
-        if !origin.is_known() {
-            let asks = "where the two builds come from: give the document of `suture build --json` with --provenance";
-            self.add(format!("delta.{index}.origin"), asks, AUTHOR);
+        if !origin.is_known() && is_open(&origin.unrecorded) {
+            self.add(format!("delta.{index}.origin"), format!("in `unrecorded`, {UNRECORDED}"), AUTHOR);
         }
         let rows = [
             (

@@ -8,6 +8,10 @@ use crate::model::Answers;
 /// The prefix of a placeholder for an open answer.
 pub(crate) const OPEN: &str = "??";
 
+/// The question about a delta without the record of a build, as one of `suture diff` is.
+pub(crate) const UNRECORDED: &str = "how the two builds were made: fix, compiler and command. For a delta of \
+    `suture build`, give its `--json` output with --provenance instead";
+
 /// One question.
 #[derive(Clone, Copy)]
 pub(crate) struct DossierQuestion {

@@ -53,6 +53,9 @@ pub struct Origin {
     pub source_revision: String,
     /// The builder's URI. Supplied by a person.
     pub builder: String,
+    /// How the builds were made, if `suture build` has not recorded it. Supplied by a person.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub unrecorded: String,
     /// SHA-256 over the source tree without the fix.
     pub source_sha256: String,
     /// SHA-256 of the fix.

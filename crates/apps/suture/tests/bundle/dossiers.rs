@@ -52,6 +52,23 @@ fn answers_are_not_lost() {
 }
 
 #[test]
+fn a_delta_of_diff_is_bundled_with_what_its_author_knows() {
+    let here = directory("dossier-unrecorded");
+    patch::delta(&here, "server", "fix", "fixed %d");
+    json(&here, 0, &["dossier", "new", "fix.delta"]);
+    patch::answer(&here.join("dossier.toml"));
+    patch::bundle_of_fix(&here);
+    let render = ["dossier", "render", "fix.bundle", "--paper", "dossier", "--format", "markdown"];
+    let page = String::from_utf8(run(&here, &render).stdout).unwrap();
+    assert!(
+        page.contains("Its author says | answer to unrecorded") && !page.contains("of the tree"),
+        "{page}"
+    );
+    let again = json(&here, 2, &["reproduce", "fix.bundle", "--source", "."]);
+    assert_eq!(again["error"]["why"], "the dossier has no record of its builds");
+}
+
+#[test]
 fn files_that_are_none() {
     let here = directory("dossier-files");
     fs::write(here.join("typo.toml"), "schema = 1\n\n[change]\nsumary = \"x\"\n").unwrap();

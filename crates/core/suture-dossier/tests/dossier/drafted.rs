@@ -37,6 +37,25 @@ fn answers_are_taken_over() {
     assert_eq!(open.iter().map(|finding| finding.id.as_str()).collect::<Vec<_>>(), ["delta.0.origin"]);
 }
 
+/// The account of unrecorded builds is about one delta. A record takes its place.
+#[test]
+fn a_person_says_how_unrecorded_builds_were_made() {
+    let (facts, case) = (sample::facts(), sample::case());
+    let again =
+        |facts, origin, earlier| draft(&Draft { deltas: vec![(facts, origin)], case: Some(&case), earlier });
+    let dossier = Dossier::parse(&sample::answered(&again(&facts, None, None))).unwrap();
+    assert_eq!(lint(&dossier, Some(std::slice::from_ref(&facts))), []);
+    assert!(!dossier.answers.delta[0].origin.is_known());
+    let mut other = facts.clone();
+    other.id = "cd".repeat(32);
+    for (facts, origin, is_kept) in
+        [(&facts, None, true), (&other, None, false), (&facts, Some(sample::origin()), false)]
+    {
+        let text = again(facts, origin, Some(&dossier.answers));
+        assert_eq!(text.contains("answer to unrecorded"), is_kept, "{text}");
+    }
+}
+
 #[test]
 fn parse_errors_have_a_position() {
     let place = |text: &str| match Dossier::parse(text) {

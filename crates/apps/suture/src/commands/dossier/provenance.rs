@@ -35,8 +35,9 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<BTreeMap<String, Origin>, Failur
     for path in paths {
         let text = files::read_text(path, "the record of a build")?;
         let unusable = || {
-            Failure::usage(format!("`{}` is not a record of a build", path.display()))
-                .help("`suture build --json … > FILE` writes one")
+            Failure::usage(format!("`{}` is not a record of a build", path.display())).help(
+                "`suture build --json … > FILE` writes one; a delta of `suture diff` needs no --provenance",
+            )
         };
         let document: Document = serde_json::from_str(&text).map_err(|error| unusable().why(&error))?;
         let (Some(id), Some(record)) = (document.id, document.provenance) else {
@@ -54,6 +55,7 @@ impl Record {
         Origin {
             source_revision: builds.source_revision,
             builder: String::new(),
+            unrecorded: String::new(),
             source_sha256: builds.source_sha256,
             patch_sha256: builds.patch_sha256,
             old_sha256: builds.old_sha256,

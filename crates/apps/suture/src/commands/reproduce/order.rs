@@ -35,7 +35,7 @@ pub(super) fn orders<'a>(
         let origin = stated.map(|stated| &stated.origin).filter(|origin| origin.is_known());
         let origin = origin.ok_or_else(|| {
             Failure::usage(format!("{} can't be built again", delta.name))
-                .why("the dossier does not say how it was built")
+                .why("the dossier has no record of its builds")
                 .help("ask its author for a bundle whose dossier was made with --provenance")
         })?;
         match orders.iter_mut().find(|order| is_one_build(&order.origin, origin)) {

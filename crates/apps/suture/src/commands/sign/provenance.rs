@@ -45,6 +45,6 @@ fn provenance(definition: Map<String, Value>, origin: &Origin, made: &[Value]) -
 
 fn unknown(delta: &BundledDelta) -> Failure {
     Failure::usage(format!("it is unknown how {} was built", delta.name))
-        .why("the dossier does not say it")
+        .why("the dossier has no record of its builds")
         .help("draft the dossier with --provenance, or write what you know as SLSA provenance and name it with --predicate")
 }
