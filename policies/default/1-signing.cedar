@@ -13,7 +13,7 @@ permit (principal, action == Action::"build", resource)
 when { principal in Role::"builder" || principal in Role::"author" };
 
 @id("others-reproduce")
-@says("Whoever is not an author of the patch may build it again and say that the same came out.")
+@says("Everybody but the authors may build a patch again, and say that the result is the same.")
 permit (principal, action == Action::"reproduce", resource)
 unless { context.authors.contains(principal) };
 
@@ -32,7 +32,7 @@ when {
 permit (principal in Role::"reviewer", action == Action::"review", resource);
 
 @id("approvers-approve")
-@says("Approvers, reviewers and commanders approve what touches consensus.")
+@says("Approvers, reviewers and commanders approve patches that touch consensus.")
 permit (principal, action == Action::"approve", resource)
 when { principal in Role::"approver" || principal in Role::"reviewer" || principal in Role::"commander" };
 
@@ -49,7 +49,7 @@ permit (principal in Role::"commander", action == Action::"declare-emergency", r
 permit (principal, action in [Action::"refuse", Action::"withdraw"], resource);
 
 @id("author-is-not-reviewer")
-@says("Whoever wrote a patch neither reviews nor approves it, nor declares the emergency that speeds it up.")
+@says("An author may not review or approve their own patch, nor declare an emergency for it.")
 forbid (
   principal,
   action in [Action::"review", Action::"approve", Action::"accept-laxer", Action::"declare-emergency"],

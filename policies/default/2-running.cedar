@@ -14,14 +14,14 @@ when { principal in Role::"commander" || principal in Role::"author" };
 // --- signatures ----------------------------------------------------------------------------------------------------
 
 @id("refusal-blocks")
-@says("A refusal blocks until whoever refused takes it back.")
+@says("A signed refusal blocks the patch until its signer withdraws it.")
 @needs("every refusal withdrawn by its signer")
 @cure("withdraw")
 forbid (principal, action in Action::"use", resource)
 when { context.signed.refuse.count > 0 };
 
 @id("patch-has-author")
-@says("Somebody answers for the patch.")
+@says("A patch needs the signature of its author.")
 @needs("a statement of the author")
 @cure("author")
 forbid (principal, action in Action::"use", resource)
@@ -55,7 +55,7 @@ when { context.signed.rehearse_failed.count > 0 };
 // computed as touching consensus, or was computed by nobody, is approved by two teams whoever calls it local.
 
 @id("consensus-is-approved")
-@says("What touches consensus needs an approval, in an emergency too, and if a laxer class is accepted.")
+@says("A patch that touches consensus needs an approval, even in an emergency or with an accepted laxer class.")
 @needs("an approval")
 @cure("approve")
 forbid (principal, action in Action::"use", resource)
@@ -67,7 +67,7 @@ when {
 unless { context.signed.approve.count >= 1 };
 
 @id("consensus-by-two-teams")
-@says("What touches consensus is approved by two teams. In an emergency the second may follow.")
+@says("Two teams must approve a patch that touches consensus. In an emergency the second may follow.")
 @needs("approvals by two people of different teams")
 @cure("approve")
 forbid (principal, action in Action::"use", resource)
@@ -80,7 +80,7 @@ unless { context.signed.approve.count >= 2 && context.signed.approve.team_count 
 unless { context has emergency && context.now < context.emergency.ends };
 
 @id("laxer-class-is-accepted")
-@says("An author's consensus class that is laxer than the computed one is accepted by a reviewer, with a reason.")
+@says("A reviewer must accept, with a reason, a consensus class that is laxer than the computed one.")
 @needs("a reviewer of another team who accepts the laxer consensus class, with a reason")
 @cure("accept-laxer")
 forbid (principal, action in Action::"use", resource)
@@ -88,13 +88,13 @@ when { context.patch.laxer }
 unless { context.signed.accept_laxer.count >= 1 };
 
 @id("replicated-goes-dark")
-@says("What changes replicated behaviour is put in place dark, never live on one node.")
+@says("A patch that changes replicated behaviour must be applied dark, never live on one node.")
 @needs("applying it dark (--dark), and activating it everywhere at one agreed point")
 forbid (principal, action == Action::"run", resource)
 when { context.patch.class == Class::"replicated" && context.switch != Switch::"dark" };
 
 @id("replicated-at-agreed-point")
-@says("What changes replicated behaviour takes effect at one point that the whole group has agreed on.")
+@says("A patch that changes replicated behaviour takes effect at one point that the whole group has agreed on.")
 @needs("a point of activation that the group has agreed on")
 forbid (principal, action == Action::"activate", resource)
 when { context.patch.class == Class::"replicated" }
@@ -103,13 +103,13 @@ unless { context.agreed_point };
 // --- what the delta is ---------------------------------------------------------------------------------------------
 
 @id("full-update-is-not-hot")
-@says("What the analysis refuses does not go into a running process.")
+@says("A change that the analysis refuses may not go into a running process.")
 @needs("a delta that the analysis calls hot, or the full update")
 forbid (principal, action in Action::"use", resource)
 when { context.patch.verdict == Verdict::"full-update" };
 
 @id("layouts-need-hooks")
-@says("A type whose layout changes is converted by hooks.")
+@says("Hooks must convert each type whose layout changes.")
 @needs("hooks that convert the values of every type whose layout changes")
 forbid (principal, action in Action::"use", resource)
 when { context.patch.layouts > 0 && !context.patch.hooks };
@@ -117,7 +117,7 @@ when { context.patch.layouts > 0 && !context.patch.hooks };
 // --- embargo -------------------------------------------------------------------------------------------------------
 
 @id("embargo-is-encrypted")
-@says("What is under embargo goes into the channel encrypted to those who may read it.")
+@says("A bundle under embargo goes into the channel only encrypted for its readers.")
 @needs("the bundle encrypted to its recipients, or the end of the embargo")
 forbid (principal, action == Action::"publish", resource)
 when {
@@ -126,7 +126,7 @@ when {
 };
 
 @id("nothing-leaks")
-@says("Nothing public gives the hole away before its time.")
+@says("No public file may reveal the vulnerability before the embargo ends.")
 @needs("every finding of `suture leak-check` mended, or the end of the embargo")
 forbid (principal, action == Action::"publish", resource)
 when {

@@ -7,14 +7,14 @@
 // --- hot patch -----------------------------------------------------------------------------------------------------
 
 @id("exploited-goes-hot")
-@says("What is being exploited is patched hot within a day.")
+@says("An exploited vulnerability is patched hot within a day.")
 @within("24h")
 @roles("commander, author, reviewer, operator")
 permit (principal, action == Action::"hot-patch", resource)
 when { context.case.exploited };
 
 @id("exposed-and-severe-goes-hot")
-@says("What attackers can reach and is rated high or critical is patched hot within three days.")
+@says("An exposed vulnerability that is rated high or critical is patched hot within three days.")
 @within("3d")
 @roles("commander, author, reviewer, operator")
 permit (principal, action == Action::"hot-patch", resource)
@@ -24,7 +24,7 @@ when {
 };
 
 @id("due-soon-goes-hot")
-@says("What is due within 14 days of the opening of its case does not wait for a maintenance window.")
+@says("A case that is due within 14 days of its opening does not wait for a maintenance window.")
 @roles("commander, author, reviewer, operator")
 permit (principal, action == Action::"hot-patch", resource)
 when {
@@ -48,7 +48,7 @@ forbid (principal, action == Action::"hot-patch", resource)
 when { context has patch && (context.patch.functions > 40 || context.patch.bytes > 262144) };
 
 @id("replicated-only-if-exploited")
-@says("What changes replicated behaviour goes through a full update, unless it is being exploited.")
+@says("A fix that changes replicated behaviour needs a full update, unless the vulnerability is exploited.")
 forbid (principal, action == Action::"hot-patch", resource)
 when {
   (context has patch && context.patch.class == Class::"replicated") ||
@@ -59,20 +59,20 @@ unless { context.case.exploited };
 // --- toggle --------------------------------------------------------------------------------------------------------
 
 @id("toggle-helps-now")
-@says("A switch of the program turns the vulnerable part off: that is done today.")
+@says("If a setting of the program turns the vulnerable part off, operators use it within a day.")
 @within("24h")
 @roles("commander, operator")
 permit (principal, action == Action::"mitigate-by-toggle", resource)
 when { context.case.toggle && (context.case.exploited || context.case.exposed) };
 
 @id("toggle-until-there-is-a-delta")
-@says("What is being exploited is switched off first, and patched as soon as there is a delta.")
+@says("Operators turn an exploited part off first, and patch it as soon as there is a delta.")
 forbid (principal, action == Action::"hot-patch", resource)
 when { context.case.exploited && context.case.toggle && !(context has patch) };
 
 // --- full update ---------------------------------------------------------------------------------------------------
 
 @id("full-update-is-always-open")
-@says("The full update is always open.")
+@says("A full update is always allowed.")
 @roles("commander, author, reviewer, operator")
 permit (principal, action == Action::"full-update", resource);

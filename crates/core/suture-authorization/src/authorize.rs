@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use suture_policy::{
-    CaseFacts, Decision, Facts, PatchFacts, PolicyRequest, RequestError, RequestKind, Switch, decide,
+    CaseFacts, Class, Decision, Facts, PatchFacts, PolicyRequest, RequestError, RequestKind, Switch, decide,
 };
 use suture_trust::{Lines, Received, Verified, verify};
 use thiserror::Error;
@@ -49,6 +49,8 @@ pub struct Authorization {
     pub ask: RequestKind,
     /// The decision of the rules.
     pub decision: Decision,
+    /// What the author can do about a denial that a lack of marks has caused.
+    pub way_out: Option<&'static str>,
 }
 
 /// A failure to reach a decision. Callers must treat it as a denial.
@@ -105,7 +107,29 @@ pub fn authorize(
         PolicyRequest { ask: &ask, facts: &facts, statements: &statements, principals: &principals };
     let decision = decide(&authority.pack, &request)?;
     let refusals = active_refusals(&authority.root, &verified, now);
-    Ok(Authorization { verified, left_out: lines.left_out, refusals, facts: patch_facts, ask, decision })
+    // A denial that a local patch would get too is not for a lack of marks.
+    let is_for_class = || {
+        let local = PatchFacts {
+            computed: Class::Local,
+            declared: Class::Local,
+            unmatched: 0,
+            ..patch_facts.clone()
+        };
+        let facts = Facts { patch: Some(local), ..facts.clone() };
+        let forbidding = |decision: &Decision| decision.rules.iter().filter(|rule| rule.forbids).count();
+        decide(&authority.pack, &PolicyRequest { facts: &facts, ..request })
+            .is_ok_and(|as_local| forbidding(&as_local) < forbidding(&decision))
+    };
+    let way_out = facts::way_out(patch).filter(|_| !decision.allowed && is_for_class());
+    Ok(Authorization {
+        verified,
+        left_out: lines.left_out,
+        refusals,
+        facts: patch_facts,
+        ask,
+        decision,
+        way_out,
+    })
 }
 
 fn ask(authority: &Authority, wanted: &Use) -> RequestKind {

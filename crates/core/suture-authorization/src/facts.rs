@@ -55,6 +55,22 @@ pub fn because(patch: &Patch) -> Vec<String> {
     because
 }
 
+/// How to get a laxer class, if the marks of a delta were missing or matched nothing.
+pub(crate) fn way_out(patch: &Patch) -> Option<&'static str> {
+    patch.deltas.iter().map(|(delta, _)| &delta.meta.report).find_map(|report| {
+        if report.marked.is_empty() && report.critical.is_empty() && report.none_critical.is_none() {
+            return Some(
+                "a delta without marks counts as replicated; if no other node depends on this program's results, write \
+                 `[critical]` and `none = \"REASON\"` into suture.toml, or else mark its consensus code there; then make \
+                 the delta again with `--critical suture.toml`",
+            );
+        }
+        (!report.unmatched.is_empty()).then_some(
+            "a pattern that marks nothing makes a delta count as replicated; correct it in suture.toml, and make the delta again",
+        )
+    })
+}
+
 fn compute(delta: &Delta) -> Computed {
     let report = &delta.meta.report;
     let lines = |texts: &mut dyn Iterator<Item = &String>| -> Vec<Line> {

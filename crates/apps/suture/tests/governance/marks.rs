@@ -47,6 +47,11 @@ fn the_author_cannot_choose_an_uncomputed_class() {
         let here = declared_local(&format!("marks-{number}"), marks);
         let asked = ["policy", "check", "fix.bundle", "--trust", "trust"];
         assert_eq!(json(&here, 5, &asked)["class"], "replicated", "{marks}");
+        let way_out = ["none = \"REASON\"", "correct it in suture.toml"][number];
+        assert!(json(&here, 5, &asked)["way_out"].as_str().unwrap().contains(way_out));
+        let applied =
+            json(&here, 5, &["apply", "fix.bundle", "--trust", "trust", "--name", "no-such-program"]);
+        assert!(applied["error"]["why"].as_str().unwrap().contains(way_out), "{applied}");
         let (missing, _) = check(&here, "fix.bundle", &[]);
         for rule in ["laxer-class-is-accepted", "replicated-goes-dark"] {
             assert!(missing.iter().any(|missing| missing == rule), "{missing:?}");

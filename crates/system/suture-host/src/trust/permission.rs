@@ -186,6 +186,7 @@ pub fn missing(authorization: &Authorization) -> Vec<String> {
     }
     lines.extend(authorization.refusals.iter().map(|refusal| format!("refused by {refusal}")));
     lines.extend(uncounted(&authorization.verified.rejected));
+    lines.extend(authorization.way_out.map(str::to_owned));
     lines
 }
 

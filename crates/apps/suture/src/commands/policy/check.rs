@@ -37,6 +37,7 @@ pub(super) fn run(args: &PolicyCheckArgs, act: &Act, console: &Console) -> Resul
     let signed = key.map(|key| summary::sign(args, &authority, &patch, &authorization, &*key, act));
     let about = decision::About::new(&authorization.ask, &authorization.facts.digest)
         .with_class_because(suture_authorization::because(&patch))
+        .with_way_out(authorization.way_out)
         .with_summary(signed.transpose()?)
         .with_refusals(&authorization.refusals)
         .with_rejected(&authorization.verified.rejected)

@@ -35,6 +35,8 @@ pub(super) struct About<'a> {
     digest: &'a str,
     /// The reasons for the computed consensus class.
     because: Vec<String>,
+    /// How to get a laxer class.
+    way_out: Option<&'static str>,
     /// Statements rejected before the rules were evaluated, with the reason.
     rejected: Vec<String>,
     /// How many lines by untrusted signers were skipped because there were too many.
@@ -57,6 +59,9 @@ struct Document<'a> {
     class: Class,
     /// The reasons for the computed class, one sentence each.
     class_because: &'a [String],
+    /// How to get a laxer class, if a lack of marks has caused the denial.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    way_out: Option<&'a str>,
     /// One requirement for each rule, blocking ones first.
     requirements: Vec<Line<'a>>,
     /// Every rule that matched, forbidding ones first.
@@ -120,6 +125,7 @@ impl<'a> About<'a> {
             what,
             digest,
             because: Vec::new(),
+            way_out: None,
             rejected: Vec::new(),
             left_out: 0,
             absent: None,
@@ -131,6 +137,11 @@ impl<'a> About<'a> {
     /// Adds the reasons for the computed consensus class.
     pub(super) fn with_class_because(self, because: Vec<String>) -> Self {
         Self { because, ..self }
+    }
+
+    /// Adds how to get a laxer class.
+    pub(super) fn with_way_out(self, way_out: Option<&'static str>) -> Self {
+        Self { way_out, ..self }
     }
 
     /// Adds the statements that were rejected before the rules were evaluated.
@@ -185,6 +196,7 @@ fn document<'a>(about: &'a About<'_>, decision: &'a Decision, unknown_names: &[U
         digest: about.digest,
         class: decision.class,
         class_because: &about.because,
+        way_out: about.way_out,
         requirements: decision.requirements.iter().map(line).collect(),
         rules: &decision.rules,
         refusals: about.refusals,
@@ -253,6 +265,10 @@ fn text(about: &About<'_>, decision: &Decision, unknown_names: &[UnknownName], l
         }
     }
     reasons(&mut page, decision);
+    if let Some(way_out) = about.way_out {
+        page.gap();
+        page.prose(0, "help:", Tone::Good, way_out);
+    }
     if !about.refusals.is_empty() {
         page.heading("Refused by");
         for refusal in about.refusals {
