@@ -203,7 +203,7 @@ impl<'a> Job<'a> {
     }
 
     fn shipped(&self, also_changed: Vec<PackageFile>) -> Shipped {
-        let Package { name, source, version } = self.package.clone();
+        let Package { name, source, version, .. } = self.package.clone();
         Shipped { package: name, source, version, accepted: self.order.accepted.to_vec(), also_changed }
     }
 }

@@ -8,6 +8,7 @@ mod database;
 mod source;
 mod toolchain;
 mod updates;
+mod version;
 
 use std::fs;
 use std::io;
@@ -25,6 +26,7 @@ use crate::interrupt::Watch;
 use crate::{tree, wrappers};
 use buildinfo::BuildInfo;
 pub use updates::{Installed, Waiting, installed};
+use version::{of_source, split_rebuild, without_epoch};
 
 pub(super) struct Debian;
 
@@ -134,9 +136,10 @@ impl Distribution for Debian {
     ) -> Result<Package, BuildError> {
         let version = match version {
             "candidate" => apt::candidate(watch, package)?,
-            version => database::of_source(version).to_owned(),
+            // Users name the version of the package, or that of its source.
+            version => of_source(version, package).unwrap_or_else(|| split_rebuild(version).0.to_owned()),
         };
-        if apt::without_epoch(&version) == apt::without_epoch(&package.version) {
+        if without_epoch(&version) == without_epoch(&package.version) {
             return Err(PackageError::SameVersion { package: package.source.clone(), version }.into());
         }
         let other = Package { version, ..package.clone() };
@@ -258,7 +261,7 @@ fn build_path_in(program: &[u8], directory: &str) -> Option<PathBuf> {
 
 /// `1:7.0.15-1~deb12u1` is of upstream's 7.0.15.
 fn upstream(version: &str) -> &str {
-    let version = apt::without_epoch(version);
+    let version = without_epoch(version);
     version.rsplit_once('-').map_or(version, |(version, _)| version)
 }
 

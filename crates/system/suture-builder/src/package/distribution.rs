@@ -34,6 +34,8 @@ pub(super) struct Package {
     pub(super) source: String,
     /// Version of the source package.
     pub(super) version: String,
+    /// Version of the package itself. It differs for a rebuild, and for packages with numbers of their own.
+    pub(super) binary_version: String,
 }
 
 pub(super) trait Distribution {

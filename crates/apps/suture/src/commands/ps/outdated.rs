@@ -31,6 +31,9 @@ pub(super) struct Outdated {
     patches: Vec<String>,
     #[serde(skip)]
     is_program: bool,
+    /// Whether apt's preferences keep an upgrade from installing the waiting version.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    held_back: bool,
 }
 
 impl Outdated {
@@ -39,6 +42,11 @@ impl Outdated {
         let Self { path, package, version, .. } = self;
         let what = match &self.waiting {
             _ if self.replaced => format!("{path} was replaced by {package} {version}"),
+            Some(waiting) if self.held_back => {
+                format!(
+                    "{path}: {package} has the security update {waiting}, which apt's preferences hold back"
+                )
+            }
             Some(waiting) if self.security => format!("{path}: {package} has the security update {waiting}"),
             Some(waiting) => format!("{path}: {package} has the update {waiting}"),
             None => path.clone(),
@@ -46,7 +54,11 @@ impl Outdated {
         if !self.patches.is_empty() {
             return format!("{what}; patched by {}", self.patches.join(", "));
         }
-        let to = if self.replaced { version } else { "candidate" };
+        let to = match &self.waiting {
+            _ if self.replaced => version,
+            Some(waiting) if self.held_back => waiting,
+            _ => "candidate",
+        };
         let file = if self.is_program { String::new() } else { format!(" --installed {path}") };
         format!("{what}; without a restart: suture build --pid {pid}{file} --to {to}")
     }
@@ -80,6 +92,7 @@ pub(super) fn mark(processes: &mut [Process]) -> Result<(), Failure> {
                 patches: patches.collect(),
                 // The executable is listed first.
                 is_program: index == 0,
+                held_back: known.waiting.as_ref().is_some_and(|waiting| !waiting.is_candidate),
             };
             Some(outdated).filter(|outdated| replaced || outdated.waiting.is_some())
         });

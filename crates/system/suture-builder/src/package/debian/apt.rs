@@ -10,6 +10,7 @@ use std::process::Command;
 
 use super::archives;
 use super::buildinfo::BuildInfo;
+use super::version::without_epoch;
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::package::distribution::{Origins, Package};
@@ -53,7 +54,8 @@ pub(super) fn install_base(watch: &Watch, root: &Root, cache: &Path) -> Result<(
                 &codename,
             ])
             .arg(&unfinished);
-        for (path, text) in [stanzas, lines].iter().zip(archives::of_system(&codename).map_err(failed())?) {
+        let release = archives::Release::of_system(&codename)?;
+        for (path, text) in [stanzas, lines].iter().zip(archives::of_system(&release).map_err(failed())?) {
             fs::write(path, &text).map_err(failed())?;
             if !text.is_empty() {
                 command.arg(path);
@@ -99,7 +101,8 @@ pub(super) fn install_likely(
 ) -> Result<(), BuildError> {
     let listed = tool::run(watch, command("apt-cache", root).args(["madison", &package.source]))?;
     let codename = archives::codename().unwrap_or_default();
-    if is_of_release(&listed, &package.version, &codename) {
+    let release = archives::Release::of_system(&codename)?;
+    if is_of_release(&listed, &package.version, &release) {
         prefer(root, &format!("Package: *\nPin: release n={codename}\nPin-Priority: 1001\n"))?;
     }
     install(watch, root, &["dist-upgrade"], &[])?;
@@ -189,10 +192,6 @@ fn find_deb(directory: &Path, name: &str, version: Option<&str>) -> Option<PathB
     fs::read_dir(directory).ok()?.flatten().map(|entry| entry.path()).filter(is_it).max()
 }
 
-pub(super) fn without_epoch(version: &str) -> &str {
-    version.split_once(':').map_or(version, |(_, version)| version)
-}
-
 /// The version of the source that the system's archives have for an installed package.
 pub(super) fn candidate(watch: &Watch, package: &Package) -> Result<String, BuildError> {
     let format = |text: &str, field: &str| -> Option<String> {
@@ -235,10 +234,10 @@ fn rows(listed: &str) -> impl Iterator<Item = [&str; 3]> {
 }
 
 /// Whether a version is in the release, and not only in its updates.
-fn is_of_release(listed: &str, version: &str, codename: &str) -> bool {
+fn is_of_release(listed: &str, version: &str, release: &archives::Release) -> bool {
     rows(listed).any(|[_, found, archive]| {
         let suite = archive.split_whitespace().nth(1).and_then(|place| place.split('/').next());
-        found == version && suite == Some(codename)
+        found == version && suite.is_some_and(|suite| release.is_named(suite))
     })
 }
 
@@ -259,7 +258,11 @@ mod tests {
     fn versions_of_the_release_and_of_its_updates() {
         let listed = "nginx | 1.22-9+deb12u12 | http://one/debian-security bookworm-security/main Sources\n\
                       nginx | 1.22-9+deb12u9 | http://one/debian bookworm/main Sources\n";
-        assert!(is_of_release(listed, "1.22-9+deb12u9", "bookworm"));
-        assert!(!is_of_release(listed, "1.22-9+deb12u12", "bookworm"));
+        let release =
+            archives::Release::new("bookworm", "stable bookworm\nstable-security bookworm-security");
+        for listed in [listed, &listed.replace("bookworm", "stable")] {
+            assert!(is_of_release(listed, "1.22-9+deb12u9", &release));
+            assert!(!is_of_release(listed, "1.22-9+deb12u12", &release));
+        }
     }
 }

@@ -7,6 +7,7 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use super::control;
+use super::version::{split_rebuild, without_epoch};
 use crate::error::{BuildError, PackageError};
 use crate::package::distribution::{Origins, Package};
 
@@ -60,9 +61,25 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// Finds `SOURCE_VERSION[+bN]_ARCHITECTURES.buildinfo`. A rebuild without its own record gets that of the first build.
 fn in_directory(directory: &Path, package: &Package) -> Option<PathBuf> {
-    let version = package.version.split_once(':').map_or(&*package.version, |(_, version)| version);
-    Some(directory.join(format!("{}_{version}_amd64.buildinfo", package.source))).filter(|path| path.exists())
+    let files: Vec<PathBuf> = fs::read_dir(directory).ok()?.flatten().map(|entry| entry.path()).collect();
+    let named = |version: &str| {
+        let is_it = |path: &&PathBuf| {
+            let name = path.file_name().unwrap_or_default().to_string_lossy().replace("%3a", ":");
+            let parts: Vec<&str> = name.strip_suffix(".buildinfo").unwrap_or_default().split('_').collect();
+            matches!(parts[..], [source, of, kinds] if source == package.source
+                && without_epoch(of) == version
+                && kinds.split('-').any(|kind| kind == "amd64"))
+        };
+        files.iter().filter(is_it).max().cloned()
+    };
+    let (version, rebuild) = (without_epoch(&package.version), split_rebuild(&package.binary_version).1);
+    named(&[version, rebuild].concat()).or_else(|| {
+        let first = named(version)?;
+        tracing::warn!("{} is of the first build, and the package is the rebuild {rebuild}", first.display());
+        Some(first)
+    })
 }
 
 impl BuildInfo {
@@ -191,6 +208,29 @@ AAAA
         let saved_on_windows = format!("\u{feff}\n{RECORD}").replace('\n', "\r\n");
         for text in [RECORD, &saved_on_windows, &RECORD.replace("Build-Path", "build-path")] {
             assert_eq!(BuildInfo::parse(text.as_bytes()).as_ref(), Ok(&wanted));
+        }
+    }
+
+    #[test]
+    fn the_record_of_this_very_build_is_found() {
+        let directory = tempfile::tempdir().unwrap();
+        let names = [
+            "1.0-2_amd64",
+            "1.0-2+b1_amd64",
+            "1.0-2+b1_arm64",
+            "1.0-2+b10_amd64-buildd",
+            "1%3a1.0-2+b2_amd64",
+        ];
+        let path = |name: &str| directory.path().join(format!("proxy_{name}.buildinfo"));
+        for name in names {
+            fs::write(path(name), "").unwrap();
+        }
+        for (binary, wanted) in
+            [("1:1.0-2", 0), ("1:1.0-2+b1", 1), ("7:3.3-2+b10", 3), ("1:1.0-2+b2", 4), ("1:1.0-2+b3", 0)]
+        {
+            let (name, source, version) = ("tools".into(), "proxy".into(), "1:1.0-2".into());
+            let package = Package { name, source, version, binary_version: binary.into() };
+            assert_eq!(in_directory(directory.path(), &package), Some(path(names[wanted])), "{binary}");
         }
     }
 

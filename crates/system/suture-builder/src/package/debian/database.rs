@@ -4,13 +4,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
+use super::version;
 use crate::error::{BuildError, PackageError};
 use crate::package::built::aliases;
 use crate::package::distribution::Package;
 use crate::package::tool;
 
 /// The format in which dpkg prints a [`Package`].
-pub(super) const FIELDS: &str = "${Package}\\t${source:Package}\\t${source:Version}\\n";
+pub(super) const FIELDS: &str = "${Package}\\t${source:Package}\\t${source:Version}\\t${Version}\\n";
 
 /// The package of a file, in the version that was installed at the given time, or is now.
 pub(super) fn owner(file: &Path, at: Option<SystemTime>) -> Result<Package, BuildError> {
@@ -23,11 +24,13 @@ pub(super) fn owner(file: &Path, at: Option<SystemTime>) -> Result<Package, Buil
     let Some(at) = at.and_then(|at| jiff::Zoned::try_from(at).ok()) else { return Ok(installed) };
     let log = tool::query(Command::new("sh").args(["-c", "zcat --force /var/log/dpkg.log*"]))?;
     let version = version_at(&log, &installed.name, &at.strftime("%F %T").to_string());
-    let version = version.ok_or_else(|| PackageError::VersionUnknown {
+    let earlier =
+        version.and_then(|binary| Some((version::of_source(binary, &installed)?, binary.to_owned())));
+    let (version, binary_version) = earlier.ok_or_else(|| PackageError::VersionUnknown {
         file: file.to_owned(),
         package: installed.name.clone(),
     })?;
-    Ok(Package { version: version.to_owned(), ..installed })
+    Ok(Package { version, binary_version, ..installed })
 }
 
 /// The files of a package if that version, or any if none is named, is installed.
@@ -44,15 +47,12 @@ pub(super) fn files(name: &str, version: Option<&str>) -> Result<Option<Vec<Path
 /// A package, as [`FIELDS`] are printed.
 pub(super) fn package(fields: &str) -> Option<Package> {
     let mut fields = fields.lines().next()?.split('\t').map(str::to_owned);
-    Some(Package { name: fields.next()?, source: fields.next()?, version: fields.next()? })
-}
-
-/// The version of the source: a package that was only built again has `+bN` behind that.
-pub(super) fn of_source(version: &str) -> &str {
-    match version.rsplit_once("+b") {
-        Some((source, number)) if number.bytes().all(|byte| byte.is_ascii_digit()) => source,
-        _ => version,
-    }
+    Some(Package {
+        name: fields.next()?,
+        source: fields.next()?,
+        version: fields.next()?,
+        binary_version: fields.next()?,
+    })
 }
 
 /// The version that the first upgrade since the local time `at` has replaced. Lines of the log are
@@ -68,7 +68,7 @@ fn version_at<'l>(log: &'l str, package: &str, at: &str) -> Option<&'l str> {
     // An upgrade that restarts a daemon may do so in the second in which it began.
     let later = upgrades.iter().filter(|(time, _)| *time > at).min();
     let (_, version) = later.or_else(|| upgrades.iter().find(|(time, _)| *time == at))?;
-    Some(of_source(version))
+    Some(version)
 }
 
 #[cfg(test)]
@@ -82,7 +82,7 @@ mod tests {
                    2026-01-02 03:04:05 install proxy:amd64 <none> 1.0-1\n\
                    2026-01-03 03:04:04 upgrade proxy-doc:all 0.9-1 1.0-2\n\
                    2026-01-03 03:04:05 upgrade proxy:amd64 1.0-1+b2 1.0-2\n";
-        assert_eq!(version_at(log, "proxy", "2026-01-02 10:00:00"), Some("1.0-1"));
+        assert_eq!(version_at(log, "proxy", "2026-01-02 10:00:00"), Some("1.0-1+b2"));
         assert_eq!(version_at(log, "proxy", "2026-01-03 03:04:05"), Some("1.0-2"));
         assert_eq!(version_at(log, "proxy", "2026-02-03 03:04:05"), Some("1.0-2"));
         assert_eq!(version_at(log, "proxy", "2026-03-01 00:00:00"), None);

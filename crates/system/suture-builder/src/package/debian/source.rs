@@ -7,6 +7,7 @@ use std::process::Command;
 
 use sha2::{Digest as _, Sha256};
 
+use super::version::without_epoch;
 use super::{apt, control};
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
@@ -17,7 +18,7 @@ use crate::tree;
 
 /// The file that describes a source package. It exists only if all files that it lists are beside it.
 pub(super) fn dsc(root: &Root, package: &Package) -> PathBuf {
-    let version = apt::without_epoch(&package.version);
+    let version = without_epoch(&package.version);
     root.own("sources").join(version).join(format!("{}_{version}.dsc", package.source))
 }
 

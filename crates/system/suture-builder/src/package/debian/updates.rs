@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::database::of_source;
+use super::version::split_rebuild;
 use crate::error::BuildError;
 use crate::package::built::aliases;
 use crate::package::tool;
@@ -16,7 +16,7 @@ pub struct Installed {
     pub package: String,
     /// The installed source version.
     pub version: String,
-    /// The version that an upgrade would install, if there is one.
+    /// The newer version in the archives, if there is one.
     pub waiting: Option<Waiting>,
 }
 
@@ -25,8 +25,10 @@ pub struct Installed {
 pub struct Waiting {
     /// The version.
     pub version: String,
-    /// Whether it comes from the archive of security updates.
+    /// Whether the archive of security updates has it, or a version between it and the installed one.
     pub is_security: bool,
+    /// Whether an upgrade would install it. apt's preferences can hold a security update back.
+    pub is_candidate: bool,
 }
 
 /// Looks up the packages of `files`, skipping files that belong to none. It uses the current
@@ -52,9 +54,7 @@ pub fn installed(files: &[PathBuf]) -> Result<BTreeMap<PathBuf, Installed>, Buil
     let waiting = waiting(&policy);
     let known = owners.into_iter().filter_map(|(file, package)| {
         let version = *versions.get(&*package).or_else(|| versions.get(bare(&package)))?;
-        // A binary-only rebuild has the same source version and is not an update.
-        let is_newer = |waiting: &&Waiting| of_source(&waiting.version) != version;
-        let waiting = waiting.get(bare(&package)).filter(is_newer).cloned();
+        let waiting = waiting.get(bare(&package)).cloned();
         let package = bare(&package).to_owned();
         Some((file, Installed { package, version: version.to_owned(), waiting }))
     });
@@ -107,17 +107,50 @@ fn waiting(policy: &str) -> BTreeMap<&str, Waiting> {
         }
         let field = |name: &str| block.iter().find_map(|line| line.strip_prefix(name)).map(str::trim);
         let (Some(installed), Some(candidate)) = (field("Installed:"), field("Candidate:")) else { continue };
-        if installed == candidate {
-            continue;
-        }
-        let is_version = |line: &&&str| line.trim_start_matches("*** ").split(' ').next() == Some(candidate);
-        let of_candidate = block.iter().skip_while(|line| !is_version(line)).skip(1);
-        // An archive line has at least four words, and a version line has fewer.
-        let mut sources = of_candidate.take_while(|line| line.split_whitespace().count() > 3);
-        let is_security = sources.any(|source| source.to_ascii_lowercase().contains("security"));
-        found.insert(name, Waiting { version: candidate.to_owned(), is_security });
+        let table = block.iter().skip_while(|line| **line != "Version table:").skip(1);
+        found.extend(choose(&newer(table.copied(), installed), candidate).map(|waiting| (name, waiting)));
     }
     found
+}
+
+/// A version in the table of `apt-cache policy`.
+struct Offer<'p> {
+    version: &'p str,
+    priority: i32,
+    is_security: bool,
+}
+
+/// The versions above the installed one, newest first. A binary-only rebuild is not an update.
+fn newer<'p>(table: impl Iterator<Item = &'p str>, installed: &str) -> Vec<Offer<'p>> {
+    let mut offers: Vec<Offer<'p>> = Vec::new();
+    for line in table.take_while(|line| !line.starts_with("***")) {
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            [_, archive, suite, ..] if archive.contains(':') => {
+                // A mirror's host may have any name.
+                let is_security = suite.contains("security") || archive.ends_with("-security");
+                if let Some(offer) = offers.last_mut() {
+                    offer.is_security |= is_security;
+                }
+            }
+            [version, priority, ..] => {
+                offers.push(Offer { version, priority: priority.parse().unwrap_or(0), is_security: false });
+            }
+            _ => {}
+        }
+    }
+    offers.retain(|offer| split_rebuild(offer.version).0 != split_rebuild(installed).0);
+    offers
+}
+
+/// The candidate, unless a newer security update is held back. That happens under
+/// `APT::Default-Release`. An archive with less than the usual priority is for another release.
+fn choose(offers: &[Offer<'_>], candidate: &str) -> Option<Waiting> {
+    const USUAL_PRIORITY: i32 = 500;
+    let is_wanted = |offer: &Offer<'_>| offer.is_security && offer.priority >= USUAL_PRIORITY;
+    let first = offers.iter().position(|offer| offer.version == candidate || is_wanted(offer))?;
+    let version = offers[first].version;
+    let is_security = offers[first..].iter().any(|offer| offer.is_security);
+    Some(Waiting { version: version.to_owned(), is_security, is_candidate: version == candidate })
 }
 
 #[cfg(test)]
@@ -133,8 +166,36 @@ mod tests {
             libssl3:\n  Installed: 3.0.1\n  Candidate: 3.0.2\n  Version table:\n     3.0.2 500\n        \
             500 http://one/debian-security bookworm-security/main amd64 Packages\n *** 3.0.1 100\n        100 /var/lib/dpkg/status\n";
         let waiting = waiting(policy);
-        assert_eq!(waiting.keys().copied().collect::<Vec<_>>(), ["bash", "libssl3"]);
-        assert_eq!(waiting["bash"], Waiting { version: "5.2-2+b13".into(), is_security: false });
-        assert_eq!(waiting["libssl3"], Waiting { version: "3.0.2".into(), is_security: true });
+        assert_eq!(waiting.keys().copied().collect::<Vec<_>>(), ["libssl3"]);
+        assert_eq!(
+            waiting["libssl3"],
+            Waiting { version: "3.0.2".into(), is_security: true, is_candidate: true }
+        );
+    }
+
+    #[test]
+    fn a_security_update_is_seen_behind_other_versions() {
+        let (main, security) = ("http://security.example/debian stable", "http://one/debian stable-security");
+        for (candidate, newer, wanted) in [
+            ("1:3", &[("1:3 500", main), ("1:2 500", security)][..], Some(("1:3", true, true))),
+            ("1:3", &[("1:3 500 (phased 10%)", main), ("1:2 500", main)], Some(("1:3", false, true))),
+            ("1:2", &[("1:3 500", security), ("1:2 990", main)], Some(("1:3", true, false))),
+            ("1:1", &[("1:2 500", security)], Some(("1:2", true, false))),
+            ("1:2", &[("1:9 100", security), ("1:2 500", main)], Some(("1:2", false, true))),
+            ("1:1+b1", &[("1:1+b1 500", security)], None),
+        ] {
+            let all = newer.iter().copied().chain([("*** 1:1 500", security), ("1:0 500", security)]);
+            let table: Vec<String> = all
+                .map(|(version, archive)| format!(" {version}\n   500 {archive}/main amd64 Packages\n"))
+                .collect();
+            let policy = format!(
+                "p:\n  Installed: 1:1\n  Candidate: {candidate}\n  Version table:\n{}",
+                table.concat()
+            );
+            let waiting = waiting(&policy);
+            let found =
+                waiting.get("p").map(|found| (&*found.version, found.is_security, found.is_candidate));
+            assert_eq!(found, wanted, "{policy}");
+        }
     }
 }
