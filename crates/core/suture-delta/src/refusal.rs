@@ -35,6 +35,8 @@ pub enum RefusalCode {
     UnrelatedBuilds,
     /// Not an x86-64 ELF file for Linux, or the two are of different kinds.
     WrongArchitecture,
+    /// A build is a Go program, or belongs to a JVM.
+    UnsupportedRuntime,
     /// A build was linked without `--emit-relocs`.
     NoRelocations,
     /// A build has no symbol table.

@@ -59,6 +59,11 @@ impl Comparison {
 
 /// Compares two builds of one program.
 pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, options: &Options) -> Comparison {
+    let runtime =
+        preconditions::runtime("old build", old).or_else(|| preconditions::runtime("new build", new));
+    if let Some(refusal) = runtime {
+        return refused(Report::default(), vec![refusal]);
+    }
     let mut obstacles = preconditions::preconditions(old, new);
     obstacles.extend(build_id::check(old, new));
     obstacles.extend(preconditions::unlike(debug));

@@ -22,6 +22,9 @@ pub struct Readiness {
 
 /// Finds the obstacles to patching each function of `build`.
 pub fn examine(build: &Build<'_>) -> Readiness {
+    if let Some(refusal) = preconditions::runtime("build", build) {
+        return Readiness { missing: vec![refusal], ..Readiness::default() };
+    }
     let mut missing = preconditions::of_build("build", build);
     if build.relocations().is_empty() {
         missing.push(whole(

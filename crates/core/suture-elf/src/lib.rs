@@ -14,6 +14,7 @@ pub mod functions;
 pub mod imports;
 pub mod linkage_name;
 pub mod relocations;
+pub mod runtime;
 mod section;
 pub mod skippable;
 pub mod symbols;

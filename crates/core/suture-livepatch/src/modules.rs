@@ -7,6 +7,7 @@
 
 mod headers;
 mod role;
+mod runtime;
 
 use suture_delta::model::Range;
 
@@ -14,6 +15,7 @@ use crate::maps::Mapping;
 use crate::memory::Memory;
 
 use headers::{ET_EXEC, Headers, PF_X, PT_DYNAMIC, PT_GNU_EH_FRAME, PT_LOAD, PT_NOTE, PT_TLS, Segment, word};
+pub use runtime::foreign_runtime;
 
 /// One loaded ELF file; all addresses are those of the process.
 #[derive(Debug, Clone, PartialEq, Eq)]

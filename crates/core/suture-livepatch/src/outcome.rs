@@ -4,6 +4,7 @@
 mod fault;
 
 use serde::{Deserialize, Serialize};
+use suture_elf::runtime::Runtime;
 use thiserror::Error;
 
 pub use fault::Fault;
@@ -181,6 +182,14 @@ pub enum Refusal {
     /// The process has something that patching does not handle.
     #[error("{0}")]
     Unsupported(String),
+    /// The process has loaded Go or a JVM.
+    #[error("{}", .runtime.reason(.module))]
+    UnsupportedRuntime {
+        /// Which one.
+        runtime: Runtime,
+        /// Name of the module that brings it.
+        module: String,
+    },
     /// The process can't get what the patch needs.
     #[error("the process could not {call}: {error}")]
     NoResources {
@@ -331,6 +340,7 @@ impl Refusal {
             Self::Seccomp { .. } => "seccomp",
             Self::EmulatedCalls { .. } => "emulated-calls",
             Self::Unsupported(_) => "unsupported",
+            Self::UnsupportedRuntime { .. } => Runtime::CODE,
             Self::NoResources { .. } | Self::LimitReached { .. } => "no-resources",
             Self::MemoryPolicy { .. } => "memory-policy",
             Self::Unwritable { .. } => "unwritable-memory",
@@ -414,6 +424,7 @@ impl Refusal {
                 "use Linux 6.4 or later, or restart the process with the fixed build"
             }
             Self::Unsupported(_) | Self::NoRoom { .. } => "restart the process with the fixed build",
+            Self::UnsupportedRuntime { .. } => Runtime::HELP,
             Self::LimitReached { .. } => "raise the limit named and try again",
             Self::MemoryPolicy { .. } => "change the rule named, or restart the process with the fixed build",
             Self::Unwritable { .. } => "start the program without that kind of memory, with the fixed build",

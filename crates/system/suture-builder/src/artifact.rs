@@ -5,6 +5,7 @@ use std::time::SystemTime;
 
 use suture_elf::Build;
 use suture_elf::debug::DebugSections;
+use suture_elf::runtime::Runtime;
 
 use crate::error::BuildError;
 use crate::scratch::Scratch;
@@ -27,6 +28,7 @@ pub(crate) fn take(
     }
     let content =
         std::fs::read(&path).map_err(BuildError::doing(format!("reading {}", artifact.display())))?;
+    check_runtime(artifact, &content)?;
     let build = Build::parse(&content)
         .map_err(|error| BuildError::NotABuild { artifact: artifact.to_owned(), why: error.to_string() })?;
     if earlier.is_some() && earlier == made_at(scratch, artifact) {
@@ -38,6 +40,13 @@ pub(crate) fn take(
         }
         None => Ok(content),
     }
+}
+
+/// Refuses a file of Go or of a JVM.
+pub(crate) fn check_runtime(artifact: &Path, content: &[u8]) -> Result<(), BuildError> {
+    Runtime::of_file(content).map_or(Ok(()), |runtime| {
+        Err(BuildError::UnsupportedRuntime { artifact: artifact.to_owned(), runtime })
+    })
 }
 
 /// Returns the first requirement that a build lacks, and the remedy.

@@ -5,6 +5,7 @@ mod package;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use suture_elf::runtime::Runtime;
 use thiserror::Error;
 
 use crate::Stage;
@@ -29,6 +30,14 @@ pub enum BuildError {
     ArtifactOutside {
         /// The path as it was given.
         artifact: PathBuf,
+    },
+    /// The program is written in Go, or belongs to a JVM.
+    #[error("{}", runtime.reason(&format!("`{}`", artifact.display())))]
+    UnsupportedRuntime {
+        /// The program.
+        artifact: PathBuf,
+        /// Which one.
+        runtime: Runtime,
     },
     /// The requested build path is invalid.
     #[error("the source tree can't be mounted at `{}` while it is built", directory.display())]
@@ -147,6 +156,7 @@ impl BuildError {
             Self::ArtifactOutside { .. } => {
                 "name it relative to the source tree, such as src/server, without `..`".to_owned()
             }
+            Self::UnsupportedRuntime { .. } => Runtime::HELP.to_owned(),
             Self::NoPlace { .. } => "name an absolute path, without `..`".to_owned(),
             Self::ForeignVariable { .. } => "make the build again without it".to_owned(),
             Self::PatchDoesNotApply { .. } => {

@@ -129,6 +129,7 @@ pub fn build(order: Order<'_>, on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, 
 
 fn make(watch: &Watch, order: Order<'_>, on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {
     let artifact = checked_artifact(order.artifact)?;
+    order.running.map_or(Ok(()), |running| artifact::check_runtime(&artifact, running))?;
     let source =
         order.source.canonicalize().map_err(|error| BuildError::input("source tree", order.source, error))?;
     let patch = std::fs::read(order.patch).map_err(|error| BuildError::input("patch", order.patch, error))?;

@@ -27,7 +27,7 @@ use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::package_file::PackageFile;
 use crate::provenance::{Provenance, Shipped};
-use crate::{Pair, Stage, patch};
+use crate::{Pair, Stage, artifact, patch};
 use built::Built;
 use debian::Debian;
 pub use debian::{Installed, Waiting, installed};
@@ -137,6 +137,7 @@ impl<'a> Job<'a> {
         on_stage: &mut dyn FnMut(Stage),
     ) -> Result<Self, BuildError> {
         let program = order.program;
+        artifact::check_runtime(&program.file, &program.content)?;
         proof::parse(&program.file, &program.content)?;
         let package = program.package(distribution)?;
         if !nix::unistd::geteuid().is_root() {

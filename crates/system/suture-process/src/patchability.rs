@@ -1,5 +1,6 @@
 //! Checks, without stopping a process, whether it can be patched at all.
 
+use suture_livepatch::modules;
 use suture_livepatch::outcome::Refusal;
 
 use crate::limits::{self, Needs};
@@ -33,7 +34,16 @@ impl TargetProcess {
         static_symbols::lacks(self.pid).unwrap_or_default()
     }
 
+    /// The refusal of a process that has loaded Go or a JVM.
+    pub fn foreign_runtime(&self) -> Option<Refusal> {
+        let (module, runtime) = modules::foreign_runtime(&self.modules, &self.memory)?;
+        Some(Refusal::UnsupportedRuntime { runtime, module: module.name.clone() })
+    }
+
     fn obstacle(&self) -> Option<Refusal> {
+        if let Some(refusal) = self.foreign_runtime() {
+            return Some(refusal);
+        }
         if let Some(error) = self.unreadable.first() {
             return Some(error.clone().into());
         }

@@ -9,7 +9,7 @@ use suture_livepatch::modules::Module;
 use suture_livepatch::operation::Goal;
 use suture_livepatch::outcome::{End, Outcome, Refusal};
 use suture_livepatch::placement::{self, LOW_SPACE_END, Limits, USER_SPACE_END};
-use suture_livepatch::switch;
+use suture_livepatch::switch::{self, Direction};
 
 use crate::request::{Patch, Request, Task};
 use crate::symbol_scope::Scope;
@@ -55,7 +55,13 @@ pub(crate) fn plan(
         (None, copies) if copies.len() > 1 => return Ok(Plan::Each(copies)),
         (None, copies) => copies.first().copied(),
     };
-    let Some((module, image)) = subject(target, &request.patch, bias) else {
+    let found = subject(target, &request.patch, bias);
+    if adds_code(request.goal, found.and_then(|(_, image)| image))
+        && let Some(refusal) = target.foreign_runtime()
+    {
+        return Err(refusal);
+    }
+    let Some((module, image)) = found else {
         return without_module(target, request);
     };
     if let Some(image) = image {
@@ -83,6 +89,18 @@ pub(crate) fn plan(
         // An absent patch is a success for revert, but an error for toggle.
         (Goal::Revert, _, None) => Ok(ALREADY),
         (_, _, None) => Err(Refusal::NotApplied),
+    }
+}
+
+/// Whether a goal installs a patch or switches one on. All other goals lead back, or change nothing.
+fn adds_code(goal: Goal, image: Option<&PatchImage>) -> bool {
+    let applied = image.filter(|image| image.head.state == ImageState::Applied);
+    match goal {
+        Goal::Apply { dark: true } => applied.is_none(),
+        Goal::Apply { dark: false } | Goal::Toggle(Direction::On) => {
+            !applied.is_some_and(|image| image.head.switch)
+        }
+        Goal::Toggle(Direction::Off) | Goal::Revert => false,
     }
 }
 

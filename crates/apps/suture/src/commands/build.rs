@@ -5,6 +5,7 @@ mod package;
 use std::path::Path;
 
 use suture_builder::{BuildError, Order, Pair};
+use suture_elf::runtime::Runtime;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
 use suture_host::files;
@@ -50,15 +51,23 @@ fn running(named: &Path, artifact: &Path) -> Result<Vec<u8>, Failure> {
     const ROLE: &str = "the running program";
     let pid = named.to_str().and_then(|text| text.parse::<i32>().ok()).filter(|_| !named.exists());
     let Some(pid) = pid else { return files::read(named, ROLE) };
-    let process = TargetProcess::examine(pid).map_err(|refusal| {
-        explanation::because(Failure::usage(format!("process {pid} can't be examined")), pid, &refusal)
-    })?;
+    let process = examined(pid)?;
     let name = artifact.file_name().unwrap_or_default().to_string_lossy();
     let library = process.modules.iter().find(|module| !module.is_executable && module.name == name);
     let Some(library) = library else { return files::read(Path::new(&format!("/proc/{pid}/exe")), ROLE) };
     // Only root can open a mapping, which works even after its file was replaced.
     let mapped = package::mapped(pid, library.base).filter(|link| link.exists());
     files::read(&mapped.unwrap_or_else(|| format!("/proc/{pid}/root{}", library.path).into()), ROLE)
+}
+
+/// Examines the process that a delta is for. Nobody waits for builds that it would refuse.
+fn examined(pid: i32) -> Result<TargetProcess, Failure> {
+    let process = TargetProcess::examine(pid).map_err(|refusal| {
+        explanation::because(Failure::usage(format!("process {pid} can't be examined")), pid, &refusal)
+    })?;
+    let Some(refusal) = process.foreign_runtime() else { return Ok(process) };
+    let failure = Failure::not_live_patchable(format!("process {pid} can't be patched"));
+    Err(explanation::because(failure.with_code(refusal.code()), pid, &refusal))
 }
 
 /// Makes both builds, and shows progress.
@@ -108,6 +117,7 @@ fn failure(error: &BuildError) -> Failure {
         BuildError::Failed { .. } | BuildError::CommandFailed { .. } => Failure::unexpected(what),
         BuildError::Package(error) if error.is_unexpected() => Failure::unexpected(what),
         BuildError::Interrupted { .. } => Failure::unexpected(what).with_code(INTERRUPTED),
+        BuildError::UnsupportedRuntime { .. } => Failure::not_live_patchable(what).with_code(Runtime::CODE),
         _ => Failure::usage(what),
     };
     failure.why(error).help(error.help())

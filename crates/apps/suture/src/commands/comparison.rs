@@ -15,6 +15,7 @@ use suture_diff::compare::{self, Comparison, Debug};
 use suture_diff::critical::Marks;
 use suture_diff::{DataAction, Earlier, Options};
 use suture_elf::debug::{DebugInfo, DebugSections};
+use suture_elf::runtime::Runtime;
 use suture_elf::{Build, ElfError};
 use suture_host::Failure;
 use suture_host::files;
@@ -240,7 +241,15 @@ enum Unusable {
 }
 
 fn parse<'a>(file: &BuildFile<'a>, role: &str) -> Result<Build<'a>, Unusable> {
-    Build::parse(file.content).map_err(|error| match error {
+    let build = Build::parse(file.content);
+    // The comparison knows a runtime by its sections. These files have none.
+    if !build.as_ref().is_ok_and(|build| !build.sections().is_empty())
+        && let Some(runtime) = Runtime::of_file(file.content)
+    {
+        let reason = runtime.reason(&format!("the {role} build"));
+        return Err(Unusable::Foreign(Box::new(unsupported_runtime(reason))));
+    }
+    build.map_err(|error| match error {
         ElfError::WrongArchitecture(_) | ElfError::NotLinked(_) => Unusable::Foreign(Box::new(Refusal {
             code: RefusalCode::WrongArchitecture,
             symbol: String::new(),
@@ -255,6 +264,12 @@ fn parse<'a>(file: &BuildFile<'a>, role: &str) -> Result<Build<'a>, Unusable> {
                 .help("name a linked executable or shared library"),
         ),
     })
+}
+
+/// The refusal of a file or a process of Go or a JVM.
+pub(super) fn unsupported_runtime(message: String) -> Refusal {
+    let (code, help) = (RefusalCode::UnsupportedRuntime, Runtime::HELP.to_owned());
+    Refusal { code, symbol: String::new(), file: String::new(), line: 0, message, help }
 }
 
 fn refused(refusal: Refusal) -> Comparison {

@@ -7,12 +7,14 @@ use serde::Serialize;
 use suture_delta::Refusal;
 use suture_diff::ready::{self, Readiness};
 use suture_elf::Build;
+use suture_elf::runtime::Runtime;
 use suture_host::Failure;
 use suture_host::files;
 use suture_host::operation::{explanation, processes};
 use suture_process::{Patchability, TargetProcess};
 use suture_text::page::{Look, Page, Tone, grouped, listed};
 
+use super::comparison::unsupported_runtime;
 use crate::args::DoctorArgs;
 use crate::console::{Console, Progress};
 use crate::exit::Exit;
@@ -43,6 +45,9 @@ struct Process {
     /// Whether a patch could be applied; `null` if that is unknown without attaching.
     patchable: Option<bool>,
     why: Option<String>,
+    /// Whether it has loaded Go or a JVM.
+    #[serde(skip)]
+    is_foreign: bool,
 }
 
 pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure> {
@@ -64,14 +69,23 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
     };
     let progress = Progress::start("looking at each function");
     let content = files::read_build(&content, "the program")?;
-    let build = Build::parse(&content).map_err(|error| {
-        Failure::usage(format!("`{}` can't be read", path.display()))
-            .why(&error)
-            .help("name a linked executable or shared library for x86-64 Linux, or a process")
-    })?;
-    let Readiness { missing, functions, closed } = ready::examine(&build);
+    let build = Build::parse(&content);
+    let of_process =
+        process.as_ref().filter(|process| process.is_foreign).and_then(|process| process.why.clone());
+    let foreign = of_process.or_else(|| Some(Runtime::of_file(&content)?.reason("it")));
+    let Readiness { missing, functions, closed } = match (&foreign, &build) {
+        (Some(why), _) => {
+            Readiness { missing: vec![unsupported_runtime(why.clone())], ..Readiness::default() }
+        }
+        (None, Ok(build)) => ready::examine(build),
+        (None, Err(error)) => {
+            return Err(Failure::usage(format!("`{}` can't be read", path.display()))
+                .why(error)
+                .help("name a linked executable or shared library for x86-64 Linux, or a process"));
+        }
+    };
     drop(progress);
-    let package = if missing.is_empty() { None } else { package(&path) };
+    let package = if missing.is_empty() || foreign.is_some() { None } else { package(&path) };
     let can_be_made = missing.is_empty() || package.is_some();
     let is_open = process.as_ref().is_none_or(|process| process.patchable != Some(false));
     let document = Document {
@@ -79,7 +93,7 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
         ready: can_be_made && is_open,
         process,
         file: path.display().to_string(),
-        build_id: build.build_id().map(hex::encode),
+        build_id: build.ok().and_then(|build| build.build_id().map(hex::encode)),
         package,
         missing,
         functions,
@@ -105,7 +119,11 @@ fn examined(pid: i32) -> Result<(Process, PathBuf), Failure> {
     };
     let program = target.modules.iter().find(|module| module.is_executable);
     let path = program.map(|module| module.path.trim_end_matches(" (deleted)")).unwrap_or_default();
-    Ok((Process { pid, name: suture_process::process_name(pid), patchable, why }, PathBuf::from(path)))
+    let is_foreign = target.foreign_runtime().is_some();
+    Ok((
+        Process { pid, name: suture_process::process_name(pid), patchable, why, is_foreign },
+        PathBuf::from(path),
+    ))
 }
 
 /// The package that owns `file`. Returns `None` without a supported package manager.

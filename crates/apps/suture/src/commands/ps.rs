@@ -7,6 +7,7 @@ use suture_host::Failure;
 use suture_host::operation::applied::{Applied, PatchState, applied};
 use suture_host::operation::explanation::explain;
 use suture_host::operation::processes;
+use suture_livepatch::outcome::Refusal;
 use suture_process::{Patchability, TargetProcess};
 use suture_text::page::{Column, Look, Page, Tone};
 
@@ -43,6 +44,9 @@ struct Process {
     /// Whether it could not be examined, so that nothing is known of its builds.
     #[serde(skip)]
     is_unknown: bool,
+    /// Whether it has loaded Go or a JVM, so that only a restart helps.
+    #[serde(skip)]
+    is_foreign: bool,
 }
 
 #[derive(Serialize)]
@@ -93,7 +97,9 @@ fn process(target: &TargetProcess) -> Process {
         let build_id = module.build_id.clone()?;
         Some(Build { name: module.name.clone(), path: module.path.clone(), build_id })
     });
-    let (patchable, why) = match target.patchability() {
+    let patchability = target.patchability();
+    let is_foreign = matches!(patchability, Patchability::Blocked(Refusal::UnsupportedRuntime { .. }));
+    let (patchable, why) = match patchability {
         Patchability::Clear => (Some(true), None),
         Patchability::Open(why) => (None, Some(why)),
         Patchability::Blocked(refusal) => (Some(false), Some(refusal.to_string())),
@@ -105,9 +111,10 @@ fn process(target: &TargetProcess) -> Process {
         patches: applied(target),
         patchable,
         why,
-        lacks: target.lacks(),
+        lacks: if is_foreign { Vec::new() } else { target.lacks() },
         outdated: Vec::new(),
         is_unknown: false,
+        is_foreign,
     }
 }
 
@@ -123,6 +130,7 @@ fn unreadable(pid: i32, why: String) -> Process {
         lacks: Vec::new(),
         outdated: Vec::new(),
         is_unknown: true,
+        is_foreign: false,
     }
 }
 
@@ -152,7 +160,7 @@ fn text(processes: &[Process], look: &Look) -> String {
                 cell("", Tone::Plain),
                 cell("outdated", tone),
                 cell("", Tone::Plain),
-                cell(&file.text(process.pid), Tone::Plain),
+                cell(&file.text(process), Tone::Plain),
             ]);
         }
         for patch in &process.patches {

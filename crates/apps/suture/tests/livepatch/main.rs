@@ -32,6 +32,7 @@ mod probes;
 mod programs;
 mod range_thunk;
 mod remote_calls;
+mod runtimes;
 mod shadows;
 mod shared_builds;
 mod shown;

@@ -1,6 +1,7 @@
 //! Checks that two builds must pass before they are compared in detail.
 
 use suture_elf::Build;
+use suture_elf::runtime::Runtime;
 
 use super::whole;
 use crate::debug_pair::Debug;
@@ -45,6 +46,12 @@ pub(super) fn preconditions(old: &Build<'_>, new: &Build<'_>) -> Vec<Refusal> {
         ),
     }
     refusals
+}
+
+/// Refuses Go and the JVM. It stands alone, because the advice of other refusals would lead nowhere.
+pub(crate) fn runtime(which: &str, build: &Build<'_>) -> Option<Refusal> {
+    let reason = Runtime::of_build(build)?.reason(&format!("the {which}"));
+    Some(whole(RefusalCode::UnsupportedRuntime, &reason, Runtime::HELP))
 }
 
 /// Checks a single build. `which` names it in messages.

@@ -24,6 +24,7 @@ pub(super) const PT_TLS: u32 = 7;
 pub(super) const PT_GNU_EH_FRAME: u32 = 0x6474_e550;
 
 pub(super) const PF_X: u32 = 1;
+pub(super) const PF_W: u32 = 2;
 
 /// The needed fields of an `Elf64_Ehdr` and its program headers.
 #[derive(Debug, PartialEq, Eq)]

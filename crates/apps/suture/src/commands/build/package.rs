@@ -7,12 +7,10 @@ use suture_builder::{Fix, Origins, PackageOrder, Program, Shipped, Stage};
 use suture_elf::Build;
 use suture_host::Failure;
 use suture_host::files;
-use suture_host::operation::explanation;
 use suture_host::operation::processes;
 use suture_livepatch::modules::Module;
-use suture_process::TargetProcess;
 
-use super::{Kept, failure};
+use super::{Kept, examined, failure};
 use crate::args::{BuildArgs, PackageArgs};
 use crate::commands::comparison::{self, BuildFile};
 use crate::console::{Console, Progress};
@@ -108,9 +106,7 @@ fn of_process(pid: i32, library: Option<&Path>) -> Result<Program, Failure> {
     let failed = |why: &dyn std::fmt::Display| {
         Failure::usage(format!("the program of process {pid} can't be found")).why(why)
     };
-    let process = TargetProcess::examine(pid).map_err(|refusal| {
-        explanation::because(Failure::usage(format!("process {pid} can't be examined")), pid, &refusal)
-    })?;
+    let process = examined(pid)?;
     let place = |module: &Module| PathBuf::from(module.path.strip_suffix(DELETED).unwrap_or(&module.path));
     let is_wanted = |module: &&Module| match library {
         Some(library) => place(module) == library,

@@ -38,7 +38,8 @@ pub(super) struct Outdated {
 
 impl Outdated {
     /// Describes the update, and how to apply it without a restart.
-    pub(super) fn text(&self, pid: i32) -> String {
+    pub(super) fn text(&self, process: &Process) -> String {
+        let pid = process.pid;
         let Self { path, package, version, .. } = self;
         let what = match &self.waiting {
             _ if self.replaced => format!("{path} was replaced by {package} {version}"),
@@ -53,6 +54,9 @@ impl Outdated {
         };
         if !self.patches.is_empty() {
             return format!("{what}; patched by {}", self.patches.join(", "));
+        }
+        if process.is_foreign {
+            return format!("{what}; this process needs a restart");
         }
         let to = match &self.waiting {
             _ if self.replaced => version,
