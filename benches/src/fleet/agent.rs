@@ -154,7 +154,7 @@ impl Agent {
             report.patches.clone_from(&self.state().patches);
             let sent = Instant::now();
             let answer = self.ask(|url| self.http.post(format!("{url}/v1/report")).json(&report)).await;
-            pause = if let Some(Receipt { position }) = answer {
+            pause = if let Some(Receipt { position, .. }) = answer {
                 (failures, report.seen) = (0, report.seen.max(position));
                 let mut state = self.state();
                 state.samples.drain(..report.samples.len());

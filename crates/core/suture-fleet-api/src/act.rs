@@ -61,7 +61,8 @@ pub enum Command {
         /// What it is to do.
         request: Steering,
     },
-    /// Lets one machine join as this node. A machine that had the name loses it then.
+    /// Lets one machine join as this node. A machine that had the name loses it then. Its region,
+    /// labels and groups stay, as far as this names no others.
     Invite {
         /// Name, region, labels and groups.
         node: Node,
@@ -70,6 +71,19 @@ pub enum Command {
         /// Until when the token can be used.
         expires: Timestamp,
     },
+    /// Lets several machines join with one token. The server names each after the pool.
+    InvitePool {
+        /// The name of the pool, and the region, labels and groups of each node.
+        pool: Node,
+        /// The SHA-256 of the token's secret.
+        token: String,
+        /// Until when the token can be used.
+        expires: Timestamp,
+        /// How many machines can join.
+        count: u32,
+    },
+    /// Revokes the tokens of this pool. The nodes that have joined stay.
+    RevokePool(String),
     /// Changes the region, labels and groups of a node.
     Label(Node),
     /// Revokes the certificates and join tokens of this node. It keeps its place in rollouts.
@@ -199,9 +213,9 @@ impl Command {
             Self::Login => "read",
             Self::Create { .. } => "create",
             Self::Steer { request, .. } => request.name(),
-            Self::Invite { .. } => "invite",
+            Self::Invite { .. } | Self::InvitePool { .. } => "invite",
             Self::Label(_) => "label",
-            Self::Revoke(_) => "revoke",
+            Self::Revoke(_) | Self::RevokePool(_) => "revoke",
             Self::Retire(_) => "retire",
             Self::IssueToken { .. } => "issue-token",
             Self::RevokeTokens(_) => "revoke-tokens",

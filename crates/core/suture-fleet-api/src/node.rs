@@ -13,7 +13,7 @@ use crate::signal::Sample;
 /// Asks for the first certificate of a node. It may be repeated with the same key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct JoinRequest {
-    /// The secret of the one-time token, which decides the node's name and labels.
+    /// The secret of the token, which decides the node's name and labels.
     pub token: String,
     /// A certificate signing request in PEM. Only its key is used.
     pub csr: String,
@@ -105,6 +105,12 @@ pub struct NodeReport {
     pub sequence: u64,
     /// The version of the agent.
     pub version: String,
+    /// Tells people which machine this is: its host name, its boot, and the process of the agent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
+    /// The number of the last receipt. Two machines with one identity name theirs out of turn.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub receipt: Option<u64>,
     /// The highest position in a receipt so far. It shows a new leader whether the database lost entries.
     pub seen: Position,
     /// One for each assignment, and for each patch of an earlier assignment that is still applied.
@@ -123,6 +129,23 @@ pub struct NodeReport {
 pub struct Receipt {
     /// How far the log is.
     pub position: Position,
+    /// Counts the receipts of this node. The next report names it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub number: Option<u64>,
+    /// Present while another machine reports with the same identity.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cloned: Option<Remedy>,
+}
+
+/// How a machine gets an identity of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Remedy {
+    /// It joins its pool again, with a new key.
+    Rejoin,
+    /// It waits for a new token, or for the other machine to leave the name.
+    #[serde(other)]
+    Wait,
 }
 
 /// The state of one patch on a node.

@@ -7,11 +7,12 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use suture_audit_log::{Actor, Draft, Entry, Outcome, Subject, Value};
-use suture_rollout::{Desired, Event, Plan, Term};
+use suture_rollout::{Desired, Event, Node, Plan, Term};
 
 use crate::act::Act;
 use crate::node::MemoryAudit;
 use crate::view::LogLine;
+pub use words::cloned;
 
 /// The actor of what no person asked for. No principal can have this name.
 pub const SERVER: &str = "the server";
@@ -58,6 +59,24 @@ pub enum Record {
         /// The SHA-256 of the machine's public key.
         key: String,
     },
+    /// The last invitation of this node also has what the node had before.
+    Kept(Node),
+    /// A machine couldn't join a pool, because the token has expired or is used up.
+    PoolClosed {
+        /// The pool's name.
+        pool: String,
+        /// The SHA-256 of the token's secret.
+        token: String,
+    },
+    /// Several machines report as one node. Nothing but harm is believed of it.
+    Cloned {
+        /// The node's name.
+        node: String,
+        /// What the machines say about themselves.
+        machines: Vec<String>,
+    },
+    /// Only one machine reports as this node again.
+    Alone(String),
     /// A bundle or more of its statements arrived.
     Uploaded {
         /// The principal.

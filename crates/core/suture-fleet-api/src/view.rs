@@ -43,6 +43,21 @@ pub struct FleetView {
     pub nodes: Vec<NodeView>,
     /// The newest first.
     pub rollouts: Vec<RolloutSummary>,
+    /// One for each token with which several machines can still join.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pools: Vec<PoolView>,
+}
+
+/// A token for several machines.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct PoolView {
+    /// The name of the pool, and the region, labels and groups of each node.
+    #[serde(flatten)]
+    pub pool: Node,
+    /// How many more machines can join.
+    pub left: u32,
+    /// Until when they can.
+    pub expires: Timestamp,
 }
 
 /// One machine.
@@ -59,6 +74,12 @@ pub struct NodeView {
     pub patches: Vec<String>,
     /// Its last audit.
     pub audit: Option<MemoryAudit>,
+    /// What the machine says about itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
+    /// Present while several machines report as this node: which, and what to do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cloned: Option<String>,
 }
 
 /// Whether a node takes part.

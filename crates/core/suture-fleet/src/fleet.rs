@@ -1,8 +1,10 @@
 //! The state of a fleet, and how records change it.
 
 mod acts;
+mod clones;
 mod consensus;
 mod desired;
+mod joining;
 mod refusals;
 mod reports;
 mod snapshot;
@@ -19,7 +21,7 @@ use jiff::tz::TimeZoneDatabase;
 use serde::{Deserialize, Serialize};
 use suture_drill::Calendar;
 use suture_fleet_api::act::{Act, Command, Steering};
-use suture_fleet_api::record::{Record, RolloutRecord};
+use suture_fleet_api::record::{Record, RolloutRecord, cloned};
 use suture_gates::{History, PlanFile};
 use suture_rollout::{Event, Input, Refusal, Rollout, Term};
 
@@ -28,6 +30,7 @@ use crate::done_acts::DoneActs;
 use crate::gated::GatedRollout;
 use crate::limits::line;
 use crate::nodes::{Nodes, SILENCE, Standing};
+use crate::pools::Pools;
 use crate::terms::Terms;
 pub use consensus::{Assessment, Inquiry};
 pub use tick::Question;
@@ -67,6 +70,7 @@ pub struct Fleet {
     clock: Duration,
     terms: Terms,
     nodes: Nodes,
+    pools: Pools,
     /// By the SHA-256 of the secret.
     tokens: BTreeMap<String, Token>,
     acts: DoneActs,
@@ -107,6 +111,7 @@ impl Fleet {
             clock: Duration::ZERO,
             terms: Terms::new(secret),
             nodes: Nodes::default(),
+            pools: Pools::default(),
             tokens: BTreeMap::new(),
             acts: DoneActs::default(),
             bundles: BTreeMap::new(),
@@ -221,7 +226,14 @@ impl Fleet {
             Record::Led { server, term } => self.terms.begin(server, *term),
             Record::EntriesLost(_, term) => _ = self.terms.lost.insert(*term),
             Record::Acted { by, act, .. } => self.apply_act(by, act)?,
-            Record::Joined { token, key, .. } => self.nodes.enroll(token, key)?,
+            Record::Joined { node, token, key } => self.apply_join(node, token, key)?,
+            Record::Kept(node) => self.nodes.keep(node)?,
+            Record::PoolClosed { token, .. } => self.pools.0.get_mut(token)?.is_known_closed = true,
+            Record::Cloned { node, machines } => {
+                let machine = self.nodes.by_name.get_mut(node)?;
+                (machine.cloned, machine.audit) = (Some(cloned(node, machines)), None);
+            }
+            Record::Alone(node) => self.nodes.by_name.get_mut(node)?.cloned = None,
             Record::Uploaded { bundle, statements, title, .. } => {
                 self.bundles
                     .insert(bundle.clone(), Bundle { statements: statements.clone(), title: title.clone() });
@@ -239,7 +251,10 @@ impl Fleet {
                 self.rollout_mut(name)?.note(event, clock);
                 match event {
                     Event::Ordered(node, _) => _ = self.in_flight.insert((name.clone(), node.clone())),
-                    Event::Confirmed(node) => _ = self.in_flight.remove(&(name.clone(), node.clone())),
+                    Event::Confirmed(node) | Event::Replaced(node) => _ = self.in_flight.remove(&(name.clone(), node.clone())),
+                    Event::Recognized(node) if self.rollout_mut(name)?.state().members().get(node)?.in_flight => {
+                        self.in_flight.insert((name.clone(), node.clone()));
+                    }
                     _ => {}
                 }
             }
@@ -273,6 +288,8 @@ impl Fleet {
             | Command::ScheduleDrill { .. }
             | Command::ReportDrill(_) => {}
             Command::Invite { node, token, expires } => self.nodes.invite(node, token, *expires),
+            Command::InvitePool { pool, token, expires, count } => self.pools.invite(pool, token, *expires, *count),
+            Command::RevokePool(pool) => self.pools.revoke(pool),
             Command::Label(node) => self.nodes.label(node)?,
             Command::Revoke(node) => self.nodes.exclude(node, Standing::Revoked)?,
             Command::Retire(node) => self.nodes.exclude(node, Standing::Retired)?,

@@ -18,7 +18,9 @@ mod gated;
 mod limits;
 mod mixing;
 mod nodes;
+mod pools;
 mod terms;
+mod turns;
 
 pub use access::{Access, Roles};
 pub use fleet::{Assessment, Bundle, Facilities, Fleet, Inquiry, Question, TrafficTask};

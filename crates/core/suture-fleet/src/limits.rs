@@ -111,6 +111,7 @@ fn trim_groups(memberships: &mut Vec<Membership>) {
 /// Shortens a report. Refusing it could hide a crash.
 pub(crate) fn trim(report: &mut NodeReport) {
     report.version = clip(&report.version, VERSION_BYTES_MAX);
+    report.machine = report.machine.as_deref().map(|machine| clip(machine, SENTENCE_BYTES_MAX));
     report.patches.retain(|patch| patch.rollout.len() <= NAME_BYTES_MAX);
     report.patches.truncate(PATCHES_MAX);
     for patch in &mut report.patches {

@@ -11,6 +11,8 @@ use suture_fleet_api::node::{MemoryAudit, NodeReport, PatchReport, Peer};
 use suture_fleet_api::view::{NodeState, NodeView};
 use suture_rollout::{Node, Observed};
 
+use crate::turns::Turns;
+
 /// The longest time between two reports.
 pub(crate) const HEARTBEAT: Duration = Duration::from_secs(5);
 /// A node is silent when it has missed three reports.
@@ -53,6 +55,11 @@ pub(crate) struct Machine {
     pub(crate) last: Option<(Duration, NodeReport)>,
     /// The current second, and the number of reports in it.
     pub(crate) rate: (u64, u32),
+    /// The token of the pool with which it has joined.
+    pub(crate) pool: Option<String>,
+    /// Present while several machines report with its identity: which, and what to do.
+    pub(crate) cloned: Option<String>,
+    pub(crate) turns: Turns,
 }
 
 impl Machine {
@@ -88,6 +95,8 @@ impl Machine {
                 .map(|patch| patch.rollout.clone())
                 .collect(),
             audit: self.audit.clone(),
+            machine: report.and_then(|report| report.machine.clone()),
+            cloned: self.cloned.clone(),
         }
     }
 }
@@ -140,6 +149,29 @@ impl Nodes {
         self.invitations.insert(token.to_owned(), Invitation { node: node.clone(), expires, key: None });
     }
 
+    /// `named` with the region, labels and groups that the node has or is invited with, where it names no others.
+    pub(crate) fn completed(&self, named: &Node) -> Node {
+        let Some(machine) = self.by_name.get(&named.name) else { return named.clone() };
+        let invited = machine.invitation.as_ref().and_then(|token| self.invitations.get(token));
+        let mut node = invited.map_or(&machine.node, |invitation| &invitation.node).clone();
+        node.labels.extend(named.labels.clone());
+        node.groups.extend(named.groups.clone());
+        if !named.region.is_empty() {
+            node.region.clone_from(&named.region);
+        }
+        node
+    }
+
+    /// Changes what the last invitation of a node gives it.
+    pub(crate) fn keep(&mut self, node: &Node) -> Option<()> {
+        let machine = self.by_name.get_mut(&node.name)?;
+        self.invitations.get_mut(machine.invitation.as_ref()?)?.node = node.clone();
+        if !machine.has_joined {
+            machine.node = node.clone();
+        }
+        Some(())
+    }
+
     pub(crate) fn enroll(&mut self, token: &str, key: &str) -> Option<()> {
         let invitation = self.invitations.get_mut(token)?;
         invitation.key = Some(key.to_owned());
@@ -164,7 +196,7 @@ impl Nodes {
 
     pub(crate) fn exclude(&mut self, name: &str, standing: Standing) -> Option<()> {
         let machine = self.by_name.get_mut(name)?;
-        (machine.invitation, machine.last) = (None, None);
+        (machine.invitation, machine.last, machine.cloned) = (None, None, None);
         if machine.standing != Standing::Retired {
             machine.standing = standing;
         }

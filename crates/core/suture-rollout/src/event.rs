@@ -22,6 +22,10 @@ pub enum Event {
     Joined(Node),
     /// This node no longer exists.
     Retired(String),
+    /// Another machine has the name of this node. Nothing that was known of the last one counts.
+    Replaced(String),
+    /// The machine that took this name turns out to have what the last one had, which counts again.
+    Recognized(String),
     /// This node carries these members of consensus groups.
     Seated(String, BTreeSet<Seat>),
     /// An operator's request was accepted.

@@ -21,6 +21,8 @@ pub enum Input {
     Join(Node),
     /// The node with this name no longer exists.
     Retire(String),
+    /// A machine has joined under this name, which another had. Send it before [`Self::Join`].
+    Replace(String),
     /// The node with this name reports.
     Report(String, Report),
     /// The node with this name reported this before the rollout was planned. It doesn't count as fresh.

@@ -5,6 +5,7 @@ mod census;
 mod groups;
 mod observations;
 mod progress;
+mod replacement;
 mod reports;
 mod requests;
 mod rollback;
@@ -89,7 +90,11 @@ impl Rollout {
                     self.record(Event::Retired(node));
                 }
             }
-            Input::Report(node, report) => self.take_report(&node, report)?,
+            Input::Replace(node) => self.replace_machine(node)?,
+            Input::Report(node, report) => {
+                self.recognize(&node, &report);
+                self.take_report(&node, report)?;
+            }
             Input::EarlierReport(node, report) => {
                 let member = self.member(&node)?;
                 if self.seen.last_report(member.slot).is_none() {

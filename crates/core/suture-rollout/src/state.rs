@@ -1,5 +1,7 @@
 //! The part of a rollout that survives a restart. Only events change it.
 
+mod replacement;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -105,6 +107,8 @@ pub struct Member {
     pub(crate) slot: usize,
     /// Whether it has the labels of the plan, which no child plan changes.
     has_labels: bool,
+    /// What was known of the last machine with this name, until a decision is made without it.
+    pub(crate) former: Option<Box<Member>>,
 }
 
 impl Member {
@@ -275,6 +279,7 @@ impl State {
 
     /// Returns `None` if the event names a node, stage or plan that doesn't fit.
     pub(crate) fn apply(&mut self, event: &Event) -> Option<()> {
+        self.forget_formers(event);
         match event {
             Event::LeaderChanged(term) => {
                 let before = std::mem::replace(&mut self.generation.term, *term);
@@ -293,6 +298,8 @@ impl State {
                 self.members.get_mut(node)?.retired = true;
                 self.seat(node, None)?;
             }
+            Event::Replaced(node) => self.members.get_mut(node)?.start_afresh(),
+            Event::Recognized(node) => self.members.get_mut(node)?.resume_former()?,
             Event::Seated(node, seats) => self.seat(node, Some(seats))?,
             Event::Recalled(node) => self.members.get_mut(node)?.recalled = true,
             Event::Activation(point) => self.move_point(*point)?,

@@ -69,6 +69,8 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         Event::Soaked(time) if !time.is_zero() => return None,
         Event::Soaked(_) => "the stage has its nodes, and soaks".to_owned(),
         Event::LeaderChanged(term) => format!("a server leads in term {}.{}", term.timeline, term.epoch),
+        Event::Replaced(node) => format!("{node} is a new machine"),
+        Event::Recognized(node) => format!("{node} has what the last machine had"),
         Event::Retired(node) => format!("{node} leaves the fleet"),
         Event::Accepted(signed) => request(signed),
         Event::Ordered(node, order) => {

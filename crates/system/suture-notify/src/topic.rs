@@ -28,7 +28,7 @@ impl Topic {
             ("rollout", "verdict" | "gate") | ("operator", "report-drill") => Self::Verdicts,
             // A request has a line only if the server paused, and an audit only if it found drift.
             ("rollout", "alarm" | "request" | "attempt-failed")
-            | ("node", "audit")
+            | ("node", "audit" | "cloned" | "pool-closed")
             | ("drill", "overdue")
             | ("server", "entries-lost") => Self::Alarms,
             ("rollout", "rolling-back" | "rolled-back") => Self::Rollbacks,

@@ -89,6 +89,7 @@ impl Backend for Echo {
             position: Position::default(),
             nodes: vec![],
             rollouts: vec![],
+            pools: vec![],
         })
     }
     async fn rollout(&self, name: String) -> Result<RolloutView> {

@@ -58,12 +58,14 @@ struct Shared {
     is_report_due: bool,
     report_every_ms: u32,
     last_report: Option<Instant>,
+    /// Whether the server has told this machine to join its pool again, because it is a clone.
+    must_rejoin: bool,
     problems: Problems,
 }
 
 impl Shared {
     fn is_failing(&self) -> bool {
-        self.problems.has("desired") || self.problems.has("report")
+        self.problems.has("desired") || self.problems.has("report") || self.problems.has("cloned")
     }
 }
 

@@ -28,8 +28,7 @@ pub(crate) enum FleetCommand {
     Nodes,
     Invite(InviteArgs),
     Label(LabelArgs),
-    /// Revoke the certificates and join tokens of a node; it keeps its place in rollouts
-    Revoke(NodeArgs),
+    Revoke(RevokeArgs),
     /// Revoke a node that no longer exists, so that no rollout waits for it
     Retire(NodeArgs),
     Token(TokenArgs),
@@ -86,10 +85,22 @@ pub(crate) struct PlacementArgs {
     pub(crate) group: Vec<String>,
 }
 
-/// Print a token with which one machine can join as this node
+/// Revoke the certificates and join tokens of a node; it keeps its place in rollouts
+#[derive(Debug, Args)]
+pub(crate) struct RevokeArgs {
+    #[command(flatten)]
+    pub(crate) node: NodeArgs,
+
+    /// NODE is a pool: revoke its tokens, and keep the nodes that have joined
+    #[arg(long)]
+    pub(crate) pool: bool,
+}
+
+/// Print a token with which a machine can join as this node
 ///
 /// Give it to `suture agent --token-file FILE`. It works once. A machine that had the name loses it
-/// then.
+/// then. The new one starts afresh in all rollouts. It keeps the labels, region and groups, and gets
+/// those that you name.
 #[derive(Debug, Args)]
 pub(crate) struct InviteArgs {
     #[command(flatten)]
@@ -97,6 +108,10 @@ pub(crate) struct InviteArgs {
 
     #[command(flatten)]
     pub(crate) placement: PlacementArgs,
+
+    /// Let this many machines join, as a pool; each is named NODE-…, and has only what you name here
+    #[arg(long, value_name = "N")]
+    pub(crate) count: Option<u32>,
 
     /// How long the token can be used
     #[arg(long, value_name = "TIME", default_value = "24h", value_parser = duration::span)]

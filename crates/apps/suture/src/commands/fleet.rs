@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::json;
 use suture_fleet_api::act::{Command, digest};
-use suture_fleet_api::view::{FleetView, LogLine, NodeState, NodeView};
+use suture_fleet_api::view::{FleetView, LogLine, NodeState, NodeView, PoolView};
 use suture_host::Failure;
 use suture_report::words;
 use suture_rollout::Node;
@@ -15,7 +15,7 @@ use suture_transport::{OperatorClient, secret};
 
 use super::connection::{Connection, document};
 use crate::args::connection::Reason;
-use crate::args::fleet::{FleetArgs, FleetCommand, LabelArgs, NodeArgs, PlacementArgs};
+use crate::args::fleet::{FleetArgs, FleetCommand, LabelArgs, NodeArgs, PlacementArgs, RevokeArgs};
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
@@ -30,7 +30,10 @@ pub(super) fn run(args: &FleetArgs, console: &Console) -> Result<Exit, Failure> 
         }
         FleetCommand::Invite(args) => {
             let node = placed(Node { name: args.node.name.clone(), ..Node::default() }, &args.placement);
-            let command = |token, expires| Command::Invite { node, token, expires };
+            let command = |token, expires| match args.count {
+                Some(count) => Command::InvitePool { pool: node, token, expires, count },
+                None => Command::Invite { node, token, expires },
+            };
             issue(&server, command, args.duration, &args.node.reason, console)
         }
         FleetCommand::Token(args) => {
@@ -38,7 +41,11 @@ pub(super) fn run(args: &FleetArgs, console: &Console) -> Result<Exit, Failure> 
             issue(&server, command, args.duration, &args.reason, console)
         }
         FleetCommand::Label(args) => label(&server, args),
-        FleetCommand::Revoke(NodeArgs { name, reason }) => {
+        FleetCommand::Revoke(RevokeArgs { node: NodeArgs { name, reason }, pool: true }) => {
+            let done = format!("the tokens of the pool {name} are revoked");
+            server.act_and_answer(Command::RevokePool(name.clone()), reason, &done)
+        }
+        FleetCommand::Revoke(RevokeArgs { node: NodeArgs { name, reason }, pool: false }) => {
             server.act_and_answer(Command::Revoke(name.clone()), reason, &format!("{name} is revoked"))
         }
         FleetCommand::Retire(NodeArgs { name, reason }) => {
@@ -91,7 +98,7 @@ fn label(server: &Connection<'_>, args: &LabelArgs) -> Result<Exit, Failure> {
 }
 
 fn nodes(fleet: &FleetView, look: &Look) -> String {
-    if fleet.nodes.is_empty() {
+    if fleet.nodes.is_empty() && fleet.pools.is_empty() {
         return "the fleet has no nodes; `suture fleet invite NODE` adds one\n".to_owned();
     }
     let mut page = Page::new(*look);
@@ -100,6 +107,13 @@ fn nodes(fleet: &FleetView, look: &Look) -> String {
     let head = ["NODE", "STATE", "AGENT", "REGION", "LABELS", "GROUPS", "PATCHES"];
     let head = head.map(|word| (word.to_owned(), Tone::Faint)).to_vec();
     page.table(&[Column::Left; 7], [head].into_iter().chain(fleet.nodes.iter().map(node_row)).collect());
+    for why in fleet.nodes.iter().filter_map(|view| view.cloned.as_ref()) {
+        page.line(&clean(why));
+    }
+    for PoolView { pool, left, expires } in &fleet.pools {
+        let machines = counted(*left as usize, "more machine");
+        page.line(&format!("{machines} can join the pool {} until {expires:.0}", clean(&pool.name)));
+    }
     page.finish()
 }
 
@@ -107,6 +121,7 @@ fn node_row(view: &NodeView) -> Vec<Cell> {
     let cell = |text: String| (if text.is_empty() { "-".to_owned() } else { text }, Tone::Plain);
     let (state, tone) = match view.state {
         NodeState::Invited => ("invited", Tone::Plain),
+        NodeState::Online if view.cloned.is_some() => ("cloned", Tone::Bad),
         NodeState::Online => ("online", Tone::Good),
         NodeState::Silent => ("silent", Tone::Bad),
         NodeState::Revoked => ("revoked", Tone::Warn),

@@ -15,6 +15,10 @@ impl Record {
             Self::Led { .. } => "server.lead",
             Self::EntriesLost(..) => "server.entries-lost",
             Self::Joined { .. } => "node.join",
+            Self::Kept(_) => "node.keep",
+            Self::PoolClosed { .. } => "node.pool-closed",
+            Self::Cloned { .. } => "node.cloned",
+            Self::Alone(_) => "node.alone",
             Self::Audited { .. } => "node.audit",
             Self::Draining { .. } => "node.drain",
             Self::Restored(_) => "node.restore",
@@ -37,6 +41,13 @@ impl Record {
             }
             Self::Refused { by: None, why, .. } => why.clone(),
             Self::Joined { node, .. } => format!("{node} joined"),
+            Self::Kept(node) => format!("{} keeps the region, labels and groups that it had", node.name),
+            Self::PoolClosed { pool, .. } => format!(
+                "a machine can't join the pool {pool}, and gets no patches: its token has expired or is \
+                 used up; make one with `suture fleet invite {pool} --count N`"
+            ),
+            Self::Cloned { node, machines } => cloned(node, machines),
+            Self::Alone(node) => format!("only one machine reports as {node} again"),
             Self::Uploaded { by, bundle, title, .. } => {
                 format!("{by} uploaded bundle {bundle:.12} ({title})")
             }
@@ -60,7 +71,7 @@ impl RolloutRecord {
             Self::Judged { .. } => "verdict",
             Self::Event(event) => match event {
                 Event::LeaderChanged(_) => "lead",
-                Event::Joined(_) | Event::Retired(_) | Event::Seated(..) => "member",
+                Event::Joined(_) | Event::Retired(_) | Event::Seated(..) | Event::Replaced(_) | Event::Recognized(_) => "member",
                 Event::Accepted(_) => "request",
                 Event::Ordered(..) | Event::Recalled(_) => "order",
                 Event::Activation(_) => "activation",
@@ -99,11 +110,22 @@ impl RolloutRecord {
     }
 }
 
+/// Says that several machines have one identity, and what to do.
+pub fn cloned(node: &str, machines: &[String]) -> String {
+    let which = if machines.is_empty() { String::new() } else { format!(" ({})", machines.join("; ")) };
+    format!(
+        "two machines report with the identity of {node}{which}, so neither counts as protected; \
+         give the clone a token for another name, from `suture fleet invite`"
+    )
+}
+
 fn event(event: &Event) -> Option<String> {
     Some(match event {
         Event::Accepted(signed) if signed.by == SERVER && signed.request == Request::Pause => {
             format!("the server paused the rollout: {}", signed.reason)
         }
+        Event::Replaced(node) => format!("{node} starts afresh, because a machine has taken its name"),
+        Event::Recognized(node) => format!("{node} has what it had before, and goes on from there"),
         Event::AttemptFailed(node, why) => format!("{node} didn't get the patch: {why}"),
         Event::StageStarted(stage) => format!("stage {} began", stage.saturating_add(1)),
         Event::Soaked(time) if time.is_zero() => "the stage has all of its nodes, and soaks".to_owned(),
@@ -139,6 +161,10 @@ fn command(command: &Command) -> String {
         Command::Create { bundle, .. } => format!("planned the rollout of bundle {bundle:.12}"),
         Command::Steer { request, .. } => steering(request),
         Command::Invite { node, .. } => format!("invited {}", node.name),
+        Command::InvitePool { pool, expires, count, .. } => {
+            format!("invited up to {count} machines to the pool {}, until {expires:.0}", pool.name)
+        }
+        Command::RevokePool(pool) => format!("revoked the tokens of the pool {pool}"),
         Command::Label(node) => format!("changed the labels of {}", node.name),
         Command::Revoke(node) => format!("revoked the certificates of {node}"),
         Command::Retire(node) => format!("retired {node}"),

@@ -79,10 +79,14 @@ impl Fleet {
                 self.steer(acted, rollout, signed)?;
             }
             Command::Invite { node, token, expires } => {
-                check_node(node)?;
                 self.check_token(token, *expires)?;
-                self.record(acted);
+                self.invite(acted, node)?;
             }
+            Command::InvitePool { pool, token, expires, count } => {
+                self.check_token(token, *expires)?;
+                self.invite_pool(acted, pool, *count)?;
+            }
+            Command::RevokePool(pool) => self.revoke_pool(acted, pool)?,
             Command::Label(node) => {
                 check_node(node)?;
                 self.change_node(acted, &node.name)?;
@@ -137,7 +141,8 @@ impl Fleet {
             BadInput
                 .because(format!("the token would expire at {expires:.0}; give a time within the next year"))
         })?;
-        require(!self.tokens.contains_key(token) && !self.nodes.invitations.contains_key(token), || {
+        let invites = self.nodes.invitations.contains_key(token) || self.pools.0.contains_key(token);
+        require(!self.tokens.contains_key(token) && !invites, || {
             Conflict.because("another token has this secret; make a random one")
         })
     }

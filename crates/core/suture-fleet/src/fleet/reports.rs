@@ -1,10 +1,9 @@
-//! Lets nodes join, and passes their reports to the rollouts.
+//! Passes the reports of nodes to the rollouts.
 
 use std::sync::Arc;
 
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::Unavailable;
-use suture_fleet_api::act::digest;
 use suture_fleet_api::node::{MemoryAudit, NodeReport, PatchReport, Peer, Receipt};
 use suture_fleet_api::record::{Record, RolloutRecord, SERVER};
 use suture_rollout::{Event, Input, Membership, Report, Request, Signed, Term};
@@ -16,22 +15,6 @@ use crate::nodes::patch_of;
 const REPORTS_PER_SECOND_MAX: u32 = 50;
 
 impl Fleet {
-    /// Redeems a join token for the machine whose public key has this SHA-256.
-    pub fn join(&mut self, secret: &str, key: &str) -> Result<Peer, ApiError> {
-        let token = digest(secret.as_bytes());
-        let (node, is_new) = self
-            .nodes
-            .invitation(&token, key, self.now)
-            .map(|invitation| (invitation.node.name.clone(), invitation.key.is_none()))
-            .inspect_err(|error| self.refuse_unknown("join", error))?;
-        if is_new {
-            self.record(Record::Joined { node: node.clone(), token: token.clone(), key: key.to_owned() });
-            self.history.forget(&node);
-            self.introduce(&node);
-        }
-        Ok(Peer { node, enrollment: token })
-    }
-
     /// Refuses a certificate that has been revoked.
     pub fn admit(&mut self, peer: &Peer) -> Result<(), ApiError> {
         self.nodes.of_peer(peer).map(drop)
@@ -64,11 +47,12 @@ impl Fleet {
         })?;
         // After a silence any sequence counts: the machine may have been restored from a snapshot.
         let is_late = machine.report(self.clock).is_some_and(|last| last.sequence >= report.sequence);
+        trim(&mut report);
+        let receipt = self.watch_identity(node, &mut report);
         if self.terms.is_beyond_log(report.seen) {
             self.note_loss(node, report.seen.term);
         }
-        if !is_late {
-            trim(&mut report);
+        if !is_late || receipt.cloned.is_some() {
             self.reports += 1;
             self.history.add(node, self.clock, &std::mem::take(&mut report.samples));
             self.take_audit(node, report.audit.take());
@@ -82,7 +66,7 @@ impl Fleet {
             }
             self.nodes.of_peer(peer)?.last = Some((self.clock, report));
         }
-        Ok(Receipt { position: self.terms.sealed_position() })
+        Ok(Receipt { position: self.terms.sealed_position(), ..receipt })
     }
 
     /// Makes a node known to a rollout that has to know of it.
@@ -119,7 +103,7 @@ impl Fleet {
         let Some(member) = before.members().get(node) else { return };
         let (order, stage) = (member.order, before.stage());
         let is_of_earlier_timeline = self.terms.is_before_fail_over(patch.generation.term);
-        if before.covers(member) && patch.generation > order.generation && is_of_earlier_timeline {
+        if before.covers(member) && patch.generation > member.last_generation() && is_of_earlier_timeline {
             self.pause_after_loss(rollout);
         }
         let report = Report {

@@ -24,6 +24,7 @@ impl Fleet {
             leader: self.terms.leader.clone(),
             position: Position { term: self.terms.current, size: self.terms.size, seal: None },
             nodes: self.nodes.by_name.values().map(|machine| machine.view(self.clock)).collect(),
+            pools: self.pools.views(self.now),
             rollouts: self
                 .rollouts
                 .iter()

@@ -2,6 +2,7 @@
 
 mod consensus;
 mod drills;
+mod machines;
 mod nodes;
 mod operators;
 mod rollouts;

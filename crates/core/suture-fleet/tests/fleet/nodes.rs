@@ -29,11 +29,13 @@ fn a_node_that_joins_again_keeps_its_patch_and_its_old_certificate_ends() {
     world.start("fix", "").unwrap();
     world.run(15);
     let token = world.invite("a");
-    world.report("a", |_| {}).unwrap();
+    let mut patches = Vec::new();
+    world.report("a", |report| patches.clone_from(&report.patches)).unwrap();
     let new = world.fleet.join(&token, "new key").unwrap();
     world.report("a", |_| {}).unwrap_err();
     world.peers.insert("a".to_owned(), new);
-    world.report("a", |report| report.sequence = 1).unwrap();
+    world.report("a", |report| (report.sequence, report.patches) = (1, patches)).unwrap();
+    assert_eq!(world.order("a"), Some(Desired::On));
     assert_eq!(world.fleet.view().nodes[0].patches, ["fix"]);
 }
 

@@ -104,6 +104,7 @@ fn of_node<'e>(event: &'e Event, stages: &Stages, nodes: &Nodes) -> Option<(&'e 
         Event::Accepted(Signed { by, request: Request::Retry(node), .. }) => {
             (node, format!("tried again by {by}"))
         }
+        Event::Replaced(node) if is_under_way => (node, "joined again, and started afresh".to_owned()),
         Event::Retired(node) if is_under_way && nodes.has(node) => {
             (node, "retired after the start".to_owned())
         }

@@ -1,6 +1,7 @@
 //! Counts how long each node ran with and without the patch, and how many had it at each moment.
 
 use std::collections::BTreeMap;
+use std::mem::swap;
 
 use jiff::Timestamp;
 use suture_fleet_api::record::RolloutRecord;
@@ -32,6 +33,8 @@ struct Member {
     is_installed: bool,
     is_patched: bool,
     is_skipped: bool,
+    /// The last machine with this name.
+    former: Option<Box<Member>>,
 }
 
 impl Nodes {
@@ -73,6 +76,16 @@ impl Nodes {
                 self.change(&node.name, at, stages, |member| member.is_target = !member.is_target);
             }
             Event::Retired(node) => self.change(node, at, stages, |member| member.is_target = false),
+            Event::Replaced(node) => self.change(node, at, stages, |member| {
+                let mut former = Box::<Member>::default();
+                member.swap_machine(&mut former);
+                member.former = Some(former);
+            }),
+            Event::Recognized(node) => self.change(node, at, stages, |member| {
+                if let Some(mut former) = member.former.take() {
+                    member.swap_machine(&mut former);
+                }
+            }),
             Event::Ordered(node, order) => {
                 self.first_order.get_or_insert(at);
                 let stage = matches!(order.desired, Desired::On | Desired::Dark)
@@ -146,6 +159,15 @@ impl Nodes {
 }
 
 impl Member {
+    /// Swaps what holds for a machine, and not for its name.
+    fn swap_machine(&mut self, other: &mut Self) {
+        swap(&mut self.unconfirmed, &mut other.unconfirmed);
+        swap(&mut self.is_on, &mut other.is_on);
+        swap(&mut self.is_installed, &mut other.is_installed);
+        swap(&mut self.is_patched, &mut other.is_patched);
+        swap(&mut self.is_skipped, &mut other.is_skipped);
+    }
+
     /// Adds the time since the last call to the state that the node has had since.
     fn count(&mut self, started: Option<Timestamp>, now: Timestamp) {
         if let (Some(last), Some(started), true) = (self.counted_until.replace(now), started, self.is_target)

@@ -130,7 +130,7 @@ impl Observations {
     /// Restarts the timers that an event concerns.
     pub(super) fn note(&mut self, event: &Event, state: &State) {
         match event {
-            Event::Ordered(node, _) | Event::Recalled(node) => {
+            Event::Ordered(node, _) | Event::Recalled(node) | Event::Recognized(node) => {
                 self.of(state.members[node].slot).ordered_at = self.clock;
             }
             Event::Soaked(time) => {

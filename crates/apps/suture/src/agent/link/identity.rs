@@ -117,9 +117,11 @@ impl Identity {
     }
 
     /// Joins if the node has no certificate, or has one that doesn't work and a new token.
+    /// A clone in a pool uses the same token again.
     fn join(&mut self, link: &Link) -> Attempt {
         let token = match &self.stored.current {
             None => Some(self.token()?),
+            Some(_) if link.lock().must_rejoin => Some(self.token()?),
             Some(_) if !link.lock().is_failing() => None,
             Some(current) => self.token().ok().filter(|token| Digest::of(token.as_bytes()) != current.token),
         };
@@ -132,6 +134,7 @@ impl Identity {
         tracing::info!("the node has joined as `{}`", issued.node.escape_debug());
         self.adopt(Certified { issued, key, received: Timestamp::now(), token: digest }, link)?;
         (self.stored.joining, self.is_written) = (None, false);
+        link.change(|shared| (shared.must_rejoin, shared.is_report_due) = (false, true));
         Ok(())
     }
 

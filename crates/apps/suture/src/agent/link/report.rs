@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use suture_agent::{Sequence, report_interval};
 use suture_fleet_api::ErrorKind;
-use suture_fleet_api::node::{NodeReport, Position};
+use suture_fleet_api::node::{NodeReport, Position, Remedy};
 use suture_fleet_api::signal::Sample;
 use suture_host::files;
 use suture_signals::Sampler;
@@ -21,6 +21,8 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(1);
 const SAMPLES_MAX: usize = 120;
 /// The least time between two writes of the server's position.
 const STORE_EVERY: Duration = Duration::from_secs(5);
+const CLONED: &str = "another machine reports with the identity of this one, so neither counts as protected; \
+    if this is the clone, put a token for another name into its token file";
 
 /// `link.json`.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -37,6 +39,8 @@ struct Reporter<'a> {
     stored_at: Instant,
     sequence: Sequence,
     seen: Position,
+    /// The number of the last receipt.
+    receipt: Option<u64>,
     /// The samples without a receipt, and when they were taken.
     samples: VecDeque<(Instant, Sample)>,
 }
@@ -47,8 +51,15 @@ pub(super) fn keep(link: &Link, path: &Path) {
     let stored: Counters = serde_json::from_str(&text).unwrap_or_default();
     let sequence = Sequence::after(stored.block, Timestamp::now());
     let seen = if stored.fleet == link.fleet { stored.seen } else { Position::default() };
-    Reporter { link, path, stored, stored_at: Instant::now(), sequence, seen, samples: VecDeque::new() }
+    Reporter { link, path, stored, stored_at: Instant::now(), sequence, seen, receipt: None, samples: VecDeque::new() }
         .run();
+}
+
+/// It is read each time, because a clone of a running machine may get another host name.
+fn machine() -> String {
+    let host = nix::unistd::gethostname().unwrap_or_default();
+    let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    format!("host {}, boot {boot:.8}, agent {}", host.display(), std::process::id())
 }
 
 impl Reporter<'_> {
@@ -76,7 +87,10 @@ impl Reporter<'_> {
             sleep(REQUEST_GAP.saturating_sub(sent.elapsed()));
             pause = if let Ok(receipt) = answer {
                 (retry, self.seen) = (Retry::default(), self.seen.max(receipt.position));
+                self.receipt = receipt.number;
+                self.link.problem("cloned", receipt.cloned.map(|_| CLONED.to_owned()));
                 let mut shared = self.link.lock();
+                shared.must_rejoin = receipt.cloned.is_some_and(|remedy| shared.must_rejoin || remedy == Remedy::Rejoin);
                 shared.last_report = Some(sent);
                 self.link.changed.notify_all();
                 // With one report for each sample, it goes out at once, and gates see harm a second sooner.
@@ -108,6 +122,8 @@ impl Reporter<'_> {
             groups: shared.outbox.groups.clone(),
             sequence: self.sequence.take(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            machine: Some(machine()),
+            receipt: self.receipt,
             seen: self.seen,
             samples: self.samples.iter().map(aged).collect(),
             audit: shared.outbox.audit.clone(),

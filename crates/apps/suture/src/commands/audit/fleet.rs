@@ -133,6 +133,8 @@ mod tests {
         NodeView {
             node: suture_rollout::Node::default(),
             state: NodeState::Online,
+            machine: None,
+            cloned: None,
             version: None,
             patches: Vec::new(),
             audit,

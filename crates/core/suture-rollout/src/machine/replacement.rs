@@ -1,0 +1,33 @@
+//! A machine that joins under a known name starts afresh, and gets the patch as a late node does.
+//!
+//! It may be the same machine with a new certificate. Its reports show that, and it then keeps its patch.
+
+use super::Rollout;
+use crate::event::Event;
+use crate::generation::Generation;
+use crate::input::Refusal;
+use crate::node::Report;
+
+impl Rollout {
+    pub(super) fn replace_machine(&mut self, node: String) -> Result<(), Refusal> {
+        let member = self.member(&node)?;
+        let (slot, is_blank) = (member.slot, member.is_blank());
+        self.seen.set_report(slot, None, None);
+        if !is_blank {
+            self.record(Event::Replaced(node));
+        }
+        Ok(())
+    }
+
+    /// It knows an order of the last machine, or its processes run what that one was told to run.
+    pub(super) fn recognize(&mut self, node: &str, report: &Report) {
+        let Some(former) = self.state.members.get(node).and_then(|member| member.former.as_ref()) else {
+            return;
+        };
+        let knows_order = report.generation != Generation::default();
+        let has_patch = former.is_ordered_in() && former.order.desired.is_met_by(report.observed);
+        if report.generation <= former.order.generation && (knows_order || has_patch) {
+            self.record(Event::Recognized(node.to_owned()));
+        }
+    }
+}
