@@ -8,7 +8,7 @@ use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{BadInput, Unavailable};
 use suture_fleet_api::act::{Act, Credentials};
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Peer, Receipt, RenewRequest};
-use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView};
+use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_transport::{Ca, csr_key_digest};
 use suture_web::{Backend, Reply, Route};
 use tokio::sync::watch;
@@ -110,6 +110,19 @@ impl Backend for Server {
 
     fn rollout(&self, name: String) -> impl Reply<RolloutView> {
         self.engine.call(move |leader| leader.rollout(&name))
+    }
+
+    /// One job for each bundle, so that reports and the lease don't wait for all of them.
+    fn signer(&self, name: String, before: Option<Timestamp>) -> impl Reply<Vec<SignedPatch>> {
+        async move {
+            let (person, bundles) = self.engine.call(move |leader| leader.signer(&name)).await?;
+            let (before, mut patches) = (before.unwrap_or(Timestamp::MAX), Vec::new());
+            for bundle in bundles {
+                let person = person.clone();
+                patches.extend(self.engine.call(move |leader| leader.signed_patch(&person, &bundle, before)).await?);
+            }
+            Ok(patches)
+        }
     }
 
     fn log(&self, rollout: Option<String>, from: Option<u64>) -> impl Reply<Vec<LogLine>> {

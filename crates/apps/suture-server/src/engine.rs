@@ -165,6 +165,7 @@ impl Engine {
                 if leader.replica.trust.refresh() {
                     leader.replica.bundles.forget_decisions();
                 }
+                leader.fleet.announce_keys(&leader.replica.trust.authority.root);
             }
             let began = Instant::now();
             let more =

@@ -1,6 +1,7 @@
 //! A replica while it leads: restores the fleet from the log, and commits what changes.
 
 mod requests;
+mod signers;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -6,7 +6,7 @@ import { address, card, time } from "./parts.js";
 /** @import { LogLine } from "./types.js" */
 
 const LINES_MAX = 500;
-const TROUBLE = /\.(alarm|attempt-failed|cloned|pool-closed|refused|entries-lost|rolling-back)$/;
+const TROUBLE = /\.(alarm|attempt-failed|cloned|pool-closed|refused|entries-lost|key-expires|rolling-back)$/;
 const MILESTONE = /\.(stage|completed|rolled-back)$/;
 
 /**

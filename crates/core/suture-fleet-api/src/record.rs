@@ -106,6 +106,15 @@ pub enum Record {
     Restored(String),
     /// This node has seen entries of this term that the database lost, in a fail-over or a restore.
     EntriesLost(String, Term),
+    /// A key of the server's trust root ends soon, and its statements with it.
+    KeyExpires {
+        /// Its owner.
+        principal: String,
+        /// Its fingerprint.
+        key: String,
+        /// Its end.
+        at: Timestamp,
+    },
     /// A scheduled drill has not been run in time.
     DrillOverdue {
         /// The name of its scenario.

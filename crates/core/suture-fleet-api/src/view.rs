@@ -1,6 +1,7 @@
 //! The fleet and its rollouts as people and pipelines see them. Stages count from 1.
 
 mod consensus;
+mod signer;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -9,6 +10,7 @@ use utoipa::ToSchema;
 
 use crate::node::{MemoryAudit, Position};
 pub use consensus::{ActivationView, BandView, GroupView, VoterView};
+pub use signer::{SignedPatch, SignedStatement};
 
 /// What the server tells anybody.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

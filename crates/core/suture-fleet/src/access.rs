@@ -113,7 +113,7 @@ impl Access<'_> {
         let refused = |why| move || Unauthenticated.because(why);
         let signature = act.signature.as_ref().ok_or_else(refused("sign the request, or send a token"))?;
         let (principal, key) = self.key(&signature.key, now).ok_or_else(refused(
-            "the key is not in the server's trust root, has expired or is revoked; use another key",
+            "the key is not in the server's trust root, has expired or is revoked, or its owner has left; use another key",
         ))?;
         require(
             now < signature.expires && signature.expires.duration_since(now) <= SIGNATURE_LIFE,

@@ -7,6 +7,7 @@ mod desired;
 mod joining;
 mod refusals;
 mod reports;
+mod signers;
 mod snapshot;
 mod steering;
 mod tick;
@@ -84,6 +85,7 @@ pub struct Fleet {
     /// The id of the last audit.
     audit: Option<String>,
     drills: Calendar,
+    signers: signers::Signers,
     traffic: traffic::Traffic,
     #[serde(skip)]
     history: History,
@@ -119,6 +121,7 @@ impl Fleet {
             in_flight: BTreeSet::new(),
             new_plan: None,
             audit: None,
+            signers: signers::Signers::default(),
             traffic: traffic::Traffic::default(),
             history: History::default(),
             anonymous: refusals::Anonymous::default(),
@@ -262,9 +265,10 @@ impl Fleet {
                 let rollout = self.rollout_mut(name)?;
                 rollout.longest_pause_us = rollout.longest_pause_us.max(*pause_us);
             }
-            Record::Rollout(..) | Record::Refused { .. } | Record::DrillOverdue { .. } => {}
+            Record::Rollout(..) | Record::Refused { .. } | Record::DrillOverdue { .. } | Record::KeyExpires { .. } => {}
         }
         self.drills.apply(self.now, record);
+        self.signers.apply(self.now, record);
         self.terms.size += 1;
         self.note_changes(record);
         Some(())

@@ -49,7 +49,7 @@ pub use predicate::{
 };
 pub use predicate_fields::PredicateError;
 pub use rejection::{Reason, SKEW_MAX};
-pub use root::{Principal, Revocation, RootError, RootKey, TrustRoot};
+pub use root::{Departure, Principal, Revocation, RootError, RootKey, TrustRoot};
 pub use statement::{Statement, StatementError, Subject};
 pub use statement_lines::{
     ENVELOPES_MAX, FILE_LEN_MAX, LimitExceeded, Lines, WRITTEN_LEN_MAX, lines, read_lines, read_lines_for,

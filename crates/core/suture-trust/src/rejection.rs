@@ -72,6 +72,12 @@ pub enum Reason {
         /// The reason for the revocation.
         why: String,
     },
+    /// The signer has left.
+    #[error("its signer left at {at}, and the trust root doesn't list it among their older statements")]
+    SignerLeft {
+        /// Since when.
+        at: Timestamp,
+    },
     /// The signer lacks the required role.
     #[error("its signer is no {}, which is who can have {kind} it", any_of(needed))]
     RoleNotHeld {
@@ -115,6 +121,7 @@ impl Reason {
             Self::KeyNotYetValid { .. } => "key-not-yet-valid",
             Self::KeyExpired { .. } => "key-expired",
             Self::KeyRevoked { .. } => "key-revoked",
+            Self::SignerLeft { .. } => "signer-left",
             Self::RoleNotHeld { .. } => "role-not-held",
             Self::Duplicate => "duplicate",
             Self::NotTheirRefusal { .. } => "not-their-refusal",

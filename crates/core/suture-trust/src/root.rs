@@ -5,11 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use thiserror::Error;
 
+use crate::digest::Digest;
+use crate::envelope::{Envelope, IN_TOTO};
 use crate::keys::{KeyId, PublicKey};
-use crate::kind::Role;
+use crate::kind::{Kind, Role};
+use crate::statement::Statement;
 
 mod read;
 
@@ -32,6 +35,19 @@ pub struct Principal {
     pub roles: BTreeSet<Role>,
     /// Its keys, old ones too.
     pub keys: Vec<RootKey>,
+    /// Present if they have left.
+    pub left: Option<Departure>,
+}
+
+/// Since when somebody may sign no more, and what they had signed by then.
+///
+/// The list is in the trust root, so a machine needs nobody's word for what is older.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Departure {
+    /// From this moment on, their keys don't hold.
+    pub at: Timestamp,
+    /// The SHA-256 of each statement and act that keeps counting.
+    pub statements: BTreeSet<Digest>,
 }
 
 /// A key and its validity period.
@@ -45,6 +61,8 @@ pub struct RootKey {
     pub valid_until: Timestamp,
     /// The revocation, if any.
     pub revoked: Option<Revocation>,
+    /// When its owner left, if they have.
+    pub left: Option<Timestamp>,
 }
 
 /// Why a key must not be trusted, and since when.
@@ -73,13 +91,31 @@ impl Principal {
     pub fn can_sign(&self, now: Timestamp) -> bool {
         self.keys.iter().any(|key| key.holds(now))
     }
+
+    /// The time at which their key must hold for what they have `signed`. That is `known`, since when
+    /// it is known to exist, unless the trust root lists it as older than their departure.
+    pub fn judged_at(&self, signed: &[u8], known: Timestamp) -> Timestamp {
+        let listed = self.left.as_ref().filter(|left| left.statements.contains(&Digest::of(signed)));
+        let before = listed.and_then(|left| left.at.checked_sub(SignedDuration::from_nanos(1)).ok());
+        before.map_or(known, |before| before.min(known))
+    }
+
+    /// The SHA-256 and the kind of a statement, if one of their keys has signed it. It may not count.
+    pub fn statement_in(&self, envelope: &Envelope) -> Option<(Digest, Kind)> {
+        let pae = envelope.pae();
+        let has_signed = |own: &RootKey| envelope.signatures.iter().any(|one| own.key.verifies(&pae, &one.signature));
+        if envelope.payload_type != IN_TOTO || !self.keys.iter().any(has_signed) {
+            return None;
+        }
+        Some((Digest::of(&envelope.payload), Statement::parse(&envelope.payload).ok()?.kind()))
+    }
 }
 
 impl RootKey {
-    /// Whether the key is within its validity period and not revoked at `now`.
+    /// Whether the key is within its validity period at `now`, not revoked, and its owner hasn't left.
     pub fn holds(&self, now: Timestamp) -> bool {
         let is_revoked = self.revoked.as_ref().is_some_and(|revoked| revoked.at <= now);
-        self.valid_from <= now && now < self.valid_until && !is_revoked
+        self.valid_from <= now && now < self.valid_until && !is_revoked && self.left.is_none_or(|left| now < left)
     }
 }
 

@@ -217,11 +217,12 @@ impl Verifier<'_> {
             .map_err(|error| reject(&rejected, Reason::Statement(error)))?;
         rejected.kind = Some(statement.kind());
 
-        let proven = received.known_since.unwrap_or(self.now);
+        let proven = principal.judged_at(&received.envelope.payload, received.known_since.unwrap_or(self.now));
         let role = checks::subject(&statement, self.bundle)
             .and_then(|()| match statement.kind() {
                 Kind::Refused => checks::refuser(principal, &statement),
                 _ => checks::clock(&statement, proven)
+                    .and_then(|()| checks::signer_not_left(key, proven))
                     .and_then(|()| checks::key_in_force(key, &statement, proven))
                     .and_then(|()| checks::key_not_revoked(key, proven))
                     .and_then(|()| checks::role(principal, &statement)),

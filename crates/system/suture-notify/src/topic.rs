@@ -30,7 +30,7 @@ impl Topic {
             ("rollout", "alarm" | "request" | "attempt-failed")
             | ("node", "audit" | "cloned" | "pool-closed")
             | ("drill", "overdue")
-            | ("server", "entries-lost") => Self::Alarms,
+            | ("server", "entries-lost" | "key-expires") => Self::Alarms,
             ("rollout", "rolling-back" | "rolled-back") => Self::Rollbacks,
             (
                 "operator",

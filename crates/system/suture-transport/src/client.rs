@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use reqwest::Method;
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use suture_fleet_api::act::{self, Act, Credentials};
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Receipt, RenewRequest};
-use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView};
+use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_fleet_api::{ApiError, ErrorKind};
 use suture_text::page::clean;
 
@@ -124,6 +125,14 @@ impl OperatorClient {
         let proof = proof(by)?;
         parse(&self.0.send(&Method::GET, &["log"], VIEW, &|request| {
             request.headers(proof.clone()).query(&[("rollout", rollout)]).query(&[("from", from)])
+        })?)
+    }
+
+    /// The bundles about which a principal has signed something, and whether the log had that `before` a time.
+    pub fn signer(&self, by: &Credentials, name: &str, before: Timestamp) -> Result<Vec<SignedPatch>> {
+        let proof = proof(by)?;
+        parse(&self.0.send(&Method::GET, &["signers", name], FILE, &|request| {
+            request.headers(proof.clone()).query(&[("before", before.to_string())])
         })?)
     }
 

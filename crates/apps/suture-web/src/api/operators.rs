@@ -7,9 +7,10 @@ use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use serde::Serialize;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 use suture_fleet_api::act::{Act, Credentials};
-use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView};
+use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_transport::FILE_BYTES_MAX;
 use utoipa::ToSchema;
 
@@ -99,6 +100,25 @@ pub(super) async fn rollout<B: Backend>(
     Path(name): Path<String>,
 ) -> Result<Json<RolloutView>> {
     Ok(Json(backend.rollout(name).await?))
+}
+
+#[derive(Deserialize)]
+pub(super) struct Moment {
+    before: Option<Timestamp>,
+}
+
+/// The bundles about which a principal has signed something, and what each would lack without that.
+#[utoipa::path(get, path = "/v1/signers/{name}",
+    params(("name" = String, Path),
+        ("before" = Option<String>, Query, description = "What the log had before this time is older.")),
+    responses((status = OK, body = [SignedPatch])))]
+pub(super) async fn signer<B: Backend>(
+    backend: State<Arc<B>>,
+    _by: Operator,
+    Path(name): Path<String>,
+    Query(moment): Query<Moment>,
+) -> Result<Json<Vec<SignedPatch>>> {
+    Ok(Json(backend.signer(name, moment.before).await?))
 }
 
 /// Up to 500 lines of the log, in words.

@@ -12,7 +12,7 @@ use suture_fleet_api::act::{Act, Credentials};
 use suture_fleet_api::node::{
     DesiredState, Issued, JoinRequest, NodeReport, Peer, Position, Receipt, RenewRequest,
 };
-use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView};
+use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_fleet_api::{ApiError, ErrorKind};
 use suture_transport::{Ca, Endpoint, NodeClient, OperatorClient, csr, new_key};
 use suture_web::{Backend, Route};
@@ -94,6 +94,9 @@ impl Backend for Echo {
     }
     async fn rollout(&self, name: String) -> Result<RolloutView> {
         Err(ErrorKind::NotFound.because(name))
+    }
+    async fn signer(&self, _: String, _: Option<Timestamp>) -> Result<Vec<SignedPatch>> {
+        Ok(Vec::new())
     }
     async fn log(&self, rollout: Option<String>, from: Option<u64>) -> Result<Vec<LogLine>> {
         let (at, text) = (Timestamp::UNIX_EPOCH, "a\n\nevent: b");

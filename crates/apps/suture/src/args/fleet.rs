@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, Subcommand, ValueHint};
+use jiff::Timestamp;
 
 use super::connection::{ConnectionArgs, Reason};
 use super::duration;
@@ -40,6 +41,7 @@ pub(crate) enum FleetCommand {
         #[command(flatten)]
         reason: Reason,
     },
+    Signer(SignerArgs),
     /// Show the newest 500 lines of the fleet's log
     Log {
         /// Only the lines about this rollout
@@ -153,6 +155,25 @@ pub(crate) struct TokenArgs {
 
     #[command(flatten)]
     pub(crate) reason: Reason,
+}
+
+/// List the patches that rest on a person, before they leave or their key ends
+///
+/// If a key is revoked or expires, its statements stop counting, and a process that restarts doesn't get
+/// those patches. If the person has only left, append the output of `--left` to the trust root of the
+/// server and of each node. What they signed before then keeps counting, and nothing newer does.
+#[derive(Debug, Args)]
+pub(crate) struct SignerArgs {
+    /// Their name in the trust root
+    pub(crate) principal: String,
+
+    /// Print the table for root.toml which says that they have left
+    #[arg(long)]
+    pub(crate) left: bool,
+
+    /// When they left, such as 2030-01-31T00:00:00Z [default: now]
+    #[arg(long, value_name = "TIME", requires = "left")]
+    pub(crate) at: Option<Timestamp>,
 }
 
 fn label(text: &str) -> Result<(String, String), &'static str> {

@@ -1,5 +1,7 @@
 //! `suture fleet …`: nodes, tokens and the log of a fleet.
 
+mod signer;
+
 use std::path::Path;
 use std::time::Duration;
 
@@ -55,6 +57,7 @@ pub(super) fn run(args: &FleetArgs, console: &Console) -> Result<Exit, Failure> 
             let done = format!("the tokens of {principal} are revoked");
             server.act_and_answer(Command::RevokeTokens(principal.clone()), reason, &done)
         }
+        FleetCommand::Signer(args) => signer::run(&server, args, console),
         FleetCommand::Log { rollout, from } => log(&server, rollout.as_deref(), *from, console),
         FleetCommand::Export { output } => export(&server, output, console),
     }

@@ -20,6 +20,7 @@ mod groups;
 mod harness;
 mod isolation;
 mod kills;
+mod leavers;
 mod machines;
 mod notifications;
 #[expect(dead_code, reason = "shared with other tests")]

@@ -22,6 +22,7 @@ impl Record {
             Self::Audited { .. } => "node.audit",
             Self::Draining { .. } => "node.drain",
             Self::Restored(_) => "node.restore",
+            Self::KeyExpires { .. } => "server.key-expires",
             Self::DrillOverdue { .. } => "drill.overdue",
             Self::Rollout(_, record) => return format!("rollout.{}", record.kind()),
         };
@@ -55,6 +56,10 @@ impl Record {
             Self::Draining { node, .. } => format!("{node} is drained"),
             Self::Restored(node) => format!("{node} has its traffic again"),
             Self::EntriesLost(node, _) => format!("the database has lost entries that {node} has seen"),
+            Self::KeyExpires { principal, key, at } => format!(
+                "the key {key} of {principal} expires at {at:.0}, and its statements stop counting then; \
+                 extend it, or sign again what `suture fleet signer {principal}` lists"
+            ),
             Self::DrillOverdue { scenario, due } => {
                 format!("the drill {scenario} was due at {due:.0}; run it with `suture drill run --due`")
             }

@@ -94,6 +94,7 @@ impl Fleet {
             | Record::PoolClosed { .. }
             | Record::Alone(_)
             | Record::DrillOverdue { .. }
+            | Record::KeyExpires { .. }
             | Record::EntriesLost(..) => return,
         };
         match node {

@@ -4,7 +4,7 @@ use suture_fleet_api::ErrorKind::{BadInput, Conflict, Forbidden, Unauthenticated
 use suture_fleet_api::act::{Act, Command, Credentials, Steering, digest};
 use suture_fleet_api::view::RolloutState;
 
-use crate::world::{FLEET, HOUR, Key, World, root};
+use crate::world::{FLEET, HOUR, Key, World, root, root_with};
 
 fn steer(request: Steering) -> Command {
     Command::Steer { rollout: "fix".to_owned(), request }
@@ -112,4 +112,30 @@ fn bad_requests_change_nothing_and_their_refusals_fit_into_the_log() {
         world.steer("fix", request).unwrap_err();
     }
     assert_eq!(world.texts("rollout.request").len(), 1);
+}
+
+#[test]
+fn who_has_left_can_neither_sign_nor_use_a_token() {
+    let mut world = World::new(&[]);
+    world.act("commander", issue(&world, "secret", "commander")).unwrap();
+    world.root = root_with("", &format!("[[left]]\nname = 'commander'\nat = {}\nstatements = []", world.now()));
+    assert_eq!(world.act("commander", Command::Audit).unwrap_err().code, Unauthenticated);
+    assert_eq!(world.identify(&Credentials::Token("secret".to_owned())).unwrap_err().code, Unauthenticated);
+    world.act("operator", Command::Audit).unwrap();
+}
+
+#[test]
+fn a_key_that_ends_soon_is_announced_once_also_under_the_next_leader() {
+    let mut world = World::new(&[]);
+    let (ending, revoked) = (root(""), root("revoked = { at = 2030-01-01T00:00:00Z, reason = 'lost' }"));
+    let left = ending.principals()[0].keys[0].valid_until.duration_since(world.now()).unsigned_abs();
+    let mut announced = |time, root| {
+        world.pass(time);
+        world.restart(0, 1);
+        world.fleet.announce_keys(root);
+        world.texts("server.key-expires").len()
+    };
+    assert_eq!(announced(left.saturating_sub(31 * 24 * HOUR), &ending), 0);
+    assert_eq!(announced(48 * HOUR, &revoked), 0);
+    assert_eq!([announced(HOUR, &ending), announced(HOUR, &ending)], [4, 4]);
 }

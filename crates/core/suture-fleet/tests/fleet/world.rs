@@ -102,6 +102,11 @@ fn replay(fleet: &mut Fleet, log: &[Record]) {
 
 /// `more` is added to the table of each key.
 pub(crate) fn root(more: &str) -> TrustRoot {
+    root_with(more, "")
+}
+
+/// The same, with `end` after all principals.
+pub(crate) fn root_with(more: &str, end: &str) -> TrustRoot {
     let people = ["approver", "commander", "operator", "reviewer"].map(|name| {
         format!(
             "[[principal]]\nname = '{name}'\nteam = '{name}'\nroles = ['{name}']\n[[principal.key]]\npublic = '{}'\n\
@@ -109,7 +114,7 @@ pub(crate) fn root(more: &str) -> TrustRoot {
             Key::of(name).1
         )
     });
-    TrustRoot::parse(&format!("schema = 1\n{}", people.concat())).unwrap()
+    TrustRoot::parse(&format!("schema = 1\n{}{end}", people.concat())).unwrap()
 }
 
 impl World {

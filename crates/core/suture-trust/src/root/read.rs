@@ -8,7 +8,8 @@ use serde::Deserialize;
 use suture_text::{WrittenTime, mistake};
 use toml::Spanned;
 
-use super::{Principal, Revocation, RootError, RootKey, TrustRoot};
+use super::{Departure, Principal, Revocation, RootError, RootKey, TrustRoot};
+use crate::digest::Digest;
 use crate::keys::PublicKey;
 use crate::kind::Role;
 use crate::text::{check_text, error_line};
@@ -24,6 +25,17 @@ struct WireRoot {
     schema: Spanned<u32>,
     #[serde(default)]
     principal: Vec<WirePrincipal>,
+    #[serde(default)]
+    left: Vec<WireDeparture>,
+}
+
+/// It stands beside the principals, so that it can be appended to the file.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WireDeparture {
+    name: Spanned<String>,
+    at: Spanned<WrittenTime>,
+    statements: Option<BTreeSet<Digest>>,
 }
 
 #[derive(Deserialize)]
@@ -97,9 +109,29 @@ fn collect(wire: WireRoot) -> Result<TrustRoot, Fault> {
             }
             keys.push(key);
         }
-        root.principals.push(Principal { name, team, roles, keys });
+        root.principals.push(Principal { name, team, roles, keys, left: None });
     }
+    wire.left.into_iter().try_for_each(|left| depart(&mut root, left))?;
     Ok(root)
+}
+
+fn depart(root: &mut TrustRoot, wire: WireDeparture) -> Result<(), Fault> {
+    let (name, at) = (name(&wire.name)?, time(&wire.at)?);
+    let fault = |what: String| (wire.name.span(), what);
+    let principal = root.principals.iter_mut().find(|principal| principal.name == name);
+    let principal =
+        principal.ok_or_else(|| fault(format!("there is no principal `{name}`; who has left stays in the file")))?;
+    // Without the list, every patch that rests on them would stop counting.
+    let statements = wire.statements.ok_or_else(|| {
+        fault(format!("`statements` is missing; `suture fleet signer {name} --left` prints this table"))
+    })?;
+    if principal.left.replace(Departure { at, statements }).is_some() {
+        return Err(fault(format!("`{name}` has left twice; keep one table")));
+    }
+    for key in &mut principal.keys {
+        key.left = Some(at);
+    }
+    Ok(())
 }
 
 /// Validates a name. Names appear in policies, logs and tables, so spaces and confusable characters
@@ -124,7 +156,7 @@ fn key(wire: WireKey) -> Result<(Range<usize>, RootKey), Fault> {
         return Err((wire.valid_until.span(), "`valid_until` is not after `valid_from`".to_owned()));
     }
     let revoked = wire.revoked.map(revocation).transpose()?;
-    Ok((span, RootKey { key, valid_from, valid_until, revoked }))
+    Ok((span, RootKey { key, valid_from, valid_until, revoked, left: None }))
 }
 
 fn revocation(wire: WireRevocation) -> Result<Revocation, Fault> {

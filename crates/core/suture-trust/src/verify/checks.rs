@@ -98,6 +98,11 @@ pub(super) fn key_not_revoked(key: &RootKey, proven: Timestamp) -> Result<(), Re
     }
 }
 
+/// Accepts somebody who has left only if the statement provably is older.
+pub(super) fn signer_not_left(key: &RootKey, proven: Timestamp) -> Result<(), Reason> {
+    key.left.filter(|left| proven >= *left).map_or(Ok(()), |at| Err(Reason::SignerLeft { at }))
+}
+
 /// Returns the signing role, which the signer must hold and the statement kind must allow.
 pub(super) fn role(principal: &Principal, statement: &Statement) -> Result<Role, Reason> {
     let kind = statement.kind();

@@ -1,5 +1,6 @@
 //! Verification tests: one per check, plus property tests.
 
+mod departures;
 mod fixture;
 mod foreign;
 mod malformed_input;

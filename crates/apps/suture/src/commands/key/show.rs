@@ -33,7 +33,7 @@ struct Key {
 
 #[derive(Serialize)]
 struct Trust {
-    /// `valid`, `not-yet-valid`, `expired`, `revoked`, or `unknown`.
+    /// `valid`, `not-yet-valid`, `expired`, `revoked`, `left`, or `unknown`.
     state: &'static str,
     principal: Option<String>,
     team: Option<String>,
@@ -42,6 +42,8 @@ struct Trust {
     valid_until: Option<Timestamp>,
     revoked_at: Option<Timestamp>,
     revoked_reason: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    left_at: Option<Timestamp>,
 }
 
 pub(crate) fn run(args: &KeyShowArgs, console: &Console) -> Result<Exit, Failure> {
@@ -90,12 +92,14 @@ fn trust(root: &TrustRoot, public: &PublicKey, now: Timestamp) -> Trust {
         valid_until: key.map(|key| key.valid_until),
         revoked_at: revoked.map(|revoked| revoked.at),
         revoked_reason: revoked.map(|revoked| revoked.reason.clone()),
+        left_at: key.and_then(|key| key.left),
     }
 }
 
 fn state((_, key): (&Principal, &RootKey), now: Timestamp) -> &'static str {
     match &key.revoked {
         Some(revoked) if now >= revoked.at => "revoked",
+        _ if key.left.is_some_and(|left| now >= left) => "left",
         _ if now < key.valid_from => "not-yet-valid",
         _ if now >= key.valid_until => "expired",
         _ => "valid",
@@ -137,6 +141,7 @@ fn judged(trust: &Trust) -> String {
             let reason = trust.revoked_reason.as_deref().unwrap_or_default();
             format!("{whose}, revoked since {}: {reason}", day(trust.revoked_at))
         }
+        "left" => format!("{whose}, who left on {}", day(trust.left_at)),
         "not-yet-valid" => format!("{whose}, not valid before {}", day(trust.valid_from)),
         "expired" => format!("{whose}, expired on {}", day(trust.valid_until)),
         _ => format!("{whose}, valid until {}", day(trust.valid_until)),
