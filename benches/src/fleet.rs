@@ -5,11 +5,13 @@ mod bad_patches;
 #[expect(dead_code, reason = "the tests of the store use the rest")]
 #[path = "../../crates/system/suture-fleet-store/tests/store/cluster.rs"]
 mod cluster;
+mod history;
 mod orders;
 mod server;
 mod service;
 mod simulation;
 mod sizing;
+mod starts;
 
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -43,12 +45,14 @@ pub(crate) struct Options {
     /// The numbers of agents for `sizing`
     #[arg(long, value_delimiter = ',', default_value = "100,1000,5000")]
     sizes: Vec<usize>,
-    /// The number of agents for `rollback` and `restart`
+    /// The number of agents for `rollback`, `restart` and `long-log`
     #[arg(long, default_value_t = 1000)]
     agents: usize,
-    /// How often `rollback` and `restart` are measured
+    /// How often `rollback`, `restart` and `long-log` are measured
     #[arg(long, default_value_t = 3)]
     rounds: usize,
+    #[command(flatten)]
+    log: history::Shape,
     #[command(flatten)]
     trials: bad_patches::Trials,
 }
@@ -63,6 +67,8 @@ enum Part {
     Rollback,
     /// How soon a rollout goes on after the leader is killed
     Restart,
+    /// How long a start and a hand-over take with a long log, and the memory after them
+    LongLog,
 }
 
 /// Prints the figures of each part.
@@ -89,6 +95,9 @@ pub(crate) fn measure(suture: &Path, options: &Options) -> Result<(), Failure> {
         }
         if wanted(Part::Restart) {
             orders::restart(setup, options.agents, options.rounds)?;
+        }
+        if wanted(Part::LongLog) {
+            starts::measure(setup, &options.log, options.agents, options.rounds)?;
         }
     }
     Ok(())

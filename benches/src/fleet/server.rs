@@ -5,6 +5,10 @@ use std::net::TcpListener;
 use std::path::Path;
 
 use clap::ValueEnum;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use suture_fleet_store::Store;
+use suture_host::audit::log_key::LogKey;
 use suture_transport::Endpoint;
 use tempfile::TempDir;
 
@@ -85,6 +89,32 @@ impl<'a> Server<'a> {
     /// `kill -9`.
     pub(super) fn kill(&mut self, replica: usize) {
         self.replicas[replica] = None;
+    }
+
+    /// `SIGTERM`, on which a leader gives its lease up.
+    pub(super) fn stop(&mut self, replica: usize) -> Result<(), Failure> {
+        if let Some(mut running) = self.replicas[replica].take() {
+            kill(Pid::from_raw(running.child.id() as i32), Signal::SIGTERM)?;
+            running.child.wait()?;
+        }
+        Ok(())
+    }
+
+    /// The most memory that a replica has had, in MiB.
+    pub(super) fn peak_memory(&self, replica: usize) -> Result<u64, Failure> {
+        let running = self.replicas[replica].as_ref().ok_or("the server doesn't run")?;
+        let status = fs::read_to_string(format!("/proc/{}/status", running.child.id()))?;
+        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).ok_or("the server has ended")?;
+        Ok(peak.trim().trim_end_matches(" kB").parse::<u64>()? >> 10)
+    }
+
+    /// Its database, and the key of its log.
+    pub(super) fn log(&self) -> Result<(Store, LogKey), Failure> {
+        let file = || self.directory.path().join("fleet.db").to_string_lossy().into_owned();
+        let store = Store::open(&self.cluster.as_ref().map_or_else(file, Cluster::url))?;
+        let origin = format!("suture-fleet/{:.16}", self.endpoint.fleet_id()?);
+        let key = LogKey::of_log(&self.directory.path().join("log.key"), &origin);
+        Ok((store, key.map_err(|failure| failure.in_one_line())?))
     }
 
     /// A new token of the commander.

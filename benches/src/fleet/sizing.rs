@@ -1,7 +1,7 @@
 //! Measures what a server needs for a number of agents, at rest and in a rollout.
 
 use std::time::{Duration, Instant};
-use std::{fs, thread};
+use std::thread;
 
 use suture_fleet_api::view::RolloutState;
 
@@ -51,13 +51,11 @@ fn usage(fleet: &Simulation, work: impl FnOnce() -> Result<(), Failure>) -> Resu
     work()?;
     let (after, seconds) = (totals(), began.elapsed().as_secs_f64());
     let [ticks, reports, failures] = [0, 1, 2].map(|total| after[total].saturating_sub(before[total]) as f64);
-    let status = fs::read_to_string(format!("/proc/{}/status", pids[0]))?;
-    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).ok_or("the server has ended")?;
     Ok(format!(
         "{seconds:.0} | {:.0} | {failures} | {:.2} | {} | {:.1}",
         reports / seconds,
         ticks / 100.0 / seconds,
-        peak.trim().trim_end_matches(" kB").parse::<u64>()? >> 10,
+        fleet.server.peak_memory(0)?,
         fleet.server.database_bytes()? as f64 / f64::from(1 << 20)
     ))
 }

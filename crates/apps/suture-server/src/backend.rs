@@ -10,11 +10,12 @@ use suture_fleet_api::act::{Act, Credentials};
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Peer, Receipt, RenewRequest};
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_transport::{Ca, csr_key_digest};
-use suture_web::{Backend, Reply, Route};
-use tokio::sync::watch;
+use suture_web::{Backend, Parts, Reply, Route};
+use tokio::sync::{mpsc, watch};
 
 use crate::bundles;
 use crate::engine::Handle;
+use crate::old_entries::{self, Export};
 
 pub(crate) struct Server {
     pub(crate) engine: Arc<Handle>,
@@ -126,11 +127,25 @@ impl Backend for Server {
     }
 
     fn log(&self, rollout: Option<String>, from: Option<u64>) -> impl Reply<Vec<LogLine>> {
-        self.engine.call(move |leader| Ok(leader.journal.page(rollout.as_deref(), from)))
+        async move {
+            let name = rollout.clone();
+            let page = self.engine.call(move |leader| Ok(leader.journal.page(name.as_deref(), from))).await?;
+            if page.0.is_empty() {
+                return Ok(page.1);
+            }
+            let engine = self.engine.clone();
+            let read = tokio::task::spawn_blocking(move || old_entries::page(&engine, page, rollout.as_deref(), from));
+            read.await.map_err(|error| Unavailable.because(error.to_string()))?
+        }
     }
 
-    fn export(&self) -> impl Reply<Vec<u8>> {
-        self.engine
-            .call(|leader| leader.journal.export(&leader.replica.key).map_err(|why| Unavailable.because(why)))
+    fn export(&self) -> impl Reply<Parts> {
+        async move {
+            let export = self.engine.call(|leader| Export::of(leader)).await?;
+            let (engine, (sender, parts)) = (self.engine.clone(), mpsc::channel(1));
+            // It ends when the client has gone, or its answer has ended with an error.
+            tokio::task::spawn_blocking(move || export.parts(&engine).all(|part| sender.blocking_send(part).is_ok()));
+            Ok(parts)
+        }
     }
 }

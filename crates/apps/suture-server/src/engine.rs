@@ -60,7 +60,15 @@ impl Handle {
         self.submit(work).await.unwrap_or_else(unavailable)
     }
 
-    /// The same for threads that block. Returns `None` unless this replica leads.
+    /// The same for threads that block.
+    pub(crate) fn ask<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Leader<'_>) -> Result<T, ApiError> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        self.submit(work).blocking_recv().unwrap_or_else(unavailable)
+    }
+
+    /// The same for work that can't fail. Returns `None` unless this replica leads.
     pub(crate) fn wait_for<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut Leader<'_>) -> T + Send + 'static,

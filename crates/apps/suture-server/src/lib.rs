@@ -4,7 +4,7 @@
 //!  suture-web ─► backend ─┐           engine: one thread that holds the lease
 //!                         ├─► jobs ─►   leader: Fleet ─► journal ─► database
 //!  workers ───────────────┘                └─► after the commit: answers and desired states
-//!   load balancer, Prometheus, notifications
+//!   load balancer, Prometheus, notifications, snapshots
 //! ```
 //!
 //! The jobs that wait are committed together. Nothing leaves the server before its records are stored.
@@ -18,9 +18,12 @@ mod journal;
 mod keys;
 mod leader;
 mod metrics;
+mod old_entries;
 mod run;
 mod settings;
+mod snapshot;
 mod trust;
+mod upkeep;
 mod workers;
 
 pub use init::{Created, init};

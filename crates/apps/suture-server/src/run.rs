@@ -22,7 +22,7 @@ use crate::engine::{Engine, Handle};
 use crate::leader::Replica;
 use crate::settings::{Settings, unusable};
 use crate::trust::Trust;
-use crate::{keys, workers};
+use crate::{keys, upkeep, workers};
 
 fn cannot_start(error: impl std::fmt::Display) -> Failure {
     Failure::unexpected("the server can't start").why(&error)
@@ -62,7 +62,8 @@ pub fn run(path: &Path) -> Result<(), Failure> {
             alertmanager: settings.alertmanager.is_some(),
         },
         bundles: Bundles::default(),
-        confirmed: Vec::new(),
+        confirmed: None,
+        snapshot_size: 0,
     };
     replica.lease().map_err(no_database)?;
     for signal in [SIGTERM, SIGINT] {
@@ -104,6 +105,8 @@ fn start_workers(
     let monitoring =
         Arc::new(Monitoring::new(settings.prometheus.as_deref(), settings.alertmanager.as_deref())?);
     let mut threads = vec![start(engine, move |engine| workers::query(engine, &monitoring))];
+    threads.push(start(engine, |engine| upkeep::keep_snapshot(engine)));
+    threads.push(start(engine, |engine| upkeep::check_old_entries(engine)));
     if let Some(traffic) = &settings.traffic {
         let balancer = traffic.open()?;
         threads.push(start(engine, move |engine| workers::steer_traffic(engine, &*balancer)));

@@ -11,6 +11,7 @@ use suture_signals::Monitoring;
 use suture_traffic::Balancer;
 
 use crate::engine::Handle;
+use crate::old_entries;
 
 const POLL: Duration = Duration::from_millis(200);
 const QUERY_EVERY: Duration = Duration::from_secs(1);
@@ -112,9 +113,8 @@ pub(crate) fn notify(engine: &Handle, fleet: &str, notifier: &Notifier) -> ! {
 /// Returns `None` if this replica doesn't lead.
 fn deliver(engine: &Handle, fleet: &str, notifier: &Notifier) -> Option<Result<(), suture_notify::Error>> {
     let receiver = notifier.id();
-    let lines = engine
-        .wait_for(move |leader| leader.cursor(&receiver).map(|from| leader.journal.page(None, Some(from))));
-    let lines = lines?.ok()?;
+    let begun = engine.ask(move |leader| leader.cursor(&receiver).map(|from| (from, leader.journal.page(None, Some(from)))));
+    let lines = begun.and_then(|(from, page)| old_entries::page(engine, page, None, Some(from))).ok()?;
     for line in &lines {
         if notifier.wants(line) {
             if let Err(error) = notifier.send(fleet, line) {

@@ -7,12 +7,15 @@ use suture_fleet_api::ApiError;
 use suture_fleet_api::act::{Act, Credentials};
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Peer, Receipt, RenewRequest};
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 /// The answer to a request, which may have to be waited for.
 pub trait Reply<T>: Future<Output = Result<T, ApiError>> + Send {}
 
 impl<T, F: Future<Output = Result<T, ApiError>> + Send> Reply<T> for F {}
+
+/// A long answer, part by part. An error breaks the connection, so no client takes the parts for the whole.
+pub type Parts = mpsc::Receiver<Result<Vec<u8>, ApiError>>;
 
 /// Who serves the connections that this replica accepts. A change closes the open ones.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,5 +65,5 @@ pub trait Backend: Send + Sync + 'static {
     /// Up to 500 lines of a rollout or of the whole fleet: the first from this index on, or else the last.
     fn log(&self, rollout: Option<String>, from: Option<u64>) -> impl Reply<Vec<LogLine>>;
     /// The whole log with its signed checkpoint, as `suture audit export` writes one.
-    fn export(&self) -> impl Reply<Vec<u8>>;
+    fn export(&self) -> impl Reply<Parts>;
 }

@@ -11,5 +11,5 @@ mod listen;
 mod pages;
 mod refusals;
 
-pub use backend::{Backend, Reply, Route};
+pub use backend::{Backend, Parts, Reply, Route};
 pub use listen::{serve, serve_metrics};

@@ -7,6 +7,7 @@ use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use futures_util::stream;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use suture_fleet_api::act::{Act, Credentials};
@@ -133,8 +134,10 @@ pub(super) async fn log<B: Backend>(
 
 /// The whole log with its signed checkpoint, as `suture audit export` writes one.
 #[utoipa::path(get, path = "/v1/export", responses((status = OK, content_type = "application/octet-stream")))]
-pub(super) async fn export<B: Backend>(backend: State<Arc<B>>, _by: Operator) -> Result<Vec<u8>> {
-    Ok(backend.export().await?)
+pub(super) async fn export<B: Backend>(backend: State<Arc<B>>, _by: Operator) -> Result<Response> {
+    let mut parts = backend.export().await?;
+    let body = Body::from_stream(stream::poll_fn(move |context| parts.poll_recv(context)));
+    Ok(([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response())
 }
 
 /// The figures of the leader, for Prometheus.

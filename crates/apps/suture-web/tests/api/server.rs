@@ -104,8 +104,12 @@ impl Backend for Echo {
             |index| LogLine { index, at, kind: String::new(), rollout: rollout.clone(), text: text.into() };
         Ok((from.unwrap_or(0)..*self.log_size.borrow()).map(line).collect())
     }
-    async fn export(&self) -> Result<Vec<u8>> {
-        Ok(b"log".to_vec())
+    async fn export(&self) -> Result<suture_web::Parts> {
+        let (sender, parts) = tokio::sync::mpsc::channel(2);
+        for part in ["l", "og"] {
+            sender.try_send(Ok(part.into())).unwrap();
+        }
+        Ok(parts)
     }
 }
 

@@ -35,6 +35,7 @@ mod real_haproxy;
 mod receiver;
 mod rollouts;
 mod server;
+mod snapshots;
 mod stolen;
 mod traffic;
 #[expect(dead_code, reason = "shared with other tests")]
