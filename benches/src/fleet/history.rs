@@ -49,7 +49,12 @@ fn roll_out(name: &str, nodes: &[Node], file: &PlanFile) -> Vec<Record> {
         let order = Order { generation: Generation { term: Term::default(), serial }, desired: Desired::On };
         records.extend([
             RolloutRecord::Event(Event::Ordered(name.clone(), order)),
-            RolloutRecord::Operated { node: name.clone(), desired: Desired::On, pause_us: Some(900), notes: Vec::new() },
+            RolloutRecord::Operated {
+                node: name.clone(),
+                desired: Desired::On,
+                pause_us: Some(900),
+                notes: Vec::new(),
+            },
             RolloutRecord::Event(Event::Confirmed(name.clone())),
         ]);
     }
@@ -57,13 +62,19 @@ fn roll_out(name: &str, nodes: &[Node], file: &PlanFile) -> Vec<Record> {
     let (by, title) = ("cora".to_owned(), "a fix".to_owned());
     let upload = Record::Uploaded { by, bundle: bundle.clone(), statements: digest(b""), title };
     let create = acted(rollout.clone(), Command::Create { rollout, bundle, plan: PLAN.to_owned() });
-    [upload, create].into_iter().chain(records.into_iter().map(|record| Record::Rollout(name.to_owned(), record))).collect()
+    [upload, create]
+        .into_iter()
+        .chain(records.into_iter().map(|record| Record::Rollout(name.to_owned(), record)))
+        .collect()
 }
 
 fn routine((node, number): (&Node, u64)) -> [Record; 4] {
     let (name, id) = (|| node.name.clone(), number.to_string());
     [
-        Record::Audited { node: name(), audit: MemoryAudit { id: id.clone(), processes: 1, ..MemoryAudit::default() } },
+        Record::Audited {
+            node: name(),
+            audit: MemoryAudit { id: id.clone(), processes: 1, ..MemoryAudit::default() },
+        },
         Record::Draining { node: name(), saved: "ready".to_owned() },
         Record::Restored(name()),
         acted(id, Command::Label(node.clone())),
@@ -81,20 +92,30 @@ impl Shape {
             tree.push(Hash::of_leaf(&entry), |_, _| {});
         }
         let labels = [("service".to_owned(), "web".to_owned())];
-        let node = |number| Node { name: format!("node-{number}"), labels: labels.clone().into(), ..Node::default() };
+        let node = |number| Node {
+            name: format!("node-{number}"),
+            labels: labels.clone().into(),
+            ..Node::default()
+        };
         let (nodes, file): (Vec<_>, _) = ((0..nodes).map(node).collect(), PlanFile::parse(PLAN)?);
-        let rollouts = (0..self.rollouts).flat_map(|number| roll_out(&format!("fix-{number}"), &nodes, &file));
+        let rollouts =
+            (0..self.rollouts).flat_map(|number| roll_out(&format!("fix-{number}"), &nodes, &file));
         let fleet = nodes.iter().flat_map(join).chain(rollouts).map(|record| (true, record));
         let days = nodes.iter().cycle().zip(0..).flat_map(routine).map(|record| (false, record));
-        let records = fleet.chain(days).zip(tree.size()..).take_while(|((is_needed, _), index)| *is_needed || *index < self.entries);
+        let records = fleet
+            .chain(days)
+            .zip(tree.size()..)
+            .take_while(|((is_needed, _), index)| *is_needed || *index < self.entries);
         let now = Time::from_unix_ms(Timestamp::now().as_millisecond())?;
         let mut entries = records.map(|((_, record), _)| record.draft().at(now).encode()).peekable();
         while entries.peek().is_some() {
-            let (first, part) = (tree.size(), entries.by_ref().take(ENTRIES_PER_WRITE).collect::<Result<Vec<_>, _>>()?);
+            let (first, part) =
+                (tree.size(), entries.by_ref().take(ENTRIES_PER_WRITE).collect::<Result<Vec<_>, _>>()?);
             for entry in &part {
                 tree.push(Hash::of_leaf(entry), |_, _| {});
             }
-            let checkpoint = Checkpoint { origin: key.name().to_owned(), size: tree.size(), root: tree.root() };
+            let checkpoint =
+                Checkpoint { origin: key.name().to_owned(), size: tree.size(), root: tree.root() };
             store.append(term, first, &part, &checkpoint.sign(key)?.to_string())?;
         }
         store.release(term)?;

@@ -104,7 +104,8 @@ impl<'a> Server<'a> {
     pub(super) fn peak_memory(&self, replica: usize) -> Result<u64, Failure> {
         let running = self.replicas[replica].as_ref().ok_or("the server doesn't run")?;
         let status = fs::read_to_string(format!("/proc/{}/status", running.child.id()))?;
-        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).ok_or("the server has ended")?;
+        let peak =
+            status.lines().find_map(|line| line.strip_prefix("VmHWM:")).ok_or("the server has ended")?;
         Ok(peak.trim().trim_end_matches(" kB").parse::<u64>()? >> 10)
     }
 

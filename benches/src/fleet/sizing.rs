@@ -1,7 +1,7 @@
 //! Measures what a server needs for a number of agents, at rest and in a rollout.
 
-use std::time::{Duration, Instant};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use suture_fleet_api::view::RolloutState;
 

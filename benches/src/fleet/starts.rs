@@ -15,7 +15,9 @@ const POLL: Duration = Duration::from_millis(2);
 
 /// Prints a table. The first start has no snapshot, as after an upgrade.
 pub(super) fn measure(setup: Setup, shape: &Shape, nodes: usize, rounds: usize) -> Result<(), Failure> {
-    println!("| database | entries | nodes | rollouts | first start, ms | start, ms | hand-over, ms | peak RSS, MiB |");
+    println!(
+        "| database | entries | nodes | rollouts | first start, ms | start, ms | hand-over, ms | peak RSS, MiB |"
+    );
     println!("|{}", " --- |".repeat(8));
     let empty = Shape { entries: 0, rollouts: 0 };
     for (shape, nodes) in [(&empty, 0), (&Shape { entries: 0, ..*shape }, nodes), (shape, nodes)] {
@@ -51,7 +53,8 @@ fn times(server: &mut Server, database: Database, rounds: usize) -> Result<Strin
             server.stop(1)?;
         }
     }
-    let hand_over = if hand_overs.is_empty() { String::new() } else { format!("{:.0}", percentile(&mut hand_overs, 50)) };
+    let hand_over =
+        if hand_overs.is_empty() { String::new() } else { format!("{:.0}", percentile(&mut hand_overs, 50)) };
     Ok(format!("{first:.0} | {:.0} | {hand_over} | {peak}", percentile(&mut starts, 50)))
 }
 

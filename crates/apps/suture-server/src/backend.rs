@@ -120,7 +120,9 @@ impl Backend for Server {
             let (before, mut patches) = (before.unwrap_or(Timestamp::MAX), Vec::new());
             for bundle in bundles {
                 let person = person.clone();
-                patches.extend(self.engine.call(move |leader| leader.signed_patch(&person, &bundle, before)).await?);
+                patches.extend(
+                    self.engine.call(move |leader| leader.signed_patch(&person, &bundle, before)).await?,
+                );
             }
             Ok(patches)
         }
@@ -134,7 +136,9 @@ impl Backend for Server {
                 return Ok(page.1);
             }
             let engine = self.engine.clone();
-            let read = tokio::task::spawn_blocking(move || old_entries::page(&engine, page, rollout.as_deref(), from));
+            let read = tokio::task::spawn_blocking(move || {
+                old_entries::page(&engine, page, rollout.as_deref(), from)
+            });
             read.await.map_err(|error| Unavailable.because(error.to_string()))?
         }
     }
@@ -144,7 +148,9 @@ impl Backend for Server {
             let export = self.engine.call(|leader| Export::of(leader)).await?;
             let (engine, (sender, parts)) = (self.engine.clone(), mpsc::channel(1));
             // It ends when the client has gone, or its answer has ended with an error.
-            tokio::task::spawn_blocking(move || export.parts(&engine).all(|part| sender.blocking_send(part).is_ok()));
+            tokio::task::spawn_blocking(move || {
+                export.parts(&engine).all(|part| sender.blocking_send(part).is_ok())
+            });
             Ok(parts)
         }
     }

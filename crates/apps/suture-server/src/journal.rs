@@ -208,15 +208,21 @@ impl Journal {
     pub(crate) fn page(&self, rollout: Option<&str>, from: Option<u64>) -> (Vec<Block>, Vec<LogLine>) {
         let start = from.unwrap_or(0);
         let lines = self.lines_from(start).filter(|line| fits(line, rollout, from));
-        let mut lines: Vec<_> =
-            if from.is_some() { lines.take(PAGE).cloned().collect() } else { lines.rev().take(PAGE).cloned().collect() };
+        let mut lines: Vec<_> = if from.is_some() {
+            lines.take(PAGE).cloned().collect()
+        } else {
+            lines.rev().take(PAGE).cloned().collect()
+        };
         lines.sort_by_key(|line| line.index);
         let blocks = match rollout {
             _ if from.is_none() && lines.len() == PAGE => Vec::new(),
             None => self.blocks(start, self.first()),
             Some(name) => {
                 let lasts = self.rollouts.get(name).into_iter().flatten();
-                lasts.filter(|last| (start..self.first()).contains(last)).filter_map(|last| self.block(*last)).collect()
+                lasts
+                    .filter(|last| (start..self.first()).contains(last))
+                    .filter_map(|last| self.block(*last))
+                    .collect()
             }
         };
         (blocks, lines)
@@ -302,7 +308,8 @@ mod tests {
             journal
         };
         let confirmed = journal(5, 1).into_confirmed(5, journal(5, 0).root());
-        let lacking = [(0, 0), (3, 0), (5, 0), (6, 0), (2, 1)].map(|(same, other)| journal(same, other).lacking(&confirmed).len());
+        let lacking = [(0, 0), (3, 0), (5, 0), (6, 0), (2, 1)]
+            .map(|(same, other)| journal(same, other).lacking(&confirmed).len());
         assert_eq!(lacking, [5, 2, 0, 0, 0]);
     }
 }

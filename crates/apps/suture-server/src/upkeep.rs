@@ -42,7 +42,8 @@ fn renew_snapshot(engine: &Handle) -> Option<Result<(), String>> {
     })??;
     let work = || {
         let empty = empty?;
-        let is_of_this_log = |last: &Replayed| blocks.starts_with(&last.journal.blocks(0, last.journal.size()));
+        let is_of_this_log =
+            |last: &Replayed| blocks.starts_with(&last.journal.blocks(0, last.journal.size()));
         let last = body.and_then(|body| Replayed::restore(&body, &empty.fleet).ok());
         let mut replayed = last.filter(is_of_this_log).unwrap_or(empty);
         for block in &blocks[(replayed.journal.size() / BLOCK) as usize..] {

@@ -113,7 +113,9 @@ pub(crate) fn notify(engine: &Handle, fleet: &str, notifier: &Notifier) -> ! {
 /// Returns `None` if this replica doesn't lead.
 fn deliver(engine: &Handle, fleet: &str, notifier: &Notifier) -> Option<Result<(), suture_notify::Error>> {
     let receiver = notifier.id();
-    let begun = engine.ask(move |leader| leader.cursor(&receiver).map(|from| (from, leader.journal.page(None, Some(from)))));
+    let begun = engine.ask(move |leader| {
+        leader.cursor(&receiver).map(|from| (from, leader.journal.page(None, Some(from))))
+    });
     let lines = begun.and_then(|(from, page)| old_entries::page(engine, page, None, Some(from))).ok()?;
     for line in &lines {
         if notifier.wants(line) {

@@ -48,9 +48,11 @@ export function fleetView(fleet, log, choice) {
   const drift = fleet.nodes.flatMap(
     ({ name, audit }) => audit?.drift.map((text) => `${name}: ${text}`) ?? [],
   );
+  const clones = fleet.nodes.flatMap(({ cloned }) => cloned ?? []);
   return [
     h("header", {}, h("h1", {}, "Fleet"), h("p.muted", {}, `Server ${fleet.leader} leads`)),
     notice("bad", "Drift", drift),
+    notice("bad", "Clones", clones),
     h("dl.figures", {}, figures),
     nodesCard(["Patches", "Region", "Labels", "Groups", "Agent"], fleet.nodes.map(row), choice),
     logCard(log, null),

@@ -13,6 +13,7 @@ export type Machine = {
   version: string | null;
   patches: string[];
   audit: { drift: string[] } | null;
+  cloned?: string;
 };
 
 export type State =

@@ -60,8 +60,9 @@ impl Signers {
         let message = act.signed_bytes(&self.fleet, signature.expires);
         let key = self.root.key(&KeyId::from(signature.key.clone()));
         let key = key.filter(|(principal, key)| key.holds(principal.judged_at(&message, self.now)));
-        let (principal, key) =
-            key.ok_or("its key is not in the node's trust root, has expired or is revoked, or its owner has left")?;
+        let (principal, key) = key.ok_or(
+            "its key is not in the node's trust root, has expired or is revoked, or its owner has left",
+        )?;
         if !hex::decode(&signature.value).is_ok_and(|value| key.key.verifies(&message, &value)) {
             return Err("its signature is not for this request and this fleet".to_owned());
         }

@@ -254,8 +254,12 @@ impl Fleet {
                 self.rollout_mut(name)?.note(event, clock);
                 match event {
                     Event::Ordered(node, _) => _ = self.in_flight.insert((name.clone(), node.clone())),
-                    Event::Confirmed(node) | Event::Replaced(node) => _ = self.in_flight.remove(&(name.clone(), node.clone())),
-                    Event::Recognized(node) if self.rollout_mut(name)?.state().members().get(node)?.in_flight => {
+                    Event::Confirmed(node) | Event::Replaced(node) => {
+                        _ = self.in_flight.remove(&(name.clone(), node.clone()))
+                    }
+                    Event::Recognized(node)
+                        if self.rollout_mut(name)?.state().members().get(node)?.in_flight =>
+                    {
                         self.in_flight.insert((name.clone(), node.clone()));
                     }
                     _ => {}
@@ -265,7 +269,10 @@ impl Fleet {
                 let rollout = self.rollout_mut(name)?;
                 rollout.longest_pause_us = rollout.longest_pause_us.max(*pause_us);
             }
-            Record::Rollout(..) | Record::Refused { .. } | Record::DrillOverdue { .. } | Record::KeyExpires { .. } => {}
+            Record::Rollout(..)
+            | Record::Refused { .. }
+            | Record::DrillOverdue { .. }
+            | Record::KeyExpires { .. } => {}
         }
         self.drills.apply(self.now, record);
         self.signers.apply(self.now, record);
@@ -292,7 +299,9 @@ impl Fleet {
             | Command::ScheduleDrill { .. }
             | Command::ReportDrill(_) => {}
             Command::Invite { node, token, expires } => self.nodes.invite(node, token, *expires),
-            Command::InvitePool { pool, token, expires, count } => self.pools.invite(pool, token, *expires, *count),
+            Command::InvitePool { pool, token, expires, count } => {
+                self.pools.invite(pool, token, *expires, *count)
+            }
             Command::RevokePool(pool) => self.pools.revoke(pool),
             Command::Label(node) => self.nodes.label(node)?,
             Command::Revoke(node) => self.nodes.exclude(node, Standing::Revoked)?,

@@ -52,7 +52,8 @@ impl Pools {
 
     pub(crate) fn views(&self, now: Timestamp) -> Vec<PoolView> {
         let open = self.0.values().filter(|pool| pool.is_open(now));
-        let view = |pool: &Pool| PoolView { pool: pool.pattern.clone(), left: pool.left, expires: pool.expires };
+        let view =
+            |pool: &Pool| PoolView { pool: pool.pattern.clone(), left: pool.left, expires: pool.expires };
         let mut views: Vec<_> = open.map(view).collect();
         views.sort_by(|one, other| (&one.pool.name, one.expires).cmp(&(&other.pool.name, other.expires)));
         views

@@ -103,7 +103,8 @@ impl Principal {
     /// The SHA-256 and the kind of a statement, if one of their keys has signed it. It may not count.
     pub fn statement_in(&self, envelope: &Envelope) -> Option<(Digest, Kind)> {
         let pae = envelope.pae();
-        let has_signed = |own: &RootKey| envelope.signatures.iter().any(|one| own.key.verifies(&pae, &one.signature));
+        let has_signed =
+            |own: &RootKey| envelope.signatures.iter().any(|one| own.key.verifies(&pae, &one.signature));
         if envelope.payload_type != IN_TOTO || !self.keys.iter().any(has_signed) {
             return None;
         }
@@ -115,7 +116,10 @@ impl RootKey {
     /// Whether the key is within its validity period at `now`, not revoked, and its owner hasn't left.
     pub fn holds(&self, now: Timestamp) -> bool {
         let is_revoked = self.revoked.as_ref().is_some_and(|revoked| revoked.at <= now);
-        self.valid_from <= now && now < self.valid_until && !is_revoked && self.left.is_none_or(|left| now < left)
+        self.valid_from <= now
+            && now < self.valid_until
+            && !is_revoked
+            && self.left.is_none_or(|left| now < left)
     }
 }
 

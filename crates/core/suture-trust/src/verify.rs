@@ -217,7 +217,8 @@ impl Verifier<'_> {
             .map_err(|error| reject(&rejected, Reason::Statement(error)))?;
         rejected.kind = Some(statement.kind());
 
-        let proven = principal.judged_at(&received.envelope.payload, received.known_since.unwrap_or(self.now));
+        let proven =
+            principal.judged_at(&received.envelope.payload, received.known_since.unwrap_or(self.now));
         let role = checks::subject(&statement, self.bundle)
             .and_then(|()| match statement.kind() {
                 Kind::Refused => checks::refuser(principal, &statement),

@@ -143,7 +143,7 @@ impl Book {
                     self.nodes.iter_mut().for_each(|entry| entry.is_recalled = false);
                 }
             }
-            Event::LeaderChanged(_) | Event::Soaked(_) => {}
+            Event::LeaderChanged(_) | Event::Soaked(_) | Event::Replaced(_) | Event::Recognized(_) => {}
         }
     }
 

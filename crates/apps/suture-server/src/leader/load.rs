@@ -27,7 +27,8 @@ impl Replica {
         let mut replayed = self.empty().map_err(Passing)?;
         self.snapshot_size = 0;
         let Some(text) = self.store.checkpoint()? else { return Ok((replayed, Vec::new())) };
-        let signed = SignedCheckpoint::parse(text.as_bytes()).map_err(|error| DamagedLog(error.to_string()))?;
+        let signed =
+            SignedCheckpoint::parse(text.as_bytes()).map_err(|error| DamagedLog(error.to_string()))?;
         if signed.checkpoint().origin != self.key.name() {
             return Err(DamagedLog("it is that of another fleet".to_owned()));
         }
@@ -36,7 +37,9 @@ impl Replica {
         let covered = size.saturating_sub(1) / BLOCK * BLOCK;
         if covered > 0 {
             match self.resume(&replayed.fleet, &signed, lease) {
-                Err(DamagedLog(why)) => tracing::info!(entries = size, why, "no snapshot fits, so the whole log is read"),
+                Err(DamagedLog(why)) => {
+                    tracing::info!(entries = size, why, "no snapshot fits, so the whole log is read")
+                }
                 resumed => return resumed,
             }
         }
@@ -52,7 +55,12 @@ impl Replica {
         Ok((replayed, Vec::new()))
     }
 
-    fn resume(&mut self, empty: &Fleet, signed: &SignedCheckpoint, lease: Term) -> Result<(Replayed, Vec<Block>), Interruption> {
+    fn resume(
+        &mut self,
+        empty: &Fleet,
+        signed: &SignedCheckpoint,
+        lease: Term,
+    ) -> Result<(Replayed, Vec<Block>), Interruption> {
         let unfit = |why: &str| DamagedLog(why.to_owned());
         let body = self.snapshot().map_err(DamagedLog)?;
         let body = body.ok_or_else(|| unfit("this build has stored none, or it is damaged"))?;
@@ -82,7 +90,12 @@ impl Replica {
     }
 
     /// Replays the rest of the log, and checks all of it against the checkpoint.
-    fn finish(&mut self, replayed: &mut Replayed, signed: &SignedCheckpoint, lease: Term) -> Result<(), Interruption> {
+    fn finish(
+        &mut self,
+        replayed: &mut Replayed,
+        signed: &SignedCheckpoint,
+        lease: Term,
+    ) -> Result<(), Interruption> {
         self.replay(replayed, signed.checkpoint().size, lease)?;
         if replayed.journal.checkpoint(&self.key).map_err(Passing)? != *signed {
             return Err(DamagedLog("its entries are not those that this server's key has signed".to_owned()));
@@ -96,7 +109,10 @@ impl Replica {
             // This also notices a fail-over between two reads.
             self.renew(lease)?;
             if entries.is_empty() {
-                return Err(DamagedLog(format!("its entries from {} on are missing", replayed.journal.size())));
+                return Err(DamagedLog(format!(
+                    "its entries from {} on are missing",
+                    replayed.journal.size()
+                )));
             }
             entries.into_iter().try_for_each(|entry| replayed.take(entry)).map_err(DamagedLog)?;
             replayed.journal.trim();
@@ -121,7 +137,8 @@ impl Replica {
 
     /// Gives a promoted standby the entries that only the old primary had, unless the log has gone on without them.
     pub(super) fn restore_lost(&mut self, replayed: &mut Replayed, lease: Term) -> Result<(), Interruption> {
-        let lost = self.confirmed.as_ref().map(|confirmed| replayed.journal.lacking(confirmed)).unwrap_or_default();
+        let lost =
+            self.confirmed.as_ref().map(|confirmed| replayed.journal.lacking(confirmed)).unwrap_or_default();
         if !lost.is_empty() {
             tracing::warn!(entries = lost.len(), "the database has lost entries, which are stored again");
             self.bundles.store_again(&mut self.store, lease)?;

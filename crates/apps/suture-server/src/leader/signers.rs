@@ -51,7 +51,9 @@ impl Leader<'_> {
         }
         let patch = parse(&bundles.get(store, digest)?)?;
         let decided = decide(&trust.authority, &patch, others.as_bytes());
-        signed.missing.extend(decided.map_or_else(|error| vec![error.message], |found| found.approvals.missing));
+        signed
+            .missing
+            .extend(decided.map_or_else(|error| vec![error.message], |found| found.approvals.missing));
         Ok(Some(signed))
     }
 }

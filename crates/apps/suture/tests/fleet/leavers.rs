@@ -15,8 +15,9 @@ fn printed(fleet: &Fleet, arguments: &[&str]) -> String {
 }
 
 #[test]
-fn what_a_leaver_signed_before_counts_on_old_and_new_nodes_and_nothing_later_does() {
-    let mut fleet = Fleet::start("leaver", "");
+fn only_what_a_leaver_signed_before_counts_on_all_nodes_and_the_end_of_a_key_is_announced() {
+    let hook = Receiver::start("http", &[]);
+    let mut fleet = Fleet::start("leaver", &format!("[[notify]]\n{}", hook.settings));
     let [first] = fleet.nodes(["a"], "");
     fleet.roll_out("fix", QUICK);
     fleet.await_state("fix", Completed);
@@ -42,16 +43,13 @@ fn what_a_leaver_signed_before_counts_on_old_and_new_nodes_and_nothing_later_doe
     let mut nodes = [first, second];
     nodes[0].start_target();
     until("the patch", || running(&mut nodes, "fixed"), |count| *count == 2);
-    fleet.await_view("late", |view| view.nodes.iter().filter(|node| node.problem.as_ref().is_some_and(lacks)).count() == 2);
-}
+    fleet.await_view("late", |view| {
+        view.nodes.iter().filter(|node| node.problem.as_ref().is_some_and(lacks)).count() == 2
+    });
 
-#[test]
-fn a_key_that_ends_soon_is_an_alarm_for_receivers() {
-    let hook = Receiver::start("http", &[]);
-    let fleet = Fleet::start("key-ends", &format!("[[notify]]\n{}", hook.settings));
-    fleet.roll_out("fix", QUICK);
     until("the first message", || hook.received(), |messages| !messages.is_empty());
-    let (path, soon) = (fleet.here.join("trust/root.toml"), Timestamp::now() + std::time::Duration::from_hours(48));
+    let (path, soon) =
+        (fleet.here.join("trust/root.toml"), Timestamp::now() + std::time::Duration::from_hours(48));
     let root = fs::read_to_string(&path).unwrap();
     fs::write(path, root.replacen("2099-01-01T00:00:00Z", &soon.to_string(), 1)).unwrap();
     let tells = |message: &serde_json::Value| message.to_string().contains("of ann expires");

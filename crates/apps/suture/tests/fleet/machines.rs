@@ -1,8 +1,10 @@
 //! Real agents on machines that are rebuilt, cloned, or started from one token.
 
 use std::fs;
-use std::process::Command;
+use std::os::unix::fs::DirBuilderExt as _;
 
+use suture_fleet_api::act::Steering;
+use suture_fleet_api::record::Record;
 use suture_fleet_api::view::RolloutState::{Completed, RolledBack};
 use suture_fleet_api::view::{NodeState, NodeView};
 
@@ -12,14 +14,14 @@ fn views(fleet: &Fleet) -> Vec<NodeView> {
     answered(|| fleet.client.fleet(&fleet.credentials())).unwrap().nodes
 }
 
-fn copy_state(from: &Node, to: &Node) {
-    until("the identity", || fs::read_to_string(from.here.join("state/fleet/identity.json")), |text| {
-        text.as_ref().is_ok_and(|text| text.contains("CERTIFICATE"))
-    })
-    .unwrap();
-    let mut copy = Command::new("cp");
-    copy.arg("-a").arg(from.here.join("state")).arg(from.here.join("token")).arg(&to.here);
-    assert!(copy.status().unwrap().success());
+fn copy_identity(from: &Node, to: &Node) {
+    let file = "state/fleet/identity.json";
+    let read = || fs::read_to_string(from.here.join(file)).unwrap_or_default();
+    until("the identity", read, |text| text.contains("CERTIFICATE"));
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(to.here.join("state/fleet")).unwrap();
+    for file in [file, "token"] {
+        fs::copy(from.here.join(file), to.here.join(file)).unwrap();
+    }
 }
 
 #[test]
@@ -39,7 +41,10 @@ fn a_rebuilt_machine_gets_the_patch_and_one_that_only_lost_its_state_keeps_it() 
     until("the joins", || fleet.count("node.join"), |joins| *joins == 4);
     fleet.await_view("fix", |view| view.summary.patched == 2 && view.blockers.is_empty());
     assert_eq!(running(&mut nodes, "fixed"), 2);
-    fleet.steer("fix", suture_fleet_api::act::Steering::RollBack(1)).unwrap();
+    assert!(
+        !fleet.records().iter().filter_map(Record::text).any(|text| text.contains("switched the patch off"))
+    );
+    fleet.steer("fix", Steering::RollBack(1)).unwrap();
     fleet.await_state("fix", RolledBack);
     assert_eq!(running(&mut nodes, "old"), 2);
 }
@@ -50,10 +55,11 @@ fn a_clone_is_found_and_takes_a_name_of_its_own_from_a_new_token_or_its_pool() {
     let mut nodes = ["a", "copy", "first", "second"].map(|name| fleet.prepare_node(name, ""));
     let spare = fs::read(nodes[1].here.join("token")).unwrap();
     let mut invite = fleet.command(&["fleet", "invite", "web", "--count", "2", "--label", "service=web"]);
-    fs::write(nodes[2].here.join("token"), invite.env("SUTURE_TOKEN", &fleet.token).output().unwrap().stdout).unwrap();
+    fs::write(nodes[2].here.join("token"), invite.env("SUTURE_TOKEN", &fleet.token).output().unwrap().stdout)
+        .unwrap();
     for original in [0, 2] {
         nodes[original].start_agent();
-        copy_state(&nodes[original], &nodes[original + 1]);
+        copy_identity(&nodes[original], &nodes[original + 1]);
         nodes[original + 1].start_agent();
     }
     let is_cloned = |views: &Vec<NodeView>| views[0].cloned.is_some();
@@ -63,6 +69,7 @@ fn a_clone_is_found_and_takes_a_name_of_its_own_from_a_new_token_or_its_pool() {
     }
     fs::write(nodes[1].here.join("token"), spare).unwrap();
     fleet.await_node("copy", NodeState::Online);
-    let in_pool = |view: &&NodeView| view.state == NodeState::Online && view.node.labels.contains_key("service");
+    let in_pool =
+        |view: &&NodeView| view.state == NodeState::Online && view.node.labels.contains_key("service");
     until("both of the pool", || views(&fleet), |views| views.iter().filter(in_pool).count() == 2);
 }

@@ -21,7 +21,9 @@ fn said(fleet: &Fleet, text: &str) -> usize {
 fn lengthen(fleet: &Fleet) {
     std::thread::scope(|scope| {
         for _ in 0..8 {
-            scope.spawn(|| (0..70).for_each(|_| fleet.act(act::Command::RevokeTokens("ann".to_owned())).unwrap()));
+            scope.spawn(|| {
+                (0..70).for_each(|_| fleet.act(act::Command::RevokeTokens("ann".to_owned())).unwrap())
+            });
         }
     });
     until("the snapshot", || said(fleet, "a snapshot is stored"), |count| *count > 0);
@@ -34,8 +36,16 @@ fn pages(fleet: &Fleet) -> [Vec<LogLine>; 4] {
 }
 
 fn sqlite(fleet: &Fleet, statement: &str) {
-    let script = "import sqlite3, sys; sqlite3.connect('server/fleet.db', isolation_level=None).execute(sys.argv[1])";
-    assert!(Command::new("python3").args(["-c", script, statement]).current_dir(&fleet.here).status().unwrap().success());
+    let script =
+        "import sqlite3, sys; sqlite3.connect('server/fleet.db', isolation_level=None).execute(sys.argv[1])";
+    assert!(
+        Command::new("python3")
+            .args(["-c", script, statement])
+            .current_dir(&fleet.here)
+            .status()
+            .unwrap()
+            .success()
+    );
 }
 
 #[test]

@@ -76,7 +76,11 @@ impl RolloutRecord {
             Self::Judged { .. } => "verdict",
             Self::Event(event) => match event {
                 Event::LeaderChanged(_) => "lead",
-                Event::Joined(_) | Event::Retired(_) | Event::Seated(..) | Event::Replaced(_) | Event::Recognized(_) => "member",
+                Event::Joined(_)
+                | Event::Retired(_)
+                | Event::Seated(..)
+                | Event::Replaced(_)
+                | Event::Recognized(_) => "member",
                 Event::Accepted(_) => "request",
                 Event::Ordered(..) | Event::Recalled(_) => "order",
                 Event::Activation(_) => "activation",

@@ -69,16 +69,21 @@ impl Fleet {
 
     pub(super) fn note_changes(&mut self, record: &Record) {
         let node = match record {
-            Record::Joined { node, .. } | Record::Audited { node, .. } | Record::Restored(node) | Record::Cloned { node, .. } => Some(node),
+            Record::Joined { node, .. }
+            | Record::Audited { node, .. }
+            | Record::Restored(node)
+            | Record::Cloned { node, .. } => Some(node),
             Record::Acted { act, .. } => match &act.command {
                 Command::Revoke(node) | Command::Retire(node) => Some(node),
                 Command::Audit => None,
                 _ => return,
             },
             Record::Rollout(_, RolloutRecord::Event(event)) => match event {
-                Event::Joined(Node { name: node, .. }) | Event::Ordered(node, _) | Event::Confirmed(node) | Event::Replaced(node) | Event::Recognized(node) => {
-                    Some(node)
-                }
+                Event::Joined(Node { name: node, .. })
+                | Event::Ordered(node, _)
+                | Event::Confirmed(node)
+                | Event::Replaced(node)
+                | Event::Recognized(node) => Some(node),
                 Event::Accepted(_)
                 | Event::RollbackStarted(_)
                 | Event::RollbackFinished

@@ -8,7 +8,7 @@ use suture_fleet_api::record::Record;
 use suture_rollout::{Input, Node};
 
 use super::Fleet;
-use crate::limits::{check_name, check_node, require};
+use crate::limits::{check_name, check_node, check_size, require};
 use crate::pools::{enrollment, node_name};
 
 const POOL_COUNT_MAX: u32 = 100_000;
@@ -18,6 +18,7 @@ impl Fleet {
     pub(super) fn invite(&mut self, acted: Record, named: &Node) -> Result<(), ApiError> {
         let node = self.nodes.completed(named);
         check_node(&node)?;
+        check_size("the node", &node)?;
         self.record(acted);
         if node != *named {
             self.record(Record::Kept(node));
@@ -46,8 +47,11 @@ impl Fleet {
     /// Redeems a join token for the machine whose public key has this SHA-256.
     pub fn join(&mut self, secret: &str, key: &str) -> Result<Peer, ApiError> {
         let token = digest(secret.as_bytes());
-        let joined =
-            if self.pools.0.contains_key(&token) { self.join_pool(token, key) } else { self.join_as(token, key) };
+        let joined = if self.pools.0.contains_key(&token) {
+            self.join_pool(token, key)
+        } else {
+            self.join_as(token, key)
+        };
         joined.inspect_err(|error| self.refuse_unknown("join", error))
     }
 

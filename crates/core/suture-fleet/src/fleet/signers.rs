@@ -32,7 +32,8 @@ impl Signers {
                 self.uploads.entry(bundle.clone()).or_default().push((at, statements.clone()));
             }
             Record::Acted { act, .. } => {
-                if let Command::Steer { request: Steering::Arm(_) | Steering::Activate(_), .. } = act.command {
+                if let Command::Steer { request: Steering::Arm(_) | Steering::Activate(_), .. } = act.command
+                {
                     self.points.extend(act.signature.as_ref().map(|signature| (signature.value.clone(), at)));
                 }
             }
@@ -69,7 +70,13 @@ impl Fleet {
     }
 
     /// A bundle with the acts of `person` that its nodes check. The caller adds their statements.
-    pub fn signed_patch(&self, fleet: &str, person: &Principal, bundle: &str, before: Timestamp) -> Option<SignedPatch> {
+    pub fn signed_patch(
+        &self,
+        fleet: &str,
+        person: &Principal,
+        bundle: &str,
+        before: Timestamp,
+    ) -> Option<SignedPatch> {
         let rollouts = self.rollouts.iter().filter(|own| own.bundle() == bundle);
         let rollouts = rollouts.filter(|own| own.state().phase() != Phase::RolledBack);
         let acts = rollouts.clone().flat_map(|rollout| &rollout.acts).filter_map(|act| {
@@ -85,7 +92,10 @@ impl Fleet {
             bundle: bundle.to_owned(),
             title: self.bundle(bundle)?.title.clone(),
             rollouts: rollouts.map(|rollout| rollout.name.clone()).collect(),
-            missing: statements.iter().map(|act| format!("the signed `{}` of its activation", act.kind)).collect(),
+            missing: statements
+                .iter()
+                .map(|act| format!("the signed `{}` of its activation", act.kind))
+                .collect(),
             statements,
         })
     }

@@ -82,7 +82,8 @@ fn a_new_machine_is_not_patched_on_the_word_of_the_old_one_and_waits_as_a_late_n
 #[test]
 fn a_new_machine_inherits_no_skip_and_no_unfinished_rollback() {
     let mut world = completed(&["a", "b"]);
-    let mut skip = world.unsigned(Command::Steer { rollout: "fix".to_owned(), request: Steering::Skip("a".to_owned()) });
+    let mut skip =
+        world.unsigned(Command::Steer { rollout: "fix".to_owned(), request: Steering::Skip("a".to_owned()) });
     skip.reason = "its disk is broken".to_owned();
     let skip = skip.sign(crate::world::FLEET, world.now(), &crate::world::Key::of("operator")).unwrap();
     world.send(None, &skip).unwrap();
@@ -156,7 +157,10 @@ fn two_machines_with_one_identity_are_found_and_neither_counts_until_one_is_left
             second.report(&mut world, 2500);
         }
         let alarms = world.texts("node.cloned");
-        assert!(alarms.len() == 1 && alarms[0].contains("first") && alarms[0].contains("second"), "{alarms:?}");
+        assert!(
+            alarms.len() == 1 && alarms[0].contains("first") && alarms[0].contains("second"),
+            "{alarms:?}"
+        );
         world.restart(0, 1);
         for _ in 0..8 {
             assert_eq!(first.report(&mut world, 2500).cloned, Some(Remedy::Wait));
@@ -264,6 +268,7 @@ fn one_clone_in_a_pool_is_told_to_join_again() {
     let peer = world.fleet.join("token", "key").unwrap();
     world.peers.insert(peer.node.clone(), peer);
     let mut agents = [1000, 1 << 20].map(|sequence| Agent { sequence, ..Agent::default() });
-    let remedies: Vec<_> = (0..10).filter_map(|turn| agents[turn % 2].report(&mut world, 1000).cloned).collect();
+    let remedies: Vec<_> =
+        (0..10).filter_map(|turn| agents[turn % 2].report(&mut world, 1000).cloned).collect();
     assert_eq!(remedies[..3], [Remedy::Rejoin, Remedy::Wait, Remedy::Wait]);
 }

@@ -118,7 +118,8 @@ fn bad_requests_change_nothing_and_their_refusals_fit_into_the_log() {
 fn who_has_left_can_neither_sign_nor_use_a_token() {
     let mut world = World::new(&[]);
     world.act("commander", issue(&world, "secret", "commander")).unwrap();
-    world.root = root_with("", &format!("[[left]]\nname = 'commander'\nat = {}\nstatements = []", world.now()));
+    world.root =
+        root_with("", &format!("[[left]]\nname = 'commander'\nat = {}\nstatements = []", world.now()));
     assert_eq!(world.act("commander", Command::Audit).unwrap_err().code, Unauthenticated);
     assert_eq!(world.identify(&Credentials::Token("secret".to_owned())).unwrap_err().code, Unauthenticated);
     world.act("operator", Command::Audit).unwrap();

@@ -119,8 +119,8 @@ fn depart(root: &mut TrustRoot, wire: WireDeparture) -> Result<(), Fault> {
     let (name, at) = (name(&wire.name)?, time(&wire.at)?);
     let fault = |what: String| (wire.name.span(), what);
     let principal = root.principals.iter_mut().find(|principal| principal.name == name);
-    let principal =
-        principal.ok_or_else(|| fault(format!("there is no principal `{name}`; who has left stays in the file")))?;
+    let principal = principal
+        .ok_or_else(|| fault(format!("there is no principal `{name}`; who has left stays in the file")))?;
     // Without the list, every patch that rests on them would stop counting.
     let statements = wire.statements.ok_or_else(|| {
         fault(format!("`statements` is missing; `suture fleet signer {name} --left` prints this table"))

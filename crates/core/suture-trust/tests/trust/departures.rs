@@ -3,21 +3,23 @@
 use suture_trust::{Digest, Kind, Received, Role, Statement, TrustRoot, Verified, verify};
 
 use crate::fixture::{
-    BOB, CAROL, CAROLS_OTHER, DAVE_EXPIRED, ERIN_REVOKED, accepted, approved, bundle, code, now, refused, root,
-    root_text, sign, time, withdrawn,
+    BOB, CAROL, CAROLS_OTHER, DAVE_EXPIRED, ERIN_REVOKED, accepted, approved, bundle, code, now, refused,
+    root, root_text, sign, time, withdrawn,
 };
 
 const EARLY: &str = "2030-02-01T00:00:00Z";
 const LEFT: &str = "2030-05-15T00:00:00Z";
 
 fn table(name: &str, listed: &[&Statement]) -> String {
-    let digests: Vec<_> = listed.iter().map(|statement| Digest::of(&statement.to_json()).to_string()).collect();
+    let digests: Vec<_> =
+        listed.iter().map(|statement| Digest::of(&statement.to_json()).to_string()).collect();
     format!("[[left]]\nname = '{name}'\nat = {LEFT}\nstatements = {digests:?}\n")
 }
 
 fn judged(table: &str, signed: &[(&Statement, u8)], at: &str) -> Verified {
     let envelopes: Vec<_> = signed.iter().map(|(statement, key)| sign(statement, *key)).collect();
-    let received: Vec<_> = envelopes.iter().map(|envelope| Received { envelope, known_since: None }).collect();
+    let received: Vec<_> =
+        envelopes.iter().map(|envelope| Received { envelope, known_since: None }).collect();
     verify(&TrustRoot::parse(&(root_text() + table)).unwrap(), bundle(), &received, time(at))
 }
 
@@ -38,9 +40,11 @@ fn a_listed_statement_counts_also_after_its_key_has_expired_and_a_backdated_one_
 #[test]
 fn the_list_revives_no_key_that_had_ended_and_helps_nobody_else() {
     let old = approved(Role::Approver, EARLY);
-    for (name, key, expected) in
-        [("dave", DAVE_EXPIRED, "key-expired"), ("erin", ERIN_REVOKED, "key-revoked"), ("bob", BOB, "role-not-held")]
-    {
+    for (name, key, expected) in [
+        ("dave", DAVE_EXPIRED, "key-expired"),
+        ("erin", ERIN_REVOKED, "key-revoked"),
+        ("bob", BOB, "role-not-held"),
+    ] {
         assert_eq!(code(&judged(&table(name, &[&old]), &[(&old, key)], LEFT)), expected);
     }
     let both = table("bob", &[&old]) + &table("carol", &[]);
@@ -54,7 +58,8 @@ fn a_refusal_stays_unless_it_was_withdrawn_before_the_departure() {
     let signed = [(&refusal, CAROL), (&withdrawal, CAROL)];
     let blocking = |listed: &[&Statement]| judged(&table("carol", listed), &signed, LEFT).refusals().count();
     assert_eq!((blocking(&[]), blocking(&[&withdrawal])), (1, 0));
-    let carols = |key| root().principal("carol").unwrap().statement_in(&sign(&refusal, key)).map(|(_, kind)| kind);
+    let carols =
+        |key| root().principal("carol").unwrap().statement_in(&sign(&refusal, key)).map(|(_, kind)| kind);
     assert_eq!((carols(CAROLS_OTHER), carols(BOB)), (Some(Kind::Refused), None));
 }
 

@@ -51,8 +51,17 @@ pub(super) fn keep(link: &Link, path: &Path) {
     let stored: Counters = serde_json::from_str(&text).unwrap_or_default();
     let sequence = Sequence::after(stored.block, Timestamp::now());
     let seen = if stored.fleet == link.fleet { stored.seen } else { Position::default() };
-    Reporter { link, path, stored, stored_at: Instant::now(), sequence, seen, receipt: None, samples: VecDeque::new() }
-        .run();
+    Reporter {
+        link,
+        path,
+        stored,
+        stored_at: Instant::now(),
+        sequence,
+        seen,
+        receipt: None,
+        samples: VecDeque::new(),
+    }
+    .run();
 }
 
 /// It is read each time, because a clone of a running machine may get another host name.
@@ -90,7 +99,8 @@ impl Reporter<'_> {
                 self.receipt = receipt.number;
                 self.link.problem("cloned", receipt.cloned.map(|_| CLONED.to_owned()));
                 let mut shared = self.link.lock();
-                shared.must_rejoin = receipt.cloned.is_some_and(|remedy| shared.must_rejoin || remedy == Remedy::Rejoin);
+                shared.must_rejoin =
+                    receipt.cloned.is_some_and(|remedy| shared.must_rejoin || remedy == Remedy::Rejoin);
                 shared.last_report = Some(sent);
                 self.link.changed.notify_all();
                 // With one report for each sample, it goes out at once, and gates see harm a second sooner.

@@ -40,7 +40,10 @@ fn describe(patch: &SignedPatch) -> String {
 fn list(name: &str, patches: &[SignedPatch], look: &Look) -> String {
     let mut page = Page::new(*look);
     let resting = patches.iter().filter(|patch| !patch.missing.is_empty()).count();
-    page.heading(&format!("{name} has signed for {}, and is needed for {resting}", counted(patches.len(), "bundle")));
+    page.heading(&format!(
+        "{name} has signed for {}, and is needed for {resting}",
+        counted(patches.len(), "bundle")
+    ));
     for patch in patches {
         let kinds: Vec<_> = patch.statements.iter().map(|statement| statement.kind.as_str()).collect();
         page.line(&clean(&format!("{}: {}", describe(patch), kinds.join(", "))));
@@ -82,7 +85,11 @@ mod tests {
     #[test]
     fn no_word_of_the_server_gets_out_of_its_comment() {
         let odd = "x\n]\r\n[[principal]]\u{0}".to_owned();
-        let statement = |is_older: bool| SignedStatement { digest: Digest::of(&[is_older.into()]), kind: odd.clone(), is_older };
+        let statement = |is_older: bool| SignedStatement {
+            digest: Digest::of(&[is_older.into()]),
+            kind: odd.clone(),
+            is_older,
+        };
         let patch = SignedPatch {
             bundle: odd.clone(),
             title: odd.clone(),
@@ -91,7 +98,8 @@ mod tests {
             missing: Vec::new(),
         };
         let before = "schema = 1\n[[principal]]\nname = 'rob'\nteam = 'a'\nroles = ['reviewer']";
-        let root = TrustRoot::parse(&(before.to_owned() + &table("rob", Timestamp::UNIX_EPOCH, &[patch]))).unwrap();
+        let root =
+            TrustRoot::parse(&(before.to_owned() + &table("rob", Timestamp::UNIX_EPOCH, &[patch]))).unwrap();
         assert_eq!(root.principals().len(), 1);
         assert_eq!(root.principals()[0].left.as_ref().unwrap().statements, [Digest::of(&[1])].into());
     }
