@@ -9,7 +9,8 @@ use suture_traffic::nginx::upstreams::Upstreams;
 /// If draining a server of nginx has no effect, or can't be undone exactly.
 pub fn server_texts(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
-    let _ = (suture_fleet_store::Url::parse(&text), tables::servers(&text), tables::busy(&text));
+    let _ = (suture_fleet_store::Url::parse(&text), tables::servers(&text), tables::activities(&text));
+    let _ = tables::stick_tables(&text);
     let before = Upstreams::parse(&text);
     let drained = before.drained("a");
     let after = Upstreams::parse(&drained);

@@ -24,9 +24,12 @@ pub struct Upstreams<'a> {
 
 #[derive(Debug)]
 struct Server<'a> {
-    upstream: &'a str,
+    /// Its name, and the offset of its block: `http` and `stream` may each have one of that name.
+    upstream: (&'a str, usize),
     address: &'a str,
     down: bool,
+    /// With the parameter `drain`, it gets only the clients that are bound to it.
+    draining: bool,
     /// The offset of its semicolon.
     end: usize,
 }
@@ -41,17 +44,18 @@ impl Server<'_> {
 impl<'a> Upstreams<'a> {
     /// Accepts any text. nginx finds the mistakes.
     pub fn parse(text: &'a str) -> Self {
-        let (mut servers, mut words, mut blocks) = (Vec::new(), Vec::new(), vec![Some("upstream")]);
+        let (mut servers, mut words, mut blocks) = (Vec::new(), Vec::new(), vec![Some(("upstream", 0))]);
         for token in TOKEN.find_iter(text).filter(|token| !token.as_str().starts_with('#')) {
             match (token.as_str(), words.as_slice(), blocks.last()) {
-                ("{", ["upstream", name], _) => blocks.push(Some(*name)),
+                ("{", ["upstream", name], _) => blocks.push(Some((*name, token.end()))),
                 ("{", ..) => blocks.push(None),
                 ("}", ..) => drop(blocks.pop()),
                 (";", ["server", address, options @ ..], Some(Some(upstream))) => {
                     servers.push(Server {
-                        upstream,
+                        upstream: *upstream,
                         address,
                         down: options.contains(&"down"),
+                        draining: options.contains(&"drain"),
                         end: token.start(),
                     });
                 }
@@ -77,9 +81,9 @@ impl<'a> Upstreams<'a> {
     }
 
     pub(super) fn served_only_by(&self, name: &str) -> Option<&str> {
-        let others = || self.servers.iter().filter(|other| !other.down && !other.is(name));
+        let others = || self.servers.iter().filter(|other| !other.down && !other.draining && !other.is(name));
         let mut served = self.named(name).filter(|server| !server.down).map(|server| server.upstream);
-        served.find(|upstream| others().all(|other| other.upstream != *upstream))
+        served.find(|upstream| others().all(|other| other.upstream != *upstream)).map(|(name, _)| name)
     }
 
     /// The text with a mark on each server of this name that isn't down.
@@ -118,6 +122,19 @@ mod tests {
         assert_eq!(upstreams.drained("a"), layout.replace('@', MARK));
         assert_eq!(Upstreams::parse(&upstreams.drained("a")).restored("a"), text);
         assert_eq!(["a", "a:80", "b"].map(|name| upstreams.served_only_by(name)), [Some("two"), None, None]);
+    }
+
+    #[test]
+    fn only_a_server_that_takes_new_clients_in_the_same_block_is_a_substitute() {
+        for (text, last) in [
+            ("upstream web { server a; server b drain; }", Some("web")),
+            ("upstream web { server a drain; server b down; }", Some("web")),
+            ("upstream web { server a drain; server b; }", None),
+            ("upstream web { server a; server b drain; server c backup; }", None),
+            ("http { upstream web { server a; } } stream { upstream web { server b; } }", Some("web")),
+        ] {
+            assert_eq!(Upstreams::parse(text).served_only_by("a"), last, "{text}");
+        }
     }
 
     #[test]

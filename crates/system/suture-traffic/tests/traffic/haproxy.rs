@@ -5,8 +5,8 @@ use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 
 use crate::real_haproxy::{Haproxy, free_address};
-use crate::requests::Nodes;
-use crate::{assert_fails, open};
+use crate::requests::{Nodes, get};
+use crate::{assert_fails, open, wait_until};
 
 fn settings(socket: impl std::fmt::Display) -> String {
     format!("kind = 'haproxy'\nsocket = '{socket}'\n")
@@ -71,6 +71,90 @@ fn a_node_is_drained_in_all_chosen_backends_or_in_none() {
     assert_eq!(haproxy.states(), ["UP 1", "UP 1", "DRAIN 1", "UP 1"]);
     with("").drain("node").unwrap();
     assert_eq!(haproxy.states(), ["DRAIN 1", "UP 1", "DRAIN 1", "UP 1"]);
+}
+
+#[test]
+fn the_last_server_is_found_through_trackers_and_by_a_name_from_run_time() {
+    let [a, b] = Nodes::start().addresses;
+    let haproxy = Haproxy::start(&format!(
+        "resolvers dns\n nameserver one {}\n hold timeout 1h\n hold other 1h\n\
+         backend web\n server a {a} check inter 1h\n server b {b} resolvers dns\n\
+         backend api\n server first {a} track web/a\n server other {b}\n\
+         backend admin\n server second {a} track api/first\n server other {b}\n\
+         listen front\n bind {}",
+        free_address(),
+        free_address()
+    ));
+    let balancer = open(&settings(haproxy.socket.display()));
+    // The weight 0 is usual for a server that only runs the checks for others.
+    for (backend, weight) in [("api", 1), ("admin", 1), ("admin", 0)] {
+        haproxy.ask(&format!("set server {backend}/other state maint; set server web/a weight {weight}"));
+        assert_fails(balancer.drain("a"), &format!("a is the last server that serves `{backend}`"));
+        haproxy.ask(&format!("set server {backend}/other state ready; set server web/a weight 1"));
+    }
+    // The mark of a new name, which an SRV record also sets, shows from the next change of the state on.
+    haproxy.ask("set server web/b fqdn b.test; set server web/b state drain; set server web/b state ready");
+    assert!(haproxy.ask("show servers state web").contains(" b 127.0.0.1 2 64 "));
+    balancer.drain("a").unwrap();
+    assert_eq!(balancer.is_idle("a"), Ok(true));
+    assert_fails(balancer.drain("b"), "b is the last server that serves `web`");
+}
+
+#[test]
+fn clients_that_are_bound_to_a_node_leave_it_and_come_back() {
+    let [a, b] = Nodes::start().addresses;
+    for (rules, own) in [
+        ("cookie node insert", "cookie a"),
+        ("stick-table type ip size 9\n stick on src", ""),
+        ("stick on src table clients", ""),
+        ("use-server a if TRUE", ""),
+        ("cookie node insert\n balance source", "cookie a"),
+    ] {
+        for (name, track) in [("a", ""), ("console", "track checks/a")] {
+            let (front, rules) =
+                (free_address(), rules.replace("use-server a", &format!("use-server {name}")));
+            let haproxy = Haproxy::start(&format!(
+                "listen web\n bind {front}\n {rules}\n server {name} {a} {own} {track}\n server b {b}\n\
+                 backend checks\n server a {a} check inter 1h\n server b {b}\n\
+                 backend clients\n stick-table type ip size 9"
+            ));
+            assert!((0..3).all(|_| get(front, "/") == "a"), "{rules}");
+            let (balancer, before) = (open(&settings(haproxy.socket.display())), haproxy.states());
+            let saved = balancer.save("a").unwrap();
+            wait_until(|| balancer.drain("a").and_then(|()| balancer.is_idle("a")).unwrap());
+            assert_eq!(get(front, "/"), "b", "{rules} {track}");
+            open(&settings(haproxy.socket.display())).restore("a", &saved).unwrap();
+            assert_eq!(haproxy.states().concat().replace(" 1/3", ""), before.concat());
+        }
+    }
+}
+
+#[test]
+fn maintenance_waits_for_running_requests_unless_new_ones_come_or_no_other_server_is_left() {
+    let (nodes, front) = (Nodes::start(), free_address());
+    let [a, b] = nodes.addresses;
+    let haproxy = Haproxy::start(&format!(
+        "listen web\n bind {front}\n cookie node insert\n server a {a} cookie a weight 7\n server b {b}"
+    ));
+    let balancer = open(&settings(haproxy.socket.display()));
+    let slow_client = std::thread::spawn(move || get(front, "/slow"));
+    let (slow, saved) = (nodes.slow.recv().unwrap(), balancer.save("a").unwrap());
+    balancer.drain("a").unwrap();
+    assert_eq!(haproxy.states(), ["DRAIN 7", "UP 1"]);
+    wait_until(|| balancer.drain("a").is_ok() && get(front, "/") == "b");
+    assert_eq!((haproxy.states()[0].as_str(), balancer.is_idle("a")), ("MAINT 0", Ok(false)));
+    drop(slow);
+    assert_eq!(slow_client.join().unwrap(), "a");
+    wait_until(|| balancer.is_idle("a").unwrap());
+
+    // With a weight, the maintenance is the operator's.
+    haproxy.ask("set server web/a weight 1");
+    balancer.restore("a", &saved).unwrap();
+    assert!(haproxy.states()[0].starts_with("MAINT"));
+    haproxy.ask("set server web/a state drain; set server web/b state maint");
+    assert_eq!(haproxy.states()[0], "DRAIN 7");
+    balancer.drain("a").unwrap();
+    assert_eq!((get(front, "/").as_str(), balancer.is_idle("a")), ("a", Ok(false)));
 }
 
 #[test]

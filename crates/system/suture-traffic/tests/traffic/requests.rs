@@ -12,7 +12,7 @@ use crate::{assert_fails, open, wait_until};
 pub(crate) struct Nodes {
     pub(crate) addresses: [SocketAddr; 2],
     /// Requests for `/slow` at `a`. Each runs until it is dropped.
-    slow: Receiver<TcpStream>,
+    pub(crate) slow: Receiver<TcpStream>,
 }
 
 impl Nodes {
@@ -73,10 +73,10 @@ impl Nodes {
     }
 }
 
-/// The name of the node that has answered.
+/// The name of the node that has answered a client with the cookie of `a`.
 pub(crate) fn get(front: SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(front).unwrap();
-    stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).unwrap();
+    stream.write_all(format!("GET {path} HTTP/1.0\r\nCookie: node=a\r\n\r\n").as_bytes()).unwrap();
     let answer = io::read_to_string(stream).unwrap();
     assert!(answer.contains(" 200 OK"), "{answer}");
     answer.lines().last().unwrap().to_owned()
