@@ -90,6 +90,7 @@ fn trim_groups(memberships: &mut Vec<Membership>) {
     for view in memberships {
         let is_plain = |name: &String| name.len() <= GROUP_NAME_BYTES_MAX && !name.contains(char::is_control);
         let are_plain = view.peers.keys().chain([&view.group]).all(is_plain);
+        view.warning = view.warning.as_ref().map(|warning| clip(warning, SENTENCE_BYTES_MAX));
         let problem = if let Some(problem) = &view.problem {
             clip(problem, SENTENCE_BYTES_MAX)
         } else if are_too_many {
@@ -104,7 +105,15 @@ fn trim_groups(memberships: &mut Vec<Membership>) {
             continue;
         };
         let group = clip(&view.group, GROUP_NAME_BYTES_MAX);
-        *view = Membership { group, problem: Some(problem), ..Membership::default() };
+        // The rollout needs the name, to count the member as away whatever the others say.
+        let member =
+            Some(std::mem::take(&mut view.member)).filter(|name| view.problem.is_some() && is_plain(name));
+        *view = Membership {
+            group,
+            member: member.unwrap_or_default(),
+            problem: Some(problem),
+            ..Membership::default()
+        };
     }
 }
 

@@ -53,7 +53,7 @@ pub struct Group {
 pub struct Membership {
     /// The name of the group.
     pub group: String,
-    /// Why the member couldn't be asked, or hasn't been yet. The other fields don't count then.
+    /// Why the member couldn't be asked, or hasn't been yet. Only the two names count then.
     pub problem: Option<String>,
     /// The name that the group knows it by.
     pub member: String,
@@ -67,6 +67,9 @@ pub struct Membership {
     pub caught_up: bool,
     /// How long a member may stand still before a round or an election fails.
     pub timeout_ms: Option<u32>,
+    /// What the group would lose with this member, although its quorum can spare it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// A member as another one sees it.

@@ -17,6 +17,8 @@ const NEAR_TIMEOUT: u32 = 4;
 pub(crate) struct GroupFacts {
     pub(crate) name: String,
     pub(crate) rosters: Vec<Roster>,
+    /// What members warn of, each with its node.
+    pub(crate) warnings: BTreeSet<(String, String)>,
     pub(crate) timeout: Option<Duration>,
     /// One node for each build.
     pub(crate) builds: BTreeMap<String, String>,
@@ -98,6 +100,7 @@ pub(crate) fn review<'a>(
         let declared = plan.groups.get(&group.name);
         let timeout = group.timeout.into_iter().chain(declared.and_then(|declared| declared.timeout)).min();
         review.check_builds(plan, &group);
+        review.pass_on_warnings(&group);
         review.check_pause(&group.name, timeout, pause);
         for roster in &group.rosters {
             review.check_margin(plan, &group, roster);
@@ -160,6 +163,14 @@ impl Review {
                 group.name,
                 list(group.builds.iter().map(|(build, node)| format!("{build} on {node}")))
             ));
+        }
+    }
+
+    fn pass_on_warnings(&mut self, group: &GroupFacts) {
+        let own: Vec<_> = group.warnings.iter().filter(|(_, node)| group.targets.contains(node)).collect();
+        for same in own.chunk_by(|a, b| a.0 == b.0) {
+            let nodes = list(same.iter().map(|(_, node)| node));
+            self.warnings.push(format!("in group {}, on {nodes}: {}", group.name, same[0].0));
         }
     }
 

@@ -95,6 +95,23 @@ fn the_planner_knows_the_groups_as_soon_as_a_rollout_is_planned() {
 }
 
 #[test]
+fn a_member_that_cannot_be_asked_keeps_its_name() {
+    let mut world = chain();
+    world.describe = |node, _, report| {
+        let peers = NODES.map(|name| (name.to_owned(), Peer { power: 1, is_up: Some(true) })).into();
+        let (group, member) = ("chain".to_owned(), node.to_owned());
+        let problem = (node == NODES[3]).then(|| "refused".to_owned());
+        report.groups =
+            vec![Membership { group, member, problem, peers, caught_up: true, ..Membership::default() }];
+    };
+    world.run(1);
+    world.start("fix", "").unwrap();
+    world.run(5);
+    let blockers = format!("{:?}", world.view("fix").blockers);
+    assert!(blockers.contains(&format!("{} can't be asked (refused)", NODES[3])), "{blockers}");
+}
+
+#[test]
 fn no_bundle_leads_back_to_a_build_that_a_rollout_has_fixed() {
     let mut world = chain();
     world.builds.insert("fix".into(), ("old".into(), "new".into()));

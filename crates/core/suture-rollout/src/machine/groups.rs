@@ -1,5 +1,6 @@
 //! Finds who is away in a consensus group, and whether the group can spare one more node.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -27,20 +28,22 @@ impl Rollout {
     /// Records where a node sits, so that it counts as away when it falls silent.
     pub(super) fn take_seats(&mut self, node: &str, memberships: &[Membership]) {
         let earlier = &self.state.members[node].seats;
-        let is_known = |(seat, view): (&Seat, &Membership)| {
-            seat.group == view.group && (seat.member == view.member || view.problem.is_some())
-        };
+        let is_known =
+            |(seat, view): (&Seat, &Membership)| seat.group == view.group && seat.member == view.member;
         if earlier.len() == memberships.len() && earlier.iter().zip(memberships).all(is_known) {
             return;
         }
-        let mut seats = BTreeSet::new();
-        for Membership { group, member, problem, .. } in memberships {
-            let mut known = earlier.iter().filter(|seat| seat.group == *group).peekable();
-            if problem.is_some() && known.peek().is_some() {
+        let seat = |view: &Membership| Seat { group: view.group.clone(), member: view.member.clone() };
+        let (nameless, named): (BTreeSet<_>, BTreeSet<_>) =
+            memberships.iter().map(seat).partition(|seat| seat.member.is_empty());
+        let mut seats = named.clone();
+        // An agent that has restarted knows no name until the member answers.
+        for seat in nameless {
+            let mut known = earlier.difference(&named).filter(|known| known.group == seat.group).peekable();
+            if known.peek().is_some() {
                 seats.extend(known.cloned());
             } else {
-                let member = if problem.is_some() { String::new() } else { member.clone() };
-                seats.insert(Seat { group: group.clone(), member });
+                seats.insert(seat);
             }
         }
         let seats: BTreeSet<_> = seats.into_iter().take(SEATS_MAX).collect();
@@ -160,15 +163,49 @@ impl Rollout {
         }
     }
 
-    /// Each list of members that the plan or a member gives. They differ while the membership changes,
-    /// and a move must be safe under all of them.
+    /// A member that its agent can't ask is away, also if its name is unknown or no longer listed. It could
+    /// be any voter without a node, so the one with the most power counts as away for it.
+    fn count_unplaced(&self, group: &str, voters: &mut [Voter], moving: Option<&str>) {
+        if voters.iter().all(|voter| voter.node.is_some()) {
+            return;
+        }
+        for member in self.state.seated(group).filter(|member| Some(member.node.name.as_str()) != moving) {
+            for seat in member.seats.iter().filter(|seat| seat.group == group) {
+                if voters.binary_search_by_key(&&seat.member, |voter| &voter.member).is_ok() {
+                    continue;
+                }
+                let absence = match self.fresh_report(member).map(|report| self.lag(report, seat)) {
+                    Some(Some(Absence::Unknown(why))) => {
+                        Absence::Unknown(format!("it may be the member on {}: {why}", member.node.name))
+                    }
+                    None if seat.member.is_empty() => Absence::OutOfContact,
+                    _ => continue,
+                };
+                let present =
+                    voters.iter_mut().filter(|voter| voter.node.is_none() && voter.absence.is_none());
+                if let Some(voter) = present.max_by_key(|voter| voter.power) {
+                    voter.absence = Some(absence);
+                }
+            }
+        }
+    }
+
+    /// Each list of members that the plan or a member gives, the longest discovered one first. They differ
+    /// while the membership changes, and a move must be safe under all of them.
     pub(super) fn rosters(&self, group: &str, age: Age) -> Vec<Roster> {
+        self.rosters_for(group, age, None)
+    }
+
+    /// The same, for the move of a node. The caller places that node's own members.
+    fn rosters_for(&self, group: &str, age: Age, moving: Option<&str>) -> Vec<Roster> {
         let lists: BTreeSet<(_, Vec<_>)> = self
             .witnesses(group, age)
             .map(|(_, view)| {
                 (view.quorum, view.peers.iter().map(|(name, peer)| (name, peer.power)).collect())
             })
             .collect();
+        let mut lists = Vec::from_iter(lists);
+        lists.sort_by_key(|(_, peers)| Reverse(peers.len()));
         let mut carriers = BTreeMap::new();
         for member in self.state.seated(group) {
             for seat in member.seats.iter().filter(|seat| seat.group == group) {
@@ -179,8 +216,9 @@ impl Rollout {
             let voter = |(name, power): (&String, u64)| {
                 self.discovered_voter(group, name, power, carriers.get(name).copied())
             };
-            let voters = peers.into_iter().map(voter);
-            Roster { quorum, voters: voters.collect() }
+            let mut voters: Vec<_> = peers.into_iter().map(voter).collect();
+            self.count_unplaced(group, &mut voters, moving);
+            Roster { quorum, voters }
         });
         self.declared_roster(group).into_iter().chain(discovered).collect()
     }
@@ -219,7 +257,7 @@ impl Rollout {
         let mut groups =
             self.state.consensus_groups(member).filter(|group| !self.is_away_anyway(member, group, chosen));
         groups.find_map(|group| {
-            let mut rosters = self.rosters(group, Age::Fresh);
+            let mut rosters = self.rosters_for(group, Age::Fresh, Some(node));
             if rosters.is_empty() {
                 return Some(Blocker::Margin(group.clone(), Vec::new()));
             }
@@ -228,13 +266,18 @@ impl Rollout {
                     voter.absence = Some(Absence::AtWork);
                 }
             }
-            // A node whose member has never answered could be any voter without a node.
-            let is_unnamed = member.seats.iter().any(|seat| seat.group == *group && seat.member.is_empty());
+            let seats = || member.seats.iter().filter(|seat| seat.group == *group);
+            let is_listed = |seat: &Seat| {
+                rosters.iter().flat_map(|roster| &roster.voters).any(|voter| voter.member == seat.member)
+            };
+            // A member that has never answered, or that no list has, could be any voter without a node.
+            let is_unplaced = !seats().all(is_listed);
             let is_tight = |roster: &&Roster| {
-                let mut own = roster
-                    .voters
-                    .iter()
-                    .filter(|voter| voter.is_on(node) || is_unnamed && voter.node.is_none());
+                let mut own = roster.voters.iter().filter(|voter| {
+                    voter.is_on(node)
+                        || seats().any(|seat| seat.member == voter.member)
+                        || is_unplaced && voter.node.is_none()
+                });
                 own.any(|own| {
                     !roster.goes_on_without(|voter| {
                         voter.absence.is_some() || voter.is_on(node) || voter.member == own.member
@@ -313,6 +356,10 @@ impl Rollout {
         GroupFacts {
             name: group.to_owned(),
             rosters: self.rosters(group, Age::Any),
+            warnings: self
+                .witnesses(group, Age::Any)
+                .filter_map(|(node, view)| Some((view.warning.clone()?, node.to_owned())))
+                .collect(),
             timeout: timeouts.min().map(|millis| Duration::from_millis(millis.into())),
             builds: self.builds(group),
             targets: names(&|member| member.is_target()),

@@ -205,7 +205,7 @@ fn a_busy_node_counts_before_it_has_said_which_member_it_carries() {
         let mut fleet = Fleet::new(wide(), (0..3).map(node));
         fleet.seat_all(Quorum::Majority, &[1; 3]);
         fleet.agent("n0").away = !has_reported;
-        fleet.edit_view("n0", |view| view.problem = Some("no answer".into()));
+        fleet.edit_view("n0", |view| (view.problem, view.member) = (Some("no answer".into()), String::new()));
         fleet.run(1);
         fleet.step(Input::Busy(["n0".into()].into())).unwrap();
         fleet.ask(Request::Start).unwrap();
@@ -335,19 +335,87 @@ fn members_that_cannot_be_asked_are_rolled_back_one_at_a_time() {
 
 #[test]
 fn a_node_whose_member_has_never_answered_waits_for_the_margin_too() {
-    let mut fleet = Fleet::new(wide(), (0..4).map(node));
-    fleet.seat_all(Quorum::Bft, &[1; 4]);
-    fleet.edit_view("n3", |view| view.problem = Some("refused".into()));
+    let mut fleet = Fleet::new(wide(), (0..7).map(node));
+    fleet.seat_all(Quorum::Bft, &[1; 7]);
+    fleet.edit_view("n3", |view| (view.problem, view.member) = (Some("refused".into()), String::new()));
     fleet.run(1);
     fleet.ask(Request::Skip("n3".into())).unwrap();
     fleet.ask(Request::Start).unwrap();
     fleet.reach(Summary::Completed);
-    fleet.edit_view("n2", |view| view.caught_up = false);
+    for name in ["n1", "n2"] {
+        fleet.edit_view(name, |view| view.caught_up = false);
+    }
     fleet.ask(Request::Retry("n3".into())).unwrap();
     fleet.run(20);
-    assert_eq!(fleet.patched(), "n0 n1 n2");
-    fleet.edit_view("n2", |view| view.caught_up = true);
-    fleet.until(|fleet| fleet.patched() == "n0 n1 n2 n3");
+    assert_eq!(fleet.patched(), "n0 n1 n2 n4 n5 n6");
+    for name in ["n1", "n2"] {
+        fleet.edit_view(name, |view| view.caught_up = true);
+    }
+    fleet.until(|fleet| fleet.patched() == "n0 n1 n2 n3 n4 n5 n6");
+}
+
+#[test]
+fn a_member_that_could_not_be_asked_before_the_rollout_is_away_whatever_the_others_say() {
+    // Its agent knows its name, has restarted since, or knows that of a member which it has replaced.
+    for (name, falls_silent) in [("m2", false), ("", false), ("", true), ("replaced", false)] {
+        let mut fleet = Fleet::new(wide(), (0..3).map(node));
+        fleet.seat_all(Quorum::Majority, &[1; 3]);
+        fleet.edit_view("n2", |view| (view.problem, view.member) = (Some("refused".into()), name.into()));
+        fleet.run(1);
+        fleet.agent("n2").away = falls_silent;
+        fleet.run(40);
+        fleet.ask(Request::Start).unwrap();
+        let blockers = blockers_soon(&mut fleet);
+        assert!(blockers.iter().any(|one| matches!(one, Blocker::Margin(_, away) if away.len() == 1)));
+        assert!(!fleet.patched().contains("n0") && !fleet.patched().contains("n1"), "{name}");
+        fleet.seat_all(Quorum::Majority, &[1; 3]);
+        fleet.reach(Summary::Completed);
+    }
+}
+
+#[test]
+fn a_member_without_a_name_counts_as_the_heaviest_that_it_could_be() {
+    let mut fleet = Fleet::new(wide(), (0..3).map(node));
+    fleet.seat_all(Quorum::Majority, &[2, 2, 1, 3, 1]);
+    fleet.edit_view("n2", |view| (view.problem, view.member) = (Some("refused".into()), String::new()));
+    fleet.run(1);
+    fleet.ask(Request::Start).unwrap();
+    let why = Absence::Unknown("it may be the member on n2: refused".into());
+    assert!(blockers_soon(&mut fleet).contains(&margin(&[("m3", why)])));
+}
+
+#[test]
+fn a_learner_that_lists_no_voters_neither_holds_them_nor_speaks_for_them() {
+    let mut fleet = Fleet::grouped(wide(), Quorum::Majority, &[1, 1, 1, 0]);
+    fleet.edit_view("n3", |view| {
+        view.peers.retain(|name, _| name == "m3");
+        view.peers.insert("all".into(), Peer { power: 1, is_up: Some(true) });
+    });
+    fleet.run(1);
+    assert_eq!(fleet.rollout.review(None).groups[0].roster.total(), 3);
+    fleet.ask(Request::Start).unwrap();
+    fleet.reach(Summary::Completed);
+    for name in ["n0", "n1", "n2"] {
+        fleet.edit_view(name, |view| view.problem = Some("refused".into()));
+    }
+    fleet.run(1);
+    fleet.ask(Request::RollBack(0)).unwrap();
+    fleet.run(20);
+    assert!(waves(&fleet, Desired::Off).iter().all(|wave| wave.replace("n3", "").trim().len() <= 2));
+    assert!(!fleet.patched().contains("n0"));
+}
+
+#[test]
+fn the_review_passes_on_what_members_warn_of() {
+    let mut fleet = Fleet::grouped(wide(), Quorum::Majority, &[1; 3]);
+    for name in ["n0", "n2"] {
+        fleet.edit_view(name, |view| view.warning = Some("it has no replica".into()));
+    }
+    fleet.run(1);
+    assert_eq!(
+        fleet.rollout.review(None).warnings,
+        [format!("in group {GROUP}, on n0, n2: it has no replica")]
+    );
 }
 
 #[test]
