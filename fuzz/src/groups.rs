@@ -13,12 +13,13 @@ pub fn texts(mut bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes).into_owned();
     let mut parts = text.split("\n%\n");
     let [first, second, third] = [(); 3].map(|()| parts.next().unwrap_or_default());
-    let json = |text| serde_json::from_str::<Value>(text).unwrap_or_default();
+    let json = |text| serde_json::from_str::<Value>(text).ok();
     let [id, master, sentinels, replicas, info] =
         [(); 5].map(|()| Reply::read(&mut bytes).unwrap_or(Reply::List(Vec::new())));
     let groups = [
         corosync::membership(first, second),
-        etcd::membership(&json(first), &json(second), third),
+        etcd::Metrics::read(second)
+            .and_then(|before| etcd::membership(json(first).as_ref(), &before, &etcd::Metrics::read(third)?)),
         metrics::membership(first, &GroupMetrics::default()),
         redis_cluster::membership(first, second),
         redis_sentinel::membership(&redis_sentinel::Answers { id, master, sentinels, replicas, info }),

@@ -36,9 +36,9 @@ pub use machine::Agent;
 pub use messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
 pub use saved_state::{Memory, MemoryError};
 pub use settings::{
-    CheckpointMethod, CheckpointSettings, GroupMetrics, GroupPreset, GroupSettings, HandOver, PatchRule,
-    RedisLogin, SETTINGS_BYTES_MAX, ServerOptions, ServerSettings, Settings, SettingsError, Source, Wanted,
-    Website,
+    CheckpointMethod, CheckpointSettings, EtcdLogin, GroupMetrics, GroupPreset, GroupSettings, HandOver,
+    PatchRule, RedisLogin, SETTINGS_BYTES_MAX, ServerOptions, ServerSettings, Settings, SettingsError,
+    Source, Wanted, Website,
 };
 pub use signals::{Metric, SignalSettings, SignalSource};
 pub use signers::{SignedPoint, Signers};

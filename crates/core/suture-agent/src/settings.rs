@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 pub use self::fleet::{CheckpointMethod, CheckpointSettings, ServerOptions, ServerSettings};
-pub use self::group::{GroupMetrics, GroupPreset, GroupSettings, HandOver, RedisLogin, Website};
+pub use self::group::{EtcdLogin, GroupMetrics, GroupPreset, GroupSettings, HandOver, RedisLogin, Website};
 use crate::catalog::{Bundle, Process};
 use crate::health::{Check, Probe};
 use crate::signals::SignalSettings;

@@ -1,12 +1,15 @@
 //! Scrapes a service's own metrics, and turns counters into what happened since the last scrape.
 
+use std::time::Instant;
+
 use reqwest::Method;
 use suture_agent::Metric;
 use suture_fleet_api::signal::Reading;
 
-use crate::exposition::{Selector, Series};
+use crate::counters::Counters;
+use crate::exposition::{Samples, Selector, Series};
 use crate::http::{self, Resource};
-use crate::source::{self, Last, Outcome, Source};
+use crate::source::{self, Outcome, Source};
 
 /// The server keeps no finer histogram.
 const EDGES_MAX: usize = 64;
@@ -37,7 +40,12 @@ pub(crate) struct Meter {
     metric: Metric,
     all: Selector,
     bad: Option<Selector>,
-    last: Last<[Series; 2]>,
+    /// Those of `all`, and those of `bad`.
+    counters: [Counters; 2],
+    /// Whether a page has had the metric of `bad`. After a restart, it may lack it until the first failure.
+    has_had_bad: bool,
+    /// The newest timestamp of a gauge.
+    stamped: Option<f64>,
 }
 
 impl Meter {
@@ -49,52 +57,77 @@ impl Meter {
             all.name.push_str("_bucket");
         }
         let bad = if let Metric::Counts(_, bad) = metric { Some(Selector::parse(bad)?) } else { None };
-        Ok(Self { metric: metric.clone(), all, bad, last: Last::default() })
+        Ok(Self {
+            metric: metric.clone(),
+            all,
+            bad,
+            counters: Default::default(),
+            has_had_bad: false,
+            stamped: None,
+        })
     }
 
     fn read(&mut self, page: &str) -> Outcome {
-        let all = self.all.select(page)?;
+        let all = self.all.samples(page)?;
         if all.is_empty() {
             return Err(format!("the page has no matching series of {}", self.all.name));
         }
-        let bad =
-            self.bad.as_ref().map(|bad| self.failures(bad, &all, page)).transpose()?.unwrap_or_default();
-        if !(sum(&all) + sum(&bad)).is_finite() {
+        let bad = self.failures(page)?;
+        if !all.values().chain(bad.values()).map(|sample| sample.value).sum::<f64>().is_finite() {
             return Err(format!("{} is not a finite number", self.all.name));
         }
         if matches!(self.metric, Metric::Gauge(_)) {
-            return Ok(Some(Reading::Gauge(sum(&all))));
+            return Ok(self.gauge(&all));
         }
-        let reading = self.last.advance([all, bad], |old, new, elapsed| {
-            let (all, bad) = (growth(&old[0], &new[0])?, growth(&old[1], &new[1])?);
-            Some(match self.metric {
-                Metric::Counts(..) => Ok(source::counts(sum(&all).round() as u32, sum(&bad).round() as u32)),
-                Metric::Histogram(_) => histogram(&all),
-                Metric::Rate(_) | Metric::Gauge(_) => Ok(source::rate(sum(&all), elapsed)),
-            })
-        });
-        reading.transpose()
+        let now = Instant::now();
+        let all = self.counters[0].advance(all, now);
+        if !matches!(all, Ok(Some(_))) {
+            // Failures start afresh with the requests. Else the first ones after a restart would be lost.
+            self.counters[1] = Counters::default();
+        }
+        let bad = self.counters[1].advance(bad, now);
+        let named = |selector: &Selector, why| format!("{} {why}", selector.name);
+        let all = all.map_err(|why| named(&self.all, why))?;
+        let bad = bad.map_err(|why| named(self.bad.as_ref().unwrap_or(&self.all), why))?;
+        let Some((all, bad)) = all.zip(bad).filter(|(all, bad)| all.is_new || sum(&bad.series) > 0.0) else {
+            return Ok(None);
+        };
+        let count = |series| sum(series).round() as u32;
+        match self.metric {
+            Metric::Counts(..) => Ok(Some(source::counts(count(&all.series), count(&bad.series)))),
+            Metric::Histogram(_) => histogram(&all.series).map(Some),
+            Metric::Rate(_) | Metric::Gauge(_) => Ok(all.rate.map(Reading::Gauge)),
+        }
     }
 
-    /// Series of failures may appear with the first one. But a wrong label would hide them for ever.
-    fn failures(&self, bad: &Selector, all: &Series, page: &str) -> Result<Series, String> {
-        let series = bad.select(page)?;
-        let is_unknown = |label: &&String| !all.keys().any(|labels| labels.contains_key(*label));
-        match bad.labels().find(is_unknown) {
-            Some(label) if bad.name == self.all.name => Err(format!("{} has no label `{label}`", bad.name)),
-            _ => Ok(series),
+    /// A sample with a timestamp counts once, or a value from before a patch would speak for the patch.
+    fn gauge(&mut self, samples: &Samples) -> Option<Reading> {
+        let newest = samples.values().try_fold(f64::MIN, |newest, sample| Some(newest.max(sample.time?)));
+        let before = std::mem::replace(&mut self.stamped, newest);
+        (newest.is_none() || newest > before)
+            .then(|| Reading::Gauge(samples.values().map(|sample| sample.value).sum()))
+    }
+
+    /// Series of failures may appear with the first one. But a wrong name or label would hide them for ever.
+    fn failures(&mut self, page: &str) -> Result<Samples, String> {
+        let Some(bad) = &self.bad else { return Ok(Samples::new()) };
+        let samples = bad.samples(page)?;
+        self.has_had_bad = self.has_had_bad || bad.is_on(page);
+        if !self.has_had_bad {
+            return Err(format!(
+                "the page has no metric {}; correct `bad`, or have the service write it from its start",
+                bad.name
+            ));
+        }
+        match bad.unknown_label(page) {
+            Some(label) => Err(format!("{} has no label `{label}`", bad.name)),
+            None => Ok(samples),
         }
     }
 }
 
 fn sum(series: &Series) -> f64 {
     series.values().sum()
-}
-
-/// A new series began at zero. After a reset, nobody knows what happened in the interval.
-fn growth(old: &Series, new: &Series) -> Option<Series> {
-    let grown = new.iter().map(|(labels, value)| (labels, value - old.get(labels).unwrap_or(&0.0)));
-    grown.map(|(labels, value)| (value >= 0.0).then(|| (labels.clone(), value))).collect()
 }
 
 /// Adds up cumulative buckets. Only the edges that all histograms have can be kept.

@@ -19,6 +19,8 @@ use crate::{Error, probes, redis_client};
 /// The most members of a group. Redis advises against larger clusters.
 pub const MEMBERS_MAX: usize = 1000;
 const MEMBER_BYTES_MAX: usize = 128;
+/// A Redis that leaves a ping open for longer counts as down, long before its group gives it up.
+const SILENCE_MS: u64 = 2000;
 const POLL: Duration = Duration::from_millis(50);
 
 /// The members that run on this node. They are patched together, so none of them takes over.
@@ -28,7 +30,7 @@ type Own = BTreeSet<String>;
 pub fn check(group: &GroupSettings) -> Result<(), Error> {
     let checked = match &group.preset {
         None | Some(GroupPreset::Corosync(_)) => Ok(()),
-        Some(GroupPreset::Etcd(site)) => crate::http::url(&site.url).map(drop),
+        Some(GroupPreset::Etcd(site, _)) => crate::http::url(&site.url).map(drop),
         Some(GroupPreset::Metrics(site, _, selectors)) => {
             crate::http::url(&site.url).and_then(|_| metrics::check(selectors))
         }
@@ -43,7 +45,7 @@ pub fn check(group: &GroupSettings) -> Result<(), Error> {
 pub fn discover(group: &GroupSettings) -> Result<Membership, String> {
     let timeout = group.timeout;
     let mut seen = match group.preset.as_ref().ok_or("the group has no `preset`")? {
-        GroupPreset::Etcd(site) => etcd::discover(site, timeout),
+        GroupPreset::Etcd(site, login) => etcd::discover(site, login.as_ref(), timeout),
         GroupPreset::Corosync(enter) => corosync::discover(enter, timeout),
         GroupPreset::RedisCluster(login) => {
             redis_cluster::discover(login, timeout, group.round_timeout.is_none())
@@ -67,7 +69,7 @@ pub fn voting_state(group: &GroupSettings) -> Result<Vec<PathBuf>, String> {
     let found = match (&group.voting_state, &group.preset) {
         (Some(named), _) => return Ok(named.clone()),
         (None, None | Some(GroupPreset::Metrics(..))) => Ok(Vec::new()),
-        (None, Some(GroupPreset::Etcd(site))) => etcd::voting_state(site, timeout),
+        (None, Some(GroupPreset::Etcd(site, _))) => etcd::voting_state(site, timeout),
         (None, Some(GroupPreset::Corosync(enter))) => corosync::voting_state(enter, timeout),
         (None, Some(GroupPreset::RedisCluster(login))) => redis_cluster::voting_state(login, timeout),
         (None, Some(GroupPreset::RedisSentinel { login, .. })) => {
@@ -108,7 +110,9 @@ fn hand_over_one(group: &GroupSettings, all: &[GroupSettings]) -> Result<Option<
     let (timeout, deadline) = (group.timeout, Instant::now() + group.hand_over_timeout);
     let successor = match (&group.hand_over, &group.preset) {
         (HandOver::Command(words), _) => by_command(words, &seen, &own, group.hand_over_timeout),
-        (_, Some(GroupPreset::Etcd(site))) => etcd::hand_over(site, &seen, &own, group.hand_over_timeout),
+        (_, Some(GroupPreset::Etcd(site, login))) => {
+            etcd::hand_over(site, login.as_ref(), &seen, &own, group.hand_over_timeout)
+        }
         (_, Some(GroupPreset::RedisCluster(login))) => redis_cluster::hand_over(login, &own, timeout),
         (_, Some(GroupPreset::RedisSentinel { login, master, .. })) => {
             redis_sentinel::hand_over(login, master, &own, timeout, deadline)

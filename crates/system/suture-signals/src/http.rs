@@ -47,6 +47,11 @@ impl Resource {
         Ok(Self { client: client.build().map_err(|error| cause(&error))?, url, timeout })
     }
 
+    /// Another URL, with the same files for TLS.
+    pub(crate) fn at(&self, url: Url, timeout: Duration) -> Self {
+        Self { client: self.client.clone(), url, timeout }
+    }
+
     pub(crate) fn request(&self, method: Method) -> RequestBuilder {
         self.client.request(method, self.url.clone()).timeout(self.timeout)
     }

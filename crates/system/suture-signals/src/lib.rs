@@ -11,12 +11,14 @@
 #![forbid(unsafe_code)]
 
 pub mod activation;
+mod counters;
 mod endpoint;
 pub mod exposition;
 pub mod groups;
 mod http;
 mod logs;
 mod monitoring;
+mod password;
 mod probes;
 mod processes;
 mod redis;

@@ -3,14 +3,23 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use jiff::{SignedDuration, Timestamp};
 use reqwest::Method;
 use serde::Deserialize;
 use suture_fleet_api::signal::{Answer, Query};
 
 use crate::Error;
+use crate::exposition::Selector;
 use crate::http::{self, Resource};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// Prometheus takes a sample for the present one for five minutes. This is twice its default interval.
+const SAMPLE_SECONDS_MAX: u32 = 120;
+/// The label with which a query marks the series that are older.
+const TOO_OLD: &str = "suture_too_old";
+/// Alertmanager forgets its alerts in a restart. Prometheus sends each again after a minute, at the next
+/// evaluation of its rule.
+const RESEND: SignedDuration = SignedDuration::from_mins(2);
 
 type Labels = BTreeMap<String, String>;
 
@@ -23,8 +32,17 @@ pub struct Monitoring {
 #[derive(Deserialize)]
 #[serde(tag = "status", rename_all = "lowercase")]
 enum Reply {
-    Success { data: Data },
-    Error { error: String },
+    Success {
+        data: Data,
+        #[serde(default)]
+        warnings: Option<Vec<String>>,
+        /// VictoriaMetrics says it this way.
+        #[serde(default, rename = "isPartial")]
+        is_partial: bool,
+    },
+    Error {
+        error: String,
+    },
 }
 
 #[derive(Deserialize)]
@@ -55,11 +73,11 @@ impl Monitoring {
         };
         Ok(Self {
             prometheus: open("prometheus", prometheus, "api/v1/query")?,
-            alertmanager: open("alertmanager", alertmanager, "api/v2/alerts")?,
+            alertmanager: open("alertmanager", alertmanager, "api/v2")?,
         })
     }
 
-    /// Answers within five seconds.
+    /// Each of its requests takes at most five seconds.
     pub fn ask(&self, query: &Query) -> Answer {
         match query {
             Query::Prometheus(text) => self.series(text).map_err(|why| format!("Prometheus: {why}")),
@@ -69,14 +87,15 @@ impl Monitoring {
 
     fn series(&self, query: &str) -> Answer {
         let server = self.prometheus.as_ref().ok_or("set `prometheus` in server.toml")?;
-        let (status, body) = http::send(server.form("query", query))?;
-        let number = |text: &str| text.parse().unwrap_or(f64::NAN);
+        let (status, body) = http::send(server.form("query", &with_ages(query)))?;
         match serde_json::from_str(&body) {
-            Ok(Reply::Success { data: Data::Vector(all) }) => {
-                Ok(all.into_iter().map(|one| (name(one.metric, "__name__"), number(&one.value.1))).collect())
-            }
-            Ok(Reply::Success { data: Data::Scalar(_time, value) }) => {
-                Ok(vec![(String::new(), number(&value))])
+            Ok(Reply::Success { is_partial: true, .. }) => Err("the answer is partial".into()),
+            Ok(Reply::Success { data, warnings, .. }) => {
+                // Some versions put hints on style among the warnings.
+                match warnings.iter().flatten().find(|warning| !warning.starts_with("PromQL info:")) {
+                    Some(warning) => Err(format!("the answer may be partial: {warning}")),
+                    None => values(data),
+                }
             }
             Ok(Reply::Error { error }) => Err(error),
             Err(_) if status.is_success() => {
@@ -88,14 +107,55 @@ impl Monitoring {
 
     fn alerts(&self, labels: &Labels) -> Answer {
         let server = self.alertmanager.as_ref().ok_or("set `alertmanager` in server.toml")?;
-        let body =
-            http::fetch(server.request(Method::GET).query(&[("silenced", false), ("inhibited", false)]))?;
+        let body = http::fetch(
+            server.below(Method::GET, "alerts").query(&[("silenced", false), ("inhibited", false)]),
+        )?;
         let mut alerts: Vec<Alert> =
             serde_json::from_str(&body).map_err(|_| "the answer is no list of alerts; check the URL")?;
         // The syntax of the server's own filters differs between its versions.
         alerts.retain(|alert| labels.iter().all(|(key, value)| alert.labels.get(key) == Some(value)));
+        if alerts.is_empty() {
+            has_all_alerts(server)?;
+        }
         Ok(alerts.into_iter().map(|alert| (name(alert.labels, "alertname"), 1.0)).collect())
     }
+}
+
+/// Has a plain selector also name its old series. In other queries, each function hides their times.
+fn with_ages(query: &str) -> String {
+    // A number looks like a name.
+    if Selector::parse(query).is_err() || query.trim().parse::<f64>().is_ok() {
+        return query.to_owned();
+    }
+    let old = format!("timestamp({query}) < time() - {SAMPLE_SECONDS_MAX}");
+    format!(r#"{query} or label_replace({old}, "{TOO_OLD}", "1", "", "")"#)
+}
+
+fn values(data: Data) -> Answer {
+    let number = |text: &str| text.parse().unwrap_or(f64::NAN);
+    let value = |Series { mut metric, value }| match metric.remove(TOO_OLD) {
+        Some(_) => Err(format!(
+            "the last sample of a series is more than {SAMPLE_SECONDS_MAX} s old {}",
+            name(metric, "__name__")
+        )),
+        None => Ok((name(metric, "__name__"), number(&value.1))),
+    };
+    match data {
+        Data::Vector(all) => all.into_iter().map(value).collect(),
+        Data::Scalar(_time, value) => Ok(vec![(String::new(), number(&value))]),
+    }
+}
+
+/// Fails while an Alertmanager is too young to know that nothing fires.
+fn has_all_alerts(server: &Resource) -> Result<(), String> {
+    let status =
+        http::fetch(server.below(Method::GET, "status")).map_err(|why| format!("its status: {why}"))?;
+    let status: serde_json::Value = serde_json::from_str(&status).unwrap_or_default();
+    let started = status["uptime"].as_str().and_then(|time| time.parse::<Timestamp>().ok());
+    if started.is_some_and(|started| Timestamp::now().duration_since(started) < RESEND) {
+        return Err("it started less than two minutes ago, and may not have all alerts yet".into());
+    }
+    Ok(())
 }
 
 /// As Prometheus shows it: `up{job="web"}`.

@@ -1,5 +1,6 @@
 //! The preset `redis`: commands, errors and latency from the server's own statistics.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -14,8 +15,24 @@ use crate::source::{self, Last, Outcome, Source};
 /// The edges are the powers of two from a microsecond to about a second.
 const EDGES: usize = 21;
 /// The agent's own commands are no traffic.
-const OWN: [&str; 7] =
-    ["auth", "info", "latency", "latency|histogram", "cluster|nodes", "cluster|info", "config|get"];
+const OWN: [&str; 14] = [
+    "auth",
+    "info",
+    "latency",
+    "latency|histogram",
+    "cluster",
+    "cluster|nodes",
+    "cluster|info",
+    "cluster|failover",
+    "config",
+    "config|get",
+    "client|pause",
+    "client|unpause",
+    "client|kill",
+    "replicaof",
+];
+/// These answers send a client to another server, as after a hand-over. They are no requests of this one.
+const REDIRECTIONS: [&str; 3] = ["MOVED", "ASK", "REDIRECT"];
 
 /// The pause after a refusal of `LATENCY HISTOGRAM` doubles, because the server logs each one.
 const RETRY_MIN: Duration = Duration::from_secs(1);
@@ -33,9 +50,10 @@ pub(crate) struct Redis {
     login: RedisLogin,
     timeout: Duration,
     no_latency: Option<NoLatency>,
-    /// How many of the agent's own commands were refused. The server counts them as errors.
-    refused: u64,
-    /// Commands, errors, rejections, own refusals, and then the buckets.
+    /// How many of the agent's own commands were refused, by address. The server counts them as errors.
+    refusals: BTreeMap<String, u64>,
+    /// Those that are still to be taken from its errors.
+    unmatched: u32,
     last: Last<Vec<u64>>,
 }
 
@@ -51,21 +69,18 @@ impl Redis {
         Ok(Self { login, timeout, ..Self::default() })
     }
 
-    fn counters(&mut self) -> io::Result<Vec<u64>> {
-        let mut redis = Connection::open(&self.login, self.timeout)
-            .inspect_err(|error| self.refused += u64::from(error.kind() == redis_client::REFUSED_LOGIN))?;
-        let mut call = |words: &[&str]| {
-            redis.call(words).inspect(|reply| self.refused += u64::from(matches!(reply, Reply::Refusal(_))))
-        };
+    /// Returns [`totals`] and then the buckets, and whether the server is a replica.
+    fn counters(&mut self) -> io::Result<(Vec<u64>, bool)> {
+        let mut redis = Connection::open(&self.login, self.timeout)?;
         let is_due = self.no_latency.as_ref().is_none_or(|last| last.until <= Instant::now());
-        let latency = is_due.then(|| call(&["LATENCY", "HISTOGRAM"])).transpose()?;
-        let mut counters = match call(&["INFO", "all"])? {
-            Reply::Refusal(why) => return Err(io::Error::other(why)),
-            info => {
-                totals(info.text()).ok_or_else(|| io::Error::other("the preset needs Redis 6.2 or later"))?
-            }
-        };
-        counters.push(self.refused);
+        let latency = is_due.then(|| redis.call(&["LATENCY", "HISTOGRAM"])).transpose()?;
+        let info = redis.all_info()?;
+        let mut counters =
+            totals(&info).ok_or_else(|| io::Error::other("the preset needs Redis 6.2 or later"))?;
+        for (address, count) in redis.refusals() {
+            let new = count.saturating_sub(self.refusals.insert(address, count).unwrap_or(0));
+            self.unmatched = self.unmatched.saturating_add(new.try_into().unwrap_or(u32::MAX));
+        }
         match latency {
             Some(reply @ Reply::List(_)) => {
                 self.no_latency = None;
@@ -80,10 +95,11 @@ impl Redis {
             }
             None => {}
         }
-        Ok(counters)
+        Ok((counters, redis_client::field(&info, "role") == "slave"))
     }
 }
 
+/// Commands, errors, rejections, redirections, writes to a replica, and clients that a new role has woken.
 fn totals(info: &str) -> Option<Vec<u64>> {
     let field = |key: &str| info.lines().find_map(|line| line.strip_prefix(key)?.parse::<u64>().ok());
     let sum = |key: &str| {
@@ -95,11 +111,18 @@ fn totals(info: &str) -> Option<Vec<u64>> {
             })
             .fold(0, u64::saturating_add)
     };
+    let errors = |kind: &str| {
+        let fields = redis_client::field(info, &format!("errorstat_{kind}"));
+        fields.split(',').find_map(|field| field.strip_prefix("count=")?.parse().ok()).unwrap_or(0)
+    };
     let rejected = sum("rejected_calls=");
     Some(vec![
         sum("calls=").saturating_add(rejected),
         field("total_error_replies:")?,
         field("rejected_connections:")?.saturating_add(rejected),
+        REDIRECTIONS.into_iter().map(errors).fold(0, u64::saturating_add),
+        errors("READONLY"),
+        errors("UNBLOCKED"),
     ])
 }
 
@@ -121,11 +144,20 @@ fn buckets(reply: &Reply) -> [u64; EDGES + 1] {
 
 impl Source for Redis {
     fn read(&mut self) -> Result<Vec<Outcome>, String> {
-        let counters = self.counters().map_err(|error| format!("{}: {error}", self.login.address))?;
+        let (counters, is_replica) =
+            self.counters().map_err(|error| format!("{}: {error}", self.login.address))?;
+        let own = std::mem::take(&mut self.unmatched);
         let readings = self.last.advance(counters, |old, new, elapsed| {
             let grown = old.iter().zip(new).map(|(old, new)| u32::try_from(new.checked_sub(*old)?).ok());
             let grown: Vec<u32> = grown.collect::<Option<_>>()?;
-            let (&[all, errors, rejections, own], buckets) = grown.split_first_chunk()?;
+            let (&[all, errors, rejections, redirected, read_only, woken], buckets) =
+                grown.split_first_chunk()?;
+            // A master that has handed over is right to send its writers and its waiting clients away.
+            let [read_only, woken] = if is_replica { [read_only, woken] } else { [0, 0] };
+            let [all, errors, rejections] = [all, errors.saturating_sub(woken), rejections]
+                .map(|count| count.saturating_sub(redirected).saturating_sub(read_only));
+            // Another thread's command may have been refused just after the statistics were written.
+            self.unmatched = own.saturating_sub(errors).min(1);
             let edges = (0..EDGES).map(|power| f64::from(1 << power) / 1e6).collect();
             Some([
                 Some(source::counts(all, errors.saturating_sub(own))),

@@ -1,25 +1,39 @@
 //! A connection to a Redis server or sentinel.
 
-use std::fs::File;
+use std::collections::BTreeMap;
 use std::io::{self, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use suture_agent::RedisLogin;
 
-use crate::probes;
 use crate::resp::{self, Reply};
+use crate::{password, probes};
 
-const PASSWORD_BYTES_MAX: u64 = 4096;
-/// The kind of the error when the server has refused the login.
-pub(crate) const REFUSED_LOGIN: io::ErrorKind = io::ErrorKind::InvalidInput;
+/// What this process has had from one address.
+#[derive(Default)]
+struct Tally {
+    /// The server's `run_id`, the same under each of its addresses.
+    server: String,
+    refusals: u64,
+}
+
+/// A server counts its refusals as errors, whichever signal, group or hand-over of the agent has asked.
+static TALLIES: Mutex<BTreeMap<String, Tally>> = Mutex::new(BTreeMap::new());
+
+fn tallies() -> MutexGuard<'static, BTreeMap<String, Tally>> {
+    TALLIES.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 trait Stream: Read + Write {}
 
 impl<T: Read + Write> Stream for T {}
 
-pub(crate) struct Connection(BufReader<Box<dyn Stream>>);
+pub(crate) struct Connection {
+    stream: BufReader<Box<dyn Stream>>,
+    address: String,
+}
 
 pub(crate) fn check(login: &RedisLogin) -> Result<(), String> {
     if login.address.starts_with('/') { Ok(()) } else { probes::host_and_port(&login.address).map(drop) }
@@ -36,25 +50,37 @@ impl Connection {
             stream.set_read_timeout(Some(timeout))?;
             Box::new(stream)
         };
-        let mut connection = Self(BufReader::new(stream));
+        let mut connection = Self { stream: BufReader::new(stream), address: login.address.clone() };
         if let Some(path) = &login.password_file {
-            let password =
-                password(path).map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;
+            let password = password::read(path).map_err(io::Error::other)?;
             // A server without this command repeats the password in its refusal.
             let user = login.user.as_deref().unwrap_or("default");
             if let Reply::Refusal(_) = connection.call(&["AUTH", user, &password])? {
-                return Err(io::Error::new(REFUSED_LOGIN, "the server refuses the user or the password"));
+                return Err(io::Error::other("the server refuses the user or the password"));
             }
         }
         Ok(connection)
     }
 
     pub(crate) fn call(&mut self, words: &[&str]) -> io::Result<Reply> {
-        self.0.get_mut().write_all(resp::command(words).as_bytes())?;
-        Reply::read(&mut self.0).map_err(|error| match error.kind() {
+        self.stream.get_mut().write_all(resp::command(words).as_bytes())?;
+        let reply = Reply::read(&mut self.stream).map_err(|error| match error.kind() {
             io::ErrorKind::WouldBlock => io::Error::other("the server doesn't answer in time"),
             _ => error,
-        })
+        })?;
+        if let Reply::Refusal(_) = reply {
+            tallies().entry(self.address.clone()).or_default().refusals += 1;
+        }
+        Ok(reply)
+    }
+
+    /// How many commands of this process the server has refused, by the addresses that it is known under.
+    pub(crate) fn refusals(&self) -> BTreeMap<String, u64> {
+        let tallies = tallies();
+        let own = tallies.get(&self.address).map(|tally| &tally.server).filter(|id| !id.is_empty());
+        let same =
+            tallies.iter().filter(|(address, tally)| **address == self.address || Some(&tally.server) == own);
+        same.map(|(address, tally)| (address.clone(), tally.refusals)).collect()
     }
 
     /// Like [`Self::call`], but a refusal is an error.
@@ -67,7 +93,18 @@ impl Connection {
 
     /// The answer to `INFO`, which [`field`] reads.
     pub(crate) fn info(&mut self) -> io::Result<String> {
-        Ok(self.require(&["INFO"])?.text().to_owned())
+        self.sections(&["INFO"])
+    }
+
+    /// The same with the statistics of commands.
+    pub(crate) fn all_info(&mut self) -> io::Result<String> {
+        self.sections(&["INFO", "all"])
+    }
+
+    fn sections(&mut self, words: &[&str]) -> io::Result<String> {
+        let info = self.require(words)?.text().to_owned();
+        field(&info, "run_id").clone_into(&mut tallies().entry(self.address.clone()).or_default().server);
+        Ok(info)
     }
 
     pub(crate) fn setting(&mut self, name: &str) -> io::Result<String> {
@@ -84,10 +121,4 @@ pub(crate) fn field<'a>(info: &'a str, key: &str) -> &'a str {
 pub(crate) fn replicated(info: &str) -> Option<u64> {
     let is_linked = field(info, "master_link_status") == "up" && field(info, "loading") == "0";
     field(info, "slave_repl_offset").parse().ok().filter(|_| is_linked)
-}
-
-fn password(path: &Path) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    File::open(path)?.take(PASSWORD_BYTES_MAX).read_to_end(&mut bytes)?;
-    Ok(suture_text::decoded(&bytes).map_err(io::Error::other)?.trim_end_matches(['\r', '\n']).to_owned())
 }

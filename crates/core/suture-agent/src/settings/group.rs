@@ -39,8 +39,8 @@ pub struct GroupSettings {
 /// The software of a member, and where it answers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GroupPreset {
-    /// The client URL of an etcd member.
-    Etcd(Website),
+    /// The client URL of an etcd member, and the login for it.
+    Etcd(Website, Option<EtcdLogin>),
     /// Corosync, with the command that runs its tools in its namespaces.
     Corosync(Vec<String>),
     /// A master or replica of a Redis cluster.
@@ -67,6 +67,15 @@ pub struct Website {
     pub ca: Option<PathBuf>,
     /// The client's certificate, and its key.
     pub identity: Option<[PathBuf; 2]>,
+}
+
+/// A user of etcd.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EtcdLogin {
+    /// Its name.
+    pub user: String,
+    /// The file with its password.
+    pub password_file: PathBuf,
 }
 
 /// How a Redis server is reached.
@@ -227,7 +236,7 @@ impl GroupTable {
 
     fn preset(&mut self, preset: Preset) -> Result<GroupPreset, &'static str> {
         Ok(match preset {
-            Preset::Etcd => GroupPreset::Etcd(self.website()?),
+            Preset::Etcd => GroupPreset::Etcd(self.website()?, self.etcd_login()?),
             Preset::Corosync => GroupPreset::Corosync(self.enter.take().unwrap_or_default()),
             Preset::RedisCluster => GroupPreset::RedisCluster(self.login()?),
             Preset::RedisSentinel => GroupPreset::RedisSentinel {
@@ -257,6 +266,14 @@ impl GroupTable {
         })
     }
 
+    fn etcd_login(&mut self) -> Result<Option<EtcdLogin>, &'static str> {
+        match (self.user.take(), self.password_file.take()) {
+            (Some(user), Some(password_file)) => Ok(Some(EtcdLogin { user, password_file })),
+            (None, None) => Ok(None),
+            _ => Err("give both `user` and `password_file`, or neither"),
+        }
+    }
+
     fn login(&mut self) -> Result<RedisLogin, &'static str> {
         if self.user.is_some() && self.password_file.is_none() {
             return Err("give the user's `password_file`");
@@ -269,7 +286,7 @@ impl GroupTable {
         let is_built_in = matches!(
             preset,
             Some(
-                GroupPreset::Etcd(_)
+                GroupPreset::Etcd(..)
                     | GroupPreset::RedisCluster(_)
                     | GroupPreset::RedisSentinel { server: Some(_), .. }
             )

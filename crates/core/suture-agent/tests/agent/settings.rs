@@ -19,6 +19,7 @@ fn mistakes_are_named() {
     for (text, expected) in [
         (group(""), "line 5, column 1: a group needs a `preset`"),
         (group("preset = 'zookeeper'"), "`etcd`"),
+        (group("preset = 'etcd'; url = 'u'; user = 'root'"), "both `user` and `password_file`"),
         (group("preset = 'etcd'"), "give the `url`"),
         (group("preset = 'etcd'; url = 'u'; key = 'k'"), "both `certificate` and `key`"),
         (group("preset = 'corosync'; url = 'u'"), "don't belong to its `preset`"),

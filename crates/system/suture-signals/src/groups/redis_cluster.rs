@@ -7,8 +7,11 @@ use std::time::Duration;
 use suture_agent::RedisLogin;
 use suture_rollout::{Membership, Peer, Quorum};
 
-use super::Own;
+use super::{Own, SILENCE_MS};
 use crate::redis_client::{Connection, field, replicated};
+
+const NO_REPLICA: &str = "the master has no replica that could take over; if it fails, its slots are lost, \
+                          and with the default `cluster-require-full-coverage` the whole cluster stops";
 
 /// One line of `CLUSTER NODES`.
 struct Node<'a> {
@@ -16,6 +19,8 @@ struct Node<'a> {
     address: &'a str,
     flags: Vec<&'a str>,
     master: &'a str,
+    /// Since when a ping waits for its answer, in milliseconds of the server's clock.
+    pinged: Option<u64>,
     is_connected: bool,
     has_slots: bool,
 }
@@ -40,7 +45,7 @@ fn nodes(text: &str) -> Result<Vec<Node<'_>>, String> {
     let mut nodes = Vec::new();
     for line in text.lines().filter(|line| !line.is_empty()) {
         let words: Vec<_> = line.split(' ').collect();
-        let [id, address, flags, master, _, _, _, link, ref slots @ ..] = words[..] else {
+        let [id, address, flags, master, pinged, _, _, link, ref slots @ ..] = words[..] else {
             return Err("a line of CLUSTER NODES has fewer than 8 fields".to_owned());
         };
         nodes.push(Node {
@@ -48,6 +53,7 @@ fn nodes(text: &str) -> Result<Vec<Node<'_>>, String> {
             address: address.split('@').next().unwrap_or_default(),
             flags: flags.split(',').collect(),
             master,
+            pinged: pinged.parse().ok().filter(|time| *time > 0),
             is_connected: link == "connected",
             // Slots in brackets are on their way from or to the node.
             has_slots: slots.iter().any(|slot| slot.starts_with(|first: char| first.is_ascii_digit())),
@@ -92,15 +98,19 @@ pub fn membership(text: &str, info: &str) -> Result<Membership, String> {
     let nodes = nodes(text)?;
     let own = myself(&nodes)?;
     let has_data = if own.has("master") { field(info, "loading") == "0" } else { replicated(info).is_some() };
+    let now = field(info, "server_time_usec").parse::<u64>().unwrap_or(0) / 1000;
     let peer = |node: &Node<'_>| {
-        (node.id.to_owned(), Peer { power: node.votes().into(), is_up: Some(node.is_up()) })
+        let is_silent = node.pinged.is_some_and(|since| now.saturating_sub(since) > SILENCE_MS);
+        (node.id.to_owned(), Peer { power: node.votes().into(), is_up: Some(node.is_up() && !is_silent) })
     };
+    let has_replica = nodes.iter().any(|node| node.master == own.id && !node.has("nofailover"));
     super::checked(Membership {
         member: own.id.to_owned(),
         quorum: Quorum::Majority,
         peers: nodes.iter().map(peer).collect(),
         leads: own.votes(),
         caught_up: field(info, "cluster_state") == "ok" && has_data,
+        warning: (own.votes() && !has_replica).then(|| NO_REPLICA.to_owned()),
         ..Membership::default()
     })
 }

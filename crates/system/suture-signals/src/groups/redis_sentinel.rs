@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use suture_agent::RedisLogin;
 use suture_rollout::{Membership, Peer, Quorum};
 
-use super::{Own, wait};
+use super::{Own, SILENCE_MS, wait};
 use crate::redis_client::{Connection, field, replicated};
 use crate::resp::Reply;
 
@@ -39,6 +39,10 @@ fn is_up(instance: &Reply) -> bool {
     !["s_down", "o_down", "disconnected"].iter().any(|flag| has(instance, flag))
 }
 
+fn answers_now(instance: &Reply) -> bool {
+    is_up(instance) && !instance.field("last-ping-sent").parse().is_ok_and(|ms: u64| ms > SILENCE_MS)
+}
+
 fn address(instance: &Reply) -> String {
     joined(instance.field("ip"), instance.field("port"))
 }
@@ -49,6 +53,11 @@ fn joined(host: &str, port: &str) -> String {
 
 fn open(login: &RedisLogin, address: &str, timeout: Duration) -> io::Result<Connection> {
     Connection::open(&RedisLogin { address: address.to_owned(), ..login.clone() }, timeout)
+}
+
+fn info_of(login: &RedisLogin, server: &str, timeout: Duration) -> Result<String, String> {
+    let info = open(login, server, timeout).and_then(|mut redis| redis.info());
+    info.map_err(|error| format!("{server}: {error}"))
 }
 
 fn ask(login: &RedisLogin, master: &str, timeout: Duration) -> Result<Answers, String> {
@@ -73,29 +82,34 @@ pub(super) fn discover(
     let answers = ask(login, master, timeout)?;
     let seen = membership(&answers)?;
     let Some(server) = server else { return Ok(seen) };
-    if !seen.peers.contains_key(server) {
-        return Err(format!(
-            "the sentinel knows no server {server}; write `server` as SENTINEL REPLICAS does"
-        ));
-    }
     // What the sentinel knows about a server can be ten seconds old.
-    let info = open(login, server, timeout).and_then(|mut redis| redis.info());
-    let info = info.map_err(|error| format!("{server}: {error}"))?;
-    let master = address(&answers.master);
-    let has_data = if master == server {
-        field(&info, "role") == "master" && field(&info, "loading") == "0"
-    } else {
-        replicated(&info).is_some()
-            && joined(field(&info, "master_host"), field(&info, "master_port")) == master
+    let info = info_of(login, server, timeout)?;
+    let known = || [&answers.master].into_iter().chain(answers.replicas.items());
+    let is_same_run =
+        |one: &&Reply| !one.field("runid").is_empty() && one.field("runid") == field(&info, "run_id");
+    let own = known().find(|one| address(one) == server).or_else(|| known().find(is_same_run));
+    let member = own.map(address).ok_or_else(|| {
+        format!("the sentinel knows no server {server}; write `server` as SENTINEL REPLICAS does")
+    })?;
+    let (master, leads) = (address(&answers.master), field(&info, "role") == "master");
+    // A replica may know its master by another name or address. Then the history of their data tells.
+    let follows = || {
+        joined(field(&info, "master_host"), field(&info, "master_port")) == master
+            || info_of(login, &master, timeout)
+                .is_ok_and(|other| field(&other, "master_replid") == field(&info, "master_replid"))
     };
-    let leads = field(&info, "role") == "master";
-    Ok(Membership { member: server.to_owned(), leads, caught_up: seen.caught_up && has_data, ..seen })
+    let has_data = if master == member {
+        leads && field(&info, "loading") == "0"
+    } else {
+        replicated(&info).is_some() && follows()
+    };
+    Ok(Membership { member, leads, caught_up: seen.caught_up && has_data, ..seen })
 }
 
 /// The group, with the sentinel as its member.
 pub fn membership(answers: &Answers) -> Result<Membership, String> {
     let Answers { id, master, sentinels, replicas, info } = answers;
-    let peer = |power, instance| Peer { power, is_up: Some(is_up(instance)) };
+    let peer = |power, instance| Peer { power, is_up: Some(answers_now(instance)) };
     let mut peers: BTreeMap<_, _> =
         replicas.items().iter().chain([master]).map(|server| (address(server), peer(0, server))).collect();
     peers.extend(sentinels.items().iter().map(|other| (other.field("runid").to_owned(), peer(1, other))));
@@ -104,7 +118,7 @@ pub fn membership(answers: &Answers) -> Result<Membership, String> {
     let quorum: u32 = master.field("quorum").parse().map_err(|_| "SENTINEL MASTER names no quorum")?;
     // A fail-over needs the quorum to see the failure, and a majority to elect who carries it out.
     let needed = quorum.max(voters().count() as u32 / 2 + 1);
-    let caught_up = voters().filter(|peer| peer.is_up == Some(true)).count() >= needed as usize
+    let caught_up = sentinels.items().iter().filter(|other| is_up(other)).count() + 1 >= needed as usize
         && is_up(master)
         && !has(master, "failover_in_progress")
         && field(info.text(), "sentinel_tilt") == "0";
@@ -141,6 +155,10 @@ pub(super) fn hand_over(
     if candidates.is_empty() {
         return Err("none of its replicas is up".to_owned());
     }
+    // Writes would be held in vain for a replica that hangs.
+    for replica in &candidates {
+        info_of(login, replica, timeout)?;
+    }
     let failed = |error: io::Error| format!("{old}: {error}");
     let mut redis = open(login, &old, timeout).map_err(failed)?;
     let deadline = deadline.min(Instant::now() + PAUSE_MAX);
@@ -150,9 +168,7 @@ pub(super) fn hand_over(
         let written: u64 = field(&redis.info()?, "master_repl_offset").parse().map_err(io::Error::other)?;
         // The sentinel chooses among them.
         let has_all = |replica: &String| {
-            open(login, replica, timeout)
-                .and_then(|mut replica| replica.info())
-                .is_ok_and(|info| replicated(&info) >= Some(written))
+            info_of(login, replica, timeout).is_ok_and(|info| replicated(&info) >= Some(written))
         };
         wait(deadline, || candidates.iter().all(has_all).then_some(()))
             .ok_or_else(|| io::Error::other("its replicas don't catch up"))?;
@@ -167,6 +183,11 @@ pub(super) fn hand_over(
         let (host, port) =
             promoted.ok_or_else(|| io::Error::other("the sentinel promotes no replica in time"))?;
         redis.require(&["REPLICAOF", &host, &port])?;
+        // A sentinel does this too when it gives a server a new role. Only then do clients ask it for the
+        // new master.
+        for kind in ["normal", "pubsub"] {
+            redis.call(&["CLIENT", "KILL", "TYPE", kind])?;
+        }
         Ok(joined(&host, &port))
     };
     let new = fail_over().map_err(failed);

@@ -3,6 +3,7 @@
 mod activation;
 mod corosync;
 mod endpoints;
+mod etcd;
 mod groups;
 mod local;
 mod redis_groups;

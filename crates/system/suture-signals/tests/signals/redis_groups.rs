@@ -1,13 +1,16 @@
 //! A real Redis cluster, and real sentinels.
 
+use std::io::Read as _;
+use std::net::TcpStream;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use suture_signals::groups::{discover, hand_over, voting_state};
+use suture_fleet_api::signal::Reading;
+use suture_signals::groups::{discover, hand_over, redis_cluster, voting_state};
 
-use crate::rig::{Daemon, member, ports, sees, until, votes};
+use crate::rig::{Daemon, member, next, ports, sampler, sees, until, votes};
 
 fn cli(host: &str, port: u16, words: &str) -> String {
     let output =
@@ -20,6 +23,59 @@ fn server(host: &str, port: u16, command: &str, settings: &str) -> Daemon {
         Daemon::start(command, &format!("bind {host}\nport {port}\n{}", settings.replace(';', "\n")));
     until(|| (cli(host, port, "ping") == "PONG").then_some(()));
     daemon
+}
+
+/// A server that has handed over sends a writer away, and that is no error of the service.
+fn assert_no_error(host: &str, port: u16, answer: &str) {
+    let mut sampler = sampler(&format!("preset = 'redis'\naddress = '{host}:{port}'"));
+    next(&mut sampler);
+    assert!(cli(host, port, "incr b").starts_with(answer));
+    let readings = next(&mut sampler);
+    for name in ["errors", "rejections"] {
+        assert!(matches!(readings[name], Reading::Counts { bad: 0, .. }), "{readings:?}");
+    }
+    assert!(cli(host, port, "incr").starts_with("ERR"));
+    assert!(matches!(next(&mut sampler)["errors"], Reading::Counts { bad: 1, .. }));
+}
+
+#[test]
+fn a_node_that_leaves_a_ping_open_is_down_before_the_cluster_says_so() {
+    let nodes = "a h:1 myself,master - 0 0 1 connected 0\nb h:2 master - 9500 0 2 connected 1\n\
+                 c h:3 master - 7000 0 3 connected 2";
+    let seen = redis_cluster::membership(nodes, "server_time_usec:10000000").unwrap();
+    assert_eq!([seen.peers["b"].is_up, seen.peers["c"].is_up], [Some(true), Some(false)]);
+}
+
+#[test]
+fn servers_are_known_under_other_names_and_one_that_hangs_is_down_soon() {
+    let (host, first) = ports();
+    let alias = host.replacen("127.1", "127.", 1);
+    let settings = format!("bind {host} {alias}; replica-announce-ip {host}; repl-diskless-sync-delay 0");
+    let _masters = [first, first + 2].map(|port| server(&host, port, "redis-server conf", &settings));
+    let replica =
+        server(&host, first + 1, "redis-server conf", &format!("{settings}; replicaof {alias} {first}"));
+    until(|| cli(&host, first, "info replication").contains("state=online").then_some(()));
+    let settings =
+        format!("sentinel monitor main {host} {first} 1; sentinel down-after-milliseconds main 600000");
+    let _sentinel = server(&host, first + 10, "redis-server conf --sentinel", &settings);
+    let at = |host_name: &str, port: u16| {
+        member(&format!(
+            "preset = 'redis-sentinel'; address = '{host}:{}'; master = 'main'; server = '{host_name}:{port}'",
+            first + 10
+        ))
+    };
+    for (name, port) in [(&host, first + 1), (&alias, first + 1), (&alias, first)] {
+        let seen = sees(&at(name, port), |seen| seen.caught_up);
+        assert_eq!((seen.member, seen.leads), (format!("{host}:{port}"), port == first));
+    }
+    assert!(discover(&at(&host, first + 2)).unwrap_err().contains("knows no server"));
+
+    assert_eq!(cli(&host, first + 1, &format!("replicaof {alias} {}", first + 2)), "OK");
+    until(|| cli(&host, first + 1, "info replication").contains("link_status:up").then_some(()));
+    assert!(!discover(&at(&host, first + 1)).unwrap().caught_up, "it follows another master");
+
+    kill(Pid::from_raw(replica.pid()), Signal::SIGSTOP).unwrap();
+    sees(&at(&host, first), |seen| seen.peers[&format!("{host}:{}", first + 1)].is_up == Some(false));
 }
 
 #[test]
@@ -46,6 +102,7 @@ fn a_cluster_with_a_replica_a_hand_over_and_a_master_that_stands_still() {
     };
     let (master, empty) = (whole(0), whole(3));
     assert_eq!((master.leads, master.timeout_ms), (true, Some(5000)));
+    assert!(master.warning.as_ref().unwrap().contains("no replica") && empty.warning.is_none());
     assert_eq!((empty.leads, empty.peers[&empty.member].power), (false, 0));
     assert!(hand_over(&members[..1]).unwrap()[0].contains("no member on another node"));
     assert_eq!(
@@ -60,6 +117,8 @@ fn a_cluster_with_a_replica_a_hand_over_and_a_master_that_stands_still() {
     }
     assert!(hand_over(&members[..1]).unwrap()[0].ends_with(&format!("over to {}", empty.member)));
     assert!(whole(3).leads && !whole(0).leads);
+    sees(&members[3], |seen| seen.warning.is_none());
+    assert_no_error(&host, first, "MOVED");
     sees(&members[1], |seen| seen.peers[&master.member].power == 0 && seen.peers[&empty.member].power == 1);
 
     let still = whole(2).member;
@@ -99,12 +158,11 @@ fn sentinels_with_a_hand_over_that_loses_no_write() {
     });
     assert_eq!((votes(&seen), seen.leads, seen.timeout_ms), ((3, 3), false, Some(10_000)));
     assert!(sees(&master, |seen| seen.caught_up).leads && !sees(&replica, |seen| seen.caught_up).leads);
-    assert!(
-        discover(&member(&format!("{keys}; server = 'other:1'"))).unwrap_err().contains("knows no server")
-    );
     assert!(discover(&member(&keys.replace("main", "other"))).unwrap_err().contains("No such master"));
     assert!(voting_state(&sentinel).unwrap()[0].ends_with("conf"));
 
+    let mut idle_client = TcpStream::connect((host.as_str(), first)).unwrap();
+    idle_client.set_read_timeout(Some(std::time::Duration::from_mins(1))).unwrap();
     let is_over = AtomicBool::new(false);
     let (notes, acknowledged) = std::thread::scope(|scope| {
         let counts = std::iter::from_fn(|| cli(&host, first, "incr count").parse::<u64>().ok());
@@ -117,6 +175,8 @@ fn sentinels_with_a_hand_over_that_loses_no_write() {
     assert!(notes.unwrap()[0].ends_with(&format!("over to {host}:{}", first + 1)));
     assert_eq!(cli(&host, first + 1, "get count").parse().ok(), acknowledged);
     assert!(sees(&replica, |seen| seen.caught_up).leads && !sees(&master, |seen| seen.caught_up).leads);
+    assert_eq!(idle_client.read(&mut [0]).unwrap(), 0, "clients must ask for the new master");
+    assert_no_error(&host, first, "READONLY");
 
     sentinels.pop();
     sees(&sentinel, |seen| seen.caught_up && votes(seen) == (2, 3));

@@ -6,9 +6,10 @@ use std::net::TcpStream;
 use reqwest::blocking::Client;
 use serde_json::json;
 use suture_fleet_api::signal::{Query, Reading};
+use suture_signals::groups::discover;
 use suture_signals::{Monitoring, Sampler};
 
-use crate::rig::{Daemon, complains, counts, next, sampler, until};
+use crate::rig::{Daemon, complains, counts, member, next, sampler, serve, until};
 
 /// Returns when the server has closed the connection.
 fn talk(server: &Daemon, text: &str) {
@@ -46,15 +47,17 @@ fn redis_counts_the_commands_of_others() {
 
     let mut limited = preset(&socket, "reader");
     complains(&mut limited, "latency: ");
-    // The refusals of its own question are no errors of the service.
-    let mut refusals = 0;
-    until(|| {
+    // Its own refused commands are no errors of the service, nor are those of a group at another address.
+    let group = member(&format!(
+        "preset = 'redis-cluster'; address = '{}'; user = 'reader'; password_file = '{password}'",
+        redis.address
+    ));
+    for _ in 0..3 {
+        assert!(discover(&group).unwrap_err().contains("NOPERM"));
         let readings = next(&mut limited);
         assert_eq!((&readings["errors"], readings.get("latency")), (&counts(0, 0), None));
-        let Reading::Counts { bad, .. } = next(&mut full)["errors"] else { panic!() };
-        refusals += bad;
-        (refusals >= 3).then_some(())
-    });
+        assert_eq!(next(&mut full)["errors"], counts(0, 0));
+    }
     talk(&redis, "AUTH secret\r\nACL SETUSER reader +latency|histogram\r\nQUIT\r\n");
     until(|| next(&mut limited).remove("latency"));
     assert_eq!(limited.sample(&[]).1, [""; 0]);
@@ -139,6 +142,7 @@ fn prometheus_answers_queries_and_is_scraped_itself() {
     let labelled = r#"label_replace(vector(3), "n", "a.b&", "", "")"#;
     let matched = format!(r#"label_replace({labelled}, "n", "yes", "n", "(?:a[.]b\\x{{26}}|c)")"#);
     assert_eq!(ask(&matched), Ok(vec![("{n=\"yes\"}".into(), 3.0)]));
+    assert_eq!(ask("7"), Ok(vec![(String::new(), 7.0)]));
     assert_eq!(ask("nothing"), Ok(vec![]));
     assert!(ask("vector(0) / 0").unwrap()[0].1.is_nan());
     assert!(ask("up[1m]").unwrap_err().contains("no instant vector"));
@@ -158,8 +162,9 @@ fn silenced_and_inhibited_alerts_do_not_count() {
          inhibit_rules: [{source_matchers: [alertname=Cause], target_matchers: [alertname=Effect]}]",
     );
     let monitoring = Monitoring::new(None, Some(&server.url(""))).unwrap();
-    let firing = || monitoring.ask(&Query::Alerts([("team".into(), "web".into())].into())).ok();
-    assert_eq!(until(firing), []);
+    let ask = || monitoring.ask(&Query::Alerts([("team".into(), "web".into())].into()));
+    until(|| ask().err().filter(|why| why.contains("may not have all alerts yet")));
+    let firing = || ask().ok();
     let client = Client::builder().no_proxy().build().unwrap();
     let post =
         |path, body| client.post(server.url(path)).json(&body).send().unwrap().error_for_status().unwrap();
@@ -173,4 +178,51 @@ fn silenced_and_inhibited_alerts_do_not_count() {
     });
     post("/api/v2/silences", silence);
     assert_eq!(until(|| firing().filter(|alerts| alerts.len() < 2)), [("Real{team=\"web\"}".into(), 1.0)]);
+}
+
+#[test]
+fn an_alertmanager_that_has_run_for_long_knows_that_nothing_fires() {
+    let url = serve(vec!["[]".into(), r#"{"uptime":"2020-01-01T08:00:00.000+01:00"}"#.into()]);
+    assert_eq!(Monitoring::new(None, Some(&url)).unwrap().ask(&Query::Alerts([].into())), Ok(Vec::new()));
+}
+
+#[test]
+fn a_partial_answer_is_no_answer() {
+    for (more, is_whole) in [
+        (r#""warnings":["remote_read: connection refused"]"#, false),
+        (r#""warnings":["PromQL info: style","PromQL warning: bucket label is missing"]"#, false),
+        (r#""isPartial":true"#, false),
+        (r#""warnings":["PromQL info: metric might not be a counter"]"#, true),
+        (r#""warnings":null,"infos":["style"],"isPartial":false"#, true),
+    ] {
+        let page =
+            format!(r#"{{"status":"success","data":{{"resultType":"scalar","result":[1,"2"]}},{more}}}"#);
+        let answer =
+            Monitoring::new(Some(&serve(vec![page])), None).unwrap().ask(&Query::Prometheus("2".into()));
+        assert_eq!(
+            answer.map_err(|why| why.contains("partial")),
+            if is_whole { Ok(vec![(String::new(), 2.0)]) } else { Err(true) }
+        );
+    }
+}
+
+#[test]
+fn prometheus_tells_of_old_samples_and_of_a_store_that_fails() {
+    let now = jiff::Timestamp::now().as_millisecond();
+    let page = serve(vec![format!("queue{{node=\"a\"}} 1\nqueue{{node=\"b\"}} 2 {}\n", now - 150_000)]);
+    let target = page.trim_start_matches("http://").trim_end_matches("/metrics");
+    let server = Daemon::start(
+        "prometheus --config.file=conf --storage.tsdb.path=data --web.listen-address=127.0.0.1:PORT",
+        &format!(
+            "scrape_configs: [{{job_name: j, scrape_interval: 1s, static_configs: [{{targets: ['{target}']}}]}}]\n\
+             remote_read: [{{url: '{page}', read_recent: true, required_matchers: {{job: j}}}}]"
+        ),
+    );
+    let monitoring = Monitoring::new(Some(&server.url("")), None).unwrap();
+    let ask = |query: &str| monitoring.ask(&Query::Prometheus(query.into()));
+    let fresh = until(|| ask(r#"queue{node="a"}"#).ok()?.pop());
+    assert!(fresh.0.starts_with("queue{"), "{fresh:?}");
+    let old = ask("queue").unwrap_err();
+    assert!(old.contains("more than 120 s old") && old.contains("node=\"b\""), "{old}");
+    assert!(ask(r#"sum(queue{job="j"})"#).unwrap_err().contains("may be partial"));
 }
