@@ -115,7 +115,11 @@ impl Pair {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // The process may have exited already.
+        // An agent takes repeated kills for harm, so it is asked first. It may have exited already.
+        if matches!(self.child.try_wait(), Ok(None)) {
+            let pid = nix::unistd::Pid::from_raw(self.child.id().cast_signed());
+            let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM);
+        }
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

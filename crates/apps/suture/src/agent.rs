@@ -18,6 +18,7 @@ mod control;
 mod data;
 mod driver;
 mod duties;
+mod exits;
 mod inputs;
 mod link;
 mod messages;

@@ -1,5 +1,7 @@
 //! The agent's view of the available bundles and the running processes.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 /// A bundle, or a single delta, that could be applied.
@@ -102,6 +104,19 @@ pub struct Process {
     pub builds: Vec<String>,
     /// Its patches by their ids.
     pub patches: Vec<(String, PatchState)>,
+    /// How it began.
+    pub origin: Origin,
+}
+
+/// How a process began.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Origin {
+    /// The process of the same program that has forked it, while that lives.
+    pub parent: Option<i32>,
+    /// How long ago it was started.
+    pub age: Duration,
+    /// A hash of its arguments, unless it has overwritten them.
+    pub arguments: Option<u64>,
 }
 
 /// Which code runs where a patch is applied.

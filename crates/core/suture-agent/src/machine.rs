@@ -1,20 +1,25 @@
 //! The step machine: an input, the time, and the effects that follow.
 
+mod children;
 mod directed;
+mod ends;
 mod goals;
+mod roles;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use self::children::Children;
 pub(crate) use self::directed::Direction;
+use self::ends::Counted;
+pub(crate) use self::ends::Harm;
+use self::roles::{Life, Place};
 use crate::catalog::{Bundle, Process, Verdict};
-use crate::messages::{Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
+use crate::messages::{Effect, Goal, Input, Order, Outcome, ProcessRefusal, Report};
 use crate::probation::{Blame, Trial};
-use crate::saved_state::{CRASHES_MAX, Memory};
+use crate::saved_state::Memory;
 use crate::settings::{GroupSettings, Settings, Wanted};
 
-/// A program that ends so soon after it was patched may have ended because of that.
-const CRASH_WINDOW: Duration = Duration::from_secs(30);
 /// Delay before the first retry after a refusal. It doubles with each attempt.
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_mins(10);
@@ -33,6 +38,7 @@ pub(crate) struct TrackedProcess {
     pub(crate) refusals: BTreeMap<String, Refused>,
     /// Since when the new code of each bundle runs in it.
     on_since: BTreeMap<String, Duration>,
+    life: Life,
 }
 
 /// A refusal and the time of the next retry.
@@ -51,14 +57,18 @@ pub struct Agent {
     pub(crate) processes: BTreeMap<i32, TrackedProcess>,
     pub(crate) trials: BTreeMap<String, Trial>,
     pub(crate) memory: Memory,
-    /// When a program last crashed soon after it was patched, by bundle.
-    last_crashes: BTreeMap<(String, String), Duration>,
+    /// When a program last failed soon after it was patched, by bundle.
+    last_ends: BTreeMap<(String, String), Counted>,
+    places: Vec<Place>,
+    children: Children,
     pub(crate) orders: BTreeMap<u64, Order>,
     last_order: u64,
     /// In a fleet, the wanted state of each bundle. One without an entry is left as it is.
     directions: Option<BTreeMap<String, Direction>>,
-    /// In a fleet, the bundles that have done harm since this was last emptied, with the reason.
-    pub(crate) harms: Vec<(String, String)>,
+    /// In a fleet, the harm since this was last emptied.
+    pub(crate) harms: Vec<Harm>,
+    /// In a fleet, the bundles that an operator has sent as a rescue.
+    pub(crate) rescues: BTreeSet<String>,
 }
 
 impl Agent {
@@ -121,6 +131,9 @@ impl Agent {
     pub fn step(&mut self, input: Input, now: Duration) -> Vec<Effect> {
         let mut effects = Vec::new();
         let mut concerned = None;
+        for (digest, trial) in &mut self.trials {
+            trial.order_rescue(self.rescues.contains(digest));
+        }
         match input {
             Input::Settings(settings) => {
                 self.settings = Some(settings);
@@ -136,14 +149,12 @@ impl Agent {
                 }
             }
             Input::Ended { pid, end } => self.end(pid, &end, now, &mut effects),
+            Input::ChildEnded(child) => self.child_ended(&child, now, &mut effects),
+            Input::Interrupted(pid) => self.interrupt(pid, now),
             Input::Unseen(pid) => drop(self.processes.remove(&pid)),
             Input::Operated { order, outcomes } => self.operated(order, outcomes, now, &mut effects),
             Input::Checked { bundle, check, answer } => {
-                let blame = self.blame(&bundle);
-                let trial = self.trials.get_mut(&bundle);
-                if let Some(why) = trial.and_then(|trial| trial.answer(check, answer, blame, now)) {
-                    self.harm(&bundle, &why, &mut effects);
-                }
+                self.checked(bundle, check, answer, now, &mut effects)
             }
             Input::Retry(name) => self.retry(&name, &mut effects),
             Input::Tick => {}
@@ -161,8 +172,7 @@ impl Agent {
         let trials = self.trials.values().filter_map(|trial| trial.wake(now));
         let idle = self.processes.values().filter(|known| known.order.is_none());
         let refusals = idle.flat_map(|known| known.refusals.values().map(|refused| refused.until));
-        let survivors = self.processes.values().flat_map(|known| known.on_since.values());
-        let survivors = survivors.map(|since| *since + CRASH_WINDOW).filter(|_| self.memory.counts_crashes());
+        let survivors = self.survivals().map(|(.., at)| at);
         trials.chain(refusals.chain(survivors).filter(|until| *until > now)).min()
     }
 
@@ -194,10 +204,12 @@ impl Agent {
             self.processes.extend(known.map(|known| (process.pid, known)));
             return;
         }
-        let (refusals, mut on_since) = match known {
+        let (refusals, mut on_since, life) = match known {
             // Earlier refusals count only while the pid runs the same program.
-            Some(known) if known.process.program == process.program => (known.refusals, known.on_since),
-            _ => Default::default(),
+            Some(known) if known.process.program == process.program => {
+                (known.refusals, known.on_since, known.life)
+            }
+            _ => (BTreeMap::new(), BTreeMap::new(), self.arrive(&process, now)),
         };
         let running = self.catalog.iter().filter(|bundle| bundle.runs_in(&process));
         let running: BTreeSet<&str> = running.map(|bundle| bundle.digest.as_str()).collect();
@@ -205,49 +217,23 @@ impl Agent {
         for digest in running {
             on_since.entry(digest.to_owned()).or_insert(now);
         }
-        self.processes.insert(process.pid, TrackedProcess { process, order, refusals, on_since });
+        self.processes.insert(process.pid, TrackedProcess { process, order, refusals, on_since, life });
     }
 
-    fn end(&mut self, pid: i32, end: &End, now: Duration, effects: &mut Vec<Effect>) {
-        let Some(mut known) = self.processes.remove(&pid) else { return };
-        // A patch can crash a process before its worker has answered.
-        let order = known.order.and_then(|order| self.orders.get(&order));
-        if let Some(Order { goal: Goal::Apply { dark: false, .. }, bundle, .. }) = order {
-            known.on_since.entry(bundle.clone()).or_insert(now);
-        }
-        let how = match end {
-            End::Well => return,
-            End::Crashed(how) => format!("{} ({pid}) has crashed: {how}", known.process.name),
-            End::Unknown => format!("{} ({pid}) has ended", known.process.name),
-        };
-        if self.in_fleet() {
-            let newest = self.newest_in(&known).map(|bundle| bundle.digest.clone());
-            known.on_since.retain(|digest, _| Some(digest) == newest.as_ref());
-        }
-        for (digest, since) in known.on_since {
-            let is_watched = self.in_fleet() || self.trials.get(&digest).is_some_and(Trial::is_watched);
-            if is_watched && matches!(end, End::Crashed(_)) {
-                self.harm(&digest, &how, effects);
-            }
-            if self.memory.failure(&digest).is_none() && since + CRASH_WINDOW > now {
-                let program = &known.process.program;
-                let count = self.memory.crash(program, &digest);
-                self.last_crashes.insert((program.clone(), digest.clone()), now);
-                effects.push(Effect::Remember);
-                if count == CRASHES_MAX {
-                    if self.in_fleet() {
-                        self.harm(&digest, &format!("{how}, {count} times in a row"), effects);
-                    }
-                    let file = self.file(&digest);
-                    report(
-                        effects,
-                        true,
-                        format!(
-                            "{how}. That was {count} times in a row soon after `{file}` was applied, so `{program}` is left without it"
-                        ),
-                    );
-                }
-            }
+    fn checked(
+        &mut self,
+        digest: String,
+        check: usize,
+        answer: Result<(), String>,
+        now: Duration,
+        effects: &mut Vec<Effect>,
+    ) {
+        // A service that is stopped fails its checks with any code.
+        let runs = self.processes.values().any(|known| known.on_since.contains_key(&digest));
+        let blame = Some(self.blame(&digest)).filter(|_| runs).unwrap_or(Blame::Nothing);
+        let trial = self.trials.get_mut(&digest);
+        if let Some((why, is_new)) = trial.and_then(|trial| trial.answer(check, answer, blame, now)) {
+            self.take_harm(Harm { digest, why, is_new }, effects);
         }
     }
 
@@ -315,6 +301,7 @@ impl Agent {
         let is_meant = |bundle: &&Bundle| bundle.is_called(name);
         for bundle in self.catalog.iter().filter(is_meant) {
             if self.memory.clear_failures(&bundle.digest) {
+                self.memory.forget_usual(&bundle.digest);
                 effects.push(Effect::Remember);
                 report(effects, false, format!("`{}` is tried again", bundle.file));
             }
@@ -336,24 +323,6 @@ impl Agent {
             self.memory.pass(&digest);
             effects.push(Effect::Remember);
             report(effects, false, format!("`{}` has passed its probation", self.file(&digest)));
-        }
-    }
-
-    /// A program that was patched after its last crash, and lives on, has not crashed because of
-    /// the patch.
-    fn forget_crashes(&mut self, now: Duration, effects: &mut Vec<Effect>) {
-        if !self.memory.counts_crashes() {
-            return;
-        }
-        for known in self.processes.values() {
-            let program = &known.process.program;
-            let survived = known.on_since.iter().filter(|(_, since)| **since + CRASH_WINDOW <= now);
-            for (digest, since) in survived {
-                let crash = self.last_crashes.get(&(program.clone(), digest.clone()));
-                if crash.is_none_or(|crash| crash < since) && self.memory.survive(program, digest) {
-                    effects.push(Effect::Remember);
-                }
-            }
         }
     }
 

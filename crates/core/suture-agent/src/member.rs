@@ -25,11 +25,11 @@ use suture_fleet_api::node::{Directive, PatchReport};
 use suture_rollout::{Generation, Membership};
 
 pub use self::duty::{Duties, bundle_file};
-use self::duty::{HandOverState, Phase};
+use self::duty::{HandOverState, Phase, Rescue};
 use self::groups::Groups;
 pub use self::messages::{Answers, Baseline, Checkpoint, DataJob, DataResult, Event, Files, Questions, Task};
 use self::view::View;
-use crate::machine::Agent;
+use crate::machine::{Agent, Harm};
 use crate::messages::{Effect, Goal, Input, Report};
 use crate::probation::{Blame, Trial};
 use crate::signers::Signers;
@@ -82,6 +82,7 @@ impl Member {
         let is_survey = matches!(event, Event::Surveyed);
         let input = self.take(agent, event, now, &mut tasks);
         self.keep_active_patches(agent, &mut tasks);
+        self.watch_rescues(agent);
         self.direct(agent);
         tasks.extend(agent.step(input, now).into_iter().map(Task::Local));
         loop {
@@ -221,11 +222,28 @@ impl Member {
     }
 
     fn take_harms(&mut self, agent: &mut Agent, tasks: &mut Vec<Task>) {
-        for (digest, why) in std::mem::take(&mut agent.harms) {
-            if let Some(duty) = self.duties.get(&digest).filter(|duty| duty.harm.is_none()) {
+        for Harm { digest, why, is_new } in std::mem::take(&mut agent.harms) {
+            if let Some(duty) = self.duties.get(&digest).filter(|duty| is_new || duty.harm.is_none()) {
                 tasks.push(warning(format!("the patch of `{}` does harm: {why}", duty.rollout)));
-                duty.harm = Some(why);
+                duty.incidents = duty.incidents.saturating_add(1);
+                // The server tells incidents apart by their texts.
+                duty.harm = Some(match duty.incidents {
+                    1 => why,
+                    number => format!("incident {number}: {why}"),
+                });
                 self.is_dirty = true;
+            }
+        }
+    }
+
+    /// A rescue ends when each check has passed. From then on all failures count, also after a restart.
+    fn watch_rescues(&mut self, agent: &mut Agent) {
+        agent.rescues.clear();
+        for duty in self.duties.list.iter_mut().filter(|duty| duty.rescue == Rescue::Ordered) {
+            if agent.trials.get(&duty.files.bundle).is_some_and(Trial::has_recovered) {
+                (duty.rescue, self.is_dirty) = (Rescue::Over, true);
+            } else {
+                agent.rescues.insert(duty.files.bundle.clone());
             }
         }
     }

@@ -1,5 +1,7 @@
 //! The inputs and effects of the step machine.
 
+use std::time::Duration;
+
 use crate::catalog::{Bundle, Process};
 use crate::health::Check;
 use crate::settings::Settings;
@@ -20,6 +22,10 @@ pub enum Input {
         /// How.
         end: End,
     },
+    /// A forked child has ended that was never seen.
+    ChildEnded(Child),
+    /// A process was asked to stop or to reload, or runs its program anew.
+    Interrupted(i32),
     /// A process still exists, but can't be inspected or is no longer relevant.
     Unseen(i32),
     /// An order has been carried out.
@@ -47,12 +53,34 @@ pub enum Input {
 /// How a process has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum End {
-    /// It exited normally or was asked to terminate.
+    /// It exited normally, or was asked to stop and didn't crash.
     Well,
-    /// It crashed. The text describes the fault.
+    /// It died of a fault, such as `SIGSEGV`. The text names it.
     Crashed(String),
+    /// It died of `SIGKILL`, as when memory runs out.
+    Killed,
+    /// It exited with an error, or died of another signal.
+    Failed {
+        /// The exit code or the signal, in words.
+        how: String,
+        /// Whether it may have been asked to stop, because the agent hears no signals.
+        may_be_asked: bool,
+    },
     /// The exit was not observed.
     Unknown,
+}
+
+/// A forked child that has ended, and never called `exec`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Child {
+    /// The process that it descends from. The agent need not know it.
+    pub parent: i32,
+    /// The path of their program.
+    pub program: String,
+    /// How long ago it was forked.
+    pub age: Duration,
+    /// How it has ended.
+    pub end: End,
 }
 
 /// The result of an order for one process.

@@ -19,6 +19,23 @@ pub struct Memory {
     failed: BTreeMap<String, String>,
     /// How often each program has crashed soon after it was patched, in a row, by bundle.
     crashes: BTreeMap<(String, String), u32>,
+    /// How often each program lost children before it got a bundle.
+    usual: BTreeMap<(String, String, Loss), Usual>,
+}
+
+/// How a service has lost a child.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Loss {
+    Crash,
+    Kill,
+}
+
+/// How many children were lost in what time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Usual {
+    pub(crate) count: usize,
+    pub(crate) within_ms: u64,
 }
 
 /// The saved state can't be parsed.
@@ -32,6 +49,16 @@ struct Document {
     passed: BTreeSet<String>,
     failed: BTreeMap<String, String>,
     crashes: Vec<Crashes>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    children: Vec<Children>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Children {
+    program: String,
+    bundle: String,
+    loss: Loss,
+    before: Usual,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -54,7 +81,14 @@ impl Memory {
             return Err(MemoryError(what));
         }
         let crashes = document.crashes.into_iter().map(|row| ((row.program, row.bundle), row.count));
-        Ok(Self { passed: document.passed, failed: document.failed, crashes: crashes.collect() })
+        let usual =
+            document.children.into_iter().map(|row| ((row.program, row.bundle, row.loss), row.before));
+        Ok(Self {
+            passed: document.passed,
+            failed: document.failed,
+            crashes: crashes.collect(),
+            usual: usual.collect(),
+        })
     }
 
     /// One line of JSON.
@@ -64,11 +98,15 @@ impl Memory {
             bundle: bundle.clone(),
             count: *count,
         };
+        let children = self.usual.clone().into_iter();
+        let children =
+            children.map(|((program, bundle, loss), before)| Children { program, bundle, loss, before });
         let document = Document {
             schema: SCHEMA,
             passed: self.passed.clone(),
             failed: self.failed.clone(),
             crashes: self.crashes.iter().map(row).collect(),
+            children: children.collect(),
         };
         serde_json::to_string(&document).unwrap_or_default()
     }
@@ -124,9 +162,22 @@ impl Memory {
         self.crashes.values().any(|count| *count < CRASHES_MAX)
     }
 
+    pub(crate) fn usual(&self, program: &str, bundle: &str, loss: Loss) -> Option<Usual> {
+        self.usual.get(&(program.to_owned(), bundle.to_owned(), loss)).copied()
+    }
+
+    pub(crate) fn set_usual(&mut self, program: &str, bundle: &str, loss: Loss, usual: Usual) {
+        self.usual.insert((program.to_owned(), bundle.to_owned(), loss), usual);
+    }
+
+    /// The next attempt compares with the time before it. Returns whether anything changed.
+    pub(crate) fn forget_usual(&mut self, bundle: &str) -> bool {
+        self.usual.extract_if(.., |(_, of, _), _| of == bundle).count() > 0
+    }
+
     /// Forgets how a bundle has fared. Returns whether anything changed.
     pub(crate) fn forget(&mut self, bundle: &str) -> bool {
-        self.passed.remove(bundle) | self.clear_failures(bundle)
+        self.passed.remove(bundle) | self.clear_failures(bundle) | self.forget_usual(bundle)
     }
 
     /// Clears a bundle's failure and crash counts. Returns whether there were any.
@@ -147,6 +198,7 @@ mod tests {
         memory.pass("a");
         memory.fail("b", "it \"crashed\"\n");
         memory.crash("/usr/bin/x", "a");
+        memory.set_usual("/usr/bin/x", "a", Loss::Kill, Usual { count: 2, within_ms: 30 });
         assert_eq!(Memory::parse(&memory.to_json()), Ok(memory));
         assert!(Memory::parse("{\"schema\":2,\"passed\":[],\"failed\":{},\"crashes\":[]}").is_err());
     }

@@ -24,6 +24,7 @@ const VERSION: i64 = 1;
 const FETCH_EVERY: Duration = Duration::from_mins(5);
 /// How long a patch is on probation.
 const PROBATION: Duration = Duration::from_mins(1);
+const STARTUP: Duration = Duration::from_mins(1);
 const WORKER_TIMEOUT: Duration = Duration::from_mins(2);
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -83,6 +84,10 @@ pub struct PatchRule {
     units: Vec<String>,
     /// How long a patch that is new here is watched before it is trusted.
     pub probation: Duration,
+    /// How long checks may fail after the service has stopped, started or reloaded.
+    pub startup: Duration,
+    /// Whether the patch is applied although checks fail without it.
+    pub rescue: bool,
     /// The health checks that run during probation.
     pub checks: Vec<Check>,
     /// How the data of these processes is saved before a patch, in a fleet.
@@ -180,6 +185,9 @@ struct Patch {
     #[serde(default)]
     units: Vec<String>,
     probation: Option<toml::Spanned<String>>,
+    startup: Option<toml::Spanned<String>>,
+    #[serde(default)]
+    rescue: bool,
     #[serde(default)]
     check: Vec<toml::Spanned<CheckTable>>,
     checkpoint: Option<toml::Spanned<fleet::CheckpointTable>>,
@@ -194,6 +202,8 @@ impl Patch {
             names: Vec::new(),
             units: Vec::new(),
             probation: None,
+            startup: None,
+            rescue: false,
             check: Vec::new(),
             checkpoint: None,
         }
@@ -295,6 +305,8 @@ impl Settings {
                 names: patch.names,
                 units: patch.units.iter().map(|unit| unit.trim_end_matches(".service").to_owned()).collect(),
                 probation: span(patch.probation.as_ref(), PROBATION)?,
+                startup: span(patch.startup.as_ref(), STARTUP)?,
+                rescue: patch.rescue,
                 checks: patch.check.iter().map(check).collect::<Result<_, _>>()?,
             })
         };

@@ -127,7 +127,7 @@ impl Agent {
             ),
             (Verdict::Allowed, None) => {
                 let why = trial.and_then(Trial::baseline_failure);
-                let help = why.is_some().then(|| "it is applied as soon as all checks pass".to_owned());
+                let help = why.is_some().then(|| "it is applied as soon as all checks pass; if the patch is their cure, send it as a rescue".to_owned());
                 (why.map(|why| format!("a check fails already without the patch: {why}")), help)
             }
         };
@@ -150,7 +150,7 @@ impl Agent {
         let is_crash_looping = self.memory.is_crash_looping(&process.program, &bundle.digest);
         let (why, help) = match refused {
             _ if is_crash_looping => (
-                Some(format!("it has crashed {CRASHES_MAX} times in a row soon after it was patched")),
+                Some(format!("it has failed {CRASHES_MAX} times in a row soon after it was patched")),
                 Some(format!("`suture agent retry {}` tries it again", bundle.file)),
             ),
             Some(refusal) => (Some(refusal.why.clone()), refusal.help.clone()),

@@ -146,6 +146,8 @@ pub enum Steering {
     Skip(String),
     /// Try this node again.
     Retry(String),
+    /// Patch these nodes in their turn, although their checks fail or they lag behind their group.
+    Rescue(Vec<String>),
     /// Go on with a child of the current plan.
     Replace {
         /// The digest of the current plan.
@@ -251,6 +253,7 @@ impl Steering {
             Self::CallOff => "call-off",
             Self::Skip(_) => "skip",
             Self::Retry(_) => "retry",
+            Self::Rescue(_) => "rescue",
             Self::Replace { .. } => "replace",
         }
     }

@@ -84,6 +84,9 @@ pub struct Assignment {
     /// Present from the start if the plan has an activation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activation: Option<Box<Directive>>,
+    /// Whether an operator has sent the patch although the node's checks fail without it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rescue: bool,
 }
 
 /// What a node is to do about an activation. The node checks the acts against its own trust root.
@@ -162,7 +165,8 @@ pub struct PatchReport {
     pub ready: bool,
     /// Why the node isn't ready, or why the last order failed.
     pub error: Option<String>,
-    /// A crash or failed check under this patch. It is repeated until the patch is removed on order.
+    /// The last incident under this patch, such as a crash or a failed check. Each has another text. It
+    /// is repeated until the patch is removed on order.
     pub harm: Option<String>,
     /// How many processes the bundle concerns.
     pub processes: u32,

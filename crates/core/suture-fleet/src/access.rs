@@ -40,7 +40,7 @@ const DEFAULT_ROLES: [(&[&str], &[Role]); 4] = [
     ),
     (&["promote", "activate"], &[Approver, Commander]),
     (
-        &["start", "resume", "waive", "abort", "replace", "arm", "roll-back-now", "revoke-tokens"],
+        &["start", "resume", "waive", "rescue", "abort", "replace", "arm", "roll-back-now", "revoke-tokens"],
         &[Commander],
     ),
 ];

@@ -48,6 +48,8 @@ pub enum Event {
     GateRecovered(String),
     /// An alarm, the response to it, and its explanation.
     Raised(Alarm, Action, String),
+    /// A resume also covers this incident of this node, which came while its alarm was open.
+    Acknowledged(String, String),
     /// The rollback of this stage and the later ones begins.
     RollbackStarted(usize),
     /// This node is to lose the patch, as soon as its groups allow it.

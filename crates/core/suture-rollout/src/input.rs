@@ -81,6 +81,8 @@ pub enum Request {
     Skip(String),
     /// Try this node again, after it was skipped or used up its attempts.
     Retry(String),
+    /// Try these nodes again, although their checks fail or they lag behind their group.
+    Rescue(BTreeSet<String>),
     /// Go on with a child of the current plan. The current stage begins anew.
     Replace(Box<Plan>),
 }
@@ -107,7 +109,7 @@ pub enum Refusal {
     #[error("the plan has no gate {0:?}; check the name")]
     UnknownGate(String),
     /// The request needs a reason.
-    #[error("the reason is empty; say why the node is skipped")]
+    #[error("the reason is empty; say why the node is skipped or rescued")]
     NoReason,
     /// The input names a generation or term that this server can't outrank.
     #[error("another server has led since this one began; only the current leader may go on")]

@@ -100,7 +100,7 @@ pub struct Report {
     pub can_roll_back: bool,
     /// Why the last order failed.
     pub error: Option<String>,
-    /// A crash or failed health check under this patch. The node repeats it in each report.
+    /// The last incident under this patch. Each has another text, which the node repeats in each report.
     pub harm: Option<String>,
     /// Whether a process runs that the patch is for.
     pub has_process: bool,

@@ -95,6 +95,10 @@ pub struct Member {
     pub(crate) failures: Vec<String>,
     /// Whether an operator left it out.
     pub skipped: bool,
+    /// Whether an operator has sent it the patch although it is unhealthy.
+    pub is_rescued: bool,
+    /// The text of the alarm for its last incident, once an operator has acknowledged that.
+    pub(crate) acknowledged: Option<String>,
     /// Whether it no longer exists.
     pub retired: bool,
     /// Whether it is to lose the patch, and waits for its turn.
@@ -308,7 +312,7 @@ impl State {
                 let member = self.members.get_mut(node)?;
                 (member.order, member.in_flight, member.recalled) = (*order, true, false);
                 if member.is_ordered_in() {
-                    member.stage = Some(self.stage);
+                    (member.stage, member.acknowledged) = (Some(self.stage), None);
                     self.proven &= self.phase == Phase::Completed;
                 }
                 self.generation = order.generation;
@@ -324,6 +328,7 @@ impl State {
                 self.deadline_settled |= *alarm == Alarm::Deadline;
                 self.alarms.insert(alarm.clone(), (*action, text.clone()));
             }
+            Event::Acknowledged(node, text) => self.members.get_mut(node)?.acknowledged = Some(text.clone()),
             Event::RollbackStarted(stage) => self.enter(Phase::RollingBack, *stage)?,
             Event::RollbackFinished if self.stage == 0 => self.phase = Phase::RolledBack,
             Event::RollbackFinished => self.phase = Phase::Running,
@@ -386,13 +391,26 @@ impl State {
             Request::RollBackNow => self.is_hurried = true,
             Request::Pause | Request::RollBack(_) => self.pause = Some(signed.clone()),
             Request::Hold => self.hold = Some(signed.clone()),
-            Request::Resume => (self.pause, self.hold, self.alarms) = (None, None, BTreeMap::new()),
+            Request::Resume => {
+                (self.pause, self.hold) = (None, None);
+                for (alarm, (_, text)) in std::mem::take(&mut self.alarms) {
+                    if let Alarm::Harm(node) = alarm {
+                        self.members.get_mut(&node)?.acknowledged = Some(text);
+                    }
+                }
+            }
             Request::Waive(gate) => _ = self.waived_gates.insert(gate.clone()),
             Request::Abort => self.phase = Phase::Aborted,
             Request::Skip(node) => self.members.get_mut(node)?.skipped = true,
             Request::Retry(node) => {
                 let member = self.members.get_mut(node)?;
                 (member.skipped, member.failures) = (false, Vec::new());
+            }
+            Request::Rescue(nodes) => {
+                for node in nodes {
+                    let member = self.members.get_mut(node)?;
+                    (member.is_rescued, member.skipped, member.failures) = (true, false, Vec::new());
+                }
             }
             Request::Replace(plan) => {
                 plan.check_child_of(&self.plan, self.passed_stages()).ok()?;

@@ -137,7 +137,7 @@ impl fmt::Display for Blocker {
             Self::Differs(node) => write!(f, "the patch on {node} isn't as ordered; look at its agent"),
             Self::CannotRollBack(node) => write!(f, "{node} couldn't take the patch back; repair or skip it"),
             Self::Exhausted(node, reason) => {
-                write!(f, "{node} failed too often ({reason}); retry or skip it")
+                write!(f, "{node} failed too often ({reason}); retry, rescue or skip it")
             }
             Self::Window(region) => write!(f, "region {region} has no open change window"),
             Self::FleetLimit => write!(f, "as many nodes are unavailable as the plan allows"),

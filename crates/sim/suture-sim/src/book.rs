@@ -1,6 +1,6 @@
 //! The simulator's own reading of the stored events. It shares no code with the rollout's state.
 
-use suture_rollout::{Action, Desired, Event, Order, Plan, Point, Progress, Request, Signed};
+use suture_rollout::{Action, Alarm, Desired, Event, Order, Plan, Point, Progress, Request, Signed};
 
 use crate::scenario::{Millis, Role, Scenario, number};
 
@@ -14,6 +14,8 @@ pub(crate) struct Entry {
     pub(crate) is_in_fleet: bool,
     pub(crate) is_planned: bool,
     pub(crate) has_failed: bool,
+    /// Whether an alarm has told of harm on it since it was last ordered to have the patch.
+    pub(crate) has_alarmed: bool,
     /// The groups in which the log has its seat.
     pub(crate) seats: Vec<String>,
 }
@@ -115,6 +117,7 @@ impl Book {
             Event::Ordered(node, order) => {
                 let entry = self.entry(node);
                 (entry.order, entry.is_unconfirmed, entry.is_recalled) = (*order, true, false);
+                entry.has_alarmed &= matches!(order.desired, Desired::Off | Desired::Removed);
                 self.is_proven &=
                     self.is_completed || matches!(order.desired, Desired::Off | Desired::Removed);
             }
@@ -135,7 +138,12 @@ impl Book {
             Event::GatesWaived(_) => self.is_waived = true,
             Event::GateFailed(..) => self.has_failed_gate = true,
             Event::GateRecovered(_) => self.has_failed_gate = false,
-            Event::Raised(_, action, _) => self.is_stopped |= *action != Action::Tell,
+            Event::Raised(alarm, action, _) => {
+                self.is_stopped |= *action != Action::Tell;
+                if let Alarm::Harm(node) = alarm {
+                    self.entry(node).has_alarmed = true;
+                }
+            }
             Event::Activation(point) => {
                 self.point = Some(*point);
                 if self.is_active() {
@@ -143,7 +151,11 @@ impl Book {
                     self.nodes.iter_mut().for_each(|entry| entry.is_recalled = false);
                 }
             }
-            Event::LeaderChanged(_) | Event::Soaked(_) | Event::Replaced(_) | Event::Recognized(_) => {}
+            Event::LeaderChanged(_)
+            | Event::Soaked(_)
+            | Event::Replaced(_)
+            | Event::Recognized(_)
+            | Event::Acknowledged(..) => {}
         }
     }
 
@@ -162,6 +174,12 @@ impl Book {
             Request::Retry(node) => {
                 let entry = self.entry(node);
                 (entry.is_skipped, entry.has_failed) = (false, false);
+            }
+            Request::Rescue(nodes) => {
+                for node in nodes {
+                    let entry = self.entry(node);
+                    (entry.is_skipped, entry.has_failed) = (false, false);
+                }
             }
             Request::Replace(plan) => (self.plan, self.has_failed_gate) = (Plan::clone(plan), false),
             Request::RollBack(0) | Request::Activate(_) | Request::CallOff => {}

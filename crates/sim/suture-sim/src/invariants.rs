@@ -132,7 +132,9 @@ impl Invariants {
     /// Checks the state after a report of harm.
     pub(crate) fn check_harm(&self, node: usize) -> Checked {
         let entry = &self.book.nodes[node];
-        if entry.is_target() && entry.order.desired == Desired::On {
+        // Where harm only holds the rollout, an operator may have acknowledged it.
+        let is_known = entry.has_alarmed && self.book.is_proven;
+        if entry.is_target() && entry.order.desired == Desired::On && !is_known {
             return self.check_response(Action::RollBack, "a node reports harm");
         }
         Ok(())

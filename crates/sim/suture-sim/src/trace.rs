@@ -58,6 +58,7 @@ pub(crate) fn request(Signed { by, request, .. }: &Signed) -> String {
         Request::CallOff => "call the activation off".to_owned(),
         Request::Skip(node) => format!("skip {node}"),
         Request::Retry(node) => format!("retry {node}"),
+        Request::Rescue(nodes) => format!("rescue {nodes:?}"),
         Request::Replace(plan) => format!("replace the plan, with {} at once", plan.max_unavailable),
     };
     format!("{by} asks to {what}")
@@ -91,6 +92,7 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         Event::Raised(_, Action::Tell, text) => format!("warning: {text}"),
         Event::Raised(_, _, text) => format!("alarm: {text}"),
         Event::RollbackStarted(stage) => format!("the rollback from stage {} begins", stage + 1),
+        Event::Acknowledged(_, text) => format!("acknowledged: {text}"),
         Event::RollbackFinished => "the rollback finishes".to_owned(),
         Event::Completed => "the rollout completes".to_owned(),
         Event::Activation(point) => {

@@ -35,7 +35,7 @@ impl Topic {
             (
                 "operator",
                 "start" | "pause" | "hold" | "resume" | "promote" | "waive" | "abort" | "roll-back" | "skip"
-                | "retry" | "replace" | "roll-back-now" | "arm" | "activate" | "call-off",
+                | "retry" | "rescue" | "replace" | "roll-back-now" | "arm" | "activate" | "call-off",
             ) => Self::Decisions,
             ("rollout", "operated") | ("node", _) => Self::Nodes,
             ("operator", "refused") => Self::Refusals,

@@ -1,4 +1,4 @@
-//! Receives exec and exit events from the process connector (`linux/cn_proc.h`,
+//! Receives fork, exec and exit events from the process connector (`linux/cn_proc.h`,
 //! `linux/connector.h`).
 //!
 //! The connector works only in the host's network namespace and requires `CAP_NET_ADMIN` there.
@@ -13,7 +13,8 @@ use netlink_sys::{Socket, SocketAddr};
 const CONNECTOR: u32 = 1;
 /// `PROC_CN_MCAST_LISTEN`.
 const LISTEN: u32 = 1;
-/// `PROC_EVENT_EXEC` and `PROC_EVENT_EXIT`.
+/// `PROC_EVENT_FORK`, `PROC_EVENT_EXEC` and `PROC_EVENT_EXIT`.
+const FORK: u32 = 0x1;
 const EXEC: u32 = 0x2;
 const EXIT: u32 = 0x8000_0000;
 /// Lengths of `struct nlmsghdr`, `struct cn_msg` and the header of `struct proc_event`.
@@ -30,6 +31,13 @@ const MESSAGE_LEN: usize = 512;
 /// An event from the process connector.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProcessEvent {
+    /// A process has made a copy of itself. This comes before any event of the copy.
+    Fork {
+        /// The id of the original.
+        parent: i32,
+        /// The id of the copy.
+        child: i32,
+    },
     /// A process runs another program now.
     Exec(i32),
     /// A process has exited.
@@ -64,7 +72,7 @@ impl ProcessEvents {
         socket.send(&subscription(&LISTEN.to_ne_bytes()), 0)?;
         // Since Linux 6.6 events can be chosen (`struct proc_input`). Older kernels take no notice
         // of a message of this length.
-        let chosen = [LISTEN.to_ne_bytes(), (EXEC | EXIT).to_ne_bytes()].concat();
+        let chosen = [LISTEN.to_ne_bytes(), (FORK | EXEC | EXIT).to_ne_bytes()].concat();
         socket.send(&subscription(&chosen), 0)?;
         Ok(Self { socket, message: Vec::with_capacity(MESSAGE_LEN) })
     }
@@ -116,6 +124,10 @@ fn event(message: &[u8]) -> Option<ProcessEvent> {
     };
     let (thread, pid) = (word(data, 0)?, word(data, 1)?);
     match word(event, 0)? {
+        // The parent comes first, and then the thread and the process of the child.
+        FORK if word(data, 2)? == word(data, 3)? => {
+            Some(ProcessEvent::Fork { parent: pid as i32, child: word(data, 3)? as i32 })
+        }
         EXEC => Some(ProcessEvent::Exec(pid as i32)),
         EXIT if thread == pid => Some(ProcessEvent::Exit { pid: pid as i32, status: word(data, 2)? as i32 }),
         _ => None,
@@ -135,7 +147,8 @@ mod tests {
     }
 
     #[test]
-    fn exec_and_exit_are_reported() {
+    fn fork_exec_and_exit_are_reported() {
+        assert_eq!(event(&message(FORK, &[6, 5, 7, 7])), Some(ProcessEvent::Fork { parent: 5, child: 7 }));
         assert_eq!(event(&message(EXEC, &[7, 7])), Some(ProcessEvent::Exec(7)));
         let exit = ProcessEvent::Exit { pid: 7, status: 11 };
         assert_eq!(event(&message(EXIT, &[7, 7, 11, 17])), Some(exit));
@@ -144,7 +157,8 @@ mod tests {
     #[test]
     fn threads_other_events_and_short_messages_are_ignored() {
         assert_eq!(event(&message(EXIT, &[8, 7, 0, 17])), None);
-        assert_eq!(event(&message(1, &[7, 7, 8, 8])), None);
+        assert_eq!(event(&message(FORK, &[1, 1, 8, 7])), None);
+        assert_eq!(event(&message(4, &[7, 7, 8, 8])), None);
         let whole = message(EXEC, &[7, 7]);
         assert!((0..whole.len()).all(|len| event(&whole[..len]).is_none()));
     }

@@ -45,11 +45,12 @@
 //! The caller's resource limits and CPU affinity do not change: only the CPU stoppers pin
 //! themselves.
 //!
-//! Three effects reach the whole machine:
+//! Four effects reach the whole machine:
 //!
 //! - A CPU hold briefly keeps all normal-priority threads from running.
 //! - Parts of an operation keep CPUs out of deep idle states (`/dev/cpu_dma_latency`).
 //! - [`Readiness`] adds a few nanoseconds to each context switch.
+//! - [`StopSignals`] has the kernel compare each signal with four numbers.
 
 mod access;
 mod address_space;
@@ -100,8 +101,8 @@ pub use operation::operate;
 pub use patchability::Patchability;
 pub use request::{Patch, Request};
 pub use sys::{
-    Readiness, calls_made, effective_uid, leave_out_name_services, use_idle_priority, use_normal_priority,
-    use_realtime_priority, user_name,
+    Readiness, StopSignals, calls_made, effective_uid, leave_out_name_services, use_idle_priority,
+    use_normal_priority, use_realtime_priority, user_name,
 };
 pub use target::TargetProcess;
 
@@ -123,6 +124,11 @@ pub fn program(pid: i32) -> std::io::Result<std::path::PathBuf> {
 /// How long ago a process was started; `None` if it is gone.
 pub fn age(pid: i32) -> Option<std::time::Duration> {
     proc::age(pid).ok()
+}
+
+/// The parent of a process that has not called `exec` since it was forked.
+pub fn forked_from(pid: i32) -> Option<i32> {
+    proc::forked_from(pid)
 }
 
 /// CPU time that a process has used; `None` if it is gone.

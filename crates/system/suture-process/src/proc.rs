@@ -189,6 +189,13 @@ pub(crate) fn age(pid: i32) -> io::Result<Duration> {
     Ok(Duration::try_from_secs_f64(uptime).map_err(|_| odd())?.saturating_sub(start))
 }
 
+/// The parent of a process that has not called `exec` since it was forked.
+pub(crate) fn forked_from(pid: i32) -> Option<i32> {
+    /// From `include/linux/sched.h`.
+    const PF_FORKNOEXEC: u64 = 0x40;
+    Stat::read_thread(pid, pid).ok().filter(|stat| stat.flags & PF_FORKNOEXEC != 0).map(|stat| stat.parent)
+}
+
 /// Whether a process has memory, or may have.
 pub(crate) fn runs_a_program(pid: i32) -> bool {
     match status(living_thread(pid)) {
@@ -249,6 +256,7 @@ const PF_USER_WORKER: u64 = 0x4000;
 struct Stat {
     name: String,
     state: char,
+    parent: i32,
     flags: u64,
     /// CPU time that it has used.
     cpu_ticks: u64,
@@ -283,14 +291,24 @@ impl Stat {
         let (_, name) = before.split_once('(')?;
         let mut fields = rest.split_whitespace();
         let state = fields.next()?.chars().next()?;
-        let flags = fields.nth(5)?.parse().ok()?;
+        let parent = fields.next()?.parse().ok()?;
+        let flags = fields.nth(4)?.parse().ok()?;
         let user_ticks: u64 = fields.nth(4)?.parse().ok()?;
         let system_ticks: u64 = fields.next()?.parse().ok()?;
         let start = fields.nth(6)?.parse().ok()?;
         let resident_pages = fields.nth(1)?.parse().ok()?;
         let start_stack = fields.nth(3)?.parse().ok()?;
         let cpu_ticks = user_ticks.saturating_add(system_ticks);
-        Some(Self { name: name.to_owned(), state, flags, cpu_ticks, start, resident_pages, start_stack })
+        Some(Self {
+            name: name.to_owned(),
+            state,
+            parent,
+            flags,
+            cpu_ticks,
+            start,
+            resident_pages,
+            start_stack,
+        })
     }
 }
 

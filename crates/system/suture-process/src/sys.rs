@@ -17,7 +17,9 @@ mod job_control;
 mod name_services;
 mod priority;
 mod queries;
+mod ring;
 mod sched;
+mod stop_signals;
 
 use std::io;
 use std::os::fd::{AsRawFd, FromRawFd};
@@ -42,6 +44,7 @@ pub(crate) use queries::{
     descriptor, is_free, is_ordinary, is_there, peek_at, peek_file, peek_spans, run_time,
 };
 pub(crate) use sched::{Alarm, CpuLatencyGuard};
+pub use stop_signals::StopSignals;
 
 /// Test hook. `kill-after:N` kills the patcher after call N, counted from 1. `kill-after:N:PID`
 /// kills that process instead.

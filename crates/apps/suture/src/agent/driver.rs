@@ -1,5 +1,6 @@
 //! The agent's event loop: feeds inputs to the step machine and executes its effects.
 
+mod ends;
 mod fleet;
 mod sources;
 
@@ -13,12 +14,12 @@ use serde::de::DeserializeOwned;
 use suture_agent::member::Event;
 use suture_agent::{Agent, Effect, End, Goal, Input, Memory, Order, Settings, Source};
 use suture_host::{Failure, files};
-use suture_process::ProcessEvent;
 
 use self::fleet::Fleet;
 use super::control::Query;
+use super::exits::{ProcessNews, Requests};
 use super::inputs::Fingerprint;
-use super::messages::{Message, Running, end, outcomes};
+use super::messages::{Message, Running, outcomes};
 use super::observe::{Look, Observer};
 use super::permit::Trust;
 use super::problems::Problems;
@@ -76,6 +77,7 @@ pub(super) struct Driver {
     library_looks: Vec<(Duration, i32)>,
     /// Processes that are gone, and until when their exit status is waited for.
     gone: BTreeMap<i32, Duration>,
+    requests: Requests,
     due: Due,
     settings_seen: Fingerprint,
     catalog_seen: Fingerprint,
@@ -111,6 +113,7 @@ impl Driver {
             looks: Vec::new(),
             library_looks: Vec::new(),
             gone: BTreeMap::new(),
+            requests: Requests::default(),
             due: Due::default(),
             settings_seen: Fingerprint::of([settings_file.path.as_path()]),
             settings_file,
@@ -191,15 +194,10 @@ impl Driver {
 
     fn take(&mut self, message: Message) {
         match message {
-            Message::Process(ProcessEvent::Exec(pid)) => self.started(pid),
-            Message::Process(ProcessEvent::Exit { pid, status }) => {
-                self.observer.ended(pid);
-                self.gone.remove(&pid);
-                if self.agent.processes().any(|known| known == pid) {
-                    self.step(Input::Ended { pid, end: end(status) });
-                }
-            }
-            Message::Process(ProcessEvent::Lost) => {
+            Message::Process(ProcessNews::Exec(pid)) => self.started(pid),
+            Message::Process(ProcessNews::Exit(exit)) => self.exited(&exit),
+            Message::Signals(signals) => self.requests.listen(signals),
+            Message::Process(ProcessNews::Lost) => {
                 self.events = Events::SomeLost;
                 self.due.processes = Duration::ZERO;
             }
@@ -224,7 +222,10 @@ impl Driver {
             Message::Data { bundle, result } => self.step_member(Event::Data { bundle, result }),
             Message::Member(event) => self.step_member(*event),
             Message::Audited(audit) => self.take_audit(audit),
-            Message::Checked { bundle, check, answer } => self.step(Input::Checked { bundle, check, answer }),
+            Message::Checked { bundle, check, answer } => {
+                self.hear_signals();
+                self.step(Input::Checked { bundle, check, answer });
+            }
             Message::Fetched(fetched) => {
                 self.is_fetching = false;
                 let problem = fetched.err().map(|why| format!("the channel can't be fetched: {why}"));
@@ -245,12 +246,15 @@ impl Driver {
 
     /// Handles an `exec`. The process is patched at once if a bundle is for its program.
     fn started(&mut self, pid: i32) {
+        if self.knows(pid) {
+            self.step(Input::Interrupted(pid));
+        }
         let builds = self.agent.builds();
         let process = self.observer.started(pid, &|build| builds.contains(build));
         tracing::trace!("process {pid} runs another program, of interest: {}", process.is_some());
         if let Some(process) = process {
             self.step(Input::Seen(vec![process]));
-        } else if self.agent.processes().any(|known| known == pid) {
+        } else if self.knows(pid) {
             self.step(Input::Unseen(pid));
         }
         if self.agent.watches_libraries() {
@@ -264,6 +268,8 @@ impl Driver {
         if self.due.files <= now {
             self.due.files = now + FILES_EVERY;
             notify_systemd(NotifyState::Watchdog);
+            self.hear_signals();
+            self.requests.expire(now);
             self.look_at_files(now);
             if self.problems.has("memory") {
                 self.remember();
@@ -326,7 +332,7 @@ impl Driver {
     }
 
     fn lose(&mut self, pid: i32) {
-        if !self.agent.processes().any(|known| known == pid) {
+        if !self.knows(pid) {
             return;
         }
         if self.has_events() {
@@ -351,7 +357,7 @@ impl Driver {
         let looked: Vec<(i32, Look)> = looked.collect();
         let mut seen = Vec::new();
         for (pid, look) in looked {
-            let is_known = self.agent.processes().any(|known| known == pid);
+            let is_known = self.knows(pid);
             match look {
                 Look::Seen(process) => seen.push(process),
                 Look::Gone => self.lose(pid),

@@ -2,21 +2,23 @@
 
 use std::sync::mpsc::Sender;
 
-use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
 use suture_agent::member::{DataResult, Event};
-use suture_agent::{Bundle, End, Outcome, ProcessRefusal, Status};
+use suture_agent::{Bundle, Outcome, ProcessRefusal, Status};
 use suture_fleet_api::node::MemoryAudit;
-use suture_process::ProcessEvent;
+use suture_process::StopSignals;
 
 use super::control::Query;
+use super::exits::ProcessNews;
 use super::link::{LinkStatus, News};
 use super::worker::ProcessResult;
 
 /// A message from another thread to the event loop.
 pub(super) enum Message {
     /// A process event from the kernel.
-    Process(ProcessEvent),
+    Process(ProcessNews),
+    /// The kernel records from now on which processes are asked to stop.
+    Signals(StopSignals),
     /// Process events are unavailable or have stopped, for this reason.
     NoEvents(String),
     Operated {
@@ -84,38 +86,5 @@ pub(super) fn outcomes(results: Result<Vec<ProcessResult>, String>, pids: &[i32]
             };
             pids.iter().map(|pid| Outcome { pid: *pid, refusal: Some(refusal.clone()) }).collect()
         }
-    }
-}
-
-/// Classifies a wait status. The signals with which users and supervisors stop a program are not
-/// crashes.
-pub(super) fn end(status: i32) -> End {
-    const STOP_SIGNALS: [Signal; 4] = [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP, Signal::SIGKILL];
-    let (signal, code) = (status & 0x7f, (status >> 8) & 0xff);
-    let is_stop_signal = |signal: i32| STOP_SIGNALS.iter().any(|stop| *stop as i32 == signal);
-    match (signal, code) {
-        (0, 0) => End::Well,
-        // Shells and some programs exit with 128 plus the signal number.
-        (0, code) if is_stop_signal(code - 128) => End::Well,
-        (0, code) => End::Crashed(format!("exit code {code}")),
-        (signal, _) if is_stop_signal(signal) => End::Well,
-        (signal, _) => {
-            let name = Signal::try_from(signal).map_or("unknown", Signal::as_str);
-            End::Crashed(format!("signal {signal} ({name})"))
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_faults_of_the_program_are_crashes() {
-        for status in [0, 15, 9, 2, 143 << 8, 137 << 8] {
-            assert_eq!(end(status), End::Well, "{status}");
-        }
-        assert_eq!(end(0x8b), End::Crashed("signal 11 (SIGSEGV)".to_owned()));
-        assert_eq!(end(1 << 8), End::Crashed("exit code 1".to_owned()));
     }
 }

@@ -1,9 +1,10 @@
 //! Examines processes: which builds they run, and which patches they have.
 
 use std::collections::{HashMap, HashSet};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::os::unix::fs::MetadataExt as _;
 
-use suture_agent::{PatchRule, PatchState, Process};
+use suture_agent::{Origin, PatchRule, PatchState, Process};
 use suture_host::Failure;
 use suture_host::operation::applied::{self, applied};
 use suture_host::operation::processes;
@@ -51,7 +52,8 @@ impl Observer {
         let build = self.build_of_program(pid)?;
         // Without a stamp, the process is examined again when events are lost.
         self.known.insert(pid, Vec::new());
-        is_wanted(&build).then(|| process(pid, vec![build], Vec::new()))
+        let origin = || Origin { arguments: arguments(pid), ..Origin::default() };
+        is_wanted(&build).then(|| Process { origin: origin(), ..process(pid, vec![build], Vec::new()) })
     }
 
     /// The build-id of the program that a process runs; empty if it has none.
@@ -103,7 +105,7 @@ impl Observer {
         if patches.is_empty() && !builds.iter().any(|build| is_wanted(build)) {
             return Look::Unseen;
         }
-        Look::Seen(process(pid, builds, patches))
+        Look::Seen(Process { origin: origin(pid), ..process(pid, builds, patches) })
     }
 
     /// Whether a process may use a wanted build, judged by its mapped files alone. This saves
@@ -181,16 +183,39 @@ pub(super) fn covered(rules: &[PatchRule]) -> Result<Vec<i32>, Failure> {
 }
 
 fn process(pid: i32, builds: Vec<String>, patches: Vec<(String, PatchState)>) -> Process {
-    let program = suture_process::program(pid).unwrap_or_default();
-    let program = program.to_string_lossy();
     Process {
         pid,
         name: suture_process::process_name(pid),
-        program: program.strip_suffix(DELETED).unwrap_or(&program).to_owned(),
+        program: program(pid).unwrap_or_default(),
         units: processes::units(pid),
         builds,
         patches,
+        origin: Origin::default(),
     }
+}
+
+/// The path of the program that a process runs.
+pub(super) fn program(pid: i32) -> Option<String> {
+    let program = suture_process::program(pid).ok()?;
+    let program = program.to_string_lossy();
+    Some(program.strip_suffix(DELETED).unwrap_or(&program).to_owned())
+}
+
+fn origin(pid: i32) -> Origin {
+    Origin {
+        parent: suture_process::forked_from(pid).filter(|parent| file_key(*parent) == file_key(pid)),
+        age: suture_process::age(pid).unwrap_or_default(),
+        arguments: arguments(pid),
+    }
+}
+
+/// A hash of the arguments of a process. Some put a title there, which is one text with spaces.
+fn arguments(pid: i32) -> Option<u64> {
+    let line = std::fs::read(format!("/proc/{pid}/cmdline")).ok()?;
+    let (name, arguments) = line.split_at(line.iter().position(|byte| *byte == 0)?);
+    let mut hasher = DefaultHasher::new();
+    arguments.hash(&mut hasher);
+    (!name.contains(&b' ')).then(|| hasher.finish())
 }
 
 /// The files that a process has mapped as code: device, inode and path.

@@ -10,9 +10,10 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use suture_agent::Memory;
 use suture_host::{Failure, files};
-use suture_process::ProcessEvents;
+use suture_process::{ProcessEvents, StopSignals};
 
 use super::driver::Driver;
+use super::exits::Forks;
 use super::messages::Message;
 use super::settings::{SettingsFile, read_settings};
 use super::{StateDirectory, control, metrics};
@@ -93,9 +94,11 @@ fn listen_to_kernel(agent: Sender<Message>) {
             return;
         }
         let ended = ProcessEvents::listen().and_then(|mut events| {
+            watch_signals(agent.clone());
+            let mut forks = Forks::default();
             loop {
-                let event = events.wait()?;
-                if agent.send(Message::Process(event)).is_err() {
+                let Some(news) = forks.take(events.wait()?) else { continue };
+                if agent.send(Message::Process(news)).is_err() {
                     return Ok(());
                 }
             }
@@ -103,5 +106,14 @@ fn listen_to_kernel(agent: Sender<Message>) {
         if let Err(error) = ended {
             let _ = agent.send(Message::NoEvents(error.to_string()));
         }
+    });
+}
+
+fn watch_signals(agent: Sender<Message>) {
+    std::thread::spawn(move || match StopSignals::watch() {
+        Ok(signals) => drop(agent.send(Message::Signals(signals))),
+        Err(error) => tracing::warn!(
+            "the kernel does not report signals ({error}): a stop with an exit code looks like a failure"
+        ),
     });
 }

@@ -114,6 +114,19 @@ pub(crate) enum SteerCommand {
     Skip(MemberArgs),
     /// Try a node again that was skipped or has used up its attempts
     Retry(MemberArgs),
+    /// Patch nodes that are unhealthy because of the very bug; needs --reason
+    ///
+    /// They get the patch in their turn, although their checks fail or they lag behind their consensus
+    /// group. A check that has failed before the patch is no harm until it has passed once. Gates,
+    /// limits and the margin of each group still hold.
+    Rescue {
+        #[command(flatten)]
+        args: SteerArgs,
+
+        /// The names of the nodes
+        #[arg(required = true, value_name = "NODE")]
+        nodes: Vec<String>,
+    },
     /// Go on with a changed plan; the current stage begins anew
     Replace {
         #[command(flatten)]

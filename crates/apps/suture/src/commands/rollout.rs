@@ -72,6 +72,10 @@ fn steer(server: &Connection<'_>, command: &SteerCommand) -> Result<Exit, Failur
         }
         SteerCommand::Skip(MemberArgs { args, node }) => (args, Steering::Skip(node.clone())),
         SteerCommand::Retry(MemberArgs { args, node }) => (args, Steering::Retry(node.clone())),
+        SteerCommand::Rescue { args, .. } if args.reason.text.trim().is_empty() => {
+            return Err(Failure::usage("nodes are rescued only with a reason").help("give --reason TEXT"));
+        }
+        SteerCommand::Rescue { args, nodes } => (args, Steering::Rescue(nodes.clone())),
         SteerCommand::Replace { args, plan } => {
             let (plan, _) = plan::read(plan)?;
             (args, Steering::Replace { parent: view(server, &args.rollout)?.plan, plan })
@@ -110,6 +114,9 @@ fn done(name: &str, request: &Steering) -> String {
         Steering::RollBack(stage) => format!("{name} is rolling back from stage {stage}, and pauses there"),
         Steering::Skip(node) => format!("{name} leaves {node} out"),
         Steering::Retry(node) => format!("{name} tries {node} again"),
+        Steering::Rescue(nodes) => {
+            format!("{name} no longer waits for the health of {}; {follow}", nodes.join(", "))
+        }
         Steering::Replace { .. } => format!("{name} has the new plan"),
     }
 }

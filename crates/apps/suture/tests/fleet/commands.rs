@@ -327,3 +327,21 @@ fn an_audit_names_drift_and_nodes_that_do_not_answer() {
     assert_eq!((&audit["clean"], &audit["unanswered"]), (&json!(false), &json!({})));
     assert!(audit["nodes"]["b"]["drift"][0].as_str().unwrap().contains(&pid.to_string()), "{audit}");
 }
+
+#[test]
+fn a_commander_rescues_a_node_whose_check_fails_without_the_fix() {
+    let fleet = Fleet::start("rescue", "");
+    let check = "[[patch.check]]\ncommand = ['false']\nevery = '20ms'\nfailures = 1\n";
+    let mut nodes = fleet.nodes(["a"], &format!("startup = '1ms'\n{check}"));
+    fleet.roll_out("fix", &format!("attempts = 1\n{QUICK}"));
+    fleet.await_blocker("fix", "rescue");
+    says(&fleet, "rollout rescue fix a", 2, "--reason");
+    says(&fleet, "rollout rescue fix a --reason attacked --key rob", 5, "commander");
+    says(&fleet, "rollout rescue fix a z --reason attacked", 2, "no node \"z\"");
+    assert_eq!(running(&mut nodes, "old"), 1);
+    says(&fleet, "rollout rescue fix a --reason attacked --key cora", 0, "health of a");
+    assert_eq!(fleet.await_state("fix", RolloutState::Completed).alarms, [""; 0]);
+    assert_eq!(running(&mut nodes, "fixed"), 1);
+    says(&fleet, "fleet log --rollout fix", 0, "as a rescue to a");
+    says(&fleet, "report fix --log-key server/log.vkey", 0, "as a rescue to a");
+}

@@ -1,6 +1,8 @@
 //! The agent of a machine on real processes: it patches, patches again, takes back, and loses
 //! nothing when it is killed.
 
+mod harm;
+
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Agent, TrackedProcess};
 use crate::catalog::Bundle;
-use crate::messages::{Effect, Goal};
+use crate::messages::Goal;
 use crate::probation::{Blame, Trial};
 use crate::settings::{PatchRule, Wanted};
 
@@ -118,16 +118,6 @@ impl Agent {
         let older = self.trials.keys().filter(|digest| self.blame(digest) == Blame::NewerPatch);
         for digest in older.cloned().collect::<Vec<_>>() {
             self.trials.entry(digest).and_modify(Trial::excuse);
-        }
-    }
-
-    /// Takes a bundle back if it is on probation. After that, the server decides.
-    pub(crate) fn harm(&mut self, digest: &str, why: &str, effects: &mut Vec<Effect>) {
-        if self.in_fleet() {
-            self.harms.push((digest.to_owned(), why.to_owned()));
-        }
-        if !self.memory.has_passed(digest) && self.memory.failure(digest).is_none() {
-            self.fail(digest, why, effects);
         }
     }
 

@@ -49,7 +49,12 @@ pub(super) struct Duty {
     pub(super) described: Option<Bundle>,
     pub(super) phase: Phase,
     pub(super) baseline: Baseline,
+    /// The last incident, and how many there have been since the patch was last removed.
     pub(super) harm: Option<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) incidents: u32,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) rescue: Rescue,
     /// Whether untouched paths were compared after the probation, which is the last time.
     pub(super) is_proven: bool,
     #[serde(skip)]
@@ -84,6 +89,21 @@ pub(super) enum HandOverState {
     #[default]
     Done,
     Failed(String),
+}
+
+/// Whether the patch goes on although checks fail without it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Rescue {
+    #[default]
+    No,
+    Ordered,
+    /// Each check has passed under the present order.
+    Over,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// What a restart forgets.
@@ -286,6 +306,10 @@ impl Duty {
         {
             self.current.generation = order.generation;
             self.want(order.desired);
+            self.rescue = Rescue::No;
+        }
+        if !assignment.rescue || self.rescue == Rescue::No {
+            self.rescue = if assignment.rescue { Rescue::Ordered } else { Rescue::No };
         }
     }
 

@@ -172,7 +172,7 @@ impl Member {
                 let next = Progress { generation: duty.current.generation, ..Progress::default() };
                 duty.finished = std::mem::replace(&mut duty.current, next);
                 if duty.desired == Some(Desired::Removed) {
-                    duty.harm = None;
+                    (duty.harm, duty.incidents) = (None, 0);
                     tasks.extend(agent.memory.forget(&digest).then_some(Task::Local(Effect::Remember)));
                 }
             }

@@ -1,5 +1,7 @@
 //! An agent without a server.
 
+mod harm;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -75,6 +77,7 @@ impl Simulation {
             units: Vec::new(),
             builds: vec![OLD.to_owned()],
             patches: Vec::new(),
+            origin: suture_agent::Origin::default(),
         };
         self.processes.insert(pid, process.clone());
         self.give(Input::Seen(vec![process]));
@@ -378,6 +381,7 @@ fn patches_applied_by_others_are_kept() {
         units: Vec::new(),
         builds: vec![OLD.to_owned()],
         patches: vec![("by-hand".to_owned(), PatchState::On)],
+        origin: suture_agent::Origin::default(),
     };
     sim.processes.insert(1, process.clone());
     sim.give(Input::Seen(vec![process.clone()]));

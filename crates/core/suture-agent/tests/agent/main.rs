@@ -5,6 +5,7 @@ mod alone;
 mod data;
 mod fleet;
 mod groups;
+mod incidents;
 mod node;
 mod program;
 mod settings;

@@ -80,6 +80,7 @@ pub(crate) fn assignment(&(rollout, serial, desired): &(&str, u64, Desired)) -> 
     let order = Order { generation: Generation { serial, ..Generation::default() }, desired };
     Assignment {
         activation: None,
+        rescue: false,
         rollout: rollout.to_owned(),
         bundle: rollout[..1].repeat(64),
         statements: "0".repeat(64),
@@ -140,8 +141,15 @@ impl Node {
 
     pub(crate) fn start(&mut self, pid: i32, name: &str, build: &str) {
         let (name, builds) = (name.to_owned(), vec![build.to_owned()]);
-        let process =
-            Process { pid, program: name.clone(), name, units: Vec::new(), builds, patches: Vec::new() };
+        let process = Process {
+            pid,
+            program: name.clone(),
+            name,
+            units: Vec::new(),
+            builds,
+            patches: Vec::new(),
+            origin: suture_agent::Origin::default(),
+        };
         self.processes.insert(pid, process.clone());
         self.input(Input::Seen(vec![process]));
     }

@@ -42,6 +42,7 @@ impl Fleet {
                 statements: self.bundles[rollout.bundle()].statements.clone(),
                 order: state.order(node).filter(|_| !is_withheld),
                 activation: rollout.directive(),
+                rescue: member.is_rescued,
             });
         }
         let (report_every_ms, audit) = (every.as_millis() as u32, self.due_audit(node).cloned());

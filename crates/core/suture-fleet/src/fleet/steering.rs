@@ -149,6 +149,10 @@ impl Fleet {
             Steering::Waive(gate) => Request::Waive(gate.clone()),
             Steering::Skip(node) => Request::Skip(node.clone()),
             Steering::Retry(node) => Request::Retry(node.clone()),
+            Steering::Rescue(nodes) if nodes.is_empty() => {
+                return Err(BadInput.because("the rescue names no node; name those that are unhealthy"));
+            }
+            Steering::Rescue(nodes) => Request::Rescue(nodes.iter().cloned().collect()),
             Steering::Replace { parent, plan } => {
                 let assessment = Assessment { class, ..inquiry.assess(bundle, &self.bundles[bundle])? };
                 Request::Replace(Box::new(self.read_plan(plan, bundle, &assessment, Some(parent.clone()))?))

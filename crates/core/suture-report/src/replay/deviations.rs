@@ -62,6 +62,10 @@ impl Deviations {
             Request::Hold => "held the rollout".to_owned(),
             Request::Abort => "aborted the rollout".to_owned(),
             Request::Waive(gate) => format!("waived gate {gate}"),
+            Request::Rescue(nodes) => {
+                let nodes: Vec<_> = nodes.iter().map(String::as_str).collect();
+                format!("sent the patch as a rescue to {}", nodes.join(", "))
+            }
             Request::Resume => {
                 format!(
                     "resumed the rollout after {}",

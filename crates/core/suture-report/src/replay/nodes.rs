@@ -112,6 +112,11 @@ impl Nodes {
             }
             Event::Accepted(signed) => match &signed.request {
                 Request::Skip(node) => self.change(node, at, stages, |member| member.is_skipped = true),
+                Request::Rescue(nodes) => {
+                    for node in nodes {
+                        self.change(node, at, stages, |member| member.is_skipped = false);
+                    }
+                }
                 Request::Retry(node) => self.change(node, at, stages, |member| member.is_skipped = false),
                 _ => {}
             },

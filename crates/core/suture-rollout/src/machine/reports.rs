@@ -9,7 +9,24 @@ use crate::node::{Desired, Observed, Report};
 use crate::plan::Action;
 use crate::state::Member;
 
+/// The text of the alarm for the harm in a report, unless an operator has acknowledged it.
+fn incident(member: &Member, report: &Report) -> Option<String> {
+    let text = format!("{} reports: {}", member.node.name, report.harm.as_ref()?);
+    (member.acknowledged.as_ref() != Some(&text)).then_some(text)
+}
+
 impl Rollout {
+    /// After a resume, acknowledges the incidents of these nodes that have come since their alarms.
+    pub(super) fn acknowledge(&mut self, nodes: Vec<String>) {
+        for node in nodes {
+            let member = &self.state.members[&node];
+            if let Some(text) = self.seen.last_report(member.slot).and_then(|report| incident(member, report))
+            {
+                self.record(Event::Acknowledged(node, text));
+            }
+        }
+    }
+
     pub(super) fn take_report(&mut self, node: &str, report: Report) -> Result<(), Refusal> {
         let member = self.member(node)?;
         if report.generation > self.state.generation {
@@ -29,7 +46,7 @@ impl Rollout {
         let has_patch_again =
             member.stage.is_some() && member.is_unpatched() && report.observed != Observed::Removed;
         let harm_counts = member.stage.is_some() && !member.skipped && !member.retired;
-        let harm = report.harm.clone().filter(|_| harm_counts && is_on(Guard::Harm));
+        let harm = incident(member, &report).filter(|_| harm_counts && is_on(Guard::Harm));
         let starts_over = (has_lost_order || has_patch_again) && is_on(Guard::LostOrders);
         if !starts_over && in_flight && (report.generation == order.generation || !is_on(Guard::Generations))
         {
@@ -43,7 +60,7 @@ impl Rollout {
         }
         self.seen.set_report(slot, Some(report), Some(self.seen.clock));
         if let Some(harm) = harm {
-            self.raise(Alarm::Harm(node.to_owned()), Action::RollBack, format!("{node} reports: {harm}"));
+            self.raise(Alarm::Harm(node.to_owned()), Action::RollBack, harm);
         }
         if revision == Some(self.seen.revision) {
             self.seen.set_quiet(node, slot);

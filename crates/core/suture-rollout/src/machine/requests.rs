@@ -2,7 +2,7 @@
 
 use super::Rollout;
 use crate::activation::Progress;
-use crate::event::Event;
+use crate::event::{Alarm, Event};
 use crate::input::{Refusal, Request, Signed, require};
 use crate::plan::Plan;
 use crate::state::Phase;
@@ -11,9 +11,15 @@ use crate::status::Blocker;
 impl Rollout {
     pub(super) fn take_request(&mut self, signed: Signed) -> Result<(), Refusal> {
         self.check_request(&signed)?;
+        let harmed = self.state.alarms.keys().filter_map(|alarm| match alarm {
+            Alarm::Harm(node) => Some(node.clone()),
+            _ => None,
+        });
+        let harmed = harmed.collect();
         self.record(Event::Accepted(signed.clone()));
         match signed.request {
             Request::Start => self.record(Event::StageStarted(0)),
+            Request::Resume => self.acknowledge(harmed),
             Request::Promote(_) => {
                 let waived: Vec<String> = self.unpassed_gates().map(|(gate, _)| gate.clone()).collect();
                 self.pass_stage();
@@ -38,10 +44,10 @@ impl Rollout {
             }
             Request::Pause
             | Request::Hold
-            | Request::Resume
             | Request::Waive(_)
             | Request::Skip(_)
             | Request::Retry(_)
+            | Request::Rescue(_)
             | Request::Replace(_) => {}
         }
         Ok(())
@@ -76,10 +82,13 @@ impl Rollout {
                 require(phase != Phase::Aborted, "the rollout was aborted; roll back all stages")?;
                 require(*from <= stage, "that stage has not begun or is rolled back; name an earlier one")
             }
-            Request::Skip(_) if signed.reason.trim().is_empty() => Err(Refusal::NoReason),
-            Request::Skip(node) | Request::Retry(node) => {
-                let member = self.member(node)?;
-                if self.state.covers(member) { Ok(()) } else { Err(Refusal::UnknownNode(node.clone())) }
+            Request::Skip(_) | Request::Rescue(_) if signed.reason.trim().is_empty() => {
+                Err(Refusal::NoReason)
+            }
+            Request::Skip(node) | Request::Retry(node) => self.check_node(node),
+            Request::Rescue(nodes) => {
+                require(is_open, OVER)?;
+                nodes.iter().try_for_each(|node| self.check_node(node))
             }
             Request::Replace(plan) => {
                 require(is_open, OVER)?;
@@ -94,6 +103,14 @@ impl Rollout {
                 }
                 if phase.is_in_stage() && stage == 0 { self.check_canary(plan) } else { Ok(()) }
             }
+        }
+    }
+
+    fn check_node(&self, node: &str) -> Result<(), Refusal> {
+        if self.state.covers(self.member(node)?) {
+            Ok(())
+        } else {
+            Err(Refusal::UnknownNode(node.to_owned()))
         }
     }
 

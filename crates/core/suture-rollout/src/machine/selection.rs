@@ -153,8 +153,8 @@ impl Rollout {
         if self.state.consensus_groups(member).next().is_none() {
             return (plan.class != Class::Local).then(|| vec![Blocker::NoGroup(name())]);
         }
-        // After completion, the missing patch may be why a node can't catch up.
-        let lag = self.lagging(member).filter(|_| self.state.phase != Phase::Completed);
+        // After completion and in a rescue, the missing patch may be why a node can't catch up.
+        let lag = self.lagging(member).filter(|_| self.state.phase != Phase::Completed && !member.is_rescued);
         let obstacle = lag.or_else(|| self.mixed_builds(member)).or_else(|| self.other_work(member));
         let margin = || self.margin(member, chosen).filter(|_| is_on(Guard::Margin));
         if let Some(blocker) = obstacle.or_else(margin) {

@@ -57,6 +57,11 @@ impl State {
                     member.former = None;
                 }
             }
+            Event::Accepted(Signed { request: Request::Rescue(nodes), .. }) => {
+                for (_, member) in self.members.iter_mut().filter(|(node, _)| nodes.contains(*node)) {
+                    member.former = None;
+                }
+            }
             Event::RollbackStarted(stage) => {
                 for member in self.members.values_mut().filter(|member| member.stage >= Some(*stage)) {
                     member.former.take_if(|former| former.is_ordered_in());

@@ -142,6 +142,7 @@ impl Invariants {
                 Request::Replace(_) => self.failed_gates.clear(),
                 Request::Abort => self.ended = true,
                 Request::Skip(node) => _ = self.skipped.insert(node),
+                Request::Rescue(nodes) => self.skipped.retain(|node| !nodes.contains(node)),
                 Request::Retry(node) => _ = self.skipped.remove(&node),
                 _ => {}
             },

@@ -5,6 +5,7 @@ mod faults;
 mod fleet;
 mod gates;
 mod groups;
+mod harm;
 mod invariants;
 mod nodes;
 mod operators;

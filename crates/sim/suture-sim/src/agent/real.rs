@@ -113,8 +113,15 @@ fn processes(host: &Host) -> Vec<Process> {
         Code::On => vec![("delta".to_owned(), PatchState::On)],
     };
     let (name, builds) = ("web".to_owned(), vec!["old".to_owned()]);
-    let process =
-        Process { pid: pid(host.process), program: name.clone(), name, units: Vec::new(), builds, patches };
+    let process = Process {
+        pid: pid(host.process),
+        program: name.clone(),
+        name,
+        units: Vec::new(),
+        builds,
+        patches,
+        origin: suture_agent::Origin::default(),
+    };
     host.has_process().then_some(process).into_iter().collect()
 }
 
@@ -205,6 +212,7 @@ impl<'a> Real<'a> {
             statements: "0".repeat(64),
             order: (order != Order::default()).then_some(order),
             activation,
+            rescue: false,
         }]));
         let Some(running) = self.running.as_mut().filter(|running| !running.has_fetched) else { return };
         running.has_fetched = true;

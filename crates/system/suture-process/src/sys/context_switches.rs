@@ -6,11 +6,10 @@
 //! other off-CPU thread is at its last recorded position.
 
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
-use std::ptr::{self, NonNull};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::os::fd::OwnedFd;
 
 use super::events::{Attributes, Subject};
+use super::ring::{PAGE_LEN, RECORD_SAMPLE, Ring};
 
 /// A thread event from the kernel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,7 +35,7 @@ pub(crate) struct SwitchedOut {
 
 /// Records the context switches of some CPUs until dropped.
 pub(crate) struct ContextSwitches {
-    rings: Vec<Ring>,
+    rings: Vec<(Ring, OwnedFd)>,
 }
 
 const CONTEXT_SWITCHES: u64 = 3;
@@ -53,15 +52,6 @@ const REGISTERS_64_BIT: u64 = 2;
 
 const RECORD_EXIT: u32 = 4;
 const RECORD_FORK: u32 = 7;
-const RECORD_SAMPLE: u32 = 9;
-/// Length of the record header: type, flags and size.
-const HEADER_LEN: usize = 8;
-/// Upper bound on the length of the requested records.
-const RECORD_LEN_MAX: usize = 128;
-/// Places in the first page of the shared memory (`struct perf_event_mmap_page`).
-const HEAD_OFFSET: usize = 1024;
-const TAIL_OFFSET: usize = 1032;
-const PAGE_LEN: usize = 4096;
 /// Ring buffer size per CPU, enough for thousands of records.
 const DATA_LEN: usize = 64 * PAGE_LEN;
 
@@ -69,28 +59,6 @@ impl ContextSwitches {
     /// Begins to watch. Fails without the permission (`CAP_PERFMON`, or a low
     /// `kernel.perf_event_paranoid`).
     pub(crate) fn watch(cpus: &[usize]) -> io::Result<Self> {
-        let rings = cpus.iter().map(|processor| Ring::new(*processor)).collect::<io::Result<_>>()?;
-        Ok(Self { rings })
-    }
-
-    /// Reports all events since the last call, in order per CPU.
-    ///
-    /// # Errors
-    /// A ring buffer overflowed and records were lost.
-    pub(crate) fn drain(&mut self, mut see: impl FnMut(Event)) -> io::Result<()> {
-        self.rings.iter_mut().try_for_each(|ring| ring.drain(&mut see))
-    }
-}
-
-/// The records of one CPU.
-struct Ring {
-    /// The perf event that the mapping belongs to.
-    _event: OwnedFd,
-    memory: NonNull<u8>,
-}
-
-impl Ring {
-    fn new(processor: usize) -> io::Result<Self> {
         let attributes = Attributes {
             sample_period: 1,
             sample_type: SAMPLE_TID | SAMPLE_TIME | SAMPLE_REGISTERS,
@@ -99,80 +67,21 @@ impl Ring {
             clock: libc::CLOCK_MONOTONIC,
             ..Attributes::software(CONTEXT_SWITCHES)
         };
-        let event = attributes.open(Subject::Processor(processor))?;
-        // SAFETY: a new mapping wherever there is room.
-        let memory = unsafe {
-            libc::mmap(
-                ptr::null_mut(),
-                PAGE_LEN + DATA_LEN,
-                libc::PROT_READ | libc::PROT_WRITE,
-                libc::MAP_SHARED,
-                event.as_raw_fd(),
-                0,
-            )
+        let ring = |processor: &usize| {
+            let event = attributes.open(Subject::Processor(*processor))?;
+            Ok((Ring::map(&event, DATA_LEN)?, event))
         };
-        if memory == libc::MAP_FAILED {
-            return Err(io::Error::last_os_error());
-        }
-        let memory = NonNull::new(memory.cast()).ok_or_else(io::Error::last_os_error)?;
-        Ok(Self { _event: event, memory })
+        Ok(Self { rings: cpus.iter().map(ring).collect::<io::Result<_>>()? })
     }
 
-    /// The head or tail offset, shared with the kernel. Both only increase.
-    fn position(&self, offset: usize) -> &AtomicU64 {
-        // SAFETY: within the first page of the mapping, aligned, and only ever used atomically by
-        // both sides.
-        unsafe { AtomicU64::from_ptr(self.memory.as_ptr().add(offset).cast()) }
-    }
-
-    fn drain(&mut self, see: &mut impl FnMut(Event)) -> io::Result<()> {
-        // Records before the head are complete.
-        let head = self.position(HEAD_OFFSET).load(Ordering::Acquire);
-        let mut at = self.position(TAIL_OFFSET).load(Ordering::Relaxed);
-        let mut result = Ok(());
-        // The kernel reports lost records only once there is room for the next one.
-        if head - at > (DATA_LEN - RECORD_LEN_MAX) as u64 {
-            result = Err(io::Error::other("there was no room for records of context switches"));
-        }
-        let mut record = [0_u8; RECORD_LEN_MAX];
-        while at < head && result.is_ok() {
-            self.copy(at, &mut record[..HEADER_LEN]);
-            let len = usize::from(u16::from_le_bytes([record[6], record[7]]));
-            if !(HEADER_LEN..=RECORD_LEN_MAX).contains(&len) {
-                result = Err(io::Error::from(io::ErrorKind::InvalidData));
-                break;
-            }
-            self.copy(at, &mut record[..len]);
-            at += len as u64;
-            match parse(&record[..len]) {
-                Some(event) => see(event),
-                None => result = Err(io::Error::other("records of context switches are missing")),
-            }
-        }
-        let end = if result.is_ok() { at } else { head };
-        // The kernel may write there again.
-        self.position(TAIL_OFFSET).store(end, Ordering::Release);
-        result
-    }
-
-    fn copy(&self, at: u64, into: &mut [u8]) {
-        for (offset, byte) in (at as usize..).zip(into) {
-            // SAFETY: within the data of the mapping, whose length is a power of two; the kernel
-            // writes nothing between tail and head.
-            *byte = unsafe { self.memory.as_ptr().add(PAGE_LEN + offset % DATA_LEN).read() };
-        }
+    /// Reports all events since the last call, in order per CPU.
+    ///
+    /// # Errors
+    /// A ring buffer overflowed and records were lost.
+    pub(crate) fn drain(&mut self, mut see: impl FnMut(Event)) -> io::Result<()> {
+        self.rings.iter_mut().try_for_each(|(ring, _)| ring.drain(|record| parse(record).map(&mut see)))
     }
 }
-
-impl Drop for Ring {
-    fn drop(&mut self) {
-        // SAFETY: the mapping is ours, and nothing refers to it any more.
-        unsafe { libc::munmap(self.memory.as_ptr().cast(), PAGE_LEN + DATA_LEN) };
-    }
-}
-
-// SAFETY: the mapping belongs to the value, whichever thread has it.
-unsafe impl Send for Ring {}
 
 /// Parses a record. Returns `None` if it reports lost records.
 fn parse(record: &[u8]) -> Option<Event> {

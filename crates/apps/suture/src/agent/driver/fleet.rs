@@ -161,7 +161,7 @@ impl Driver {
             groups: fleet.member.groups(),
             audit: fleet.audit.clone(),
             files: fleet.member.duties().files(),
-            pids: self.agent.own_processes(),
+            pids: self.agent.service_processes(self.begun.elapsed()),
             signals: self.settings.signals.clone(),
         });
         if let Some(id) = fleet.audit_due.clone().filter(|_| fleet.audit.is_none() && !fleet.is_auditing) {
