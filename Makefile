@@ -85,7 +85,7 @@ try-service: package ## boots a Debian in a container, with the agent as a servi
 try-deploy: package ## runs the tarball on Debian 11 and 13, builds and runs the container image, validates the DaemonSet
 	@scripts/try-deploy
 
-agent-demo: setup ## the agent on a redis that is killed, started again and given a bad fix (five minutes, the first time)
+agent-demo: setup ## the agent on a redis that is restarted and given a bad fix (five minutes, the first time)
 	@demo/run --agent
 
 fleet-demo: setup ## rolls a fix out over six redis servers under load, takes a bad patch back, and shows both on a page (two minutes after the builds)

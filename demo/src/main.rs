@@ -97,7 +97,7 @@ fn main() -> ExitCode {
                 None => drill::chain::run(suture, builds, out, drills),
             }
         }
-        Some(redis) if arguments.agent => agent::tell(&arguments.suture, redis),
+        Some(redis) if arguments.agent => agent::tell(&arguments.suture, redis, &arguments.out),
         Some(redis) if let Some(operator) = arguments.fleet => {
             fleet::tell(&arguments.suture, redis, &arguments.out, operator == Operator::Person)
         }

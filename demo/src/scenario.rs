@@ -47,7 +47,7 @@ impl Fix {
     fn of(args: &Arguments) -> Result<Self, Failure> {
         if let Some(redis) = &args.redis {
             let [old, new] = ["redis-server.old", "redis-server.new"].map(|name| redis.join(name));
-            return Ok(Self::Builds { old, new, benchmark: redis.join("redis-build/src/redis-benchmark") });
+            return Ok(Self::Builds { old, new, benchmark: redis.join("redis-benchmark") });
         }
         let programs = args.stock.clone().ok_or("neither --redis nor --stock is given")?;
         let versions = args.update.clone().try_into().map_err(|_| "--update takes two versions")?;

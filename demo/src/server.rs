@@ -1,6 +1,7 @@
 //! The server and the load on it: programs that end with the demo, whatever ends the demo.
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::io;
 use std::net::TcpListener;
 use std::path::Path;
@@ -10,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use crate::Failure;
 use crate::resp::{Client, Reply};
+use crate::site::last_words;
 
 /// Longest that the server may take to come up.
 const START_MAX: Duration = Duration::from_secs(20);
@@ -80,14 +82,16 @@ pub(crate) fn start(program: &Path, directory: &Path) -> Result<(Running, u16), 
     let mut command = ending_with_us(program);
     command.current_dir(directory).args(["--port", &port.to_string(), "--bind", "127.0.0.1"]);
     command.args(["--save", "", "--appendonly", "no", "--loglevel", "warning"]);
-    let mut server = Running { child: command.stdout(Stdio::null()).spawn()? };
+    let log = directory.join(format!("redis-{port}.log"));
+    let mut server = Running { child: command.stdout(File::create(&log)?).spawn()? };
+    let failure = |what: &str| Err(format!("the server {what}{}", last_words(&log)).into());
     let begun = Instant::now();
     loop {
         let answer = Client::connect(port).and_then(|mut client| client.ask(&["PING"]));
         match answer {
             Ok(Reply::Text(pong)) if pong == "PONG" => return Ok((server, port)),
-            _ if !server.runs() => return Err("the server ended when it was started".into()),
-            _ if begun.elapsed() > START_MAX => return Err("the server does not answer".into()),
+            _ if !server.runs() => return failure("ended when it was started"),
+            _ if begun.elapsed() > START_MAX => return failure("does not answer"),
             _ => std::thread::sleep(Duration::from_millis(10)),
         }
     }

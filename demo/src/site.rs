@@ -19,6 +19,17 @@ use crate::server::{self, Running};
 pub(crate) const WAIT_MAX: Duration = Duration::from_mins(5);
 const POLL: Duration = Duration::from_millis(200);
 
+/// The end of a log, on lines of their own, to follow a message. Nothing if the log is empty.
+pub(crate) fn last_words(log: &Path) -> String {
+    const LINES: usize = 5;
+    let text = String::from_utf8_lossy(&fs::read(log).unwrap_or_default()).into_owned();
+    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+    match &lines[lines.len().saturating_sub(LINES)..] {
+        [] => String::new(),
+        last => format!("\n{} ends with:\n    {}", log.display(), last.join("\n    ")),
+    }
+}
+
 /// Dropping it ends the daemons, and then deletes the directory.
 pub(crate) struct Site {
     daemons: RefCell<Vec<(String, Running)>>,
@@ -138,14 +149,16 @@ impl Site {
         while !self.interrupted.load(Ordering::Relaxed) {
             for (name, daemon) in self.daemons.borrow_mut().iter_mut() {
                 if !daemon.runs() {
-                    return Err(format!("a daemon has ended; read {}", self.log(name).display()).into());
+                    return Err(format!("{name} has ended{}", last_words(&self.log(name))).into());
                 }
             }
             if holds()? {
                 return Ok(());
             }
             if begun.elapsed() > patience {
-                return Err(format!("{what} did not come; read {}/logs", self.out.display()).into());
+                let daemons = self.daemons.borrow();
+                let words: String = daemons.iter().map(|(name, _)| last_words(&self.log(name))).collect();
+                return Err(format!("{what} did not come{words}").into());
             }
             std::thread::sleep(POLL);
         }

@@ -1,12 +1,13 @@
 //! Writes the target file of a site, and runs its scenarios.
 
+use std::fs::{self, File};
 use std::time::Duration;
 
 use super::control::{self, Answer, Control};
 use crate::Failure;
 use crate::scenario::say;
 use crate::server::Running;
-use crate::site::Site;
+use crate::site::{Site, last_words};
 
 /// The processes of a site, as the commands of its target file see them.
 pub(super) trait Stage {
@@ -61,17 +62,27 @@ impl<'s> Scenarios<'s> {
         Ok(names)
     }
 
-    /// Runs one scenario, and serves its commands.
+    /// Runs one scenario, and serves its commands. Prints one line, or all steps if it fails.
     pub(super) fn run(&mut self, name: &str, stage: &mut impl Stage) -> Result<(), Failure> {
-        println!();
-        let line = format!("drill run {name} --target target.toml");
-        let mut drill = Running::from(self.site.suture(&line).spawn()?);
-        self.site.until("the end of the drill", Duration::MAX, || {
+        // The name may be that of a file.
+        let log = self.site.log(&format!("drill-{}", name.replace('/', "-")));
+        let report = log.with_extension("txt");
+        let mut command = self.site.suture(&format!("drill run {name} --target target.toml"));
+        let mut drill =
+            Running::from(command.stdout(File::create(&report)?).stderr(File::create(&log)?).spawn()?);
+        let ended = self.site.until("the end of the drill", Duration::MAX, || {
             stage.supervise()?;
             self.control.serve(|words| stage.carry_out(words))?;
             Ok(!drill.runs())
-        })?;
-        if !drill.has_succeeded() {
+        });
+        ended.map_err(|why| format!("in the drill {name}: {why}{}", last_words(&log)))?;
+        let report = fs::read_to_string(report)?;
+        let report = report.trim();
+        if drill.has_succeeded() {
+            say("drill", report.lines().next().unwrap_or(name));
+        } else {
+            say("drill", &format!("{name} has failed{}", last_words(&log)));
+            println!("{report}");
             self.failed.push(name.to_owned());
         }
         Ok(())
@@ -81,6 +92,7 @@ impl<'s> Scenarios<'s> {
     pub(super) fn finish(self) -> Result<(), Failure> {
         let log = self.site.out.join("fleet.log");
         self.site.run_with("fleet export --key cora -o", &[&log.to_string_lossy()])?;
+        say("steps", &format!("of each drill: {}/logs/drill-*.txt", self.site.out.display()));
         if self.failed.is_empty() {
             Ok(())
         } else {
