@@ -263,8 +263,16 @@ pub(crate) struct PsArgs {
     /// List only processes that run an old version of a package, or one that has an update
     ///
     /// Works on Debian and Ubuntu. Run `apt-get update` first, so that new versions are known.
+    /// For a patched file it downloads the update, and says how many of its CVEs the patch closes.
     #[arg(long)]
     pub(crate) outdated: bool,
+
+    /// A bundle, or a directory of bundles, that says what a patch is for [default: the agent's]
+    #[arg(long, value_name = "PATH", requires = "outdated", value_hint = ValueHint::AnyPath)]
+    pub(crate) bundles: Vec<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) place: case::CasesDirArgs,
 }
 
 /// Check whether a program or a process is ready for patches

@@ -37,7 +37,7 @@ mod wrappers;
 pub use error::{BuildError, PackageError, TwinDifference};
 pub use package::{
     Fix, Installed, Origins, PackageOrder, Program, Waiting, build_package, installed, prepare_package,
-    program_of,
+    program_of, update_cves,
 };
 pub use package_file::PackageFile;
 pub use provenance::{Provenance, Shipped, Tool};

@@ -30,7 +30,7 @@ use crate::provenance::{Provenance, Shipped};
 use crate::{Pair, Stage, artifact, patch};
 use built::Built;
 use debian::Debian;
-pub use debian::{Installed, Waiting, installed};
+pub use debian::{Installed, Waiting, installed, update_cves};
 pub use distribution::Origins;
 use distribution::{Distribution, Package};
 pub use program::{Program, program_of};

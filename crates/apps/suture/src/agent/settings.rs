@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use suture_agent::{SETTINGS_BYTES_MAX, ServerOptions, Settings};
 use suture_host::{Failure, files};
 
-use super::others_may_write;
+use super::{StateDirectory, catalog, others_may_write};
+use crate::args::agent::{DEFAULT_SETTINGS, DEFAULT_STATE};
 
 /// The file with the settings, and the options that replace some of them.
 pub(crate) struct SettingsFile {
@@ -13,6 +14,14 @@ pub(crate) struct SettingsFile {
     /// Whether the options are enough if there is no such file.
     pub(crate) is_optional: bool,
     pub(crate) options: ServerOptions,
+}
+
+/// Where an agent with the default paths keeps its bundles. One without settings is in a fleet.
+pub(crate) fn bundles_of_machine() -> PathBuf {
+    let state = StateDirectory(DEFAULT_STATE.into());
+    let file =
+        SettingsFile { path: DEFAULT_SETTINGS.into(), is_optional: false, options: ServerOptions::default() };
+    read_settings(&file).map_or_else(|_| state.assigned(), |settings| catalog::directory(&settings, &state))
 }
 
 /// Reads the settings. Refuses them if other users can write to the file or its directory.

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueHint};
 
 pub(crate) const DEFAULT_SETTINGS: &str = "/etc/suture/agent.toml";
+/// Where the agent keeps its state, unless `--state` says otherwise.
+pub(crate) const DEFAULT_STATE: &str = "/var/lib/suture/agent";
 
 /// Keep the patches of this machine as its settings say
 ///
@@ -38,7 +40,7 @@ pub(crate) struct AgentArgs {
     pub(crate) token_file: Option<PathBuf>,
 
     /// The directory for the agent's persistent state
-    #[arg(long, value_name = "DIR", default_value = "/var/lib/suture/agent", global = true, value_hint = ValueHint::DirPath)]
+    #[arg(long, value_name = "DIR", default_value = DEFAULT_STATE, global = true, value_hint = ValueHint::DirPath)]
     pub(crate) state: PathBuf,
 }
 

@@ -1,5 +1,6 @@
 //! `suture ps`: lists processes and the patches recorded in their memory.
 
+mod cves;
 mod outdated;
 
 use serde::Serialize;
@@ -84,7 +85,7 @@ pub(super) fn run(args: &PsArgs, console: &Console) -> Result<Exit, Failure> {
         }
     }
     if args.outdated {
-        outdated::mark(&mut processes)?;
+        outdated::mark(&mut processes, &cves::fixes(&args.bundles, &args.place.cases)?)?;
         processes.retain(|process| asked || !process.outdated.is_empty());
     }
     let document = Document { schema: 1, processes };

@@ -7,6 +7,7 @@ mod forge;
 mod hostile;
 #[path = "../cli/little_memory.rs"]
 mod little_memory;
+mod outdated;
 mod patch;
 #[path = "../cli/transcript.rs"]
 mod transcript;

@@ -3,6 +3,7 @@
 mod apt;
 mod archives;
 mod buildinfo;
+mod changelog;
 mod control;
 mod database;
 mod source;
@@ -25,6 +26,7 @@ use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::{tree, wrappers};
 use buildinfo::BuildInfo;
+pub use changelog::update_cves;
 pub use updates::{Installed, Waiting, installed};
 use version::{of_source, split_rebuild, without_epoch};
 

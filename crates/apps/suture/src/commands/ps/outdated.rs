@@ -4,18 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use serde::Serialize;
 use suture_host::Failure;
 use suture_host::operation::applied::PatchState;
 
 use super::Process;
+use super::cves::{Cves, Fix};
 
 /// The suffix that the kernel adds to the path of a removed or replaced file.
 const DELETED: &str = " (deleted)";
 
 /// A program or a library of which there is a newer version.
 #[derive(Debug, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "these are keys of a document")]
 pub(super) struct Outdated {
     path: String,
     package: String,
@@ -29,6 +32,9 @@ pub(super) struct Outdated {
     pub(super) security: bool,
     /// The enabled patches for this file.
     patches: Vec<String>,
+    /// What they do about the update. Absent without patches.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cves: Option<Cves>,
     #[serde(skip)]
     is_program: bool,
     /// Whether apt's preferences keep an upgrade from installing the waiting version.
@@ -52,8 +58,8 @@ impl Outdated {
             Some(waiting) => format!("{path}: {package} has the update {waiting}"),
             None => path.clone(),
         };
-        if !self.patches.is_empty() {
-            return format!("{what}; patched by {}", self.patches.join(", "));
+        if let Some(cves) = &self.cves {
+            return format!("{what}; patched by {}; {}", self.patches.join(", "), cves.text());
         }
         if process.is_foreign {
             return format!("{what}; this process needs a restart");
@@ -69,7 +75,7 @@ impl Outdated {
 }
 
 /// Finds what is outdated in each process.
-pub(super) fn mark(processes: &mut [Process]) -> Result<(), Failure> {
+pub(super) fn mark(processes: &mut [Process], fixes: &[Fix]) -> Result<(), Failure> {
     let mut processes: Vec<&mut Process> =
         processes.iter_mut().filter(|process| is_of_system(process.pid)).collect();
     let files = processes.iter().flat_map(|process| process.builds.iter().map(|build| on_disk(&build.path)));
@@ -79,6 +85,8 @@ pub(super) fn mark(processes: &mut [Process]) -> Result<(), Failure> {
     let installed = suture_builder::installed(&Vec::from_iter(files)).map_err(|error| {
         Failure::unexpected("the packages can't be looked up").why(&error).help(error.help())
     })?;
+    // Many processes run one build, and its update is downloaded once.
+    let mut updates = BTreeMap::new();
     for process in &mut processes {
         let outdated = process.builds.iter().enumerate().filter_map(|(index, build)| {
             let known = installed.get(&on_disk(&build.path))?;
@@ -86,19 +94,30 @@ pub(super) fn mark(processes: &mut [Process]) -> Result<(), Failure> {
             let patches = patches.filter(|patch| patch.state == PatchState::On).map(|patch| patch.id.clone());
             let file = on_disk(&build.path);
             let replaced = on_disk_now.get(&file).is_some_and(|id| *id != build.build_id);
-            let outdated = Outdated {
+            if !replaced && known.waiting.is_none() {
+                return None;
+            }
+            let patches: Vec<String> = patches.collect();
+            let cves = (!patches.is_empty()).then(|| {
+                let update = updates.entry(build.build_id.clone()).or_insert_with(|| {
+                    let age = suture_process::age(process.pid).unwrap_or_default();
+                    suture_builder::update_cves(&file, known, replaced.then(|| SystemTime::now() - age))
+                });
+                Cves::of(update.clone(), &patches, process, fixes)
+            });
+            Some(Outdated {
                 path: file.display().to_string(),
                 package: known.package.clone(),
                 version: known.version.clone(),
                 replaced,
                 waiting: known.waiting.as_ref().map(|waiting| waiting.version.clone()),
                 security: known.waiting.as_ref().is_some_and(|waiting| waiting.is_security),
-                patches: patches.collect(),
+                patches,
+                cves,
                 // The executable is listed first.
                 is_program: index == 0,
                 held_back: known.waiting.as_ref().is_some_and(|waiting| !waiting.is_candidate),
-            };
-            Some(outdated).filter(|outdated| replaced || outdated.waiting.is_some())
+            })
         });
         process.outdated = outdated.collect();
     }

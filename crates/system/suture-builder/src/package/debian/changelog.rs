@@ -1,0 +1,115 @@
+//! Finds the CVEs that an update names in its changelog (deb-changelog(5)).
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::SystemTime;
+
+use super::updates::Installed;
+use super::{control, database};
+use crate::package::tool;
+
+const DOCUMENTS: &str = "usr/share/doc";
+/// A native package has only the second.
+const NAMES: [&str; 2] = ["changelog.Debian.gz", "changelog.gz"];
+
+/// The CVEs that the changelog names between the version that runs and the newest one.
+///
+/// `replaced_since` is the start of the process, if its `file` has been replaced. A waiting update is
+/// downloaded into a temporary directory. `None` if no changelog can be had that covers both versions.
+pub fn update_cves(
+    file: &Path,
+    installed: &Installed,
+    replaced_since: Option<SystemTime>,
+) -> Option<BTreeSet<String>> {
+    let running = match replaced_since {
+        Some(start) => database::owner(file, Some(start)).ok()?.version,
+        None => installed.version.clone(),
+    };
+    let text = match &installed.waiting {
+        Some(waiting) => downloaded(&installed.package, &waiting.version)?,
+        None => read(&Path::new("/").join(DOCUMENTS).join(&installed.package))?,
+    };
+    cves_since(&text, |version| {
+        let mut compare = Command::new("dpkg");
+        let output = compare.args(["--compare-versions", "--", version, "gt", &running]).output().ok()?;
+        output.status.code().filter(|code| *code < 2).map(|code| code == 0)
+    })
+}
+
+/// Every mirror has the package, and few have its changelog alone.
+fn downloaded(package: &str, version: &str) -> Option<String> {
+    let directory = tempfile::tempdir().ok()?;
+    let mut documents = unpacked(package, version, directory.path())?;
+    // Packages of one source may share a directory.
+    if let Ok(link) = documents.read_link() {
+        documents = unpacked(link.file_name()?.to_str()?, version, directory.path())?;
+    }
+    let is_inside = documents.canonicalize().ok()?.starts_with(directory.path().canonicalize().ok()?);
+    read(&documents).filter(|_| is_inside)
+}
+
+/// Downloads and unpacks a package, and returns its directory of documents.
+fn unpacked(package: &str, version: &str, into: &Path) -> Option<PathBuf> {
+    let into = into.join(Some(package).filter(|name| control::is_name(name))?);
+    std::fs::create_dir(&into).ok()?;
+    let mut download = Command::new("apt-get");
+    for option in ["APT::Sandbox::User=root", "Acquire::Retries=0", "Acquire::http::Timeout=10"] {
+        download.args(["-o", option]);
+    }
+    tool::query(download.args(["-qq", "download", "--", &format!("{package}={version}")]).current_dir(&into))
+        .ok()?;
+    let deb = into.read_dir().ok()?.next()?.ok()?.path();
+    tool::query(Command::new("dpkg-deb").arg("-x").arg(deb).arg(&into)).ok()?;
+    Some(into.join(DOCUMENTS).join(package))
+}
+
+fn read(documents: &Path) -> Option<String> {
+    let file = NAMES.iter().map(|name| documents.join(name)).find(|file| file.is_file())?;
+    tool::query(Command::new("zcat").arg(file)).ok()
+}
+
+/// The CVEs of the entries that are newer. `None` unless there are such entries, and an older one.
+fn cves_since(changelog: &str, is_newer: impl Fn(&str) -> Option<bool>) -> Option<BTreeSet<String>> {
+    let mut found = None;
+    for line in changelog.lines() {
+        let title = line.split_once(" (").filter(|(source, _)| control::is_name(source));
+        if let Some((version, _)) = title.and_then(|(_, rest)| rest.split_once(") ")) {
+            if !is_newer(version)? {
+                return found;
+            }
+            found.get_or_insert_default();
+        } else if let Some(found) = &mut found {
+            found.extend(cves(line));
+        }
+    }
+    None
+}
+
+fn cves(line: &str) -> impl Iterator<Item = String> {
+    let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
+    line.split("CVE-").skip(1).filter_map(move |rest| {
+        let (year, rest) = rest.split_once('-')?;
+        let number = &rest[..digits(rest)];
+        (year.len() == 4 && digits(year) == 4 && number.len() >= 4).then(|| format!("CVE-{year}-{number}"))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_changelog_that_covers_both_versions_counts() {
+        let changelog = "p (3) stable; urgency=high\n\n  * CVE-2026-0003.patch (Closes: #1) CVE-2026-XXXX\n\n -- A\n\n\
+                         p (2) stable; urgency=high\n\n  * CVE-2026-0002, CVE-2026-10001/CVE-2026-0003\n\n\
+                         p (1) stable; urgency=low\n\n  * CVE-2020-0001\n";
+        let since = |running: &str| {
+            let found = cves_since(changelog, |version| Some(version > running))?;
+            Some(Vec::from_iter(found).join(" "))
+        };
+        assert_eq!(since("2").as_deref(), Some("CVE-2026-0003"));
+        assert_eq!(since("1").as_deref(), Some("CVE-2026-0002 CVE-2026-0003 CVE-2026-10001"));
+        assert_eq!((since("3"), since("0")), (None, None));
+    }
+}
