@@ -109,6 +109,11 @@ impl<'a> Server<'a> {
         Ok(peak.trim().trim_end_matches(" kB").parse::<u64>()? >> 10)
     }
 
+    /// How often the replicas have logged this.
+    pub(super) fn said(&self, text: &str) -> usize {
+        fs::read_to_string(self.directory.path().join("log")).unwrap_or_default().matches(text).count()
+    }
+
     /// Its database, and the key of its log.
     pub(super) fn log(&self) -> Result<(Store, LogKey), Failure> {
         let file = || self.directory.path().join("fleet.db").to_string_lossy().into_owned();

@@ -12,8 +12,9 @@ use super::{percentile, until};
 use crate::Failure;
 
 const POLL: Duration = Duration::from_millis(2);
+const READY: &str = "ready to take over";
 
-/// Prints a table. The first start has no snapshot, as after an upgrade.
+/// Prints a table. The first start has no snapshot, as after an upgrade. A hand-over counts from `SIGTERM`.
 pub(super) fn measure(setup: Setup, shape: &Shape, nodes: usize, rounds: usize) -> Result<(), Failure> {
     println!(
         "| database | entries | nodes | rollouts | first start, ms | start, ms | hand-over, ms | peak RSS, MiB |"
@@ -30,7 +31,7 @@ pub(super) fn measure(setup: Setup, shape: &Shape, nodes: usize, rounds: usize) 
 }
 
 fn fill(server: &mut Server, shape: &Shape, nodes: usize) -> Result<u64, Failure> {
-    answer(server, 0, true)?;
+    answer(server, 0)?;
     server.stop(0)?;
     let (mut store, key) = server.log()?;
     shape.write(&mut store, &key, nodes)
@@ -44,11 +45,12 @@ fn times(server: &mut Server, database: Database, rounds: usize) -> Result<Strin
         starts.push(start(server)?);
         peak = peak.max(server.peak_memory(0)?);
         if database == Database::Postgresql {
+            let before = server.said(READY);
             server.start(1)?;
-            answer(server, 1, false)?;
-            server.stop(0)?;
+            until(POLL * 10, || (server.said(READY) > before).then_some(()).ok_or("it isn't ready".into()))?;
             let began = Instant::now();
-            answer(server, 1, true)?;
+            server.stop(0)?;
+            answer(server, 1)?;
             hand_overs.push(began.elapsed().as_secs_f64() * 1000.0);
             server.stop(1)?;
         }
@@ -62,19 +64,16 @@ fn times(server: &mut Server, database: Database, rounds: usize) -> Result<Strin
 fn start(server: &mut Server) -> Result<f64, Failure> {
     let began = Instant::now();
     server.start(0)?;
-    answer(server, 0, true)?;
+    answer(server, 0)?;
     Ok(began.elapsed().as_secs_f64() * 1000.0)
 }
 
-/// Waits until a replica answers at all, or with what only a leader knows: that a token doesn't count.
-fn answer(server: &Server, replica: usize, needs_leader: bool) -> Result<(), Failure> {
+/// Waits until a replica answers with what only a leader knows: that a token doesn't count.
+fn answer(server: &Server, replica: usize) -> Result<(), Failure> {
     let urls = vec![server.endpoint.urls[replica].clone()];
     let client = OperatorClient::new(&Endpoint { urls, ca: server.endpoint.ca.clone() })?;
-    until(POLL, || {
-        client.info()?;
-        match needs_leader.then(|| client.identity(&Credentials::Token("unknown".to_owned()))) {
-            Some(Err(error)) if error.code != ErrorKind::Unauthenticated => Err(error.into()),
-            _ => Ok(()),
-        }
+    until(POLL, || match client.identity(&Credentials::Token("unknown".to_owned())) {
+        Err(error) if error.code != ErrorKind::Unauthenticated => Err(error.into()),
+        _ => Ok(()),
     })
 }

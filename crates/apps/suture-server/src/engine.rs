@@ -120,6 +120,7 @@ impl Engine {
                 Ok(Lease::Other { address }) if *address != replica.address => Route::Leader(address.clone()),
                 _ => Route::Here,
             });
+            let is_behind = matches!(lease, Ok(Lease::Other { .. })) && replica.follow();
             let outcome = match lease {
                 Ok(Lease::Mine(term)) => self.lead(replica, term),
                 Ok(Lease::Other { .. }) => Ok(()),
@@ -140,7 +141,9 @@ impl Engine {
                 _ => {}
             }
             self.jobs.try_iter().take(JOBS_MAX).for_each(drop);
-            std::thread::sleep(TICK);
+            if !is_behind {
+                std::thread::sleep(TICK);
+            }
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! A replica while it leads: holds the fleet, and commits what changes.
 
+mod follow;
 mod load;
 mod requests;
 mod signers;
@@ -21,6 +22,7 @@ use crate::bundles::Bundles;
 use crate::journal::{Block, Confirmed, Journal};
 use crate::snapshot::{self, Body};
 use crate::trust::Trust;
+pub(crate) use follow::Following;
 
 /// Another replica takes over this long after the last renewal.
 const LEASE_LIFE: Duration = Duration::from_millis(2500);
@@ -41,6 +43,7 @@ pub(crate) struct Replica {
     pub(crate) confirmed: Option<Confirmed>,
     /// How many entries the snapshot in the database covers, as far as this replica knows.
     pub(crate) snapshot_size: u64,
+    pub(crate) following: Following,
 }
 
 impl Replica {
@@ -79,7 +82,7 @@ pub(crate) struct Leader<'a> {
     began: Instant,
     /// How many entries of the journal the database has, and their root.
     stored: (u64, Hash),
-    /// The blocks that a snapshot stood in for, and that have yet to be compared with the database.
+    /// The blocks that weren't read when the term began, and that have yet to be compared with the database.
     pub(crate) unchecked: Vec<Block>,
     is_doubted: bool,
     /// The nodes that have asked for their desired state.

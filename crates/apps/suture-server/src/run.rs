@@ -19,7 +19,7 @@ use tokio::runtime::{Builder, Runtime};
 use crate::backend::Server;
 use crate::bundles::Bundles;
 use crate::engine::{Engine, Handle};
-use crate::leader::Replica;
+use crate::leader::{Following, Replica};
 use crate::settings::{Settings, unusable};
 use crate::trust::Trust;
 use crate::{keys, upkeep, workers};
@@ -64,6 +64,7 @@ pub fn run(path: &Path) -> Result<(), Failure> {
         bundles: Bundles::default(),
         confirmed: None,
         snapshot_size: 0,
+        following: Following::default(),
     };
     replica.lease().map_err(no_database)?;
     for signal in [SIGTERM, SIGINT] {

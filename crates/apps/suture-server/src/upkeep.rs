@@ -73,7 +73,7 @@ pub(crate) fn check_old_entries(engine: &Handle) -> ! {
         };
         engine.wait_for(move |leader| {
             if leader.unchecked.pop_if(|last| *last == block).is_some() && leader.unchecked.is_empty() {
-                tracing::info!("the entries before the snapshot are as they were signed");
+                tracing::info!("the old entries of the log are as they were signed");
             }
         });
         thread::sleep(began.elapsed());

@@ -1,4 +1,5 @@
-//! Restores the fleet at the beginning of a term: from the snapshot and the entries after it, or from all entries.
+//! Restores the fleet at the beginning of a term: from what the replica has followed, from the
+//! snapshot, or from all entries.
 
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
@@ -22,9 +23,10 @@ impl Replica {
         Ok(Replayed { journal: Journal::default(), fleet: Fleet::new(self.facilities.clone(), &secret) })
     }
 
-    /// The state of the whole log, and the blocks that weren't read for it.
+    /// The state of the whole log, and the blocks that weren't read just now.
     pub(super) fn load(&mut self, lease: Term) -> Result<(Replayed, Vec<Block>), Interruption> {
         let mut replayed = self.empty().map_err(Passing)?;
+        let followed = std::mem::take(&mut self.following).state;
         self.snapshot_size = 0;
         let Some(text) = self.store.checkpoint()? else { return Ok((replayed, Vec::new())) };
         let signed =
@@ -32,8 +34,19 @@ impl Replica {
         if signed.checkpoint().origin != self.key.name() {
             return Err(DamagedLog("it is that of another fleet".to_owned()));
         }
-        // At least one entry follows a snapshot, which shows that the database has the end of the log.
         let size = signed.checkpoint().size;
+        if let Some(mut followed) = followed.filter(|followed| followed.journal.size() <= size) {
+            match self.finish(&mut followed, &signed, lease) {
+                Ok(()) => {
+                    tracing::info!(entries = size, "the server goes on from what it has followed");
+                    let unchecked = followed.journal.blocks(0, size);
+                    return Ok((followed, unchecked));
+                }
+                Err(DamagedLog(why)) => tracing::info!(why, "the log is not the one that was followed"),
+                Err(passing) => return Err(passing),
+            }
+        }
+        // At least one entry follows a snapshot, which shows that the database has the end of the log.
         let covered = size.saturating_sub(1) / BLOCK * BLOCK;
         if covered > 0 {
             match self.resume(&replayed.fleet, &signed, lease) {

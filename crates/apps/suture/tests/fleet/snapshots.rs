@@ -7,6 +7,7 @@ use nix::sys::signal::Signal;
 use suture_fleet_api::act;
 use suture_fleet_api::view::LogLine;
 use suture_fleet_api::view::RolloutState::Completed;
+use suture_transport::OperatorClient;
 
 use crate::cluster::Cluster;
 use crate::harness::{Fleet, QUICK, Running, answered, running, until};
@@ -91,14 +92,20 @@ fn a_start_from_a_snapshot_has_the_same_fleet_and_log_and_a_bad_snapshot_is_pass
 }
 
 #[test]
-fn a_replica_takes_over_from_a_snapshot_and_a_change_below_it_ends_the_server() {
+fn a_replica_takes_over_with_what_it_has_followed_and_a_change_below_the_snapshot_ends_the_server() {
     let database = Cluster::start();
     let mut fleet = Fleet::start("snapshot-tampered", &format!("database = \"{}\"\n", database.url()));
+    let (replica, url) = fleet.replica();
+    let path = fleet.here.join("replica.log");
+    let log = || fs::read_to_string(&path).unwrap();
+    until("the replica", log, |log| log.contains("ready to take over"));
     lengthen(&fleet);
-    let (replica, _) = fleet.replica();
+    let before = pages(&fleet);
     fleet.server.as_ref().unwrap().signal(Signal::SIGTERM);
-    let log = || fs::read_to_string(fleet.here.join("replica.log")).unwrap();
-    assert!(until("the check", log, |log| log.contains("as they were signed")).contains(FROM_SNAPSHOT));
+    assert!(until("the check", log, |log| log.contains("as they were signed")).contains("has followed"));
+    fleet.endpoint.urls = vec![url];
+    fleet.client = OperatorClient::new(&fleet.endpoint).unwrap();
+    assert_eq!(pages(&fleet)[0], before[0]);
     drop(replica);
     fleet.server = None;
 
