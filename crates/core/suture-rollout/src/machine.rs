@@ -90,7 +90,7 @@ impl Rollout {
                     self.record(Event::Retired(node));
                 }
             }
-            Input::Replace(node) => self.replace_machine(node)?,
+            Input::Replace(node) => self.replace_machine(&node)?,
             Input::Report(node, report) => {
                 self.recognize(&node, &report);
                 self.take_report(&node, report)?;
@@ -129,7 +129,9 @@ impl Rollout {
         if was_retired {
             // It may be another machine of the same name, so it starts over.
             self.seen.set_report(self.state.members[&name].slot, None, None);
-            self.take_back(|member| member.node.name == name);
+            if self.state.members[&name].is_ordered_in() {
+                self.recall(&name);
+            }
         }
     }
 

@@ -10,7 +10,7 @@ use suture_rollout::Progress::{self, Active, Arming, CalledOff, CallingOff, Comm
 use suture_rollout::{Activation, Generation, Observed, Point, Readiness, Unit};
 
 use crate::node::{Fault, Node, assignment};
-use crate::program::{FLEET, Program, signed, signers};
+use crate::program::{FLEET, Program, signed, signers, signers_with};
 
 const GROUP: &str = "[[patch.check]]\ncommand = ['true']\n[[group]]\nname = 'chain'\nactivation = 'socket'";
 
@@ -100,6 +100,17 @@ fn a_dark_patch_is_installed_again_after_restarts_and_then_toggled() {
         assert_eq!(node.state("a"), (serial, observed));
     }
     assert_eq!(node.done, ["dark a", "dark a", "apply a", "off a"]);
+}
+
+#[test]
+fn the_point_of_a_commander_who_has_left_counts_only_if_the_trust_root_lists_it() {
+    let [listed, other] = [20, 21].map(|at| directive(at, Committed, 1));
+    let act = &listed.acts[0];
+    let digest = suture_trust::Digest::of(&act.signed_bytes(FLEET, act.signature.as_ref().unwrap().expires));
+    let left = format!("[[left]]\nname = 'commander'\nat = 2026-01-01T00:00:00Z\nstatements = ['{digest}']");
+    let verify = |directive| signers_with("", &left).verify(&"a".repeat(64), directive);
+    assert_eq!(verify(&listed).unwrap().approval, Ok(()));
+    assert!(verify(&other).unwrap_err().contains("has left"));
 }
 
 #[test]

@@ -65,6 +65,11 @@ impl Signer for Key {
 
 /// Each principal is named after their role. The key of `revoked` has been revoked.
 pub(crate) fn signers(revoked: &str) -> Signers {
+    signers_with(revoked, "")
+}
+
+/// The same, with `end` after all principals.
+pub(crate) fn signers_with(revoked: &str, end: &str) -> Signers {
     let people = ["approver", "commander", "operator"].map(|name| {
         let revocation = "revoked = { at = 2026-01-01T00:00:00Z, reason = 'stolen' }";
         format!(
@@ -74,7 +79,7 @@ pub(crate) fn signers(revoked: &str) -> Signers {
             if name == revoked { revocation } else { "" }
         )
     });
-    let root = TrustRoot::parse(&format!("schema = 1\n{}", people.concat())).unwrap();
+    let root = TrustRoot::parse(&format!("schema = 1\n{}{end}", people.concat())).unwrap();
     Signers { fleet: FLEET.to_owned(), root, now: "2030-01-01T00:00:00Z".parse().unwrap() }
 }
 

@@ -6,7 +6,7 @@ use suture_fleet_api::node::NodeReport;
 use suture_fleet_api::view::RolloutState;
 use suture_rollout::{Class, Desired, Membership, Peer, Progress, Quorum, Readiness, Standing};
 
-use crate::world::{HOUR, World};
+use crate::world::{FLEET, HOUR, World};
 
 const NODES: [&str; 4] = ["a", "b", "c", "d"];
 const DARK: &str = "\
@@ -154,6 +154,14 @@ fn a_point_needs_signatures_the_terms_of_the_plan_and_a_durable_database() {
     let acts: Vec<_> = directive.acts.iter().map(|act| act.command.name()).collect();
     assert_eq!((acts, directive.point.unwrap().progress), (vec!["arm", "activate"], Progress::Committed));
     assert_eq!(world.view("rule").summary.state, RolloutState::Activating);
+
+    // Nodes check these acts again after each restart, so the patch rests on their signers.
+    let (approver, signed) = (world.root.principal("approver").unwrap(), &directive.acts[1]);
+    let listed = |before| world.fleet.signed_patch(FLEET, approver, "rule", before).unwrap().statements;
+    let bytes = signed.signed_bytes(FLEET, signed.signature.as_ref().unwrap().expires);
+    let [late, early] = [world.now(), jiff::Timestamp::MIN].map(listed);
+    assert_eq!((late.len(), late[0].digest.to_string()), (1, digest(&bytes)));
+    assert_eq!((late[0].is_older, early[0].is_older), (true, false));
 }
 
 #[test]

@@ -80,7 +80,7 @@ fn a_new_machine_is_not_patched_on_the_word_of_the_old_one_and_waits_as_a_late_n
 }
 
 #[test]
-fn a_new_machine_inherits_no_skip_and_no_unfinished_rollback() {
+fn a_new_machine_inherits_no_skip_and_must_confirm_an_unfinished_rollback() {
     let mut world = completed(&["a", "b"]);
     let mut skip =
         world.unsigned(Command::Steer { rollout: "fix".to_owned(), request: Steering::Skip("a".to_owned()) });
@@ -88,7 +88,7 @@ fn a_new_machine_inherits_no_skip_and_no_unfinished_rollback() {
     let skip = skip.sign(crate::world::FLEET, world.now(), &crate::world::Key::of("operator")).unwrap();
     world.send(None, &skip).unwrap();
     join_again(&mut world, "a");
-    world.run(5);
+    world.run(8);
     assert_eq!(world.view("fix").summary.patched, 2);
 
     world.peers.remove("a");
@@ -96,7 +96,8 @@ fn a_new_machine_inherits_no_skip_and_no_unfinished_rollback() {
     world.run(5);
     assert_eq!(world.view("fix").summary.state, RollingBack);
     join_again(&mut world, "a");
-    world.run(2);
+    assert_eq!(world.order("a"), Some(Desired::Off));
+    world.run(5);
     assert_eq!((world.view("fix").summary.state, world.order("a")), (RolledBack, None));
 }
 
@@ -110,6 +111,7 @@ fn the_same_machine_keeps_its_patch_unless_that_was_taken_back_meanwhile() {
         join_again(&mut world, "a");
         if is_rolled_back {
             world.steer("fix", Steering::RollBack(1)).unwrap();
+            assert_eq!(world.order("a"), Some(Desired::Off));
         }
         world.report("a", running(known)).unwrap();
         assert_eq!(world.order("a"), Some(if is_rolled_back { Desired::Off } else { Desired::On }));

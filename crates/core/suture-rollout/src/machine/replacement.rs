@@ -9,12 +9,17 @@ use crate::input::Refusal;
 use crate::node::Report;
 
 impl Rollout {
-    pub(super) fn replace_machine(&mut self, node: String) -> Result<(), Refusal> {
-        let member = self.member(&node)?;
+    pub(super) fn replace_machine(&mut self, node: &str) -> Result<(), Refusal> {
+        let member = self.member(node)?;
         let (slot, is_blank) = (member.slot, member.is_blank());
+        let is_reverting = member.recalled || member.in_flight && !member.is_ordered_in();
         self.seen.set_report(slot, None, None);
         if !is_blank {
-            self.record(Event::Replaced(node));
+            self.record(Event::Replaced(node.to_owned()));
+        }
+        // Its processes may have outlived the agent's state. Only an order makes it look for the patch.
+        if is_reverting {
+            self.recall(node);
         }
         Ok(())
     }

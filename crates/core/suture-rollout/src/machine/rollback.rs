@@ -49,8 +49,10 @@ impl Rollout {
         }
     }
 
+    /// A machine that has just taken a name may be the last one, and have its patch.
     pub(super) fn take_back(&mut self, chosen: impl Fn(&Member) -> bool) {
-        for node in self.names(|member| member.is_ordered_in() && chosen(member)) {
+        let has_it = |member: &Member| member.is_ordered_in() && chosen(member);
+        for node in self.names(|member| has_it(member.former.as_deref().unwrap_or(member))) {
             self.recall(&node);
         }
     }

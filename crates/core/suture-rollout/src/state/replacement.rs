@@ -34,8 +34,7 @@ impl Member {
     }
 
     pub(super) fn start_afresh(&mut self) {
-        // A recall is decided again when the patch shows up.
-        let former = (!self.recalled).then(|| Box::new(Self { former: None, ..self.clone() }));
+        let former = Some(Box::new(Self { former: None, ..self.clone() }));
         *self = self.with_facts(Self { former, ..Self::default() });
     }
 
@@ -52,7 +51,7 @@ impl State {
         match event {
             Event::Ordered(node, _)
             | Event::Recalled(node)
-            | Event::Accepted(Signed { request: Request::Skip(node) | Request::Retry(node), .. }) => {
+            | Event::Accepted(Signed { request: Request::Retry(node), .. }) => {
                 if let Some(member) = self.members.get_mut(node) {
                     member.former = None;
                 }
@@ -62,9 +61,9 @@ impl State {
                     member.former = None;
                 }
             }
-            Event::RollbackStarted(stage) => {
-                for member in self.members.values_mut().filter(|member| member.stage >= Some(*stage)) {
-                    member.former.take_if(|former| former.is_ordered_in());
+            Event::Accepted(Signed { request: Request::Skip(node), .. }) => {
+                if let Some(former) = self.members.get_mut(node).and_then(|member| member.former.as_mut()) {
+                    former.skipped = true;
                 }
             }
             _ => {}
