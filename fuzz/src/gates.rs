@@ -18,7 +18,7 @@ pub fn plan_read(file: &[u8]) {
         Err(error) => return assert!((1..=text.lines().count() + 1).contains(&error.line)),
     };
     let (mut gates, mut restored) = (Gates::new(&plan), Gates::new(&plan));
-    let arms = Arms { stage: 0, canary: vec!["a"], control: vec!["b"] };
+    let arms = Arms { stage: 0, canary: vec!["a"], control: vec!["b"], ..Arms::default() };
     for (_, verdict) in gates.tick(Duration::ZERO, Timestamp::UNIX_EPOCH, &History::default(), &arms) {
         assert!(matches!(verdict, suture_rollout::judge::Verdict::Wait(_)));
     }

@@ -27,4 +27,4 @@ mod upkeep;
 mod workers;
 
 pub use init::{Created, init};
-pub use run::run;
+pub use run::{check, run};

@@ -32,6 +32,18 @@ fn no_database(error: impl std::fmt::Display) -> Failure {
     Failure::usage("the database can't be used").why(&error).help("check `database` in the settings")
 }
 
+/// Finds the mistakes in the settings at `path` that need no port, database or other service to show.
+pub fn check(path: &Path) -> Result<(), Failure> {
+    let settings = Settings::read(path)?;
+    let mut directory = std::path::absolute(path).map_err(cannot_start)?;
+    directory.pop();
+    std::env::set_current_dir(&directory).map_err(cannot_start)?;
+    let (ca, _) = keys::read(&directory)?;
+    ca.server_config(&settings.names, Timestamp::now()).map_err(|error| unusable(path, &error))?;
+    Trust::read(directory.join(&settings.trust), ca.fleet_id(), settings.roles.clone())?;
+    Services::of(&settings).map(drop).map_err(|error| unusable(path, &error))
+}
+
 /// Runs a replica with the settings at `path`, until it gets `SIGTERM` or `SIGINT`.
 pub fn run(path: &Path) -> Result<(), Failure> {
     let settings = Settings::read(path)?;
@@ -98,26 +110,42 @@ fn start(engine: &Arc<Handle>, work: impl FnOnce(&Arc<Handle>) + Send + 'static)
     thread::spawn(move || work(&stop.0))
 }
 
+/// The clients of other services. None has connected yet.
+struct Services {
+    monitoring: Arc<Monitoring>,
+    balancer: Option<Box<dyn suture_traffic::Balancer>>,
+    notifiers: Vec<suture_notify::Notifier>,
+}
+
+impl Services {
+    fn of(settings: &Settings) -> Result<Self, Box<dyn std::error::Error>> {
+        let monitoring =
+            Arc::new(Monitoring::new(settings.prometheus.as_deref(), settings.alertmanager.as_deref())?);
+        let balancer = settings.traffic.as_ref().map(suture_traffic::Settings::open).transpose()?;
+        let notifiers: Vec<_> =
+            settings.notify.iter().map(suture_notify::Settings::open).collect::<Result<_, _>>()?;
+        let mut receivers = std::collections::BTreeSet::new();
+        if !notifiers.iter().all(|notifier| receivers.insert(notifier.id())) {
+            return Err("two [[notify]] tables have the same receiver; merge them".into());
+        }
+        Ok(Self { monitoring, balancer, notifiers })
+    }
+}
+
 fn start_workers(
     engine: &Arc<Handle>,
     settings: &Settings,
     fleet: &str,
 ) -> Result<Vec<JoinHandle<()>>, Box<dyn std::error::Error>> {
-    let monitoring =
-        Arc::new(Monitoring::new(settings.prometheus.as_deref(), settings.alertmanager.as_deref())?);
+    let Services { monitoring, balancer, notifiers } = Services::of(settings)?;
     let mut threads = vec![start(engine, move |engine| workers::query(engine, &monitoring))];
     threads.push(start(engine, |engine| upkeep::keep_snapshot(engine)));
     threads.push(start(engine, |engine| upkeep::check_old_entries(engine)));
-    if let Some(traffic) = &settings.traffic {
-        let balancer = traffic.open()?;
+    if let Some(balancer) = balancer {
         threads.push(start(engine, move |engine| workers::steer_traffic(engine, &*balancer)));
     }
-    let mut receivers = std::collections::BTreeSet::new();
-    for receiver in &settings.notify {
-        let (notifier, fleet) = (receiver.open()?, fleet.to_owned());
-        if !receivers.insert(notifier.id()) {
-            return Err("two [[notify]] tables have the same receiver; merge them".into());
-        }
+    for notifier in notifiers {
+        let fleet = fleet.to_owned();
         threads.push(start(engine, move |engine| workers::notify(engine, &fleet, &notifier)));
     }
     Ok(threads)

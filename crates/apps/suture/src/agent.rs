@@ -33,8 +33,7 @@ mod workers;
 
 pub(crate) use control::{retry, status};
 pub(crate) use run::run;
-pub(crate) use settings::SettingsFile;
-pub(crate) use settings::bundles_of_machine;
+pub(crate) use settings::{SettingsFile, bundles_of_machine, check_settings};
 pub(crate) use worker::run as work;
 
 use std::path::{Path, PathBuf};

@@ -121,6 +121,9 @@ pub struct NodeReport {
     /// One for each `[[group]]` of the node's settings.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<Membership>,
+    /// The names of all signals of the node's settings, also of those that can't be measured now.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub signals: Vec<String>,
     /// The samples since the last receipt, the oldest first.
     pub samples: Vec<Sample>,
     /// The result of the audit that is due.

@@ -2,6 +2,7 @@
 
 mod consensus;
 mod signer;
+mod sources;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -11,6 +12,7 @@ use utoipa::ToSchema;
 use crate::node::{MemoryAudit, Position};
 pub use consensus::{ActivationView, BandView, GroupView, VoterView};
 pub use signer::{SignedPatch, SignedStatement};
+pub use sources::{SignalKind, Sources};
 
 /// What the server tells anybody.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -45,6 +47,9 @@ pub struct FleetView {
     pub nodes: Vec<NodeView>,
     /// The newest first.
     pub rollouts: Vec<RolloutSummary>,
+    /// What the nodes measure. Each node that has joined and still exists is in one entry.
+    #[serde(default)]
+    pub sources: Vec<Sources>,
     /// One for each token with which several machines can still join.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pools: Vec<PoolView>,
@@ -181,6 +186,9 @@ pub struct RolloutView {
     pub plan: String,
     /// The seconds that the stage still soaks.
     pub soak_left: Option<u64>,
+    /// After completion, the seconds for which the gates still go on.
+    #[serde(default)]
+    pub watch_left: Option<u64>,
     /// What it waits for, each with what to do.
     pub blockers: Vec<String>,
     /// The alarms that nobody has acknowledged. They say why it rolled back.

@@ -250,8 +250,12 @@ impl Fleet {
                 self.rollouts.push(GatedRollout::new(name, self.now, machine, &file));
             }
             Record::Rollout(name, RolloutRecord::Event(event)) => {
-                let clock = self.clock;
-                self.rollout_mut(name)?.note(event, clock);
+                let (now, clock) = (self.now, self.clock);
+                self.rollout_mut(name)?.note(event, now, clock);
+                if let Event::Ordered(node, _) = event {
+                    let others = self.rollouts.iter_mut().filter(|other| other.name != *name);
+                    others.for_each(|other| other.note_other(name, node, now));
+                }
                 match event {
                     Event::Ordered(node, _) => _ = self.in_flight.insert((name.clone(), node.clone())),
                     Event::Confirmed(node) | Event::Replaced(node) => {

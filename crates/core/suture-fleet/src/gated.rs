@@ -7,8 +7,12 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use suture_fleet_api::act::Act;
 use suture_fleet_api::node::Directive;
-use suture_gates::{Arms, Gates, PlanFile};
-use suture_rollout::{Event, Member, Node, Phase, Request, Rollout, Signed, State};
+use suture_fleet_api::signal::Query;
+use suture_gates::{Arms, Gates, History, PlanFile};
+use suture_rollout::judge::Verdict;
+use suture_rollout::{Action, Event, Input, Member, Node, Phase, Request, Rollout, Signed, State};
+
+use crate::limits::line;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct GatedRollout {
@@ -26,6 +30,11 @@ pub(crate) struct GatedRollout {
     /// The signed acts that named and approved the last point of activation.
     pub(crate) acts: Vec<Act>,
     pub(crate) longest_pause_us: Option<u32>,
+    /// How long the gates go on after completion, and the strictest response to them then.
+    pub(crate) watch: (Duration, Action),
+    completed: Option<Timestamp>,
+    /// The nodes that another rollout has changed while this one stood still, each with that rollout.
+    overtaken: BTreeMap<String, String>,
 }
 
 impl GatedRollout {
@@ -41,23 +50,83 @@ impl GatedRollout {
             promotions: BTreeMap::new(),
             acts: Vec::new(),
             longest_pause_us: None,
+            watch: file.watch(),
+            completed: None,
+            overtaken: BTreeMap::new(),
         }
     }
 
     pub(crate) fn replace_file(&mut self, file: &PlanFile) {
         self.gates.replace(file);
-        (self.drains, self.is_unsaved) = (file.drains(), true);
+        (self.drains, self.watch, self.is_unsaved) = (file.drains(), file.watch(), true);
     }
 
-    pub(crate) fn note(&mut self, event: &Event, clock: Duration) {
+    pub(crate) fn note(&mut self, event: &Event, now: Timestamp, clock: Duration) {
         self.last_event = clock;
         match event {
             Event::Accepted(Signed { by, request: Request::Promote(stage), .. }) => {
                 self.promotions.insert(*stage, by.clone());
             }
             Event::StageStarted(stage) => self.promotions.retain(|promoted, _| promoted < stage),
+            Event::Accepted(Signed { request: Request::Resume, .. })
+                if self.state().phase().is_in_stage() =>
+            {
+                self.overtaken.clear();
+            }
+            Event::Ordered(node, _) => _ = self.overtaken.remove(node),
+            Event::Completed => self.completed = Some(now),
             _ => {}
         }
+    }
+
+    /// Notes that the rollout `by` changes a node. Harm there is then no longer this one's, unless it runs.
+    pub(crate) fn note_other(&mut self, by: &str, node: &str, now: Timestamp) {
+        let stands_still = self.state().is_paused() || !self.state().phase().is_in_stage();
+        if !self.is_judged(now) {
+            self.overtaken.clear();
+        } else if stands_still
+            && self.state().members().get(node).is_some_and(|member| self.state().covers(member))
+        {
+            self.overtaken.insert(node.to_owned(), by.to_owned());
+        }
+    }
+
+    /// After completion, how long its gates still go on.
+    pub(crate) fn watch_left(&self, now: Timestamp) -> Option<Duration> {
+        let completed = self.completed.filter(|_| self.state().phase() == Phase::Completed)?;
+        let passed = Duration::try_from(now.duration_since(completed)).unwrap_or_default();
+        self.watch.0.checked_sub(passed).filter(|left| !left.is_zero())
+    }
+
+    /// Whether its gates are asked.
+    pub(crate) fn is_judged(&self, now: Timestamp) -> bool {
+        self.state().phase().is_in_stage() || self.watch_left(now).is_some()
+    }
+
+    /// What its gates want to know from the monitoring system.
+    pub(crate) fn queries(&self, has_traffic: impl Fn(&str) -> bool) -> Vec<(String, Query)> {
+        self.gates.queries(&arms(self.state(), &self.overtaken, has_traffic))
+    }
+
+    /// Asks its gates, and returns what the state machine is to hear of that.
+    pub(crate) fn judge(
+        &mut self,
+        clock: Duration,
+        now: Timestamp,
+        history: &History,
+        has_traffic: impl Fn(&str) -> bool,
+    ) -> Vec<Input> {
+        let arms = arms(self.machine.state(), &self.overtaken, has_traffic);
+        let verdicts = self.gates.tick(clock, now, history, &arms);
+        self.is_unsaved = true;
+        let input = |(gate, verdict): (String, Verdict)| {
+            let verdict = verdict.worded(line(verdict.text()));
+            if self.machine.state().phase() != Phase::Completed {
+                return Some(Input::Verdict(gate, verdict));
+            }
+            self.gates.is_news(&gate, &verdict).then_some(Input::LateVerdict(gate, verdict, self.watch.1))
+        };
+        verdicts.into_iter().filter_map(input).collect()
     }
 
     pub(crate) fn state(&self) -> &State {
@@ -122,11 +191,21 @@ impl GatedRollout {
 }
 
 /// The nodes that gates compare.
-pub(crate) fn arms(state: &State, has_traffic: impl Fn(&str) -> bool) -> Arms<'_> {
+fn arms<'a>(
+    state: &'a State,
+    overtaken: &'a BTreeMap<String, String>,
+    has_traffic: impl Fn(&str) -> bool,
+) -> Arms<'a> {
     let side = |is_in: fn(&State, &Member) -> bool| {
         let names =
             state.targets().filter(|member| is_in(state, member)).map(|member| member.node.name.as_str());
-        names.filter(|name| has_traffic(name)).collect()
+        names.filter(|name| has_traffic(name) && !overtaken.contains_key(*name)).collect()
     };
-    Arms { stage: state.stage(), canary: side(State::is_canary), control: side(State::is_control) }
+    Arms {
+        stage: state.stage(),
+        canary: side(State::is_canary),
+        control: side(State::is_control),
+        hands_over: state.has_consensus_groups(),
+        overtaken_by: overtaken.values().next().map(String::as_str),
+    }
 }

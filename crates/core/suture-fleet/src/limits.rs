@@ -15,6 +15,8 @@ const SENTENCES_MAX: usize = 16;
 const SENTENCE_BYTES_MAX: usize = 400;
 const TEXT_BYTES_MAX: usize = 2000;
 const VERSION_BYTES_MAX: usize = 64;
+const SIGNALS_MAX: usize = 32;
+const SIGNAL_BYTES_MAX: usize = 64;
 const MEMBERSHIPS_MAX: usize = 32;
 const PEERS_MAX: usize = 2048;
 const GROUP_NAME_BYTES_MAX: usize = 128;
@@ -129,6 +131,8 @@ pub(crate) fn trim(report: &mut NodeReport) {
         patch.build = patch.build.as_deref().map(line);
         clip_all(&mut patch.notes);
     }
+    report.signals.retain(|name| name.len() <= SIGNAL_BYTES_MAX);
+    report.signals.truncate(SIGNALS_MAX);
     trim_groups(&mut report.groups);
     if let Some(audit) = &mut report.audit {
         clip_all(&mut audit.drift);

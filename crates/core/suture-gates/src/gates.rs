@@ -2,9 +2,12 @@
 
 mod baseline;
 mod comparison;
+mod coverage;
+mod jump;
 mod moment;
 mod query;
 mod slo;
+mod stalls;
 mod stored;
 mod threshold;
 
@@ -14,6 +17,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use suture_fleet_api::signal::{Answer, Query};
 use suture_fleet_api::view::{GateVerdict, GateView};
+use suture_rollout::Scope;
 use suture_rollout::judge::{Limits, Verdict};
 
 use crate::chart::Chart;
@@ -37,6 +41,10 @@ pub struct Arms<'a> {
     pub canary: Vec<&'a str>,
     /// The untouched nodes.
     pub control: Vec<&'a str>,
+    /// Whether nodes may hand their work over to other members of a consensus group before their patch.
+    pub hands_over: bool,
+    /// A rollout that has changed some of the nodes since this one did. Those are in neither arm.
+    pub overtaken_by: Option<&'a str>,
 }
 
 /// Judges one rollout under one plan.
@@ -61,6 +69,35 @@ struct Gate {
     breaches: threshold::Breaches,
     burn: slo::Burn,
     answers: query::Answers,
+    stalls: stalls::Stalls,
+    /// The gravest verdict that [`Gates::is_news`] has seen since the last pass.
+    told: Option<Verdict>,
+}
+
+fn gravity(verdict: &Verdict) -> u8 {
+    match verdict {
+        Verdict::Pass(_) => 0,
+        Verdict::Wait(_) | Verdict::Lacking(_) => 1,
+        Verdict::Unsure(_) => 2,
+        Verdict::Suspect(_) => 3,
+        Verdict::Fail(_) => 4,
+    }
+}
+
+/// Of two that are equally grave, the first.
+fn graver(first: Verdict, second: Verdict) -> Verdict {
+    if gravity(&second) > gravity(&first) { second } else { first }
+}
+
+/// What is the same for all gates in one tick.
+struct Setting<'a> {
+    /// The sum of the weights of all comparisons.
+    weights: f64,
+    /// Whether the rollout itself takes traffic off its nodes.
+    is_steered: bool,
+    /// Whether no control is left in a stage that was meant to have one.
+    must_do_without_control: bool,
+    overtaken_by: Option<&'a str>,
 }
 
 impl Gate {
@@ -73,8 +110,9 @@ impl Gate {
         if matches!(self.baseline.bad, Some(Bad::SlowerThan(_))) { 1.0 } else { ERRORS_WEIGHT }
     }
 
-    fn tick(&mut self, rule: &Rule, moment: &Moment<'_>, weights: f64) -> Verdict {
-        let verdict = match rule {
+    /// What the gate's own kind of rule says.
+    fn measure(&mut self, rule: &Rule, moment: &Moment<'_>, weights: f64) -> Verdict {
+        match rule {
             Rule::Compare(counted, ratio) => {
                 let limits = Limits {
                     tolerated_ratio: *ratio,
@@ -89,9 +127,30 @@ impl Gate {
             Rule::PromQl(_, range) | Rule::Alerts(_, range) => {
                 self.answers.tick(rule, range, moment, &mut self.chart)
             }
+        }
+    }
+
+    fn tick(&mut self, rule: &Rule, moment: &Moment<'_>, setting: &Setting<'_>) -> Verdict {
+        let own = self.measure(rule, moment, setting.weights);
+        let stall = rule.signal().and_then(|signal| self.stalls.tick(signal, moment, setting.is_steered));
+        let verdict = match (stall.into_iter().fold(own, graver), setting.overtaken_by) {
+            // This is no missing data, so the plan's response to that doesn't apply.
+            (verdict, Some(other)) if !rule.is_about_canary() || matches!(verdict, Verdict::Wait(_)) => {
+                self.answers = query::Answers::default();
+                Verdict::Unsure(format!(
+                    "rollout {other} has changed nodes since, so their harm counts against that one"
+                ))
+            }
+            (Verdict::Wait(why), _)
+                if matches!(rule, Rule::Compare(..)) && setting.must_do_without_control =>
+            {
+                Verdict::Lacking(why)
+            }
+            (verdict, _) => verdict,
         };
         // As in the rollout, a failure stands until a pass. So it still explains a finished rollback.
-        if !matches!((&self.shown, &verdict), (Some(Verdict::Fail(_)), Verdict::Wait(_) | Verdict::Unsure(_)))
+        if !matches!(self.shown, Some(Verdict::Fail(_)))
+            || matches!(verdict, Verdict::Pass(_) | Verdict::Fail(_))
         {
             self.shown = Some(verdict.clone());
         }
@@ -101,8 +160,8 @@ impl Gate {
     fn view(&self, rule: &GateRule) -> GateView {
         let (verdict, text) = match self.shown.clone() {
             Some(Verdict::Pass(text)) => (GateVerdict::Pass, text),
-            Some(Verdict::Wait(text)) => (GateVerdict::Wait, text),
-            Some(Verdict::Unsure(text)) => (GateVerdict::Unsure, text),
+            Some(Verdict::Wait(text) | Verdict::Lacking(text)) => (GateVerdict::Wait, text),
+            Some(Verdict::Unsure(text) | Verdict::Suspect(text)) => (GateVerdict::Unsure, text),
             Some(Verdict::Fail(text)) => (GateVerdict::Fail, text),
             None => (GateVerdict::Wait, "nothing has been measured yet".into()),
         };
@@ -142,20 +201,48 @@ impl Gates {
                 weights += gate.weight();
             }
         }
+        let is_early =
+            self.file.plan.stages.get(arms.stage).is_some_and(|stage| stage.scope != Scope::Percent(100));
+        let setting = Setting {
+            weights,
+            is_steered: self.file.drains() || arms.hands_over,
+            must_do_without_control: is_early && arms.control.is_empty() && !arms.canary.is_empty(),
+            overtaken_by: arms.overtaken_by,
+        };
         let gates = self.states.iter_mut().zip(&self.file.gates);
-        gates.map(|(gate, rule)| (rule.name.clone(), gate.tick(&rule.rule, &moment, weights))).collect()
+        gates.map(|(gate, rule)| (rule.name.clone(), gate.tick(&rule.rule, &moment, &setting))).collect()
     }
 
-    /// What to ask the monitoring system every few seconds, by gate.
+    /// An operator has acknowledged the alarms. What is suspect now counts no more.
+    pub fn acknowledge(&mut self) {
+        for gate in &mut self.states {
+            gate.comparison.jump.acknowledge();
+            gate.stalls.acknowledge();
+        }
+    }
+
+    /// Whether a verdict shows harm that the gate hasn't shown to this method since its last pass.
+    pub fn is_news(&mut self, gate: &str, verdict: &Verdict) -> bool {
+        let Some(gate) = self.states.iter_mut().find(|known| known.name == gate) else { return false };
+        let is_news = matches!(verdict, Verdict::Suspect(_) | Verdict::Fail(_))
+            && gate.told.as_ref().is_none_or(|told| gravity(verdict) > gravity(told));
+        if is_news || matches!(verdict, Verdict::Pass(_)) {
+            gate.told = is_news.then(|| verdict.clone());
+        }
+        is_news
+    }
+
+    /// What to ask the monitoring system every few seconds. Each query has a name that begins with its gate's.
     pub fn queries(&self, arms: &Arms<'_>) -> Vec<(String, Query)> {
-        let rules = self.file.gates.iter();
-        rules.filter_map(|gate| Some((gate.name.clone(), query::question(&gate.rule, arms)?))).collect()
+        self.file.gates.iter().flat_map(|gate| query::questions(gate, arms)).collect()
     }
 
-    /// Takes the answer to a gate's query.
-    pub fn answer(&mut self, clock: Duration, gate: &str, answer: Answer) {
-        if let Some(gate) = self.states.iter_mut().find(|known| known.name == gate) {
-            gate.answers.unread = Some((clock, answer));
+    /// Takes the answer to the query with this name.
+    pub fn answer(&mut self, clock: Duration, query: &str, answer: Answer) {
+        let census = query.strip_suffix(query::CENSUS);
+        if let Some(gate) = self.states.iter_mut().find(|known| known.name == census.unwrap_or(query)) {
+            let place = if census.is_some() { &mut gate.answers.census } else { &mut gate.answers.unread };
+            *place = Some((clock, answer));
         }
     }
 
@@ -178,11 +265,12 @@ impl Gates {
         }
     }
 
-    /// Goes on under a child plan. Gates keep their baselines and charts, and judge anew.
+    /// Goes on under a child plan. Gates keep their baselines, charts and stalled nodes, and judge anew.
     pub fn replace(&mut self, file: &PlanFile) {
         for old in std::mem::replace(self, Self::new(file)).states {
             if let Some(gate) = self.successor(&old) {
-                (gate.baseline, gate.chart) = (old.baseline, old.chart);
+                (gate.baseline, gate.chart, gate.stalls) =
+                    (old.baseline, old.chart, old.stalls.without_failures());
             }
         }
     }

@@ -1,5 +1,6 @@
 //! The recent signals of all nodes, by the seconds of the server's clock. Its size for a node is bounded.
 
+mod pace;
 mod ring;
 mod series;
 mod window;
@@ -8,7 +9,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use suture_fleet_api::signal::{Reading, Sample};
+use suture_fleet_api::view::SignalKind;
 
+pub(crate) use pace::Pace;
 pub(crate) use series::{BLOCK, BLOCKS, Bad, Requests, Series, Sum};
 pub(crate) use window::Standing;
 
@@ -44,6 +47,12 @@ impl History {
         }
     }
 
+    /// The signals that a node has delivered, each with its kind.
+    pub fn kinds(&self, node: &str) -> impl Iterator<Item = (&str, SignalKind)> {
+        let signals = self.nodes.get(node).into_iter().flat_map(|history| &history.signals);
+        signals.map(|(name, series)| (name.as_str(), series.kind()))
+    }
+
     /// Drops all about a node.
     pub fn forget(&mut self, node: &str) {
         self.nodes.remove(node);
@@ -77,7 +86,7 @@ impl NodeHistory {
         }
         // A signal that changes its kind or its buckets begins anew.
         self.signals.retain(|(known, series)| known != name && series.latest() + UNUSED > second);
-        let mut series = Series::like(reading);
+        let mut series = Series::like(reading, second);
         let counters: usize = self.signals.iter().map(|(_, series)| series.counters()).sum();
         if self.signals.len() < SIGNALS_MAX && counters + series.counters() <= COUNTERS_MAX {
             series.add(second, reading);

@@ -5,17 +5,21 @@
 //!  samples of nodes ─► History ───┤
 //!  patched and unpatched: Arms ───┼─► Gates::tick ─► verdicts, charts
 //!  answers to Gates::queries ─────┘
+//!
+//!  PlanFile, view of a fleet ─► Fit: the names and units that fit nothing
 //! ```
 //!
 //! Missing data is never a pass and never a failure.
 #![forbid(unsafe_code)]
 
 mod chart;
+mod fit;
 mod gates;
 mod history;
 mod plan_file;
 mod rule;
 
+pub use fit::Fit;
 pub use gates::{Arms, Gates};
 pub use history::History;
 pub use plan_file::{PLAN_BYTES_MAX, PlanFile, PlanFileError};

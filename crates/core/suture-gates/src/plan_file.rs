@@ -3,6 +3,7 @@
 mod consensus;
 mod gate;
 mod values;
+mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,7 +17,7 @@ use toml::Spanned;
 use crate::rule::GateRule;
 use consensus::{ActivationTable, GroupTable};
 use gate::GateTable;
-use values::{Day, Moment, Span, TimeOfDay};
+use values::{Day, Moment, Nodes, Span, TimeOfDay};
 
 /// The longest plan that is read, in bytes.
 pub const PLAN_BYTES_MAX: usize = 16 << 10;
@@ -27,6 +28,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_mins(5);
 /// More than three reports of a node in a large fleet.
 const FRESH_FOR: Duration = Duration::from_secs(20);
 const MISSING_DATA: Duration = Duration::from_mins(5);
+const WATCH: Duration = Duration::from_hours(1);
 
 /// A checked plan file.
 #[derive(Debug, Clone)]
@@ -36,6 +38,8 @@ pub struct PlanFile {
     pub(crate) plan: Plan,
     pub(crate) gates: Vec<GateRule>,
     drain: bool,
+    unavailable: Nodes,
+    watch: (Duration, Action),
 }
 
 /// A mistake in a plan file.
@@ -63,7 +67,7 @@ struct File {
     _version: i64,
     labels: Labels,
     drain: bool,
-    max_unavailable: Option<Spanned<usize>>,
+    max_unavailable: Option<Spanned<Nodes>>,
     group_limits: BTreeMap<String, Spanned<usize>>,
     attempts: Option<Spanned<u32>>,
     attempt_timeout: Option<Spanned<Span>>,
@@ -71,6 +75,7 @@ struct File {
     missing_data: MissingData,
     emergency_soak: Option<Span>,
     deadline: Option<Deadline>,
+    watch: Watch,
     stage: Vec<Spanned<StageTable>>,
     window: Vec<Spanned<WindowTable>>,
     gate: Vec<Spanned<GateTable>>,
@@ -82,6 +87,14 @@ struct File {
 #[serde(deny_unknown_fields, expecting = "a table with `after` and `action`")]
 struct MissingData {
     after: Option<Spanned<Span>>,
+    action: Option<Action>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a table with `for` and `action`")]
+struct Watch {
+    #[serde(rename = "for")]
+    time: Option<Span>,
     action: Option<Action>,
 }
 
@@ -158,6 +171,10 @@ fn given<T: Copy>(value: Option<&Spanned<T>>, default: T) -> T {
 }
 
 impl File {
+    fn unavailable(&self) -> Nodes {
+        given(self.max_unavailable.as_ref(), Nodes::Count(1))
+    }
+
     fn gates(&self) -> Result<Vec<GateRule>, Mistake> {
         let mut names = BTreeSet::new();
         each(&self.gate, |table| {
@@ -198,7 +215,7 @@ impl File {
             windows: each(&self.window, WindowTable::window)?,
             emergency_soak: self.emergency_soak.map(|span| span.0),
             deadline: self.deadline.as_ref().map(|end| (end.at.0, end.action.unwrap_or(Action::Tell))),
-            max_unavailable: given(self.max_unavailable.as_ref(), 1),
+            max_unavailable: self.unavailable().among(0),
             group_limits: self
                 .group_limits
                 .iter()
@@ -257,12 +274,30 @@ impl PlanFile {
         }
         let file: File = toml::from_str(text).map_err(mistake)?;
         let gates = file.gates()?;
-        Ok(Self { text: text.to_owned(), plan: file.plan(&gates)?, gates, drain: file.drain })
+        let watch = (file.watch.time.map_or(WATCH, |span| span.0), file.watch.action.unwrap_or(Action::Tell));
+        Ok(Self {
+            text: text.to_owned(),
+            plan: file.plan(&gates)?,
+            gates,
+            drain: file.drain,
+            unavailable: file.unavailable(),
+            watch,
+        })
     }
 
     /// The plan for the bundle with this digest. `parent` is the digest of the plan that it replaces.
     pub fn plan(&self, bundle: &str, parent: Option<String>) -> Plan {
         Plan { bundle: bundle.to_owned(), parent, ..self.plan.clone() }
+    }
+
+    /// The plan's `max_unavailable`, if it is for so many nodes. [`Self::plan`] has 1 for a share.
+    pub fn max_unavailable(&self, nodes: usize) -> usize {
+        self.unavailable.among(nodes)
+    }
+
+    /// How long the gates go on after the last stage, and the strictest response to them then.
+    pub fn watch(&self) -> (Duration, Action) {
+        if self.gates.is_empty() { (Duration::ZERO, self.watch.1) } else { self.watch }
     }
 
     /// Whether the load balancer takes the traffic off a node while it is patched.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use suture_fleet_api::view::SignalKind;
 use suture_rollout::{Action, Labels};
 
 /// In a query, these stand for the names of the nodes.
@@ -28,6 +29,20 @@ pub(crate) enum Rule {
 impl Rule {
     pub(crate) fn needs_control(&self) -> bool {
         matches!(self, Self::Compare(..)) || matches!(self, Self::PromQl(query, _) if query.contains(CONTROL))
+    }
+
+    /// The signal of the agents that it reads.
+    pub(crate) fn signal(&self) -> Option<&str> {
+        match self {
+            Self::Compare(counted, _) | Self::Slo(Slo { counted, .. }) => Some(&counted.signal),
+            Self::Threshold(rule) => Some(&rule.signal),
+            Self::PromQl(..) | Self::Alerts(..) => None,
+        }
+    }
+
+    /// Whether it looks at the patched nodes, and not at the service as a whole.
+    pub(crate) fn is_about_canary(&self) -> bool {
+        self.signal().is_some() || matches!(self, Self::PromQl(query, _) if query.contains(CANARY))
     }
 
     /// What is measured. A child plan keeps the chart and the baseline of a gate if this stays the same.
@@ -61,6 +76,41 @@ pub(crate) struct Threshold {
     pub(crate) range: Range,
 }
 
+impl Threshold {
+    /// The unit of its values, if the kind or the name of the signal tells. A plain number has none.
+    #[expect(clippy::option_option, reason = "a gauge's unit may be unknown, or known to be none")]
+    pub(crate) fn unit(&self, kind: &SignalKind) -> Option<Option<Unit>> {
+        match (kind, self.signal.as_str()) {
+            (SignalKind::Counts, _) | (SignalKind::Gauge, "cpu") => Some(Some(Unit::Percent)),
+            (SignalKind::Histogram(_), _) => Some(Some(Unit::Time)),
+            (SignalKind::Gauge, "memory") => Some(Some(Unit::Size)),
+            (SignalKind::Gauge, "threads" | "descriptors" | "restarts" | "throughput") => Some(None),
+            (SignalKind::Gauge | SignalKind::Unknown, _) => None,
+        }
+    }
+
+    /// Why the unit of its limits can't be that of such a signal.
+    pub(crate) fn misfit(&self, kind: &SignalKind) -> Option<String> {
+        let (written, own) = (self.range.unit?, self.unit(kind)?);
+        let advice = match own {
+            _ if own == Some(written) => return None,
+            Some(Unit::Percent) => "a percentage, such as \"5%\"",
+            Some(Unit::Time) => "a time, such as \"250ms\"",
+            Some(Unit::Size) => "a size, such as \"512MiB\"",
+            None => "a plain number",
+        };
+        Some(format!("the limit has another unit than `{}`; give {advice}", self.signal))
+    }
+}
+
+/// What a limit was written as.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unit {
+    Time,
+    Percent,
+    Size,
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct Slo {
     pub(crate) counted: Counted,
@@ -75,6 +125,7 @@ pub(crate) struct Slo {
 pub(crate) struct Range {
     pub(crate) min: Option<f64>,
     pub(crate) max: Option<f64>,
+    pub(crate) unit: Option<Unit>,
     pub(crate) grace: Duration,
 }
 

@@ -8,7 +8,7 @@ use thiserror::Error;
 use crate::generation::Term;
 use crate::judge::Verdict;
 use crate::node::{Node, Report};
-use crate::plan::{Plan, PlanError};
+use crate::plan::{Action, Plan, PlanError};
 
 /// Something that happened outside the rollout.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,6 +33,8 @@ pub enum Input {
     Drained(BTreeSet<String>),
     /// The gate with this name has judged the nodes as they are now.
     Verdict(String, Verdict),
+    /// After completion, the gate with this name has found harm. The response is at most this action.
+    LateVerdict(String, Verdict, Action),
     /// An operator asks for something.
     Request(Signed),
 }

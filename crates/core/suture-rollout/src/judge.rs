@@ -103,10 +103,40 @@ pub enum Verdict {
     Pass(String),
     /// There is too little data.
     Wait(String),
+    /// No control is left, and there is too little data to do without. The rollout waits all the same.
+    Lacking(String),
     /// The data hints at harm, and more of it must decide.
     Unsure(String),
+    /// There is harm, and nothing shows whether the patch is its cause. An operator must decide.
+    Suspect(String),
     /// The patch does harm.
     Fail(String),
+}
+
+impl Verdict {
+    /// Its sentence.
+    pub fn text(&self) -> &str {
+        let (Self::Pass(text)
+        | Self::Wait(text)
+        | Self::Lacking(text)
+        | Self::Unsure(text)
+        | Self::Suspect(text)
+        | Self::Fail(text)) = self;
+        text
+    }
+
+    /// The same verdict with another sentence.
+    #[must_use]
+    pub fn worded(&self, text: String) -> Self {
+        match self {
+            Self::Pass(_) => Self::Pass(text),
+            Self::Wait(_) => Self::Wait(text),
+            Self::Lacking(_) => Self::Lacking(text),
+            Self::Unsure(_) => Self::Unsure(text),
+            Self::Suspect(_) => Self::Suspect(text),
+            Self::Fail(_) => Self::Fail(text),
+        }
+    }
 }
 
 /// One comparison of one signal, over all stages of a rollout.

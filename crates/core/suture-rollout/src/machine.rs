@@ -10,6 +10,7 @@ mod reports;
 mod requests;
 mod rollback;
 mod selection;
+mod suspicion;
 mod waiting;
 
 use std::sync::OnceLock;
@@ -107,6 +108,7 @@ impl Rollout {
             Input::Drained(nodes) if nodes == self.seen.drained => {}
             Input::Drained(nodes) => (self.seen.drained, self.census) = (nodes, OnceLock::new()),
             Input::Verdict(gate, verdict) => self.take_verdict(gate, verdict)?,
+            Input::LateVerdict(gate, verdict, action) => self.take_late_verdict(gate, &verdict, action)?,
             Input::Request(signed) => self.take_request(signed)?,
         }
         Ok(std::mem::take(&mut self.events))

@@ -109,7 +109,7 @@ impl Scope {
 pub struct Gate {
     /// What a failure does.
     pub action: Action,
-    /// Whether it compares with unpatched nodes. Once none is left, the rollout doesn't wait for it.
+    /// Whether it compares with unpatched nodes. Once none is left, the rollout doesn't wait for data about them.
     pub needs_control: bool,
 }
 

@@ -48,6 +48,11 @@ impl Sampler {
         })
     }
 
+    /// The names of all signals that a node with these settings has.
+    pub fn names(settings: &[SignalSettings]) -> Vec<String> {
+        processes::NAMES.map(String::from).into_iter().chain(settings.iter().flat_map(names)).collect()
+    }
+
     /// What happened since the last call, and why signals are missing. It waits for at most 0.4 s.
     pub fn sample(&mut self, pids: &[i32]) -> (BTreeMap<String, Reading>, Vec<String>) {
         let deadline = Instant::now() + PATIENCE;

@@ -90,6 +90,7 @@ impl Backend for Echo {
             nodes: vec![],
             rollouts: vec![],
             pools: vec![],
+            sources: vec![],
         })
     }
     async fn rollout(&self, name: String) -> Result<RolloutView> {

@@ -4,9 +4,12 @@ use std::path::{Path, PathBuf};
 
 use suture_agent::{SETTINGS_BYTES_MAX, ServerOptions, Settings};
 use suture_host::{Failure, files};
+use suture_text::page::clean;
 
 use super::{StateDirectory, catalog, others_may_write};
 use crate::args::agent::{DEFAULT_SETTINGS, DEFAULT_STATE};
+use crate::console::Console;
+use crate::exit::Exit;
 
 /// The file with the settings, and the options that replace some of them.
 pub(crate) struct SettingsFile {
@@ -48,4 +51,15 @@ pub(super) fn read_settings(file: &SettingsFile) -> Result<Settings, Failure> {
         .try_for_each(suture_signals::groups::check)
         .map_err(|error| unusable().why(&error))?;
     Ok(settings)
+}
+
+/// Finds the mistakes that would keep the agent from starting, and changes nothing.
+pub(crate) fn check_settings(file: &SettingsFile, console: &Console) -> Result<Exit, Failure> {
+    let settings = read_settings(file)?;
+    let signals = suture_signals::Sampler::names(&settings.signals);
+    let path = file.path.display().to_string();
+    console.answer(&serde_json::json!({ "schema": 1, "settings": path, "signals": signals }), |_| {
+        format!("{} is valid\nsignals for gates: {}\n", clean(&path), signals.join(", "))
+    })?;
+    Ok(Exit::Done)
 }

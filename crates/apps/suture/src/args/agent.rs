@@ -27,6 +27,10 @@ pub(crate) struct AgentArgs {
     #[arg(long, value_name = "FILE", default_value = DEFAULT_SETTINGS, value_hint = ValueHint::FilePath)]
     pub(crate) settings: PathBuf,
 
+    /// Only check the settings, and list the signals that gates can use
+    #[arg(long)]
+    pub(crate) check: bool,
+
     /// Join the fleet of this server; commas separate its replicas
     #[arg(long, value_name = "URL", value_delimiter = ',', value_hint = ValueHint::Url)]
     pub(crate) server: Vec<String>,

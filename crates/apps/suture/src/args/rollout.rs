@@ -26,11 +26,16 @@ pub(crate) struct RolloutArgs {
 /// What to do with a rollout.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RolloutCommand {
-    /// Check a plan without a server, and show its stages, gates and limits
+    /// Check a plan, and show its stages, gates, windows and limits as they are understood
+    ///
+    /// If a server is named, its fleet must have the plan's nodes, labels, regions, groups and signals.
     Check {
         /// The plan file; see `suture help plan-format`
         #[arg(value_hint = ValueHint::FilePath)]
         plan: PathBuf,
+
+        #[command(flatten)]
+        fit: FitArgs,
     },
     Create(CreateArgs),
     /// Send a bundle and its statements to the server, for example after a late approval
@@ -135,7 +140,18 @@ pub(crate) enum SteerCommand {
         /// The new plan file; it must keep the labels, and the stages that have passed
         #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
         plan: PathBuf,
+
+        #[command(flatten)]
+        fit: FitArgs,
     },
+}
+
+/// How strictly a plan is held against the fleet.
+#[derive(Debug, Args)]
+pub(crate) struct FitArgs {
+    /// Only warn of names that fit nothing in the fleet, because nodes that join later will have them
+    #[arg(long)]
+    pub(crate) nodes_to_come: bool,
 }
 
 /// Which rollout.
@@ -179,8 +195,8 @@ pub(crate) struct MemberArgs {
 
 /// Upload a bundle with its statements, and plan its rollout
 ///
-/// The answer lists the approvals that are present and missing. The rollout can't start while one is
-/// missing.
+/// The plan is checked as by `suture rollout check`. The answer lists the approvals that are present and
+/// missing. The rollout can't start while one is missing.
 #[derive(Debug, Args)]
 pub(crate) struct CreateArgs {
     /// The bundle
@@ -198,6 +214,9 @@ pub(crate) struct CreateArgs {
     /// Start the rollout at once
     #[arg(long)]
     pub(crate) start: bool,
+
+    #[command(flatten)]
+    pub(crate) fit: FitArgs,
 
     #[command(flatten)]
     pub(crate) steer: SteerArgs,

@@ -19,6 +19,10 @@ pub(crate) struct ServerArgs {
     /// The settings (`suture help server-settings`)
     #[arg(long, value_name = "FILE", default_value = "/var/lib/suture-server/server.toml", value_hint = ValueHint::FilePath)]
     pub(crate) settings: PathBuf,
+
+    /// Only check the settings, the keys and the trust directory; it opens no port and no database
+    #[arg(long)]
+    pub(crate) check: bool,
 }
 
 /// What to do other than serving.

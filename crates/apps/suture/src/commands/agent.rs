@@ -11,6 +11,10 @@ use crate::exit::Exit;
 pub(super) fn run(args: &AgentArgs, console: &Console) -> Result<Exit, Failure> {
     let state = StateDirectory(args.state.clone());
     match &args.command {
+        None if args.check => agent::check_settings(&settings_file(args), console),
+        Some(_) if args.check => {
+            Err(Failure::usage("--check takes no command").help("leave one of them out"))
+        }
         None => agent::run(settings_file(args), &state),
         Some(AgentCommand::Status) => agent::status(&state, console),
         Some(AgentCommand::Retry { bundle }) => agent::retry(&state, bundle, console),

@@ -80,6 +80,11 @@ impl<'c> Connection<'c> {
         Ok(Self { client, fleet, proof, login: RefCell::new(None), timeout, console })
     }
 
+    /// Whether an option or the environment names a server.
+    pub(super) fn is_named(args: &ConnectionArgs) -> bool {
+        args.server.is_some() || variable("SUTURE_SERVER").is_some()
+    }
+
     /// Has the server carry out `command` once, however often it must be sent. Returns the id of the act.
     pub(super) fn act(&self, command: Command, reason: &Reason) -> Result<String, Failure> {
         let act = Act { id: secret(), reason: reason.text.clone(), command, signature: None };

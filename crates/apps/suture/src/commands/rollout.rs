@@ -2,6 +2,7 @@
 
 mod consensus;
 pub(super) mod create;
+mod fit;
 mod gates;
 pub(super) mod plan;
 mod status;
@@ -21,7 +22,7 @@ use crate::exit::Exit;
 pub(super) fn run(args: &RolloutArgs, console: &Console) -> Result<Exit, Failure> {
     let connect = || Connection::new(&args.connection, console);
     match &args.command {
-        RolloutCommand::Check { plan } => plan::check(plan, console),
+        RolloutCommand::Check { plan, fit } => plan::check(plan, fit, &args.connection, console),
         RolloutCommand::Create(args) => create::run(&connect()?, args, console),
         RolloutCommand::Upload { bundle, statements } => {
             create::upload(&connect()?, bundle, statements.as_deref(), console)
@@ -38,7 +39,7 @@ pub(super) fn run(args: &RolloutArgs, console: &Console) -> Result<Exit, Failure
             Ok(Exit::Done)
         }
         RolloutCommand::Watch(rollout) => watch::run(connect()?, rollout, args.connection.timeout, console),
-        RolloutCommand::Steer(command) => steer(&connect()?, command),
+        RolloutCommand::Steer(command) => steer(&connect()?, command, console),
     }
 }
 
@@ -46,7 +47,7 @@ fn view(server: &Connection<'_>, rollout: &RolloutName) -> Result<RolloutView, F
     server.ask(|client, login| client.rollout(login, &rollout.name))
 }
 
-fn steer(server: &Connection<'_>, command: &SteerCommand) -> Result<Exit, Failure> {
+fn steer(server: &Connection<'_>, command: &SteerCommand, console: &Console) -> Result<Exit, Failure> {
     let (args, request) = match command {
         SteerCommand::Start(args) => (args, Steering::Start),
         SteerCommand::Pause(args) => (args, Steering::Pause),
@@ -76,8 +77,12 @@ fn steer(server: &Connection<'_>, command: &SteerCommand) -> Result<Exit, Failur
             return Err(Failure::usage("nodes are rescued only with a reason").help("give --reason TEXT"));
         }
         SteerCommand::Rescue { args, nodes } => (args, Steering::Rescue(nodes.clone())),
-        SteerCommand::Replace { args, plan } => {
-            let (plan, _) = plan::read(plan)?;
+        SteerCommand::Replace { args, plan: path, fit } => {
+            // The deadline may have passed while the rollout ran, so it is left alone.
+            let (plan, file) = plan::read(path)?;
+            for warning in fit::hold(path, &file, &server.ask(OperatorClient::fleet)?, fit)?.warnings {
+                console.note(&warning);
+            }
             (args, Steering::Replace { parent: view(server, &args.rollout)?.plan, plan })
         }
     };

@@ -24,7 +24,7 @@ fn command(fleet: &Fleet, line: &str) -> Command {
 
 /// Checks the exit code, and that stdout or stderr has `text`. Returns stdout.
 #[track_caller]
-fn says(fleet: &Fleet, line: &str, exit: i32, text: &str) -> String {
+pub(crate) fn says(fleet: &Fleet, line: &str, exit: i32, text: &str) -> String {
     let output = command(fleet, line).output().unwrap();
     let [out, err] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     let all = format!("{out}{err}");

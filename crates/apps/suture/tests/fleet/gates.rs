@@ -59,6 +59,22 @@ fn a_query_holds_a_rollout_until_it_passes_and_an_operator_resumes() {
     assert_eq!(running(&mut nodes, "fixed"), 2);
 }
 
+#[test]
+fn a_sum_waits_for_a_patched_node_without_a_series() {
+    let address = free_address();
+    let fleet = Fleet::start("promql-sum", &format!("prometheus = \"http://{address}\"\n"));
+    let _prometheus = prometheus(&fleet, &address);
+    let _nodes = fleet.nodes(["a", "b", "c"], "");
+    let publish = |lines: &str| fs::write(fleet.here.join("metrics"), lines).unwrap();
+    publish("jobs_total{node=\"a:80\"} 1\n");
+    let query = "sum(rate(jobs_total{node=~\"$canary:80\"}[1m]))";
+    let stages = "stage = [{ nodes = ['a', 'b'], soak = '1s' }, { percent = 100, soak = '0s' }]";
+    fleet.roll_out("fix", &format!("{stages}\ngate = [{{ name = 'jobs', promql = '{query}', max = 5 }}]"));
+    fleet.await_blocker("fix", "finds no series of b");
+    publish("jobs_total{node=\"a:80\"} 1\njobs_total{node=\"b:80\"} 1\njobs_total{node=\"c:80\"} 1\n");
+    fleet.await_state("fix", Completed);
+}
+
 /// Sends requests until the view `holds`, and logs each with its kind and the code that answered.
 fn load(fleet: &Fleet, nodes: &mut [Node], kind: &str, holds: impl Fn(&RolloutView) -> bool) -> RolloutView {
     let look = || {

@@ -29,6 +29,7 @@ mod other_clock;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../bundle/patch.rs"]
 mod patch;
+mod plans;
 #[path = "../../../../system/suture-traffic/tests/traffic/real_haproxy.rs"]
 mod real_haproxy;
 #[path = "../../../../system/suture-notify/tests/notify/receiver.rs"]

@@ -87,7 +87,7 @@ impl Fleet {
             })
         };
         needs(self.facilities.balancer || !file.drains(), "a plan that drains nodes", "[traffic]")?;
-        let arms = Arms { stage: 0, canary: vec!["canary"], control: vec!["control"] };
+        let arms = Arms { stage: 0, canary: vec!["canary"], control: vec!["control"], ..Arms::default() };
         for (gate, query) in Gates::new(&file).queries(&arms) {
             let (is_there, key) = match query {
                 Query::Prometheus(_) => (self.facilities.prometheus, "prometheus"),
@@ -95,7 +95,10 @@ impl Fleet {
             };
             needs(is_there, &format!("gate {gate}"), key)?;
         }
-        let plan = Plan { class: assessment.class, ..file.plan(bundle, parent) };
+        let mut plan = Plan { class: assessment.class, ..file.plan(bundle, parent) };
+        let nodes =
+            self.nodes.by_name.values().filter(|machine| machine.exists() && machine.node.has(&plan.labels));
+        plan.max_unavailable = file.max_unavailable(nodes.count());
         assessment.mixing.check(&plan)?;
         check_size("the plan", &plan)?;
         Ok(plan)
@@ -178,10 +181,14 @@ impl Fleet {
 
     pub(super) fn steer(&mut self, acted: Record, rollout: usize, signed: Signed) -> Result<(), ApiError> {
         let (stage, starts) = (self.rollouts[rollout].state().stage(), signed.request == Request::Start);
-        let replaces = matches!(signed.request, Request::Replace(_));
+        let (replaces, resumes) =
+            (matches!(signed.request, Request::Replace(_)), signed.request == Request::Resume);
         let events = self.step(rollout, Input::Request(signed)).map_err(|refusal| refused(&refusal))?;
         self.record(acted);
         self.record_events(rollout, stage, events);
+        if resumes && self.rollouts[rollout].is_judged(self.now) {
+            self.rollouts[rollout].gates.acknowledge();
+        }
         if replaces {
             self.enlist_all(rollout);
         }

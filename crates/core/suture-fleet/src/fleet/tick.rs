@@ -5,18 +5,15 @@ use std::time::Duration;
 use suture_fleet_api::signal::{Answer, Query};
 use suture_fleet_api::view::NodeState;
 use suture_rollout::Input;
-use suture_rollout::judge::Verdict;
 
 use super::Fleet;
-use crate::gated::arms;
-use crate::limits::line;
 
 /// A query of one gate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Question {
     /// The name of the rollout.
     pub rollout: String,
-    /// The name of the gate.
+    /// The name of the query, which begins with that of the gate.
     pub gate: String,
     /// What it asks.
     pub query: Query,
@@ -36,7 +33,7 @@ impl Fleet {
             self.record(reminder);
         }
         for rollout in 0..self.rollouts.len() {
-            if is_new_second && self.rollouts[rollout].state().phase().is_in_stage() {
+            if is_new_second && self.rollouts[rollout].is_judged(self.now) {
                 self.judge(rollout);
             }
             if self.census_until.is_zero() && (is_new_second || self.rollouts[rollout].is_moving()) {
@@ -50,24 +47,18 @@ impl Fleet {
     }
 
     pub(super) fn judge(&mut self, index: usize) {
-        let rollout = &mut self.rollouts[index];
-        let arms = arms(rollout.machine.state(), |node| !self.traffic.is_drained(node));
-        rollout.is_unsaved = true;
-        for (gate, mut verdict) in rollout.gates.tick(self.clock, self.now, &self.history, &arms) {
-            let (Verdict::Pass(text) | Verdict::Wait(text) | Verdict::Unsure(text) | Verdict::Fail(text)) =
-                &mut verdict;
-            *text = line(text);
-            self.tell(index, Input::Verdict(gate, verdict));
+        let has_traffic = |node: &str| !self.traffic.is_drained(node);
+        for input in self.rollouts[index].judge(self.clock, self.now, &self.history, has_traffic) {
+            self.tell(index, input);
         }
     }
 
     /// What the gates want to know from the monitoring system now.
     pub fn questions(&self) -> Vec<Question> {
-        let running = self.rollouts.iter().filter(|rollout| rollout.state().phase().is_in_stage());
+        let running = self.rollouts.iter().filter(|rollout| rollout.is_judged(self.now));
         running
             .flat_map(|rollout| {
-                let queries =
-                    rollout.gates.queries(&arms(rollout.state(), |node| !self.traffic.is_drained(node)));
+                let queries = rollout.queries(|node| !self.traffic.is_drained(node));
                 queries.into_iter().map(|(gate, query)| Question {
                     rollout: rollout.name.clone(),
                     gate,

@@ -1,6 +1,7 @@
 //! Shows the fleet and its rollouts to people.
 
 mod consensus;
+mod sources;
 
 use std::time::Duration;
 
@@ -31,6 +32,7 @@ impl Fleet {
                 .rev()
                 .map(|rollout| self.summary(rollout, &rollout.machine.status()))
                 .collect(),
+            sources: self.sources(),
         }
     }
 
@@ -63,6 +65,7 @@ impl Fleet {
                 Summary::Soaking(left) => Some(left.as_millis().div_ceil(1000) as u64),
                 _ => None,
             },
+            watch_left: rollout.watch_left(self.now).map(|left| left.as_secs()),
             blockers: refusals.take(BLOCKERS_MAX).chain(self.blockers(rollout, &status)).collect(),
             alarms: state.alarms().cloned().collect(),
             stages: stages.collect(),

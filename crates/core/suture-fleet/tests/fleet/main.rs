@@ -2,6 +2,7 @@
 
 mod consensus;
 mod drills;
+mod gates;
 mod machines;
 mod nodes;
 mod operators;

@@ -1,4 +1,6 @@
 //! Prints and plots how often and how soon the judge and two common rules roll a patch back.
+//!
+//! A number as argument says how many traces each row has.
 
 mod rules;
 mod scale;
@@ -9,37 +11,52 @@ use std::error::Error;
 
 use plotters::coord::Shift;
 use plotters::prelude::*;
-use traces::{Scenario, Trace};
-
-type Rule = fn(&Trace) -> Option<usize>;
+use traces::{Outcome, Scenario, Trace};
 
 const RUNS: u32 = 2000;
 /// The tests use lower seeds.
 const FIRST_SEED: u32 = 1_000_000;
-const RULES: [(&str, Rule, RGBColor); 3] = [
-    ("Suture", traces::gates, RGBColor(0, 114, 178)),
-    ("Mann-Whitney", rules::mann_whitney, RGBColor(230, 159, 0)),
-    ("threshold", rules::threshold, RGBColor(150, 150, 150)),
+const RULES: [(&str, RGBColor); 5] = [
+    ("Suture", RGBColor(0, 114, 178)),
+    ("its judge alone", RGBColor(86, 180, 233)),
+    ("held instead", RGBColor(0, 158, 115)),
+    ("Mann-Whitney", RGBColor(230, 159, 0)),
+    ("threshold", RGBColor(150, 150, 150)),
 ];
 const PLOT: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/judge.svg");
 
 fn main() -> Result<(), Box<dyn Error>> {
-    scale::print();
-    let page = SVGBackend::new(PLOT, (1280, 1660)).into_drawing_area();
+    let runs = std::env::args().find_map(|word| word.parse().ok()).unwrap_or(RUNS).max(1);
+    if runs >= RUNS {
+        scale::print();
+    }
+    let page = SVGBackend::new(PLOT, (1280, 2710)).into_drawing_area();
     page.fill(&WHITE)?;
-    let (upper, lower) = page.split_vertically(1030);
-    for (kind, scenarios, area) in [("good", &traces::GOOD[..], upper), ("bad", &traces::BAD, lower)] {
-        println!("| {kind} patch | {} |\n| --- | --- | --- | --- |", RULES.map(|rule| rule.0).join(" | "));
-        let title = format!("Percent of {kind} patches rolled back, by seconds since the patch");
-        let panels = area.titled(&title, ("sans-serif", 24))?.split_evenly((scenarios.len().div_ceil(4), 4));
+    let mut rest = page.clone();
+    let tables = [
+        ("good patch", &traces::GOOD[..], false),
+        ("bad patch", &traces::BAD, true),
+        ("good patch, other days", &traces::ORDINARY, false),
+        ("bad patch, hidden from a control", &traces::HIDDEN, true),
+    ];
+    for (table, (kind, scenarios, is_bad)) in tables.into_iter().enumerate() {
+        // The other tools' rules are imitated only for sides that both have traffic.
+        let columns = if table < 2 { RULES.len() } else { 3 };
+        let names = RULES.map(|rule| rule.0)[..columns].join(" | ");
+        println!("| {kind} | {names} |\n|{}", " --- |".repeat(columns + 1));
+        let rows = scenarios.len().div_ceil(4);
+        let area;
+        (area, rest) = rest.split_vertically(200 * rows as u32 + 27);
+        let title = format!("Percent rolled back, by seconds since the patch: {kind}");
+        let panels = area.titled(&title, ("sans-serif", 24))?.split_evenly((rows, 4));
         for (index, (scenario, panel)) in scenarios.iter().zip(panels).enumerate() {
-            let seconds = measure(scenario);
-            let cells = seconds.each_ref().map(|seconds| match seconds.get(seconds.len() / 2) {
-                Some(median) if kind == "bad" => format!("{:.1} % ({median} s)", percent(seconds.len())),
-                _ => format!("{:.1} %", percent(seconds.len())),
+            let seconds = &measure(scenario, runs, columns)[..columns];
+            let cells = seconds.iter().map(|seconds| match seconds.get(seconds.len() / 2) {
+                Some(median) if is_bad => format!("{:.1} % ({median} s)", percent(seconds.len(), runs)),
+                _ => format!("{:.1} %", percent(seconds.len(), runs)),
             });
-            println!("| {} | {} |", scenario.name, cells.join(" | "));
-            plot(&panel, scenario.name, &seconds, index == 0 && kind == "good")?;
+            println!("| {} | {} |", scenario.name, cells.collect::<Vec<_>>().join(" | "));
+            plot(&panel, scenario.name, seconds, runs, index == 0 && table == 0)?;
         }
         println!();
     }
@@ -48,13 +65,21 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// For each rule, the seconds until each rollback, ascending.
-fn measure(scenario: &Scenario) -> [Vec<usize>; 3] {
+/// For each rule, the seconds until it acts, ascending. Those after the first `columns` may be left out.
+fn measure(scenario: &Scenario, runs: u32, columns: usize) -> [Vec<usize>; RULES.len()] {
     let outcomes = |run| {
         let trace = scenario.trace(FIRST_SEED + run);
-        RULES.map(|(_, rule, _)| rule(&trace))
+        let Outcome { failure, judge, hold } = traces::gates(&trace);
+        let other = |rule: fn(&Trace) -> _| if columns == RULES.len() { rule(&trace) } else { None };
+        [
+            failure,
+            judge,
+            hold.filter(|_| failure.is_none()),
+            other(rules::mann_whitney),
+            other(rules::threshold),
+        ]
     };
-    let runs: Vec<_> = (0..RUNS).map(outcomes).collect();
+    let runs: Vec<_> = (0..runs).map(outcomes).collect();
     std::array::from_fn(|rule| {
         let mut seconds: Vec<usize> = runs.iter().filter_map(|run| run[rule]).collect();
         seconds.sort_unstable();
@@ -62,14 +87,15 @@ fn measure(scenario: &Scenario) -> [Vec<usize>; 3] {
     })
 }
 
-fn percent(runs: usize) -> f64 {
-    100.0 * f64::from(runs as u32) / f64::from(RUNS)
+fn percent(part: usize, runs: u32) -> f64 {
+    100.0 * f64::from(part as u32) / f64::from(runs)
 }
 
 fn plot(
     panel: &DrawingArea<SVGBackend<'_>, Shift>,
     title: &str,
-    seconds: &[Vec<usize>; 3],
+    seconds: &[Vec<usize>],
+    runs: u32,
     with_legend: bool,
 ) -> Result<(), Box<dyn Error>> {
     let mut chart = ChartBuilder::on(panel)
@@ -79,9 +105,10 @@ fn plot(
         .y_label_area_size(36)
         .build_cartesian_2d(0..600usize, -3.0..103.0)?;
     chart.configure_mesh().light_line_style(TRANSPARENT).x_labels(4).y_labels(3).draw()?;
-    for ((name, _, colour), seconds) in RULES.into_iter().zip(seconds).rev() {
+    for ((name, colour), seconds) in RULES.into_iter().zip(seconds).rev() {
         let style = colour.stroke_width(2);
-        let points = (0..=600).step_by(2).map(|now| (now, percent(seconds.partition_point(|at| *at <= now))));
+        let points =
+            (0..=600).step_by(2).map(|now| (now, percent(seconds.partition_point(|at| *at <= now), runs)));
         let line = chart.draw_series(LineSeries::new(points, style))?;
         line.label(name).legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], style));
     }

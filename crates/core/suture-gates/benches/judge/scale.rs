@@ -36,8 +36,10 @@ pub(crate) fn print() {
         }
         let Some(since_start) = second.checked_sub(600) else { continue };
         let (canary, control) = names.split_at(since_start as usize / 5 * 60);
-        let (arms, begun) =
-            (Arms { stage: 0, canary: canary.into(), control: control.into() }, Instant::now());
+        let (arms, begun) = (
+            Arms { stage: 0, canary: canary.into(), control: control.into(), ..Arms::default() },
+            Instant::now(),
+        );
         gates.tick(clock, Timestamp::UNIX_EPOCH + clock, &history, &arms);
         ticks.push(begun.elapsed());
     }

@@ -49,6 +49,11 @@ impl Baseline {
                 .map(Bad::SlowerThan)
                 .or_else(|| choose(&voters.collect::<Vec<_>>(), &blocks));
         }
+        if self.bad.is_none() && moment.control.is_empty() {
+            // Patched nodes must not choose an edge, but they show that the signal has none.
+            let mut counters = moment.canary.iter().filter_map(|node| node.requests(signal));
+            self.bad = counters.find_map(|requests| requests.column(Bad::Failed)).map(|_| Bad::Failed);
+        }
         self.is_final |= moment.stage > 0 || !moment.canary.is_empty();
         // A rollout may wait for days before it patches a node.
         let is_old = moment.clock.saturating_sub(self.taken.max(moment.changed)).as_secs() >= BLOCK * BLOCKS;
@@ -75,6 +80,13 @@ impl Baseline {
             Some((name.to_owned(), blocks.clone().step_by(length).map(interval).collect()))
         };
         self.nodes = nodes.iter().filter_map(sums).collect();
+    }
+
+    /// What the patched nodes served together in each interval before the patch.
+    pub(super) fn of_canary(&self, moment: &Moment<'_>) -> Vec<Sum> {
+        let known: Vec<_> = moment.canary.iter().filter_map(|node| self.nodes.get(node.name)).collect();
+        let sum = |interval| known.iter().filter_map(|own| own.get(interval)).copied().sum();
+        (0..known.first().map_or(0, |own| own.len())).map(sum).collect()
     }
 
     /// How the present arms did before the patch.

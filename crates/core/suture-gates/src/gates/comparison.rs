@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use suture_rollout::judge::{Judge, Limits, Sample, Verdict};
 
 use super::baseline::Baseline;
+use super::jump::Jump;
 use super::moment::{Moment, NO_CANARY, NO_CONTROL};
 use crate::chart::Chart;
 use crate::history::{Bad, Series, Sum};
@@ -16,6 +17,8 @@ pub(super) struct Comparison {
     /// Whether that stage has yet to patch a node.
     is_stage_new: bool,
     patched: usize,
+    #[serde(default)]
+    pub(super) jump: Jump,
     /// The last second, if a side had no requests in it.
     #[serde(skip)]
     unpaired: [Sum; 2],
@@ -34,19 +37,31 @@ impl Comparison {
         let words = bad.words(signal);
         chart.unit = format!("% {words}");
         self.follow_arms(limits, baseline, moment);
+        self.jump.follow_arms(baseline, moment);
+        let (has_control, last_patch) = (!moment.control.is_empty(), moment.last_patch());
         for (second, sums) in moment.sums(signal, bad) {
             let [canary, control] = self.pair(sums);
+            let delay = last_patch.map(|patched| second.saturating_sub(patched));
+            self.jump.add([sums, [canary, control]], delay, has_control, limits);
             let bound = self.judge.as_mut().and_then(|judge| {
                 judge.add(Sample { canary: canary.counts(), control: control.counts() });
                 Some(judge.tolerated(control.share()?).min(1.0))
             });
-            let shares = [canary.share(), control.share(), bound];
+            let shares =
+                [canary.share(), control.share(), if has_control { bound } else { self.jump.bound(limits) }];
             chart.add(moment.time_of(second), shares.map(|share| Some(100.0 * share?)));
         }
-        match &self.judge {
-            None => Verdict::Wait(NO_CANARY.into()),
-            Some(judge) if judge.has_failed() => judge.verdict(&words),
-            Some(judge) => lack(signal, bad, moment).map_or_else(|| judge.verdict(&words), Verdict::Wait),
+        let Some(judge) = &self.judge else { return Verdict::Wait(NO_CANARY.into()) };
+        if let Some(failure) =
+            judge.has_failed().then(|| judge.verdict(&words)).or_else(|| self.jump.failure())
+        {
+            return failure;
+        }
+        match (self.jump.verdict(&words, has_control, limits), lack(signal, bad, moment)) {
+            (Some(jump @ (Verdict::Fail(_) | Verdict::Suspect(_) | Verdict::Unsure(_))), _) => jump,
+            (_, Some(why)) => Verdict::Wait(why),
+            (Some(jump), None) if !has_control => jump,
+            _ => judge.verdict(&words),
         }
     }
 
@@ -80,11 +95,9 @@ impl Comparison {
 }
 
 fn lack(signal: &str, bad: Bad, moment: &Moment<'_>) -> Option<String> {
-    if moment.control.is_empty() {
-        return Some(NO_CONTROL.into());
-    }
-    let has_control = moment.control.iter().any(|node| moment.delivers(node, signal, bad));
-    moment.lack_of_counts(signal, bad).or_else(|| (!has_control).then(|| unreported(signal)))
+    let delivers =
+        moment.control.is_empty() || moment.control.iter().any(|node| moment.delivers(node, signal, bad));
+    moment.lack_of_counts(signal, bad).or_else(|| (!delivers).then(|| unreported(signal)))
 }
 
 fn unreported(signal: &str) -> String {
@@ -94,7 +107,9 @@ fn unreported(signal: &str) -> String {
 /// Why it isn't known which requests are bad.
 fn why_unknown(signal: &str, moment: &Moment<'_>) -> String {
     match moment.control.iter().find_map(|node| node.series(signal)) {
-        None if moment.control.is_empty() => NO_CONTROL.into(),
+        None if moment.control.is_empty() => {
+            format!("{NO_CONTROL}, and too little of `{signal}` is known from before the patch")
+        }
         None => unreported(signal),
         Some(Series::Gauge(_)) => {
             format!("`{signal}` counts no requests; use `threshold` instead of `compare`")

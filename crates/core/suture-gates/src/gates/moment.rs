@@ -27,6 +27,8 @@ pub(super) struct Timeline {
     arms: Option<u64>,
     changed: Duration,
     patched_since: HashMap<String, u64>,
+    /// The `since` of nodes that had the patch at the first tick. They got it at an unknown time.
+    inherited: Option<u64>,
 }
 
 /// All that a gate looks at in one tick.
@@ -48,6 +50,8 @@ pub(super) struct Member<'a> {
     pub(super) name: &'a str,
     /// Its first second that counts for this arm.
     pub(super) since: u64,
+    /// Whether it got the patch at that time.
+    pub(super) is_since_patch: bool,
     history: Option<&'a NodeHistory>,
 }
 
@@ -67,10 +71,10 @@ impl Timeline {
             self.patched_since = arms.canary.iter().map(|&name| (name.to_owned(), since(name))).collect();
             self.changed = clock;
         }
-        let member = |&name: &&'a str| Member {
-            name,
-            since: self.patched_since.get(name).copied().unwrap_or(0),
-            history: history.nodes.get(name),
+        let inherited = *self.inherited.get_or_insert(if arms.canary.is_empty() { 0 } else { second + 1 });
+        let member = |&name: &&'a str| {
+            let since = self.patched_since.get(name).copied().unwrap_or(0);
+            Member { name, since, is_since_patch: since > inherited, history: history.nodes.get(name) }
         };
         let [canary, control] =
             [&arms.canary, &arms.control].map(|arm| arm.iter().map(member).collect::<Vec<_>>());
@@ -97,9 +101,13 @@ impl<'a> Member<'a> {
         self.history?.signal(signal)
     }
 
+    pub(super) fn requests(&self, signal: &str) -> Option<&'a Requests> {
+        self.series(signal)?.requests()
+    }
+
     /// Its requests, and the column of the bad ones.
     fn counter(&self, signal: &str, bad: Bad) -> Option<(&'a Requests, usize)> {
-        let requests = self.series(signal)?.requests()?;
+        let requests = self.requests(signal)?;
         Some((requests, requests.column(bad)?))
     }
 }
@@ -107,6 +115,11 @@ impl<'a> Member<'a> {
 impl Moment<'_> {
     pub(super) fn time_of(&self, second: u64) -> Timestamp {
         self.now.checked_sub(self.clock.saturating_sub(Duration::from_secs(second))).unwrap_or(self.now)
+    }
+
+    /// The second in which the last node got the patch, if this server has seen that.
+    pub(super) fn last_patch(&self) -> Option<u64> {
+        self.canary.iter().filter(|node| node.is_since_patch).map(|node| node.since).max()
     }
 
     /// The requests of the canary and of the control in each new second.

@@ -7,28 +7,37 @@ use suture_fleet_api::signal::{Answer, Query};
 use suture_rollout::judge::Verdict;
 use suture_text::page::{clean, counted, listed};
 
+use super::coverage::Selectors;
 use super::moment::{Moment, NO_CANARY, NO_CONTROL};
 use super::{Arms, rounded};
 use crate::chart::Chart;
-use crate::rule::{CANARY, CONTROL, Range, Rule};
+use crate::rule::{CANARY, CONTROL, GateRule, Range, Rule};
 
 /// Verdicts go into the log, so they quote at most this many characters.
 const QUOTE_MAX: usize = 200;
 
-/// `None` for other gates, and if an arm that the query names is empty.
-pub(super) fn question(rule: &Rule, arms: &Arms<'_>) -> Option<Query> {
-    match rule {
-        Rule::Alerts(labels, _) => Some(Query::Alerts(labels.clone())),
+/// Follows the name of a gate in that of its second query. No gate's name has a slash.
+pub(super) const CENSUS: &str = "/nodes";
+
+/// The queries of a gate, each with its name. There are none if an arm that they name is empty.
+pub(super) fn questions(gate: &GateRule, arms: &Arms<'_>) -> Vec<(String, Query)> {
+    let fill = |query: String| {
+        let mut used = [(CANARY, &arms.canary), (CONTROL, &arms.control)]
+            .into_iter()
+            .filter(|arm| query.contains(arm.0));
+        let put = |text: String, (mark, names): (_, &Vec<_>)| {
+            (!names.is_empty()).then(|| text.replace(mark, &any_of(names)))
+        };
+        used.try_fold(query.clone(), put).map(Query::Prometheus)
+    };
+    match &gate.rule {
+        Rule::Alerts(labels, _) => vec![(gate.name.clone(), Query::Alerts(labels.clone()))],
         Rule::PromQl(query, _) => {
-            let mut used = [(CANARY, &arms.canary), (CONTROL, &arms.control)]
-                .into_iter()
-                .filter(|arm| query.contains(arm.0));
-            let fill = |text: String, (mark, names): (_, &Vec<_>)| {
-                (!names.is_empty()).then(|| text.replace(mark, &any_of(names)))
-            };
-            used.try_fold(query.clone(), fill).map(Query::Prometheus)
+            let census = Selectors::of(query).map(|own| (format!("{}{CENSUS}", gate.name), own.census()));
+            let all = [(gate.name.clone(), query.clone())].into_iter().chain(census);
+            all.map_while(|(name, query)| Some((name, fill(query)?))).collect()
         }
-        _ => None,
+        _ => Vec::new(),
     }
 }
 
@@ -84,6 +93,12 @@ pub(super) struct Answers {
     pub(super) unread: Option<(Duration, Answer)>,
     #[serde(skip)]
     last: Option<(Duration, Finding)>,
+    /// The names of the series in the last answer.
+    #[serde(skip)]
+    series: Vec<String>,
+    /// The last answer to the second query.
+    #[serde(skip)]
+    pub(super) census: Option<(Duration, Answer)>,
     /// How long answers have been outside the limits. Time without answers doesn't count.
     breach: Duration,
 }
@@ -91,6 +106,7 @@ pub(super) struct Answers {
 impl Answers {
     fn read(&mut self, rule: &Rule, range: &Range, fresh_for: Duration) {
         let Some((clock, answer)) = self.unread.take() else { return };
+        self.series = names_in(answer.as_deref().unwrap_or_default());
         let finding = match (answer, rule) {
             (Err(why), _) => Err(quote(&why)),
             (Ok(firing), Rule::Alerts(..)) => Ok(alerts(&firing)),
@@ -141,7 +157,25 @@ impl Answers {
             Some((at, _)) if names(CANARY) && moment.canary.iter().any(|node| node.since > at.as_secs()) => {
                 Verdict::Wait("the last answer is older than the last patched node".into())
             }
-            Some((_, Ok((_, text)))) => Verdict::Pass(text),
+            Some((_, Ok((_, text)))) => self.lack(rule, moment).map_or(Verdict::Pass(text), Verdict::Wait),
         }
     }
+
+    /// Why the answer isn't about each patched node.
+    fn lack(&self, rule: &Rule, moment: &Moment<'_>) -> Option<String> {
+        let Rule::PromQl(query, _) = rule else { return None };
+        let selectors = Selectors::of(query)?;
+        let census = match self.census.as_ref().filter(|(at, _)| moment.clock <= *at + moment.plan.fresh_for)
+        {
+            None => return Some("the monitoring system has yet to say which nodes have a series".into()),
+            Some((_, Err(why))) => return Some(quote(why)),
+            Some((_, Ok(census))) => names_in(census),
+        };
+        let missing = selectors.missing(&moment.canary, &self.series, &census);
+        (!missing.is_empty()).then(|| format!("the query finds no series of {}", listed(&missing, 3)))
+    }
+}
+
+fn names_in(series: &[(String, f64)]) -> Vec<String> {
+    series.iter().map(|(name, _)| name.clone()).collect()
 }

@@ -34,6 +34,10 @@ impl Breaches {
         {
             chart.unit = series.unit(&rule.signal, rule.quantile);
         }
+        let misfit = |node: &Member<'_>| rule.misfit(&node.series(&rule.signal)?.kind());
+        if let Some(why) = rule.range.unit.and_then(|_| moment.canary.iter().find_map(misfit)) {
+            return Verdict::Wait(why);
+        }
         self.nodes
             .retain(|name, _| moment.canary.binary_search_by_key(&name.as_str(), |node| node.name).is_ok());
         self.read_at.retain(|name, _| self.nodes.contains_key(name));
@@ -62,6 +66,10 @@ impl Breaches {
             Standing::TooFew(count) => Some(Verdict::Wait(format!(
                 "{node} has had {count} of the {} requests that the gate needs",
                 rule.min_requests
+            ))),
+            Standing::Open(edge) => Some(Verdict::Wait(format!(
+                "on {node}, {unit} is above the last bucket edge, {edge}, so nothing shows whether it is \
+                 {allowed}; lower the limit, or give the histogram more buckets"
             ))),
             Standing::Inside | Standing::Outside => None,
         });

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use suture_fleet_api::signal::Reading;
+use suture_fleet_api::view::SignalKind;
 use suture_rollout::judge::Counts;
 
 use super::ring::Ring;
@@ -13,7 +14,7 @@ use super::window::{Standing, Window};
 use crate::rule::Threshold;
 
 /// The seconds that are kept one by one.
-const SECONDS: u64 = 24;
+pub(super) const SECONDS: u64 = 24;
 /// Older requests are kept in blocks of this many seconds.
 pub(crate) const BLOCK: u64 = 5;
 pub(crate) const BLOCKS: u64 = 120;
@@ -83,6 +84,8 @@ pub(crate) enum Series {
 pub(crate) struct Requests {
     /// Empty unless it is a histogram.
     edges: Box<[f64]>,
+    /// The second of its first reading.
+    pub(super) begun: u64,
     seconds: Ring<u32, SECONDS>,
     blocks: Ring<u32, BLOCKS>,
 }
@@ -103,7 +106,7 @@ pub(super) fn is_sensible(reading: &Reading) -> bool {
 
 impl Series {
     /// An empty series for such readings.
-    pub(super) fn like(reading: &Reading) -> Self {
+    pub(super) fn like(reading: &Reading, begun: u64) -> Self {
         let edges = match reading {
             Reading::Gauge(_) => return Self::Gauge(Ring::new(1, f64::NAN)),
             Reading::Counts { .. } => &[][..],
@@ -112,6 +115,7 @@ impl Series {
         let width = edges.len().max(1) + 1;
         Self::Requests(Requests {
             edges: edges.into(),
+            begun,
             seconds: Ring::new(width, 0),
             blocks: Ring::new(width, 0),
         })
@@ -143,7 +147,17 @@ impl Series {
     pub(crate) fn latest(&self) -> u64 {
         match self {
             Self::Gauge(ring) => ring.latest,
-            Self::Requests(requests) => requests.seconds.latest,
+            Self::Requests(requests) => requests.latest(),
+        }
+    }
+
+    pub(crate) fn kind(&self) -> SignalKind {
+        match self {
+            Self::Gauge(_) => SignalKind::Gauge,
+            Self::Requests(own) if own.edges.is_empty() => SignalKind::Counts,
+            Self::Requests(own) => {
+                SignalKind::Histogram(own.edges.iter().map(|edge| (edge * 1e9).round() as u64).collect())
+            }
         }
     }
 
@@ -187,6 +201,11 @@ impl Requests {
         }
     }
 
+    /// The second of its newest reading.
+    pub(crate) fn latest(&self) -> u64 {
+        self.seconds.latest
+    }
+
     /// What the columns from 1 on count.
     pub(crate) fn kinds(&self) -> impl Iterator<Item = Bad> {
         self.edges.iter().copied().map(Bad::SlowerThan).chain(self.edges.is_empty().then_some(Bad::Failed))
@@ -220,7 +239,7 @@ impl Requests {
         let seconds = (since.max(block * BLOCK)..first).rev().map(|second| self.seconds.row(second));
         let blocks = (since.div_ceil(BLOCK)..block).rev().take(BLOCKS as usize);
         for row in seconds.chain(blocks.map(|block| self.blocks.row(block))) {
-            if matches!(window.standing(rule), Standing::Inside | Standing::Outside) {
+            if matches!(window.standing(rule), Standing::Inside | Standing::Outside | Standing::Open(_)) {
                 break;
             }
             window.add(row);

@@ -10,7 +10,7 @@ use crate::rule::Threshold;
 const EVIDENCE_MIN: f64 = 14.0;
 
 /// What a value says about the limits.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Standing {
     Inside,
     Outside,
@@ -18,6 +18,8 @@ pub(crate) enum Standing {
     Doubtful,
     /// It comes from only so many requests.
     TooFew(u64),
+    /// The quantile is somewhere above this last edge, and so is a limit.
+    Open(f64),
 }
 
 /// Sums of the columns of [`super::Requests`].
@@ -56,7 +58,7 @@ impl<'a> Window<'a> {
             }
             (lower, below) = (edge, up_to);
         }
-        // The last edge itself would pass a limit at that edge, however slow the requests are.
+        // The bucket has no upper edge. The last edge itself would pass a limit at that edge, however slow the requests are.
         2.0 * lower
     }
 
@@ -75,6 +77,12 @@ impl<'a> Window<'a> {
     pub(super) fn standing(&self, rule: &Threshold) -> Standing {
         if self.sums[0] < rule.min_requests {
             return Standing::TooFew(self.sums[0]);
+        }
+        if let Some(&last) = self.edges.last()
+            && 1.0 - self.share(self.edges.len()) < rule.quantile
+            && rule.range.max.or(rule.range.min).is_some_and(|highest| highest > last)
+        {
+            return Standing::Open(last);
         }
         let level = self.level(rule.quantile);
         let Some(limit) = rule.range.nearest(level).filter(|_| rule.range.excess(level) > 0.0) else {

@@ -6,9 +6,9 @@ use serde::Deserialize;
 use suture_rollout::judge::Limits;
 use suture_rollout::{Action, Labels};
 
-use super::values::Span;
+use super::values::{Limit, MIB, Span};
 use crate::history::NAME_BYTES_MAX;
-use crate::rule::{Counted, GateRule, Range, Rule, Slo, Threshold};
+use crate::rule::{Counted, GateRule, Range, Rule, Slo, Threshold, Unit};
 
 const QUANTILE: f64 = 0.99;
 /// It uses up 2 % of a month's budget in an hour.
@@ -28,12 +28,12 @@ pub(super) struct GateTable {
     tolerated_ratio: Option<f64>,
     min_requests: Option<u64>,
     slower_than: Option<Span>,
-    min: Option<f64>,
-    max: Option<f64>,
+    min: Option<Limit>,
+    max: Option<Limit>,
     #[serde(rename = "for")]
     grace: Option<Span>,
     quantile: Option<f64>,
-    objective: Option<f64>,
+    objective: Option<Limit>,
     burn_rate: Option<f64>,
     window: Option<Span>,
 }
@@ -78,16 +78,17 @@ impl GateTable {
             (None, Some(signal), None, None, None) => {
                 let quantile = self.quantile.take().unwrap_or(QUANTILE);
                 require(quantile > 0.0 && quantile < 1.0, "give a `quantile` between 0 and 1")?;
-                let (min_requests, range) = (self.min_requests()?, self.range()?);
+                let (min_requests, range) = (self.min_requests()?, self.range(1.0, MIB)?);
                 Ok(Rule::Threshold(Threshold { signal: name(signal)?, quantile, min_requests, range }))
             }
             (None, None, Some(signal), None, None) => self.slo(signal).map(Rule::Slo),
             (None, None, None, Some(query), None) => {
                 require(!query.trim().is_empty(), "the query is empty")?;
-                Ok(Rule::PromQl(query, self.range()?))
+                // Prometheus counts in seconds, ratios and bytes.
+                Ok(Rule::PromQl(query, self.range(100.0, 1.0)?))
             }
             (None, None, None, None, Some(labels)) => {
-                Ok(Rule::Alerts(labels, Range { min: None, max: Some(0.0), grace: self.grace() }))
+                Ok(Rule::Alerts(labels, Range { min: None, max: Some(0.0), unit: None, grace: self.grace() }))
             }
             _ => Err("give one of `compare`, `threshold`, `slo`, `promql` and `alerts`".into()),
         }
@@ -109,16 +110,28 @@ impl GateTable {
         self.grace.take().map_or(Duration::ZERO, |span| span.0)
     }
 
-    fn range(&mut self) -> Result<Range, String> {
-        let (min, max) = (self.min.take(), self.max.take());
+    /// A value of 1 stands for so many `percent`, or so many `bytes`.
+    fn range(&mut self, percent: f64, bytes: f64) -> Result<Range, String> {
+        let limits = [self.min.take(), self.max.take()];
+        let mut units = limits.iter().filter_map(|limit| limit.as_ref()?.1);
+        let unit = units.next();
+        require(units.all(|other| Some(other) == unit), "give `min` and `max` in the same kind of unit")?;
+        let [min, max] = limits.map(|limit| {
+            limit.map(|Limit(value, unit)| match unit {
+                Some(Unit::Percent) => value / percent,
+                Some(Unit::Size) => value / bytes,
+                Some(Unit::Time) | None => value,
+            })
+        });
         require(min.or(max).is_some(), "give `max`, `min` or both")?;
         require(min.into_iter().chain(max).all(f64::is_finite), "give finite limits")?;
         require(min.zip(max).is_none_or(|(min, max)| min <= max), "give a `min` that isn't above `max`")?;
-        Ok(Range { min, max, grace: self.grace() })
+        Ok(Range { min, max, unit, grace: self.grace() })
     }
 
     fn slo(&mut self, signal: String) -> Result<Slo, String> {
-        let objective = self.objective.take().filter(|percent| (50.0..100.0).contains(percent));
+        let objective = self.objective.take().filter(|limit| matches!(limit.1, None | Some(Unit::Percent)));
+        let objective = objective.map(|limit| limit.0).filter(|percent| (50.0..100.0).contains(percent));
         let objective = objective.ok_or("give an `objective` from 50 to below 100 percent, such as 99.9")?;
         let burn_rate = self.burn_rate.take().unwrap_or(BURN_RATE);
         let outage = 100.0 / (100.0 - objective);

@@ -122,7 +122,7 @@ fn no_doubt_stays_when_the_control_is_gone() {
     let mut fleet = fleet(&[errors(1)]);
     says(&fleet.run(12, &[errors(2), errors(1)]), "Unsure", "");
     fleet.patched = 3;
-    says(&fleet.run(1, &[errors(1)]), "Wait", "no unpatched node is left");
+    says(&fleet.run(5, &[errors(1)]), "Pass", "no unpatched node is left");
 }
 
 #[test]

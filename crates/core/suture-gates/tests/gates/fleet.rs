@@ -18,6 +18,7 @@ pub(crate) struct Fleet {
     /// The first so many nodes are patched.
     pub(crate) patched: usize,
     pub(crate) report_every: u64,
+    pub(crate) overtaken_by: Option<&'static str>,
     names: Vec<String>,
 }
 
@@ -44,7 +45,11 @@ pub(crate) fn says(verdict: &Verdict, kind: &str, part: &str) {
 
 impl Fleet {
     pub(crate) fn new(nodes: usize, gate: &str) -> Self {
-        let file = PlanFile::parse(&format!("{STAGES}[[gate]]\nname = 'g'\n{gate}")).unwrap();
+        Self::planned(nodes, &format!("{STAGES}[[gate]]\nname = 'g'\n{gate}"))
+    }
+
+    pub(crate) fn planned(nodes: usize, plan: &str) -> Self {
+        let file = PlanFile::parse(plan).unwrap();
         let mut names: Vec<_> = (0..nodes).map(|node| format!("n{node}")).collect();
         names.sort();
         let (gates, history) = (Gates::new(&file), History::default());
@@ -56,6 +61,7 @@ impl Fleet {
             now: Timestamp::UNIX_EPOCH,
             patched: 0,
             report_every: 1,
+            overtaken_by: None,
             names,
         }
     }
@@ -87,7 +93,13 @@ impl Fleet {
     pub(crate) fn tick(&mut self) -> Verdict {
         let mut canary: Vec<&str> = self.names.iter().map(String::as_str).collect();
         let control = canary.split_off(self.patched);
-        let arms = Arms { stage: self.patched.clamp(1, 3) - 1, canary, control };
+        let arms = Arms {
+            stage: self.patched.clamp(1, 3) - 1,
+            canary,
+            control,
+            overtaken_by: self.overtaken_by,
+            ..Arms::default()
+        };
         self.gates.tick(self.clock, self.now, &self.history, &arms).remove(0).1
     }
 

@@ -123,7 +123,88 @@ fn an_objective_for_latency_needs_its_bucket_edge() {
     says(&run("100ms"), "Wait", "edge at 0.1 s");
 }
 
+#[test]
+fn a_quantile_in_the_open_bucket_is_missing_data_unless_the_limit_is_below_it() {
+    for (limits, kind) in [
+        ("max = 0.3", "Wait"),
+        ("max = 9", "Wait"),
+        ("min = 0.3", "Wait"),
+        ("max = 0.25", "Fail"),
+        ("min = 0.1", "Pass"),
+    ] {
+        says(
+            &fleet(&format!("threshold = 'errors'\n{limits}")).run(12, &[latency([0, 0, 50, 50])]),
+            kind,
+            "",
+        );
+    }
+    let mut late = fleet("threshold = 'errors'\nmax = 9\nquantile = 0.9");
+    says(&late.run(300, &[latency([95, 0, 0, 5])]), "Pass", "");
+    says(&late.run(3, &[latency([0, 0, 0, 100])]), "Wait", "above the last bucket edge, 0.25");
+}
+
+#[test]
+fn limits_take_units() {
+    let run = |max, reading| fleet(&format!("threshold = 'errors'\nmax = '{max}'")).run(12, &[reading]);
+    says(&run("2.5 %", errors(9)), "Fail", "at most 2.5");
+    says(&run("50ms", latency([0, 0, 100, 0])), "Fail", "at most 0.05");
+    says(&run("2GiB", Gauge(2049.0)), "Fail", "at most 2048");
+    says(&run("50ms", errors(0)), "Wait", "give a percentage");
+    says(&run("25%", latency([100, 0, 0, 0])), "Wait", "give a time");
+    says(&answer(&mut fleet("promql = 'x'\nmax = '25%'"), &[0.3]), "Fail", "at most 0.25");
+    says(&fleet("slo = 'errors'\nobjective = '99%'").run(30, &[errors(1)]), "Pass", "at rate 1,");
+}
+
+#[test]
+fn a_query_waits_for_each_patched_node() {
+    let run = |query: &str, answer: &[&str], census: &[&str]| {
+        let mut fleet = Fleet::new(11, &format!("promql = '{query}'\nmax = 1")).after(1, &[NOTHING]);
+        fleet.patched = 3;
+        fleet.run(2, &[NOTHING]);
+        for (name, nodes) in [("g", answer), ("g/nodes", census)] {
+            let series = |node: &&str| {
+                (if node.is_empty() { String::new() } else { format!("x{{a=\"b\",n=\"{node}:80\"}}") }, 1.0)
+            };
+            fleet.gates.answer(fleet.clock, name, Ok(nodes.iter().map(series).collect()));
+        }
+        fleet.tick()
+    };
+    let (plain, all, some) = (r#"x{n=~"$canary:80"}"#, ["n0", "n1", "n10"], ["n0", "n10"]);
+    says(&run(plain, &all, &all), "Pass", "");
+    says(&run(plain, &some, &all), "Wait", "no series of n1");
+    says(&run(&format!("sum({plain})"), &[""], &all), "Pass", "");
+    says(&run(&format!("sum({plain})"), &[""], &some), "Wait", "no series of n1");
+    says(&run(&format!("topk(1, {plain})"), &["n0"], &all), "Pass", "");
+    says(&run(&format!("sum({plain}) or vector(0)"), &[""], &[]), "Pass", "");
+}
+
+#[test]
+fn the_second_query_counts_the_selectors_of_the_patched_nodes() {
+    let census = |query: &str| {
+        let arms = Arms { canary: vec!["a"], control: vec!["b"], ..Arms::default() };
+        let queries = fleet(&format!("promql = '''{query}'''\nmax = 1")).gates.queries(&arms);
+        queries.into_iter().nth(1).map(|(_, query)| query)
+    };
+    for (query, expected) in [
+        (
+            r#"sum(rate(a:b {p="}\"", i =~ "$canary"} [5m] offset 1m))"#,
+            Some(r#"count by (i) (last_over_time(a:b{p="}\"", i =~ "(?:a)"}[5m]))"#),
+        ),
+        (
+            r#"x{i=~`$canary`} or {j=~"$canary"} / x{i=~"$control"}"#,
+            Some(r#"count by (i, j) (x{i=~`(?:a)`} or {j=~"(?:a)"})"#),
+        ),
+        (r#"vector_errors{i=~"$canary"}"#, Some(r#"count by (i) (vector_errors{i=~"(?:a)"})"#)),
+        (r#"x{i!~"$canary"}"#, None),
+        (r#"absent_over_time(x{i=~"$canary"}[1m])"#, None),
+        (r#"x{i=~"$canary"#, None),
+    ] {
+        assert_eq!(census(query), expected.map(|text| Query::Prometheus(text.into())), "{query}");
+    }
+}
+
 fn answer(fleet: &mut Fleet, values: &[f64]) -> Verdict {
+    fleet.gates.answer(fleet.clock, "g/nodes", Ok(vec![("{n=\"n0\"}".into(), 1.0)]));
     fleet.gates.answer(
         fleet.clock,
         "g",
@@ -153,9 +234,10 @@ fn a_query_decides_only_on_fresh_numbers() {
 #[test]
 fn names_in_a_query_stay_names() {
     let fleet = fleet("promql = 'x{n=~\"$canary\"} / x{n=~\"$control\"}'\nmax = 1");
-    let mut arms = Arms { stage: 0, canary: vec!["a.b", "\"$control"], control: vec!["c-1"] };
+    let mut arms =
+        Arms { stage: 0, canary: vec!["a.b", "\"$control"], control: vec!["c-1"], ..Arms::default() };
     let text = r#"x{n=~"(?:a[.]b|\\x{22}\\x{24}control)"} / x{n=~"(?:c-1)"}"#;
-    assert_eq!(fleet.gates.queries(&arms), [("g".into(), Query::Prometheus(text.into()))]);
+    assert_eq!(fleet.gates.queries(&arms)[0], ("g".into(), Query::Prometheus(text.into())));
     arms.control.clear();
     assert_eq!(fleet.gates.queries(&arms), []);
     assert!(fleet.file.plan("", None).gates["g"].needs_control);

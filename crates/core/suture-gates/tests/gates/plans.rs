@@ -7,9 +7,11 @@ use suture_rollout::{Action, Quorum, Scope, Unit};
 
 use crate::fleet::STAGES;
 
+const MANUAL: &str = include_str!("../../../../../docs/reference/formats/plan.md");
+
 #[test]
 fn the_examples_of_the_manual_make_one_plan() {
-    let page = include_str!("../../../../../docs/reference/formats/plan.md");
+    let (page, _) = MANUAL.split_once("## Consensus").unwrap();
     let text: String = page.split("```").filter_map(|block| block.strip_prefix("toml")).collect();
     let plan = PlanFile::parse(&text).unwrap().plan("b", Some("p".into()));
     assert_eq!((plan.bundle.as_str(), plan.parent.as_deref(), plan.gates.len()), ("b", Some("p"), 6));
@@ -32,6 +34,17 @@ fn each_setting_reaches_the_plan() {
     let times = [plan.attempt_timeout, plan.fresh_for, plan.missing_data.0, plan.soak(0)];
     assert_eq!((times, plan.missing_data.1), ([7, 8, 9, 10].map(Duration::from_secs), Action::RollBack));
     assert_eq!(plan.deadline.map(|(at, action)| (at.as_second(), action)), Some((11, Action::Hold)));
+}
+
+#[test]
+fn the_watch_and_a_share_of_nodes_change_no_digest() {
+    let gate = "gate = [{ name = 'a', alerts = {} }]";
+    let [plain, other] = ["", "watch = { for = '1d', action = 'hold' }\nmax_unavailable = '25%'"]
+        .map(|keys| PlanFile::parse(&format!("{STAGES}{gate}\n{keys}")).unwrap());
+    assert_eq!(plain.plan("", None).digest(), other.plan("", None).digest());
+    assert_eq!(plain.watch(), (Duration::from_hours(1), Action::Tell));
+    assert_eq!(other.watch(), (Duration::from_hours(24), Action::Hold));
+    assert_eq!([3, 11, 400].map(|nodes| other.max_unavailable(nodes)), [1, 2, 100]);
 }
 
 #[test]
@@ -58,6 +71,12 @@ fn mistakes_name_their_line() {
     for (line, part) in [
         ("colour = 1", "unknown field `colour`"),
         ("attempts = 0", "above zero"),
+        ("max_unavailable = 0", "above zero"),
+        ("max_unavailable = '0%'", "whole share"),
+        ("watch = { after = '1h' }", "unknown field `after`"),
+        ("gate = [{ name = 'a', threshold = 'a', max = '5' }]", "not a limit"),
+        ("gate = [{ name = 'a', threshold = 'a', min = '5%', max = '9s' }]", "same kind of unit"),
+        ("gate = [{ name = 'a', threshold = 'a', max = 'nan%' }]", "finite"),
         ("group_limits = { 'a b' = 0 }", "group a b"),
         ("fresh_for = '-1s'", "not a time"),
         ("missing_data = { after = '1s' }", "as long as fresh_for"),
@@ -91,7 +110,7 @@ fn a_gate_that_could_never_work_is_refused() {
 
 #[test]
 fn the_examples_on_consensus_make_one_plan() {
-    let page = include_str!("../../../../../docs/reference/formats/plan-consensus.md");
+    let (_, page) = MANUAL.split_once("## Consensus").unwrap();
     let text: String = page.split("```").filter_map(|block| block.strip_prefix("toml")).collect();
     let plan = PlanFile::parse(&text).unwrap().plan("", None);
     assert_eq!(plan.stages.iter().map(|stage| stage.is_dark).collect::<Vec<_>>(), [true, true, false]);

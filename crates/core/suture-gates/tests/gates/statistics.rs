@@ -6,7 +6,8 @@ const RUNS: u32 = 40;
 
 /// The seconds until each failure, ascending.
 fn failures(scenario: &Scenario) -> Vec<usize> {
-    let mut seconds: Vec<_> = (0..RUNS).filter_map(|seed| traces::gates(&scenario.trace(seed))).collect();
+    let mut seconds: Vec<_> =
+        (0..RUNS).filter_map(|seed| traces::gates(&scenario.trace(seed)).failure).collect();
     seconds.sort_unstable();
     seconds
 }
@@ -30,6 +31,28 @@ fn bad_patches_are_found_soon() {
         assert!(
             seconds.len() >= least && seconds[seconds.len() / 2] <= median,
             "{}: {seconds:?}",
+            scenario.name
+        );
+    }
+}
+
+#[test]
+fn ordinary_days_rarely_take_a_patch_back() {
+    let fails = |scenario: Scenario| {
+        (0..4).filter(move |seed| traces::gates(&scenario.trace(*seed)).failure.is_some())
+    };
+    let failed = traces::ORDINARY.map(|scenario| (scenario.name, fails(scenario).count()));
+    assert!(failed.iter().map(|row| row.1).sum::<usize>() <= 1, "{failed:?}");
+}
+
+#[test]
+fn harm_that_the_judge_misses_stops_the_rollout() {
+    for (scenario, latest) in traces::HIDDEN.iter().zip([20, 320, 15, 15, 20, 20]) {
+        let outcome = traces::gates(&scenario.trace(0));
+        let stop = outcome.failure.or(outcome.hold);
+        assert!(
+            outcome.judge.is_none() && stop.is_some_and(|at| at <= latest),
+            "{}: {outcome:?}",
             scenario.name
         );
     }

@@ -28,6 +28,7 @@ const SPREAD: f64 = 0.6;
 const P90: f64 = 1.2816;
 
 #[derive(Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Scenario {
     pub(crate) name: &'static str,
     /// Whether slow requests are counted, and the factors below multiply latency. Otherwise errors are.
@@ -50,6 +51,30 @@ pub(crate) struct Scenario {
     drift: bool,
     /// Whether the load of both sides rises and falls.
     day_and_night: bool,
+    /// What else happens.
+    day: Day,
+    /// Whether all nodes get the patch at once, so that no control is left.
+    is_alone: bool,
+}
+
+/// Unless it comes with the patch, each begins in a random second after it.
+#[derive(Clone, Copy, PartialEq)]
+enum Day {
+    Plain,
+    /// All traffic fades away within so many seconds.
+    Night(usize),
+    /// The canary's traffic goes to the other nodes.
+    Drain,
+    /// The canary's traffic goes to nodes outside the plan.
+    Departure,
+    /// Each node has requests for about ten seconds at a time, and none for about forty.
+    Spells,
+    /// Half of all requests fail for a minute.
+    Outage,
+    /// The canary serves nothing from so many seconds after the patch on.
+    Hang(usize),
+    /// Half of all requests fail from the patch on.
+    Poison,
 }
 
 const ERRORS: Scenario = Scenario {
@@ -64,6 +89,8 @@ const ERRORS: Scenario = Scenario {
     stalls: 0.0,
     drift: false,
     day_and_night: false,
+    day: Day::Plain,
+    is_alone: false,
 };
 const LATENCY: Scenario = Scenario { name: "latency: no change", latency: true, ..ERRORS };
 
@@ -106,6 +133,40 @@ pub(crate) const BAD: [Scenario; 9] = [
     Scenario { name: "latency rises to + 30 %", effect: 1.3, onset: [0.0, 600.0], ..LATENCY },
 ];
 
+const ALONE: Scenario = Scenario { is_alone: true, ..ERRORS };
+
+/// Good patches on days that look like harm to the rules beside the judge.
+pub(crate) const ORDINARY: [Scenario; 12] = [
+    Scenario { name: "all traffic fades away", day: Day::Night(300), ..ERRORS },
+    Scenario { name: "all traffic ends at once", day: Day::Night(1), ..ERRORS },
+    Scenario { name: "somebody drains the canary", day: Day::Drain, ..ERRORS },
+    Scenario { name: "the canary's traffic leaves the plan", day: Day::Departure, ..ERRORS },
+    Scenario { name: "traffic comes in spells", day: Day::Spells, ..ERRORS },
+    Scenario { name: "an outage of a minute", day: Day::Outage, ..ERRORS },
+    Scenario { name: "no control: errors drift", drift: true, ..ALONE },
+    Scenario { name: "no control: bursts begin", burst: [1.0, 10.0], ..ALONE },
+    Scenario { name: "no control: 2 requests a second", rates: [2.0; 2], ..ALONE },
+    Scenario {
+        name: "no control: latency drifts, stalls",
+        latency: true,
+        drift: true,
+        stalls: 1.0 / 60.0,
+        ..ALONE
+    },
+    Scenario { name: "no control: all traffic fades away", day: Day::Night(300), ..ALONE },
+    Scenario { name: "no control: an outage of a minute", day: Day::Outage, ..ALONE },
+];
+
+/// Bad patches that no control shows.
+pub(crate) const HIDDEN: [Scenario; 6] = [
+    Scenario { name: "the canary hangs", day: Day::Hang(0), ..ERRORS },
+    Scenario { name: "the canary hangs from second 300", day: Day::Hang(300), ..ERRORS },
+    Scenario { name: "half of all requests fail", day: Day::Poison, ..ERRORS },
+    Scenario { name: "no control: half of all requests fail", day: Day::Poison, ..ALONE },
+    Scenario { name: "no control: errors × 10 on all", effect: 10.0, ..ALONE },
+    Scenario { name: "no control: latency × 2 on all", latency: true, effect: 2.0, ..ALONE },
+];
+
 /// What each node served in each second.
 pub(crate) struct Trace {
     /// The signal that the scenario is about.
@@ -113,6 +174,54 @@ pub(crate) struct Trace {
     /// The plan's other signal, which doesn't change.
     other: Vec<[Counts; 3]>,
     latency: bool,
+    is_alone: bool,
+}
+
+impl Day {
+    /// Changes the requests of the errors and of the latency.
+    fn change(self, random: &mut Xoshiro256PlusPlus, mut signals: [&mut Vec<[Counts; 3]>; 2]) {
+        let end = signals[0].len();
+        let begins = match self {
+            Self::Hang(after) => SECONDS + after,
+            Self::Poison => SECONDS,
+            Self::Spells => 0,
+            _ => random.random_range(SECONDS..end),
+        };
+        let mut is_busy = [true; 3];
+        for second in begins..end {
+            is_busy = is_busy.map(|is_busy| is_busy != random.random_bool(if is_busy { 0.1 } else { 0.025 }));
+            for (signal, seconds) in signals.iter_mut().enumerate() {
+                let nodes = &mut seconds[second];
+                match self {
+                    Self::Night(length) => {
+                        let left = (begins + length).saturating_sub(second + 1) as u32;
+                        let mut kept = |count| {
+                            (0..count).filter(|_| random.random_ratio(left, length as u32)).count() as u32
+                        };
+                        for node in nodes {
+                            let bad = kept(node.bad);
+                            *node = Counts { requests: bad + kept(node.requests - node.bad), bad };
+                        }
+                    }
+                    Self::Drain => {
+                        let Counts { requests, bad } = std::mem::take(&mut nodes[0]);
+                        nodes[2] = Counts { requests: nodes[2].requests + requests, bad: nodes[2].bad + bad };
+                    }
+                    Self::Departure | Self::Hang(_) => nodes[0] = Counts::default(),
+                    Self::Spells => {
+                        *nodes =
+                            [0, 1, 2].map(|node| if is_busy[node] { nodes[node] } else { Counts::default() })
+                    }
+                    Self::Outage | Self::Poison
+                        if signal == 0 && (self == Self::Poison || second < begins + 60) =>
+                    {
+                        *nodes = nodes.map(|node| Counts { bad: node.requests / 2, ..node });
+                    }
+                    Self::Plain | Self::Outage | Self::Poison => {}
+                }
+            }
+        }
+    }
 }
 
 impl Scenario {
@@ -120,9 +229,10 @@ impl Scenario {
         let mut random = Xoshiro256PlusPlus::seed_from_u64(seed.into());
         let seconds = 2 * SECONDS + if self.effect > 1.0 { 0 } else { SECOND_STAGE };
         let other = Self { latency: !self.latency, rates: self.rates, ..ERRORS };
-        let [own, other] = [self, &other]
+        let [mut own, mut other] = [self, &other]
             .map(|signal| (0..seconds).map(|second| signal.sample(&mut random, second)).collect());
-        Trace { own, other, latency: self.latency }
+        self.day.change(&mut random, [&mut own, &mut other]);
+        Trace { own, other, latency: self.latency, is_alone: self.is_alone }
     }
 
     fn sample(&self, random: &mut Xoshiro256PlusPlus, second: usize) -> [Counts; 3] {
@@ -145,32 +255,62 @@ impl Scenario {
             Counts { requests: (bad + count(rate * load * (1.0 - share))) as u32, bad: bad as u32 }
         };
         let half = self.rates[1] / 2.0;
-        [node(self.rates[0], self.bias * effect * stall[0]), node(half, stall[1]), node(half, stall[1])]
+        let others = if self.is_alone { effect * stall[1] } else { stall[1] };
+        [node(self.rates[0], self.bias * effect * stall[0]), node(half, others), node(half, others)]
     }
 }
 
-/// The seconds from the patch until a gate of a usual plan fails.
-pub(crate) fn gates(trace: &Trace) -> Option<usize> {
+/// The seconds from the patch until the gates of a usual plan stop the rollout.
+#[derive(Debug, Default)]
+pub(crate) struct Outcome {
+    /// A gate fails.
+    pub(crate) failure: Option<usize>,
+    /// The judge finds the canary worse than the control. The other rules don't change what it sees.
+    pub(crate) judge: Option<usize>,
+    /// A gate suspects the patch, and so holds the rollout.
+    pub(crate) hold: Option<usize>,
+}
+
+pub(crate) fn gates(trace: &Trace) -> Outcome {
     let (mut gates, mut history) = (Gates::new(&PlanFile::parse(PLAN).unwrap()), History::default());
     let (errors, latency) =
         if trace.latency { (&trace.other, &trace.own) } else { (&trace.own, &trace.other) };
-    let fails = |second: &usize| {
-        let clock = Duration::from_secs(*second as u64 + 1);
-        for ((name, Counts { requests, bad }), slow) in
-            NODES.into_iter().zip(errors[*second]).zip(latency[*second])
-        {
+    let mut outcome = Outcome::default();
+    for (second, (errors, latency)) in errors.iter().zip(latency).enumerate() {
+        let clock = Duration::from_secs(second as u64 + 1);
+        for ((name, Counts { requests, bad }), slow) in NODES.into_iter().zip(*errors).zip(latency) {
             let histogram =
                 Reading::Histogram { edges: vec![0.1], counts: vec![slow.requests - slow.bad, slow.bad] };
             let signals =
                 [("errors".into(), Reading::Counts { requests, bad }), ("latency".into(), histogram)].into();
             history.add(name, clock, &[Sample { sequence: clock.as_secs(), age_ms: 0, signals }]);
         }
-        let (canary, control) = NODES.split_at(second / SECONDS);
-        let arms =
-            Arms { stage: canary.len().saturating_sub(1), canary: canary.into(), control: control.into() };
-        let is_failure = |(_, verdict): &_| matches!(verdict, Verdict::Fail(_));
-        second + 1 >= SECONDS
-            && gates.tick(clock, Timestamp::UNIX_EPOCH + clock, &history, &arms).iter().any(is_failure)
-    };
-    (0..errors.len()).find(fails).map(|second| second + 1 - SECONDS)
+        let Some(since_patch) = (second + 1).checked_sub(SECONDS) else { continue };
+        let patched = second / SECONDS;
+        let (canary, control) =
+            NODES.split_at(if trace.is_alone && patched > 0 { NODES.len() } else { patched });
+        let arms = Arms {
+            stage: patched.saturating_sub(1),
+            canary: canary.into(),
+            control: control.into(),
+            ..Arms::default()
+        };
+        for (_, verdict) in gates.tick(clock, Timestamp::UNIX_EPOCH + clock, &history, &arms) {
+            let note = |first: &mut Option<usize>| _ = first.get_or_insert(since_patch);
+            match verdict {
+                Verdict::Fail(text) => {
+                    note(&mut outcome.failure);
+                    if text.contains("which chance shows") {
+                        note(&mut outcome.judge);
+                    }
+                }
+                Verdict::Suspect(_) => note(&mut outcome.hold),
+                _ => {}
+            }
+        }
+        if outcome.judge.is_some() {
+            break;
+        }
+    }
+    outcome
 }

@@ -103,6 +103,7 @@ impl Rollout {
                     self.raise(Alarm::Gate(name.clone()), action, format!("gate {name} failed: {text}"));
                 }
             }
+            Verdict::Suspect(text) => self.suspect(&name, action, text),
             Verdict::Pass(_) if self.has_failed(&name) => self.record(Event::GateRecovered(name.clone())),
             _ => {}
         }

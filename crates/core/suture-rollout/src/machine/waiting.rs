@@ -65,9 +65,7 @@ impl Rollout {
             match self.fresh_verdict(name) {
                 Some(Verdict::Pass(_)) => None,
                 None | Some(Verdict::Wait(_)) if gate.needs_control && !has_control => None,
-                Some(Verdict::Wait(text) | Verdict::Unsure(text) | Verdict::Fail(text)) => {
-                    Some((name, text.as_str()))
-                }
+                Some(other) => Some((name, other.text())),
                 None => Some((name, "it has no fresh verdict")),
             }
         })
@@ -148,7 +146,8 @@ impl Rollout {
         };
         blockers.retain(|blocker| match blocker {
             Blocker::Gate(gate, _) => {
-                !self.has_failed(gate) && !matches!(self.fresh_verdict(gate), Some(Verdict::Unsure(_)))
+                !self.has_failed(gate)
+                    && !matches!(self.fresh_verdict(gate), Some(Verdict::Unsure(_) | Verdict::Suspect(_)))
             }
             other => matches!(other, Blocker::Silent(_) | Blocker::Differs(_) | Blocker::Away(..)),
         });

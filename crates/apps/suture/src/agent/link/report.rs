@@ -130,6 +130,7 @@ impl Reporter<'_> {
         Some(NodeReport {
             patches: shared.outbox.patches.clone()?,
             groups: shared.outbox.groups.clone(),
+            signals: Sampler::names(&shared.outbox.signals),
             sequence: self.sequence.take(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             machine: Some(machine()),

@@ -1,6 +1,7 @@
 //! `suture rollout create` and `upload`: sends a bundle with its statements, and plans its rollout.
 
 use std::path::Path;
+use std::time::Duration;
 
 use serde_json::json;
 use suture_fleet_api::act::{Command, Steering, digest};
@@ -8,8 +9,9 @@ use suture_fleet_api::view::Approvals;
 use suture_host::trust::statement_file::StatementFile;
 use suture_host::{Failure, files};
 use suture_text::page::{INDENT, Look, Page, Tone, clean};
+use suture_transport::OperatorClient;
 
-use super::{done, plan, status, view};
+use super::{done, fit, plan, status, view};
 use crate::args::rollout::CreateArgs;
 use crate::commands::bundle;
 use crate::commands::connection::{Connection, document};
@@ -18,11 +20,14 @@ use crate::exit::Exit;
 
 pub(super) fn run(server: &Connection<'_>, args: &CreateArgs, console: &Console) -> Result<Exit, Failure> {
     let (name, reason) = (&args.steer.rollout.name, &args.steer.reason);
-    let (plan, _) = plan::read(&args.plan)?;
-    let (bundle, approvals) = send(server, &args.bundle, args.statements.as_deref(), console)?;
+    let (plan, file) = plan::read(&args.plan)?;
+    let upload = Upload::read(&args.bundle, args.statements.as_deref(), console)?;
+    fit::check_deadline(&args.plan, &file, server.expiry(Duration::ZERO)?)?;
+    let fit = fit::hold(&args.plan, &file, &server.ask(OperatorClient::fleet)?, &args.fit)?;
+    let (bundle, approvals) = upload.send(server)?;
     server.act(Command::Create { rollout: name.clone(), bundle: bundle.clone(), plan }, reason)?;
     let planned = view(server, &args.steer.rollout)?;
-    let warnings = [planned.blockers, planned.warnings].concat();
+    let warnings = [&planned.blockers[..], &planned.warnings, &fit.warnings].concat();
     let mut next = format!("start it with `suture rollout start {name}`");
     if !approvals.missing.is_empty() {
         next = format!(
@@ -43,8 +48,19 @@ pub(super) fn run(server: &Connection<'_>, args: &CreateArgs, console: &Console)
     } else {
         format!("{name} is planned; {next}")
     };
-    let answer = json!({ "name": name, "bundle": bundle, "approvals": approvals, "started": args.start, "warnings": warnings });
-    console.answer(&document(answer), |look| text(&outcome, &warnings, &approvals, look))?;
+    let answer = json!({
+        "name": name,
+        "bundle": bundle,
+        "approvals": approvals,
+        "started": args.start,
+        "warnings": warnings,
+        "understood": fit::understood(&file, &fit),
+    });
+    console.answer(&document(answer), |look| {
+        let mut page = page(&outcome, &warnings, &approvals, look);
+        fit::show(&mut page, &file, &fit);
+        page.finish()
+    })?;
     Ok(Exit::Done)
 }
 
@@ -57,7 +73,7 @@ pub(super) fn upload(
     let (bundle, approvals) = send(server, path, statements, console)?;
     let answer = document(json!({ "bundle": bundle, "approvals": approvals }));
     console.answer(&answer, |look| {
-        text(&format!("the server has bundle {bundle:.12}"), &[], &approvals, look)
+        page(&format!("the server has bundle {bundle:.12}"), &[], &approvals, look).finish()
     })?;
     Ok(Exit::Done)
 }
@@ -69,30 +85,47 @@ pub(in crate::commands) fn send(
     statements: Option<&Path>,
     console: &Console,
 ) -> Result<(String, Approvals), Failure> {
-    let bytes = files::read_bundle(path)?;
-    bundle::require_sound(path, &bytes)?;
-    let file = StatementFile::of(path, statements);
-    file.require_exists()?;
-    let statements = if let Some(absent) = file.absent() {
-        console.note(&absent);
-        Vec::new()
-    } else {
-        files::read_lines_up_to(file.path(), "the statements file", suture_trust::FILE_LEN_MAX as u64)?
-    };
-    let bundle = digest(&bytes);
-    let mut approvals = server.ask(|client, login| client.upload_bundle(login, &bytes))?;
-    if !statements.is_empty() {
-        approvals = server.ask(|client, login| client.upload_statements(login, &bundle, &statements))?;
-    }
-    Ok((bundle, approvals))
+    Upload::read(path, statements, console)?.send(server)
 }
 
-fn text(outcome: &str, warnings: &[String], approvals: &Approvals, look: &Look) -> String {
+/// A bundle and its statements.
+struct Upload {
+    bundle: Vec<u8>,
+    statements: Vec<u8>,
+}
+
+impl Upload {
+    fn read(path: &Path, statements: Option<&Path>, console: &Console) -> Result<Self, Failure> {
+        let bytes = files::read_bundle(path)?;
+        bundle::require_sound(path, &bytes)?;
+        let file = StatementFile::of(path, statements);
+        file.require_exists()?;
+        let statements = if let Some(absent) = file.absent() {
+            console.note(&absent);
+            Vec::new()
+        } else {
+            files::read_lines_up_to(file.path(), "the statements file", suture_trust::FILE_LEN_MAX as u64)?
+        };
+        Ok(Self { bundle: bytes, statements })
+    }
+
+    fn send(&self, server: &Connection<'_>) -> Result<(String, Approvals), Failure> {
+        let bundle = digest(&self.bundle);
+        let mut approvals = server.ask(|client, login| client.upload_bundle(login, &self.bundle))?;
+        if !self.statements.is_empty() {
+            approvals =
+                server.ask(|client, login| client.upload_statements(login, &bundle, &self.statements))?;
+        }
+        Ok((bundle, approvals))
+    }
+}
+
+fn page(outcome: &str, warnings: &[String], approvals: &Approvals, look: &Look) -> Page {
     let mut page = Page::new(*look);
     page.line(&clean(outcome));
     for warning in warnings {
         page.prose(INDENT, "warning:", Tone::Warn, warning);
     }
     status::approvals(&mut page, approvals, status::Detail::Full);
-    page.finish()
+    page
 }

@@ -113,6 +113,17 @@ pub(super) fn text(view: &RolloutView, look: &Look, detail: Detail) -> String {
             Detail::Full => gates::full(&mut page, &view.gates),
             Detail::Brief => gates::brief(&mut page, &view.gates),
         }
+        if view.summary.state == RolloutState::Completed && detail == Detail::Full {
+            let left = view
+                .watch_left
+                .map(|left| format!("they go on for {}", words::time(Duration::from_secs(left))));
+            page.prose(
+                INDENT,
+                "",
+                Tone::Faint,
+                left.as_deref().unwrap_or("they have ended, with these verdicts"),
+            );
+        }
     }
     if let Some(activation) = &view.activation {
         detail.heading(&mut page, "Activation");

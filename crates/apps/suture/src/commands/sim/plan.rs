@@ -15,7 +15,9 @@ use crate::console::{Console, Progress};
 use crate::exit::Exit;
 
 pub(super) fn run(args: &SimPlanArgs, console: &Console) -> Result<Exit, Failure> {
-    let (_, plan) = rollout::plan::read(&args.plan)?;
+    let (_, file) = rollout::plan::read(&args.plan)?;
+    let mut plan = file.plan("", None);
+    plan.max_unavailable = file.max_unavailable(args.nodes);
     let SimPlanArgs { nodes, requests, errors, restart, .. } = *args;
     let progress = Progress::start("simulating the plan and its alternatives");
     let forecast = Forecast::of(&plan, Assumptions { nodes, requests, error_rate: errors / 100.0, restart });
