@@ -41,6 +41,7 @@ pub fn check(path: &Path) -> Result<(), Failure> {
     let (ca, _) = keys::read(&directory)?;
     ca.server_config(&settings.names, Timestamp::now()).map_err(|error| unusable(path, &error))?;
     Trust::read(directory.join(&settings.trust), ca.fleet_id(), settings.roles.clone())?;
+    Store::check(&settings.database).map_err(no_database)?;
     Services::of(&settings).map(drop).map_err(|error| unusable(path, &error))
 }
 

@@ -87,7 +87,8 @@ impl<'a> Survey<'a> {
     /// Whether one of `nodes`, or a pool of the plan, has all of these labels.
     fn labels(&mut self, place: &str, labels: &Labels, nodes: &[&NodeView]) -> bool {
         let pools = self.pools.iter().copied().filter(|pool| pool.has(&self.file.plan.labels));
-        if labels.is_empty() || nodes.iter().map(|view| &view.node).chain(pools).any(|node| node.has(labels)) {
+        if labels.is_empty() || nodes.iter().map(|view| &view.node).chain(pools).any(|node| node.has(labels))
+        {
             return true;
         }
         let pair = |(name, value)| format!("{name}={value}");

@@ -26,12 +26,21 @@ pub struct Store(Box<dyn Engine>);
 impl Store {
     /// Opens a SQLite file or a `postgresql://` URL, and creates the tables if there are none.
     pub fn open(location: &str) -> Result<Self> {
-        // A mistyped URL must not become the name of a file, which errors would show.
-        Ok(Self(if location.is_empty() || location.contains(":/") || location.contains("password=") {
+        Ok(Self(if Self::is_url(location) {
             Box::new(postgres::Postgres::open(Url::parse(location)?)?)
         } else {
             Box::new(sqlite::Sqlite::open(Path::new(location))?)
         }))
+    }
+
+    /// Finds the mistakes in the URL of a database, without a connection.
+    pub fn check(location: &str) -> Result<()> {
+        if Self::is_url(location) { Url::parse(location).map(drop) } else { Ok(()) }
+    }
+
+    /// A mistyped URL must not become the name of a file, which errors would show.
+    fn is_url(location: &str) -> bool {
+        location.is_empty() || location.contains(":/") || location.contains("password=")
     }
 
     /// Takes or renews the lease. The term stays until another holder takes it or the database fails over.

@@ -48,6 +48,9 @@ fn settings_are_checked_without_a_start() {
         fs::write(fleet.here.join("server/other.toml"), format!("{more}\n{server}")).unwrap();
         says(&fleet, "server --check --settings server/other.toml", exit, text);
     }
+    fs::write(fleet.here.join("server/other.toml"), server.replace("fleet.db", "mysql://localhost/x"))
+        .unwrap();
+    says(&fleet, "server --check --settings server/other.toml", 2, "`database`");
     let signal = "[[signal]]\npreset = 'nginx'\nlog = 'access.log'\n";
     let patch = "folder = '.'\n[[patch]]\nbundle = '*'\nprobation = '1d'\n";
     for (more, exit, text) in [

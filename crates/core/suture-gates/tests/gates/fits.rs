@@ -92,8 +92,13 @@ fn names_that_fit_nothing_come_with_the_nearest() {
 #[test]
 fn the_names_of_a_pool_count() {
     let mut fleet = fleet();
-    let pool = serde_json::json!({ "name": "p", "region": "mars", "labels": { "tier": "new" }, "groups": ["ship"] });
-    fleet.pools.push(PoolView { pool: serde_json::from_value(pool).unwrap(), left: 1, expires: jiff::Timestamp::MAX });
+    let pool =
+        serde_json::json!({ "name": "p", "region": "mars", "labels": { "tier": "new" }, "groups": ["ship"] });
+    fleet.pools.push(PoolView {
+        pool: serde_json::from_value(pool).unwrap(),
+        left: 1,
+        expires: jiff::Timestamp::MAX,
+    });
     let keys = format!("labels = {{ tier = 'new' }}\ngroup_limits = {{ ship = 2 }}\n{}", window("mars"));
     let fit = fit(&keys, &fleet);
     assert_eq!([fit.unknown, fit.warnings].concat(), [""; 0]);
