@@ -3,8 +3,12 @@ SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 CARGO ?= cargo
 CACHE ?= target/real
+# Tests and demos use the quick profile. Packages and measurements always use the shipping one.
+export PROFILE ?= dev
+# Where `make setup` puts clippy and rustfmt if rustup can't add them.
+export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test-programs test every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak rollouts model fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-pause every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak rollouts model fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -12,39 +16,35 @@ help: ## what there is
 setup: ## installs what builds and tests need, or says what to install
 	@scripts/setup
 
-test-programs:
-	RUSTC_WRAPPER=$${RUSTC_WRAPPER:-$(CURDIR)/scripts/rustc-for-tests} $(CARGO) test --release --workspace --no-run --quiet
+check: setup style ## format, lints, tidiness and the fast tests
+	@scripts/test --profile fast
 
-check: style test-programs ## format, lints, tidiness and the fast tests (needs cargo-nextest)
-	$(CARGO) nextest run --release --workspace --profile fast
-
-test: setup test-programs ## all tests; after a change of the code that patches, patchers are killed after each of their system calls
-	@if scripts/every-call due; then export SUTURE_TEST_EVERY_CALL=1; fi; \
-	if $(CARGO) nextest --version >/dev/null 2>&1; then \
-	  $(CARGO) nextest run --release --workspace --no-fail-fast && $(CARGO) test --release --workspace --doc --quiet; \
-	else \
-	  $(CARGO) test --release --workspace; \
-	fi
+test: setup ## the tests of CI; after a change of the code that patches, patchers are killed after each of their system calls
+	@if scripts/every-call due; then export SUTURE_TEST_EVERY_CALL=1; fi; scripts/test
+	$(CARGO) test --profile $(PROFILE) --workspace --doc --quiet
 	@demo/run --short
 	@scripts/test-dashboard
 	@$(MAKE) --no-print-directory test-chain
 	@demo/run --redis-cluster good-patch
-	@if unshare --net --mount true 2>/dev/null; then \
+	@if [ -n "$${SUTURE_TEST_ALL:-}" ] || unshare --net --mount true 2>/dev/null; then \
 	  demo/run --corosync good-patch near-timeout; partition=partition; \
 	else \
-	  echo 'left out: corosync and the drill partition need root'; partition=; \
+	  echo 'skipped, because they need root: corosync and the drill partition'; partition=; \
 	fi; \
 	demo/run --drill good-patch slow-patch leaking-patch stalling-patch forking-patch leader-change $$partition rule-activation
 
-every-call: setup test-programs ## kills patchers after each of their system calls, and notes that this code has been tried so (two minutes)
-	SUTURE_TEST_EVERY_CALL=1 $(CARGO) test --release --package suture --test livepatch -- killed interruption
+test-pause: setup ## the tests that stop processes, with the program as it is shipped
+	@PROFILE=release scripts/test --test livepatch --test cli
+
+every-call: setup ## kills patchers after each of their system calls, and notes that this code has been tried so
+	SUTURE_TEST_EVERY_CALL=1 scripts/test --test livepatch killed interruption
 	@scripts/every-call done
 
-real: setup test-programs ## patches nginx, haproxy, unbound, memcached and libexpat under load (half an hour)
+real: setup ## patches nginx, haproxy, unbound, memcached and libexpat under load (half an hour)
 	$(CARGO) test --release --package suture --test real_programs -- --ignored
 
 demo: setup ## puts security updates into a stock redis under load, and takes them out (a quarter of an hour)
-	@demo/run
+	@PROFILE=release demo/run
 
 # The demo chain is a workspace of its own. All its targets share one build of its dependencies.
 .PHONY: chain drill drill-daemons test-chain lint-chain bench-chain
@@ -69,13 +69,14 @@ drill-daemons: setup ## drills on a corosync ring and a redis cluster, with real
 	@demo/run --corosync
 
 bench-chain: setup ## seven validators under load, patched live and by rolling restart; plot in demo/out (five minutes; the first time six more)
-	@programs=$$(demo/build-chain --optimised frame-length); \
+	@programs=$$(PROFILE=release demo/build-chain --optimised frame-length); \
 	  $(CHAIN) TMPDIR=/dev/shm CHAIN_PROGRAMS=$$programs $(CARGO) run --quiet --locked --release --bin bench-chain -- $(CURDIR)/demo/out
 
 package: setup ## a Debian package and a tarball, in target/package
-	@scripts/package
+	@PROFILE=release scripts/package
 
-try-install: package ## installs the package in a system of its own, and the program with cargo (two minutes)
+try-install: setup ## makes the package and installs it in a system of its own, and the program with cargo (two minutes)
+	@scripts/package
 	@scripts/try-package
 	@scripts/try-install
 
@@ -114,7 +115,7 @@ bench: setup ## the figures that the documents quote (about forty minutes; the f
 	$(CARGO) bench --quiet --package suture-gates --bench judge
 	$(CARGO) bench --quiet --package suture-sim --bench figures
 	@$(MAKE) --no-print-directory bench-chain
-	@demo/run --drill slow-patch stalling-patch
+	@PROFILE=release demo/run --drill slow-patch stalling-patch
 
 bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes); PARTS="sizing bad-patches rollback restart"
 	$(CARGO) build --quiet --release --package suture --package suture-bench
@@ -132,7 +133,7 @@ sim: ## a million simulated rollouts with faults and invariants (half an hour); 
 mutants: ## deletes one guard of the rollout at a time, and writes down the seed that notices (some minutes)
 	$(CARGO) bench --quiet --package suture-sim --features mutants --bench mutants
 
-fleet-kills: setup test-programs ## two hundred rollouts whose server, agents, targets and database are killed at random (some minutes)
+fleet-kills: setup ## two hundred rollouts whose server, agents, targets and database are killed at random (some minutes)
 	SUTURE_TEST_SEEDS=200 $(CARGO) test --release --package suture --test fleet kills -- --nocapture --test-threads 2
 
 soak: ## ten thousand times apply and revert on threads that sleep and on threads that run (about an hour)
@@ -149,17 +150,17 @@ kernels: ## patches services on the oldest and the newest kernel of the Debian a
 
 style:
 	$(CARGO) fmt --all --check
-	$(CARGO) clippy --release --workspace --all-targets --quiet -- -D warnings
-	$(CARGO) run --release --quiet --package xtask -- tidy
+	$(CARGO) clippy --workspace --all-targets --quiet -- -D warnings
+	$(CARGO) xtask tidy
 
 lint: style ## format, lints, tidiness, scripts, dependencies
 	@$(MAKE) --no-print-directory lint-chain
 	@scripts/lint-scripts
-	$(CARGO) run --release --quiet --package xtask -- withdrawn
+	$(CARGO) xtask withdrawn
 	@scripts/deny
 
 docs: ## documentation of all crates, warnings denied
-	RUSTDOCFLAGS='-D warnings' $(CARGO) doc --release --workspace --no-deps --document-private-items --quiet
+	RUSTDOCFLAGS='-D warnings' $(CARGO) doc --workspace --no-deps --document-private-items --quiet
 
 fuzz: ## ten minutes for each fuzz target (needs cargo-fuzz and a nightly toolchain)
 	cd fuzz && for target in $$($(CARGO) fuzz list); do $(CARGO) fuzz run --features libfuzzer $$target -- -max_total_time=600; done

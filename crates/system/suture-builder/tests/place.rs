@@ -117,10 +117,7 @@ fn what_can_not_be_asked_for() {
 #[test]
 fn without_being_root() {
     let uid = Command::new("id").arg("-u").output().unwrap().stdout;
-    if uid != b"0\n" {
-        eprintln!("not root: the other tests have shown it");
-        return;
-    }
+    assert_eq!(uid, b"0\n", "only root can become another user");
     // Other users may be unable to read the directory of this test binary.
     let here = tempfile::tempdir().unwrap();
     let (program, temporary) = (here.path().join("program"), here.path().join("tmp"));

@@ -226,11 +226,8 @@ mod tests {
     }
 
     impl Service {
-        fn new() -> Option<Self> {
-            if !nix::unistd::geteuid().is_root() {
-                eprintln!("left out: mount namespaces need root");
-                return None;
-            }
+        fn new() -> Self {
+            assert!(nix::unistd::geteuid().is_root(), "this test needs root");
             let here = tempfile::tempdir().unwrap();
             let settings = format!(
                 "version = 1\n[server]\nurls = ['https://127.0.0.1:1']\nca = 'ca'\n\
@@ -240,7 +237,7 @@ mod tests {
             let service = Self { here, groups: suture_agent::Settings::parse(&settings).unwrap().groups };
             service.shell("mkdir -p db/member/wal db/app/wal");
             service.write("old");
-            Some(service)
+            service
         }
 
         fn script(&self, script: &str) -> String {
@@ -273,7 +270,7 @@ mod tests {
 
     #[test]
     fn a_checkpoint_leaves_the_voting_state_out_and_a_restore_cannot_change_it() {
-        let Some(service) = Service::new() else { return };
+        let service = Service::new();
         let (saved, notes) = service.save(COPY).unwrap();
         assert!(notes[0].contains("without the voting state") && notes[0].contains("db/vote.json"));
         assert_eq!(service.shell("cd saved/0.checkpoint; find . -type f | sort"), "./app/wal/1 ./data");
@@ -290,7 +287,7 @@ mod tests {
 
     #[test]
     fn a_checkpoint_that_has_voting_state_or_may_have_it_is_refused() {
-        let Some(mut service) = Service::new() else { return };
+        let mut service = Service::new();
         for script in [
             "tar cf $SUTURE_CHECKPOINT db",
             "tar czf $SUTURE_CHECKPOINT db",
@@ -310,7 +307,7 @@ mod tests {
 
     #[test]
     fn a_restore_that_gets_past_the_seal_raises_a_lasting_alarm() {
-        let Some(service) = Service::new() else { return };
+        let service = Service::new();
         let (saved, _) = service.save(COPY).unwrap();
         service.shell("mkfifo begun voted");
         std::thread::scope(|scope| {

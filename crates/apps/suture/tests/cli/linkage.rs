@@ -80,9 +80,7 @@ fn opened_by(here: &Path, path: &str) -> (Option<i32>, String) {
 fn users_of_a_directory_service_have_names() {
     use std::os::unix::fs::PermissionsExt as _;
     // Only root can become somebody else.
-    if !nix::unistd::geteuid().is_root() {
-        return;
-    }
+    assert!(nix::unistd::geteuid().is_root(), "this test needs root");
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
     std::fs::set_permissions(here, std::fs::Permissions::from_mode(0o777)).unwrap();

@@ -43,9 +43,7 @@ fn a_process_is_compared_without_a_bundle_and_on_any_build() {
 
 #[test]
 fn a_process_that_the_agent_may_not_examine_is_listed() {
-    if !nix::unistd::geteuid().is_root() {
-        return eprintln!("left out: only root has capabilities that its agent can lack");
-    }
+    assert!(nix::unistd::geteuid().is_root(), "this test needs root");
     let fleet = Fleet::start("audit-hidden", "");
     let mut node = fleet.prepare_node("a", "");
     let mut agent = Command::new("setpriv");

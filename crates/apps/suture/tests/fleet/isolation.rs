@@ -17,13 +17,10 @@ pub(crate) fn is_isolated() -> bool {
         shell(Path::new("/"), "ip link set lo up");
         return true;
     }
-    if nix::unistd::geteuid().is_root() {
-        let mut again = Command::new("unshare");
-        again.args(["--net", "--mount"]).arg(std::env::current_exe().unwrap()).env(MARK, "1");
-        let output = again.args(["--exact", std::thread::current().name().unwrap()]).output().unwrap();
-        assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
-    } else {
-        eprintln!("left out: namespaces need root");
-    }
+    assert!(nix::unistd::geteuid().is_root(), "this test needs root");
+    let mut again = Command::new("unshare");
+    again.args(["--net", "--mount"]).arg(std::env::current_exe().unwrap()).env(MARK, "1");
+    let output = again.args(["--exact", std::thread::current().name().unwrap()]).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
     false
 }

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use crate::asks_three;
 use crate::support::{FLAGS, Pair, Ran, Target, compilation, finish, root, run};
-use crate::surroundings::{Helper, assert_new, assert_old, is_root, own_build, until};
+use crate::surroundings::{Helper, assert_new, assert_old, own_build, require_root, until};
 
 /// A probation that outlasts every test.
 const LONG_PROBATION: &str = "probation = \"1h\"\n";
@@ -280,9 +280,7 @@ fn somebody_s(pair: &Pair) -> Target {
 #[test]
 fn without_its_rights_the_agent_says_whom_it_can_not_patch() {
     const RIGHTS: [&str; 4] = ["+sys_ptrace", "+dac_override", "+checkpoint_restore", "+net_admin"];
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = own_build("c/answers.c");
     for missing in [None].into_iter().chain(RIGHTS.map(Some)) {
         let mut target = somebody_s(&pair);
@@ -314,9 +312,7 @@ fn without_its_rights_the_agent_says_whom_it_can_not_patch() {
 
 #[test]
 fn without_exec_events_the_agent_polls() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = own_build("c/answers.c");
     let agent = Agent::prepare(&pair, "");
     // The kernel sends exec events only in the initial network namespace.
@@ -338,9 +334,7 @@ fn without_exec_events_the_agent_polls() {
 
 #[test]
 fn a_program_in_a_container_is_patched_from_outside() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = own_build("c/answers.c");
     let agent = Agent::start(&pair, "");
     let mut command = Command::new("unshare");
@@ -352,9 +346,7 @@ fn a_program_in_a_container_is_patched_from_outside() {
 
 #[test]
 fn on_a_full_disk_the_agent_goes_on_and_says_so() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = own_build("c/answers.c");
     let agent = Agent::prepare(&pair, "probation = \"100ms\"\n");
     let state = pair.directory().join("agent");
@@ -447,11 +439,10 @@ fn bundles_that_are_too_large_or_writable_by_others_are_refused_by_name() {
     let says = |why: &str| until(why, || agent.ask(&["status"]).json["bundles"].to_string().contains(why));
     says("longer than");
     says("others may write");
-    if is_root() {
-        std::os::unix::fs::chown(agent.bundle(), Some(65534), None).unwrap();
-        set_mode(0o644);
-        says("belongs to the user with the id 65534");
-    }
+    require_root();
+    std::os::unix::fs::chown(agent.bundle(), Some(65534), None).unwrap();
+    set_mode(0o644);
+    says("belongs to the user with the id 65534");
     assert_old(&mut target);
     std::os::unix::fs::chown(agent.bundle(), Some(suture_process::effective_uid()), None).unwrap();
     set_mode(0o644);

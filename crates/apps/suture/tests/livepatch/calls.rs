@@ -85,13 +85,8 @@ fn a_program_that_answers_system_calls_itself_goes_on_doing_so() {
         pair.diff();
         for kind in ["outside", "inside"] {
             let mut target = start(&pair, &[kind]);
-            match target.ask("5").as_str() {
-                "there is no such dispatch" => {}
-                first => {
-                    assert_eq!(first, "5 42 0");
-                    back_and_forth(&pair, &mut target, |is_new| format!("{} 42 0", work(is_new)));
-                }
-            }
+            assert_eq!(target.ask("5"), "5 42 0");
+            back_and_forth(&pair, &mut target, |is_new| format!("{} 42 0", work(is_new)));
         }
     }
 }
@@ -102,9 +97,7 @@ fn a_program_that_answers_system_calls_itself_survives_a_killed_patcher() {
     let pair = Pair::build("c/dispatched.c", "gcc -O2");
     pair.diff();
     let mut target = start(&pair, &["outside"]);
-    if target.ask("5") == "there is no such dispatch" {
-        return;
-    }
+    assert_ne!(target.ask("5"), "there is no such dispatch");
     for number in (1..).step_by(stride()) {
         let is_over = pair.operate_killed(&["apply"], &target, number);
         let told = target.ask("5");

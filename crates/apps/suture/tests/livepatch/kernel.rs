@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::probes::{At, Probes};
 use crate::support::{Pair, Target};
-use crate::surroundings::{answers, assert_new, assert_old, back_and_forth, is_root, refused, until};
+use crate::surroundings::{answers, assert_new, assert_old, back_and_forth, refused, require_root, until};
 
 /// A stopped process is patched and stays stopped. It is either in a wait or at the end of the call
 /// that wrote its last answer.
@@ -88,14 +88,10 @@ impl Drop for Group {
 
 #[test]
 fn a_frozen_process_is_refused_until_it_is_thawed() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = answers();
-    let Some(group) = Group::make() else {
-        eprintln!("there is no unified hierarchy of control groups that can be written here");
-        return;
-    };
+    let group =
+        Group::make().expect("there is no unified hierarchy of control groups that can be written here");
     let mut target = pair.start();
     assert_old(&mut target);
     group.set("cgroup.procs", &target.pid().to_string());
@@ -113,15 +109,11 @@ fn a_frozen_process_is_refused_until_it_is_thawed() {
 /// One more page would trigger the OOM killer, so the patcher allocates none.
 #[test]
 fn a_process_whose_group_has_no_memory_left_is_refused_and_lives() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = Pair::build("c/locked.c", "gcc -O2");
     pair.diff();
-    let Some((group, limit, usage)) = Group::of_memory() else {
-        eprintln!("there is no hierarchy of control groups here in which memory can be limited");
-        return;
-    };
+    let (group, limit, usage) = Group::of_memory()
+        .expect("there is no hierarchy of control groups here in which memory can be limited");
     let mut command = Command::new("sh");
     let procs = group.0.join("cgroup.procs");
     let mut target = Target::start({
@@ -164,10 +156,7 @@ fn workers_of_the_kernel_are_left_alone() {
     let pair = Pair::build("c/ring.c", "gcc -O2");
     pair.diff();
     let mut target = pair.start();
-    if target.hear() == "no ring" {
-        eprintln!("there is no io_uring here");
-        return;
-    }
+    assert_ne!(target.hear(), "no ring", "this test needs io_uring");
     let names = || {
         let threads = std::fs::read_dir(format!("/proc/{}/task", target.pid())).unwrap();
         let name = |thread: std::fs::DirEntry| {
@@ -205,13 +194,11 @@ fn a_process_that_shares_the_memory_is_named() {
 /// A probe on the return of `read` hides that `read` returns into the function that is replaced.
 #[test]
 fn a_return_address_hidden_by_a_probe_is_not_ignored() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     // Without unwind tables no remote call is needed. No thread could be borrowed for one.
     let pair = Pair::build("c/busy.c", "gcc -O2 -static -fno-asynchronous-unwind-tables");
     pair.diff();
-    let Some(probe) = Probes::set(&pair.old, &["__libc_read"], At::Return) else { return };
+    let probe = Probes::set(&pair.old, &["__libc_read"], At::Return);
     let mut target = pair.start();
     let file = |name: &str| std::fs::read_to_string(format!("/proc/{}/{name}", target.pid())).unwrap();
     let waits = || {

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::support::{Pair, Target, finish, root, run};
-use crate::surroundings::{answers, assert_new, assert_old, back_and_forth, is_root, refused};
+use crate::surroundings::{answers, assert_new, assert_old, back_and_forth, refused, require_root};
 
 fn is_patchable(pair: &Pair, target: &Target) {
     let process = pair.ps(target);
@@ -40,12 +40,7 @@ fn a_process_that_may_not_make_memory_executable_is_patched() {
             command
         });
         if kind == "mdwe" {
-            let answer = target.ask("3");
-            if answer == "not possible here" {
-                eprintln!("this kernel has no PR_SET_MDWE");
-                continue;
-            }
-            assert_eq!(answer, "44");
+            assert_eq!(target.ask("3"), "44", "this test needs PR_SET_MDWE");
             is_patchable(&pair, &target);
         }
         for _ in 0..2 {
@@ -66,9 +61,8 @@ fn a_process_that_may_not_make_memory_executable_is_patched() {
 #[test]
 fn memfds_need_not_be_executable() {
     const SETTING: &str = "/proc/sys/vm/memfd_noexec";
-    if !is_root() || !Path::new(SETTING).exists() {
-        return;
-    }
+    require_root();
+    assert!(Path::new(SETTING).exists(), "the kernel lacks what this test needs");
     let pair = answers();
     let mut command = Command::new("unshare");
     command.args(["--pid", "--fork", "--mount-proc", "--kill-child", "sh", "-c"]);

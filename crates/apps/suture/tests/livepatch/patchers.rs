@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::busy::{INSIDE, server};
 use crate::permission::{Nobody, users_may_trace};
 use crate::support::{LONG, Pair, Patcher, Ran, Target, finish};
-use crate::surroundings::{Helper, answers, assert_new, assert_old, is_root, refused, until};
+use crate::surroundings::{Helper, answers, assert_new, assert_old, refused, require_root, until};
 
 /// How somebody applies a patch, with a deadline.
 type By<'b> = &'b dyn Fn(&Target, &str) -> Command;
@@ -84,9 +84,8 @@ fn patchers_with_different_state_directories_take_turns() {
 /// The owner of a process and root, who share no directory at all.
 #[test]
 fn root_and_the_owner_take_turns() {
-    if !is_root() || !users_may_trace() {
-        return;
-    }
+    require_root();
+    assert!(users_may_trace(), "the kernel lacks what this test needs");
     let pair = Pair::build("c/busy.c", "gcc -O2");
     pair.diff();
     let nobody = Nobody::new(&pair);
@@ -122,9 +121,8 @@ fn has_files_of_processes() -> bool {
 /// As an agent in a container that shares the processes of its machine does.
 #[test]
 fn patchers_who_look_through_different_mounts_of_proc_take_turns() {
-    if !is_root() || !has_files_of_processes() {
-        return;
-    }
+    require_root();
+    assert!(has_files_of_processes(), "the kernel lacks what this test needs");
     let pair = Pair::build("c/busy.c", "gcc -O2");
     pair.diff();
     let mut target = pair.start();

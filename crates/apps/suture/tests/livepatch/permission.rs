@@ -8,7 +8,9 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::support::{Pair, Ran, Target, finish};
-use crate::surroundings::{answers, assert_new, assert_old, back_and_forth, is_root, own_build, refused};
+use crate::surroundings::{
+    answers, assert_new, assert_old, back_and_forth, own_build, refused, require_root,
+};
 
 /// The number of a user who owns nothing.
 const ID: u32 = 65534;
@@ -84,9 +86,7 @@ pub(crate) fn users_may_trace() -> bool {
 
 #[test]
 fn users_patch_their_own_processes_and_no_others() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = answers();
     let nobody = Nobody::new(&pair);
     let mut own = Target::start(nobody.command(&pair.old));
@@ -123,9 +123,8 @@ fn users_patch_their_own_processes_and_no_others() {
 
 #[test]
 fn processes_that_a_user_cannot_inspect_are_counted() {
-    if !is_root() || !users_may_trace() {
-        return;
-    }
+    require_root();
+    assert!(users_may_trace(), "the kernel lacks what this test needs");
     let pair = own_build("c/answers.c");
     let nobody = Nobody::new(&pair);
     let (mut own, mut other) = (Target::start(nobody.command(&pair.old)), pair.start());
@@ -159,9 +158,7 @@ fn among_others(pair: &Pair, user: &[&str], suture: &Path) -> Command {
 /// Finding no match is a success only if every candidate process could be inspected.
 #[test]
 fn no_match_succeeds_only_if_all_processes_were_inspected() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = answers();
     let nobody = Nobody::new(&pair);
     let sentence = "no running process uses this build or has this patch applied";
@@ -184,9 +181,7 @@ fn no_match_succeeds_only_if_all_processes_were_inspected() {
 
 #[test]
 fn a_setuid_program_is_patched_by_root_alone() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = answers();
     let nobody = Nobody::new(&pair);
     let program = pair.directory().join("setuid");
@@ -280,9 +275,7 @@ fn is_open(process: &Value) {
 /// Reading a filter needs the capability, and the reader must not be filtered itself.
 #[test]
 fn an_unreadable_filter_is_reported_in_advance() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = Pair::build("c/filtered.c", "gcc -O2");
     pair.diff();
     let nobody = Nobody::new(&pair);

@@ -3,7 +3,7 @@
 
 use crate::probes::{At, Probes};
 use crate::support::{Pair, Target};
-use crate::surroundings::is_root;
+use crate::surroundings::require_root;
 
 /// Functions of `probed.c` that a probe may be set on while the patch is on.
 const OPEN: [&str; 6] = ["same", "saves", "saves_other", "room", "large_room", "tests"];
@@ -12,9 +12,7 @@ const NEW: &str = "1006 1006 1006 1006 1006 1006 1006 1006";
 
 #[test]
 fn probes_on_replaced_functions_count_and_harm_nobody() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = Pair::build("c/probed.c", "gcc -O2 -fcf-protection=none");
     let report = pair.diff();
     let notes = report["notes"].to_string();
@@ -25,7 +23,7 @@ fn probes_on_replaced_functions_count_and_harm_nobody() {
     assert_eq!(applied.outcome(), "done");
     assert!(applied.stderr.contains("closed, loops") && applied.stderr.contains("uprobe"), "{applied:?}");
     assert_eq!(target.ask("5"), NEW);
-    let Some(probes) = Probes::set(&pair.old, &OPEN, At::Entry) else { return };
+    let probes = Probes::set(&pair.old, &OPEN, At::Entry);
     let mut asked = 0;
     let mut both = |target: &mut Target, answer: &str| {
         assert_eq!(target.ask("5"), answer);

@@ -22,17 +22,13 @@ pub(crate) struct Probes {
 }
 
 impl Probes {
-    /// `None` where the kernel has no such probes for us.
-    pub(crate) fn set(program: &Path, functions: &[&str], at: At) -> Option<Self> {
+    pub(crate) fn set(program: &Path, functions: &[&str], at: At) -> Self {
         let mounted = tempfile::tempdir().unwrap();
         let events = mounted.path().to_owned();
         let mount = Command::new("mount").args(["-t", "tracefs", "nodev"]).arg(&events).output().unwrap();
         let group = format!("suture_{}_{}", std::process::id(), functions[0]);
         let mut probes = Self { events, group, names: Vec::new(), _mounted: mounted };
-        if !mount.status.success() || !probes.events.join("uprobe_events").exists() {
-            eprintln!("no probes here: {}", String::from_utf8_lossy(&mount.stderr));
-            return None;
-        }
+        assert!(probes.events.join("uprobe_events").exists(), "this test needs uprobes: {mount:?}");
         let bytes = std::fs::read(program).unwrap();
         let build = suture_elf::Build::parse(&bytes).unwrap();
         for function in functions {
@@ -46,7 +42,7 @@ impl Probes {
             probes.names.push((*function).to_owned());
         }
         probes.enable("1");
-        Some(probes)
+        probes
     }
 
     pub(crate) fn enable(&self, value: &str) {

@@ -9,13 +9,9 @@ use std::time::{Duration, Instant};
 
 use crate::support::{LONG, Pair, Patcher, Ran, Target, finish, root, run};
 
-pub(crate) fn is_root() -> bool {
-    let root =
-        Path::new("/proc/self").metadata().is_ok_and(|own| std::os::unix::fs::MetadataExt::uid(&own) == 0);
-    if !root {
-        eprintln!("this part needs root");
-    }
-    root
+#[track_caller]
+pub(crate) fn require_root() {
+    assert!(nix::unistd::geteuid().is_root(), "this test needs root");
 }
 
 /// Waits until `what` holds.
@@ -130,9 +126,7 @@ fn limits_of_the_process_are_named_and_nothing_is_half_done() {
 
 #[test]
 fn on_a_full_disk_nothing_is_begun() {
-    if !is_root() {
-        return;
-    }
+    require_root();
     let pair = answers();
     let mut target = pair.start();
     let state = pair.directory().join("state");

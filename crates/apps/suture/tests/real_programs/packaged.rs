@@ -50,10 +50,7 @@ fn suture(scratch: &Path, arguments: &[&str]) -> Output {
 
 #[test]
 fn a_stock_server_is_patched_as_it_runs() {
-    if fs::metadata("/proc/self").unwrap().uid() != 0 {
-        eprintln!("a package is built by root alone");
-        return;
-    }
+    assert_eq!(fs::metadata("/proc/self").unwrap().uid(), 0, "a package is built by root alone");
     let scratch = tempfile::tempdir().unwrap();
     let here = scratch.path();
     let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("packages");
@@ -139,10 +136,11 @@ cp /usr/lib/openssh/ssh-sk-helper "$1/openssh/new"
 mv "$1/openssh/new" "$1/openssh/ssh-pkcs11-helper"
 "$2" --json ps --outdated --pid $!
 "#;
-    if fs::metadata("/proc/self").unwrap().uid() != 0 {
-        eprintln!("only root can put a file in the place of one of the system");
-        return;
-    }
+    assert_eq!(
+        fs::metadata("/proc/self").unwrap().uid(),
+        0,
+        "only root can put a file in the place of one of the system"
+    );
     let scratch = tempfile::tempdir().unwrap();
     let mut command = Command::new("unshare");
     command.args(["--mount", "bash", "-euc", SCRIPT, "bash"]).arg(scratch.path());

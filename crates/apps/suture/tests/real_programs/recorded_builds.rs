@@ -18,11 +18,8 @@ struct Fixture {
 }
 
 impl Fixture {
-    fn new() -> Option<Self> {
-        if suture_process::effective_uid() != 0 {
-            eprintln!("only root can build a package");
-            return None;
-        }
+    fn new() -> Self {
+        assert_eq!(suture_process::effective_uid(), 0, "only root can build a package");
         let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("packages");
         let lock = fs::File::create(cache.with_extension("lock")).unwrap();
         lock.lock().unwrap();
@@ -30,7 +27,7 @@ impl Fixture {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../fixtures/package/make-archive");
         let made = Command::new(script).current_dir(&directory).output().unwrap();
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
-        Some(Self { directory, cache, _lock: lock })
+        Self { directory, cache, _lock: lock }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -107,7 +104,7 @@ fn assert_refused((exit, document): &(Option<i32>, Value), wanted: i32, why: &st
 
 #[test]
 fn an_update_is_built_in_the_recorded_environment_and_goes_live() {
-    let Some(fixture) = Fixture::new() else { return };
+    let fixture = Fixture::new();
     assert_eq!(fixture.build(&["--prepare"])["package"]["version"], "1.0");
     let report = fixture.build(&["--to", "1.1", "-o", "fix.delta"]);
     let library = json!([{ "package": "greeter", "file": "/usr/lib/libgreeter.so" }]);
@@ -151,7 +148,7 @@ fn an_update_is_built_in_the_recorded_environment_and_goes_live() {
 #[test]
 #[ignore = "makes five build roots; `make real` runs it"]
 fn missing_ingredients_are_named() {
-    let Some(fixture) = Fixture::new() else { return };
+    let fixture = Fixture::new();
     let rename = |from: &str, to: &str| fs::rename(fixture.path(from), fixture.path(to)).unwrap();
     rename(RECORD, "record");
     rename("archive/libmotto-dev_2_all.deb", "newer");

@@ -19,12 +19,9 @@ fn isolated(script: &str) -> Daemon {
 }
 
 impl Ring {
-    fn new() -> Option<Self> {
-        if !nix::unistd::geteuid().is_root() {
-            eprintln!("left out: namespaces need root");
-            return None;
-        }
-        Some(Self(isolated("ip link add br0 up type bridge; touch ready; exec sleep 600")))
+    fn new() -> Self {
+        assert!(nix::unistd::geteuid().is_root(), "this test needs root");
+        Self(isolated("ip link add br0 up type bridge; touch ready; exec sleep 600"))
     }
 
     /// Starts the member `id` of those with these `votes`. In `quorum`, `;` separates lines.
@@ -56,7 +53,7 @@ impl Ring {
 
 #[test]
 fn a_ring_with_unequal_votes_loses_one_member_and_then_its_quorum() {
-    let Some(ring) = Ring::new() else { return };
+    let ring = Ring::new();
     let (mut daemons, members): (Vec<_>, Vec<_>) = (1..=3).map(|id| ring.join(id, &[2, 2, 1], "")).unzip();
     for (id, one) in (1..).zip(&members) {
         let seen = sees(one, |seen| seen.caught_up && votes(seen) == (5, 5));
@@ -76,7 +73,7 @@ fn a_ring_with_unequal_votes_loses_one_member_and_then_its_quorum() {
 
 #[test]
 fn one_of_two_nodes_may_be_away_with_two_node() {
-    let Some(ring) = Ring::new() else { return };
+    let ring = Ring::new();
     let (_daemon, first) = ring.join(1, &[1, 1], "two_node: 1");
     // It waits for the other one at first.
     assert!(!sees(&first, |seen| votes(seen) == (2, 3)).caught_up);
@@ -88,7 +85,7 @@ fn one_of_two_nodes_may_be_away_with_two_node() {
 
 #[test]
 fn a_quorum_device_counts_while_it_votes() {
-    let Some(ring) = Ring::new() else { return };
+    let ring = Ring::new();
     let [(_one, first), _two] = [1, 2].map(|id| ring.join(id, &[1, 1], "device {;model: net;votes: 1;}"));
     let seen = sees(&first, |seen| seen.caught_up);
     assert_eq!((votes(&seen), seen.peers["qdevice"].is_up), ((2, 3), Some(false)));
