@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{BadInput, Unavailable};
 use suture_fleet_api::act::{Act, Credentials};
+use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Peer, Receipt, RenewRequest};
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_transport::{Ca, csr_key_digest};
@@ -111,6 +112,10 @@ impl Backend for Server {
 
     fn rollout(&self, name: String) -> impl Reply<RolloutView> {
         self.engine.call(move |leader| leader.rollout(&name))
+    }
+
+    fn exposure(&self, name: Option<String>) -> impl Reply<ExposureView> {
+        self.engine.call(move |leader| leader.exposure(name.as_deref()))
     }
 
     /// One job for each bundle, so that reports and the lease don't wait for all of them.

@@ -102,14 +102,12 @@ pub(crate) fn decide(
         Predicate::Rehearsed(result) => result.pause(),
         _ => None,
     });
-    let builds =
-        patch.deltas.iter().map(|(_, facts)| (facts.old_build_id.clone(), facts.new_build_id.clone()));
     Ok(Assessment {
         approvals: Approvals { present: present.collect(), missing: missing.collect() },
         class,
         pause: pauses.max(),
         mixing: mixing(patch),
-        builds: builds.collect(),
+        fix: patch.fix(),
     })
 }
 

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::Unavailable;
+use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_store::Lease;
 use suture_host::Failure;
 use suture_rollout::Term;
@@ -20,6 +21,7 @@ const JOBS_MAX: usize = 1 << 15;
 /// No job waits longer than this for those that are committed with it.
 const BATCH_TIME: Duration = Duration::from_millis(20);
 const TICK: Duration = Duration::from_millis(200);
+const COUNT_EXPOSURE_EVERY: Duration = Duration::from_secs(5);
 const SAVE_GATES_EVERY: Duration = Duration::from_secs(5);
 
 /// Works on the leader, and returns what is to be done after the commit.
@@ -162,12 +164,14 @@ impl Engine {
         let outcome = self.serve(&mut leader);
         leader.end();
         self.handle.metrics.show(None);
+        self.handle.metrics.show_exposure(&ExposureView::default());
         outcome.and_then(|()| Ok(replica.store.release(lease)?))
     }
 
     fn serve(&self, leader: &mut Leader<'_>) -> Result<(), Interruption> {
-        let [mut tick, mut second, mut saving] =
-            [TICK, Duration::from_secs(1), SAVE_GATES_EVERY].map(|period| Interval(period, None));
+        let [mut tick, mut second, mut saving, mut counting] =
+            [TICK, Duration::from_secs(1), SAVE_GATES_EVERY, COUNT_EXPOSURE_EVERY]
+                .map(|period| Interval(period, None));
         while self.goes_on() {
             let first = self.jobs.recv_timeout(tick.left()).ok();
             leader.set_time();
@@ -177,6 +181,9 @@ impl Engine {
                     leader.replica.bundles.forget_decisions();
                 }
                 leader.fleet.announce_keys(&leader.replica.trust.authority.root);
+            }
+            if counting.is_due() {
+                self.handle.metrics.show_exposure(&leader.exposure(None).unwrap_or_default());
             }
             let began = Instant::now();
             let more =

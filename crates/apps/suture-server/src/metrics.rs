@@ -10,10 +10,14 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use serde::Serialize;
+use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::view::FleetView;
 
 /// Names of rollouts may be under embargo, and the metrics' own address asks for no token.
 type ByState = Family<[(&'static str, String); 1], Gauge>;
+
+/// So may the ids of vulnerabilities. The digest of a bundle tells nothing, and `suture exposure` takes it.
+type ByBundle = Family<[(&'static str, String); 2], Gauge>;
 
 pub(crate) struct Metrics {
     /// Locked while the gauges change.
@@ -22,6 +26,8 @@ pub(crate) struct Metrics {
     entries: Gauge,
     nodes: ByState,
     rollouts: ByState,
+    processes: ByBundle,
+    open: Gauge,
     pub(crate) reports: Counter,
     pub(crate) failed_notifications: Counter,
     pub(crate) batches: Histogram,
@@ -50,6 +56,9 @@ impl Metrics {
         registry.register("log_entries", "Entries in the audit log", entries.clone());
         registry.register("nodes", "Nodes, by state", nodes.clone());
         registry.register("rollouts", "Rollouts, by state", rollouts.clone());
+        let (processes, open) = <(ByBundle, Gauge)>::default();
+        registry.register("processes", "Processes, by bundle and protection", processes.clone());
+        registry.register("open_vulnerabilities", "Vulnerabilities that are open, or may be", open.clone());
         registry.register("reports", "Reports of nodes", reports.clone());
         registry.register(
             "failed_notifications",
@@ -67,6 +76,8 @@ impl Metrics {
             entries,
             nodes,
             rollouts,
+            processes,
+            open,
             reports,
             failed_notifications,
             batches,
@@ -80,6 +91,20 @@ impl Metrics {
         self.entries.set(view.map_or(0, |view| view.position.size as i64));
         count(&self.nodes, view.iter().flat_map(|view| &view.nodes).map(|node| node.state));
         count(&self.rollouts, view.iter().flat_map(|view| &view.rollouts).map(|rollout| rollout.state));
+    }
+
+    pub(crate) fn show_exposure(&self, view: &ExposureView) {
+        let _changing = self.registry.lock();
+        self.processes.clear();
+        self.open.set(view.vulnerabilities.iter().filter(|own| own.counts.is_open()).count() as i64);
+        // The open ones come first. Of a bundle that closes several, the worst is written last, and stays.
+        for own in view.vulnerabilities.iter().rev() {
+            let Some(bundle) = own.bundles.last() else { continue };
+            for (state, count) in own.counts.by_name() {
+                let labels = [("bundle", format!("{bundle:.12}")), ("state", state.to_owned())];
+                self.processes.get_or_create(&labels).set(count as i64);
+            }
+        }
     }
 
     pub(crate) fn text(&self) -> String {

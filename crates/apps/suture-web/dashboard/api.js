@@ -100,6 +100,6 @@ function parse(block) {
   /** @param {string} name */
   const field = (name) => lines.flatMap((line) => (line.startsWith(name) ? line.slice(name.length) : []));
   const event = field("event:").join("").trim();
-  const isKnown = event === "fleet" || event === "rollout" || event === "log";
+  const isKnown = event === "fleet" || event === "rollout" || event === "log" || event === "exposure";
   return isKnown ? [{ event, data: JSON.parse(field("data:").join("\n")) }] : [];
 }

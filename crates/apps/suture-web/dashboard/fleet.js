@@ -1,13 +1,14 @@
 // The view of the whole fleet, and the list of its rollouts.
 
 import { h } from "./dom.js";
+import { exposureCard } from "./exposure.js";
 import { logCard } from "./log.js";
 import { nodesCard } from "./nodes.js";
-import { address, badge, count, coverage, notice } from "./parts.js";
+import { address, badge, count, coverage, notice, standing } from "./parts.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Choice, Row } from "./nodes.js" */
-/** @import { Fleet, LogLine, Machine } from "./types.js" */
+/** @import { Fleet, LogLine, Machine, Vulnerability } from "./types.js" */
 
 const AT_REST = ["planned", "completed", "rolled-back", "aborted"];
 
@@ -33,12 +34,12 @@ export function navigation(fleet, current) {
   return [
     link(null, h("span.muted", {}, `${count(nodesIn(fleet, "online"))} of ${count(total)} online`)),
     h("p.muted", {}, fleet.rollouts.length > 0 ? "Rollouts" : "No rollouts yet"),
-    ...fleet.rollouts.map((each) => link(each.name, h("span.muted", {}, coverage(each)), badge(each.state))),
+    ...fleet.rollouts.map((each) => link(each.name, h("span.muted", {}, coverage(each)), badge(standing(each)))),
   ];
 }
 
-/** @type {(fleet: Fleet, log: LogLine[], choice: Choice) => Child[]} */
-export function fleetView(fleet, log, choice) {
+/** @type {(fleet: Fleet, vulnerabilities: Vulnerability[], log: LogLine[], choice: Choice) => Child[]} */
+export function fleetView(fleet, vulnerabilities, log, choice) {
   const figures = Object.entries({
     Online: nodesIn(fleet, "online"),
     Silent: nodesIn(fleet, "silent"),
@@ -54,6 +55,7 @@ export function fleetView(fleet, log, choice) {
     notice("bad", "Drift", drift),
     notice("bad", "Clones", clones),
     h("dl.figures", {}, figures),
+    vulnerabilities.length > 0 && exposureCard(vulnerabilities),
     nodesCard(["Patches", "Region", "Labels", "Groups", "Agent"], fleet.nodes.map(row), choice),
     logCard(log, null),
   ];

@@ -8,7 +8,7 @@ import { capital, time, words } from "./parts.js";
 import { rolloutView } from "./rollout.js";
 import { confirm } from "./steering.js";
 
-/** @import { Fleet, Identity, LogLine, Rollout, Update } from "./types.js" */
+/** @import { Fleet, Identity, LogLine, Rollout, Update, Vulnerability } from "./types.js" */
 
 const TOKEN_KEY = "suture-token";
 
@@ -24,10 +24,11 @@ let frame = 0;
 
 /**
  * @param {string | null} name The rollout, or `null` for the fleet.
- * @returns {{ name: string | null, rollout?: Rollout, log: LogLine[], filter: string, page: number }}
+ * @returns {{ name: string | null, rollout?: Rollout, log: LogLine[], vulnerabilities: Vulnerability[],
+ *   filter: string, page: number }}
  */
 function emptyView(name) {
-  return { name, log: [], filter: "", page: 0 };
+  return { name, log: [], vulnerabilities: [], filter: "", page: 0 };
 }
 
 /** Follows the address, and takes a token out of it. */
@@ -99,6 +100,7 @@ function connect() {
 function updated({ event, data }) {
   if (event === "fleet") fleet = data;
   else if (event === "rollout") view.rollout = data;
+  else if (event === "exposure") view.vulnerabilities = data.vulnerabilities;
   else view.log = extend(view.log, data);
   outage = null;
   redraw();
@@ -135,7 +137,7 @@ function connection() {
 /** @param {Identity} identity */
 function content({ may }) {
   if (view.rollout) return rolloutView(view.rollout, view.log, view, may);
-  if (fleet && !view.name) return fleetView(fleet, view.log, view);
+  if (fleet && !view.name) return fleetView(fleet, view.vulnerabilities, view.log, view);
   return [h("h1", {}, view.name ?? "Fleet"), h("p.empty", {}, outage ? capital(outage.why) : "Loading…")];
 }
 

@@ -6,13 +6,13 @@ import { h } from "./dom.js";
 
 /** The colour of each state. All others are grey. */
 const TONES = Object.entries({
-  good: ["completed", "online", "pass", "passed", "patched", "present", "active"],
+  good: ["completed", "online", "pass", "passed", "patched", "present", "active", "closed", "fixed"],
   busy: ["running", "soaking", "patching", "activating", "arming", "committed"],
   warn: [
     ...["paused", "blocked", "waiting-for-window", "unsure", "silent", "partial", "missing", "reverting"],
-    ...["away", "calling-off", "called-off"],
+    ...["away", "calling-off", "called-off", "unknown", "gone", "incomplete"],
   ],
-  bad: ["rolling-back", "rolled-back", "aborted", "fail", "revoked"],
+  bad: ["rolling-back", "rolled-back", "aborted", "fail", "revoked", "open", "exposed"],
 });
 
 export const count = new Intl.NumberFormat("en").format;
@@ -70,5 +70,17 @@ export const atMost = (most, texts) =>
   texts.length > most ? [...texts.slice(0, most), `and ${count(texts.length - most)} more`] : texts;
 
 /** @param {import("./types.js").Summary} rollout */
-export const coverage = ({ patched, dark, targets }) =>
-  `${count(patched)} of ${count(targets)} patched${dark > 0 ? `, ${count(dark)} dark` : ""}`;
+export function coverage({ patched, dark, fixed, gone, targets }) {
+  const others = Object.entries({ dark, "with a fixed build": fixed, gone }).filter(([, number]) => number > 0);
+  const rest = others.map(([what, number]) => `, ${count(number)} ${what}`).join("");
+  return `${count(patched)} of ${count(targets)} patched${rest}`;
+}
+
+/**
+ * The word for a rollout. A completed one is green only while all of its nodes are known to be protected.
+ * @param {import("./types.js").Summary} rollout
+ */
+export function standing({ state, retired, patched, targets, gone }) {
+  if (retired) return "retired";
+  return state === "completed" && (patched < targets || gone > 0) ? "incomplete" : state;
+}

@@ -5,7 +5,7 @@ import { activationCard, groupCards } from "./consensus.js";
 import { h } from "./dom.js";
 import { logCard } from "./log.js";
 import { nodesCard } from "./nodes.js";
-import { atMost, badge, card, count, coverage, duration, notice, time, tone } from "./parts.js";
+import { atMost, badge, card, count, coverage, duration, notice, standing, time, tone } from "./parts.js";
 import { controls } from "./steering.js";
 
 /** @import { Child } from "./dom.js" */
@@ -28,6 +28,7 @@ export function rolloutView(rollout, log, choice, may) {
     h("ol.stages", { "aria-label": "Stages" }, stages),
     notice("warn", "Waiting", rollout.blockers),
     notice("warn", "Risks", rollout.warnings),
+    notice("warn", "A rollback concerns other fixes", rollout.on_rollback.filter((text) => !rollout.alarms.includes(text))),
     consensus.length > 0 && h("div.gates", {}, consensus),
     rollout.gates.length > 0 && h("div.gates", {}, rollout.gates.map(gateCard)),
     h("div.columns", {}, h("div.stack", {}, nodes, approvals(rollout)), logCard(log, rollout.name)),
@@ -41,7 +42,7 @@ function title(rollout) {
   return h(
     "div",
     {},
-    h("h1", {}, rollout.name, " ", badge(rollout.state)),
+    h("h1", {}, rollout.name, " ", badge(standing(rollout))),
     h("p", {}, rollout.title),
     h("p.muted", {}, `${coverage(rollout)} · ${rollout.class} · planned `, time(rollout.created), places),
   );
@@ -90,8 +91,10 @@ function chips(members) {
 }
 
 /** @param {Member} member */
-function memberState({ desired, observed, skipped }) {
-  if (observed === null) return "silent";
+function memberState({ desired, observed, skipped, fixed, gone, exposed }) {
+  if (observed === null) return gone ? "gone" : "silent";
+  if (fixed) return "fixed";
+  if (exposed) return "exposed";
   if (observed === "partial") return observed;
   if (desired === "on") return observed === "on" ? "patched" : "patching";
   if (desired === "dark") return observed === "dark" ? "dark" : "patching";

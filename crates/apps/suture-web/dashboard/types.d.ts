@@ -38,6 +38,9 @@ export type Summary = {
   patched: number;
   dark: number;
   targets: number;
+  fixed: number;
+  gone: number;
+  retired: boolean;
 };
 
 export type Rollout = Summary & {
@@ -52,6 +55,7 @@ export type Rollout = Summary & {
   approvals: { present: string[]; missing: string[] };
   class: "local" | "wire" | "replicated";
   warnings: string[];
+  on_rollback: string[];
   groups: Group[];
   activation: Activation | null;
 };
@@ -90,6 +94,9 @@ export type Member = {
   observed: "on" | "dark" | "off" | "removed" | "partial" | null;
   unavailable: boolean;
   skipped: boolean;
+  fixed: boolean;
+  gone: boolean;
+  exposed: boolean;
   drained: boolean;
   problem: string | null;
 };
@@ -105,7 +112,24 @@ export type Gate = {
 
 export type Point = { at: string; canary: number | null; control: number | null; bound: number | null };
 
+export type Vulnerability = {
+  id: string;
+  title: string;
+  bundles: string[];
+  rollouts: string[];
+  exposed: number;
+  unknown: number;
+  patched: number;
+  fixed: number;
+  processes: Process[];
+};
+
+export type Process = { node: string; since: string | null; why: string | null };
+
 export type LogLine = { index: number; at: string; kind: string; rollout: string | null; text: string };
 
 export type Update =
-  { event: "fleet"; data: Fleet } | { event: "rollout"; data: Rollout } | { event: "log"; data: LogLine[] };
+  | { event: "fleet"; data: Fleet }
+  | { event: "rollout"; data: Rollout }
+  | { event: "exposure"; data: { vulnerabilities: Vulnerability[] } }
+  | { event: "log"; data: LogLine[] };

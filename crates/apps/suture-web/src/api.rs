@@ -31,6 +31,7 @@ pub(crate) fn router<B: Backend>(backend: Arc<B>) -> Router {
         .route("/v1/fleet", get(operators::fleet::<B>))
         .route("/v1/rollouts/{name}", get(operators::rollout::<B>))
         .route("/v1/signers/{name}", get(operators::signer::<B>))
+        .route("/v1/exposure", get(operators::exposure::<B>))
         .route("/v1/log", get(operators::log::<B>))
         .route("/v1/export", get(operators::export::<B>))
         .route("/v1/events", get(events::events::<B>))

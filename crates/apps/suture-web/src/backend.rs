@@ -5,6 +5,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use suture_fleet_api::ApiError;
 use suture_fleet_api::act::{Act, Credentials};
+use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Peer, Receipt, RenewRequest};
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use tokio::sync::{mpsc, watch};
@@ -62,6 +63,10 @@ pub trait Backend: Send + Sync + 'static {
     fn rollout(&self, name: String) -> impl Reply<RolloutView>;
     /// The bundles about which a principal has signed something, and whether the log had that `before` a time.
     fn signer(&self, name: String, before: Option<Timestamp>) -> impl Reply<Vec<SignedPatch>>;
+
+    /// Where the vulnerability with this name is open, or else all of them.
+    fn exposure(&self, name: Option<String>) -> impl Reply<ExposureView>;
+
     /// Up to 500 lines of a rollout or of the whole fleet: the first from this index on, or else the last.
     fn log(&self, rollout: Option<String>, from: Option<u64>) -> impl Reply<Vec<LogLine>>;
     /// The whole log with its signed checkpoint, as `suture audit export` writes one.

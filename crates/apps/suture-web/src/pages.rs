@@ -27,6 +27,7 @@ const FILES: &[(&str, &str, &str)] = &[
     embed!("chart.js", SCRIPT),
     embed!("consensus.js", SCRIPT),
     embed!("dom.js", SCRIPT),
+    embed!("exposure.js", SCRIPT),
     embed!("fleet.js", SCRIPT),
     embed!("log.js", SCRIPT),
     embed!("main.js", SCRIPT),

@@ -14,6 +14,7 @@ mod data_choice;
 mod dossier;
 pub(crate) mod drill;
 mod duration;
+pub(crate) mod exposure;
 pub(crate) mod fleet;
 mod key;
 pub(crate) mod leak_check;
@@ -126,6 +127,7 @@ pub(crate) enum Command {
     Server(server::ServerArgs),
     Fleet(fleet::FleetArgs),
     Rollout(rollout::RolloutArgs),
+    Exposure(exposure::ExposureArgs),
     Drill(drill::DrillArgs),
     Report(report::ReportArgs),
     Sim(sim::SimArgs),
@@ -319,7 +321,8 @@ pub(crate) struct ApplyArgs {
 
     /// Replace earlier patches of the same program, unless this patch is based on them
     ///
-    /// Old and new patches are exchanged in one stop, so that the unpatched code never runs.
+    /// Old and new patches are exchanged in one stop, so that the unpatched code never runs. The answer
+    /// names the fixes that are dropped.
     #[arg(long, conflicts_with = "dark")]
     pub(crate) replace: bool,
 

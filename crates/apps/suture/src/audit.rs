@@ -70,6 +70,7 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         | Command::Build(_)
         | Command::Inspect(_)
         | Command::RehearsalSandbox
+        | Command::Exposure(_)
         | Command::Report(_)
         | Command::Sim(_)
         | Command::Ps(_)

@@ -17,6 +17,7 @@ mod diff;
 mod doctor;
 mod dossier;
 mod drill;
+mod exposure;
 mod fetch;
 mod fleet;
 mod inspect;
@@ -85,6 +86,7 @@ pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exi
         Command::Fetch(args) => fetch::run(args, act, console),
         Command::Fleet(args) => fleet::run(args, console),
         Command::Rollout(args) => rollout::run(args, console),
+        Command::Exposure(args) => exposure::run(args, console),
         Command::Drill(args) => drill::run(args, console),
         Command::Report(args) => report::run(args, console),
         Command::Sim(args) => sim::run(args, console),

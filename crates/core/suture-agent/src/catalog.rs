@@ -1,8 +1,10 @@
 //! The agent's view of the available bundles and the running processes.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use suture_patch::{Part, Relation, relate};
 
 /// A bundle, or a single delta, that could be applied.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,18 +60,32 @@ impl DataBoundary {
 }
 
 /// One delta of a bundle.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delta {
-    /// SHA-256 of its file.
-    pub id: String,
+    /// What it changes, and in which build.
+    #[serde(flatten)]
+    pub part: Part,
     /// Whether it is for a library, which a program loads some time after it was started.
     pub is_for_library: bool,
-    /// The build-id that it patches.
-    pub old: String,
-    /// The build-id that has its fix.
-    pub new: String,
-    /// The ids of its base patches.
-    pub bases: Vec<String>,
+    /// What it means for each delta of the same build in the catalog, by id.
+    #[serde(skip)]
+    relations: BTreeMap<String, Relation>,
+}
+
+/// Computes what each delta means for the others. It is done once, because each step asks.
+pub(crate) fn relate_all<'a>(bundles: impl Iterator<Item = &'a mut Bundle>) {
+    let mut builds: BTreeMap<String, Vec<&mut Delta>> = BTreeMap::new();
+    for delta in bundles.flat_map(|bundle| &mut bundle.deltas) {
+        builds.entry(delta.part.old.clone()).or_default().push(delta);
+    }
+    for deltas in builds.into_values() {
+        let parts: Vec<&Part> = deltas.iter().map(|delta| &delta.part).collect();
+        let of = |own| parts.iter().map(|other| (other.id.clone(), relate(own, other, &parts))).collect();
+        let relations: Vec<_> = parts.iter().copied().map(of).collect();
+        for (delta, relations) in deltas.into_iter().zip(relations) {
+            delta.relations = relations;
+        }
+    }
 }
 
 /// The decision of this machine's policy on a bundle.
@@ -151,6 +167,11 @@ impl Bundle {
         self.file == name || (!name.is_empty() && self.digest.starts_with(name))
     }
 
+    /// Whether its file was taken away while a process had it.
+    pub(crate) fn is_gone(&self) -> bool {
+        matches!(&self.verdict, Verdict::Refused { code, .. } if code == "gone")
+    }
+
     /// Whether a process runs a build that it patches, or has one of its patches.
     pub(crate) fn concerns(&self, process: &Process) -> bool {
         self.deltas.iter().any(|delta| delta.concerns(process))
@@ -158,23 +179,35 @@ impl Bundle {
 
     /// Whether a process runs the build with the fix, and none that needs it.
     pub(crate) fn is_fixed_in(&self, process: &Process) -> bool {
-        !self.concerns(process) && self.deltas.iter().any(|delta| process.builds.contains(&delta.new))
+        !self.concerns(process) && self.deltas.iter().any(|delta| process.builds.contains(&delta.part.new))
+    }
+
+    /// The build of a process that it patches, or else the one with its fix.
+    pub(crate) fn build_in<'a>(&'a self, process: &Process) -> Option<&'a str> {
+        let old = self.concerned_deltas(process).next().map(|delta| delta.part.old.as_str());
+        old.or_else(|| {
+            self.deltas
+                .iter()
+                .map(|delta| delta.part.new.as_str())
+                .find(|new| process.builds.iter().any(|own| own == new))
+        })
     }
 
     /// The build-ids whose code a process runs once this bundle is on.
     pub(crate) fn builds_in<'a>(&'a self, process: &'a Process) -> impl Iterator<Item = &'a str> {
-        let is_base =
-            |delta: &Delta| self.concerned_deltas(process).any(|other| other.bases.contains(&delta.id));
+        let is_base = |delta: &Delta| {
+            self.concerned_deltas(process).any(|other| other.part.bases.contains(&delta.part.id))
+        };
         let deltas = self.deltas.iter().filter(move |delta| {
-            delta.concerns(process) && !is_base(delta) || process.builds.contains(&delta.new)
+            delta.concerns(process) && !is_base(delta) || process.builds.contains(&delta.part.new)
         });
-        deltas.map(|delta| delta.new.as_str())
+        deltas.map(|delta| delta.part.new.as_str())
     }
 
     /// Which code of this bundle runs in a process that it concerns.
     pub(crate) fn state_in(&self, process: &Process) -> PatchState {
         let states = self.deltas.iter().filter(|delta| delta.concerns(process)).map(|delta| {
-            let patch = process.patches.iter().find(|(id, _)| *id == delta.id);
+            let patch = process.patches.iter().find(|(id, _)| *id == delta.part.id);
             patch.map_or(PatchState::Absent, |(_, state)| *state)
         });
         states
@@ -198,37 +231,65 @@ impl Bundle {
         parts
     }
 
-    /// Whether this bundle replaces `older` in a process: both patch the same build, and `older` is
-    /// not among its base patches.
-    pub(crate) fn replaces(&self, older: &Self, process: &Process) -> bool {
-        let mut others = older.concerned_deltas(process);
-        others.any(|other| {
-            let mut own = self.concerned_deltas(process);
-            own.any(|delta| delta.old == other.old && !delta.bases.contains(&other.id))
+    /// What each of its deltas means for each delta of `other` for the same build of a process.
+    fn relations<'a>(&'a self, other: &'a Self, process: &'a Process) -> impl Iterator<Item = &'a Relation> {
+        other.concerned_deltas(process).flat_map(|theirs| self.relations_to(theirs))
+    }
+
+    fn relations_to<'a>(&'a self, theirs: &'a Delta) -> impl Iterator<Item = &'a Relation> {
+        self.deltas.iter().filter_map(|own| own.relations.get(&theirs.part.id))
+    }
+
+    /// Whether a process can have only one of the two bundles.
+    pub(crate) fn excludes(&self, other: &Self, process: &Process) -> bool {
+        self.digest != other.digest && self.relations(other, process).any(Relation::excludes)
+    }
+
+    /// Why this bundle can't take the place of `other` without the loss of a fix. `None` if it can, or
+    /// if both can run.
+    pub(crate) fn lacks(&self, other: &Self, process: &Process) -> Option<String> {
+        let mut lost = other.concerned_deltas(process).filter(|theirs| !self.contains(theirs));
+        lost.find_map(|theirs| {
+            self.relations_to(theirs).find_map(|relation| match relation {
+                Relation::Overlaps(why) => Some(why.clone()),
+                Relation::ContainedIn => Some("it has only a part of that fix".to_owned()),
+                _ => None,
+            })
         })
     }
 
-    /// Whether this bundle replaces each delta of `older` that is not on in a process.
-    pub(crate) fn covers(&self, older: &Self, process: &Process) -> bool {
-        older.concerned_deltas(process).all(|other| {
-            process.patches.iter().any(|(id, state)| *id == other.id && *state == PatchState::On)
-                || self
-                    .concerned_deltas(process)
-                    .any(|own| own.old == other.old && !own.bases.contains(&other.id))
+    fn contains(&self, theirs: &Delta) -> bool {
+        self.relations_to(theirs).any(|relation| *relation == Relation::Contains)
+    }
+
+    /// Whether this bundle has the fix of each delta of `other` that is not on in a process.
+    pub(crate) fn covers(&self, other: &Self, process: &Process) -> bool {
+        other.concerned_deltas(process).all(|theirs| {
+            process.patches.iter().any(|(id, state)| *id == theirs.part.id && *state == PatchState::On)
+                || self.contains(theirs)
         })
+    }
+
+    /// The ids of the deltas in the catalog that can run beside all of its own.
+    pub fn independent(&self) -> Vec<String> {
+        let all = || self.deltas.iter().flat_map(|delta| &delta.relations);
+        let is_apart =
+            |id: &String| all().all(|(other, relation)| other != id || *relation == Relation::Independent);
+        all().map(|(id, _)| id).filter(|id| is_apart(id)).cloned().collect()
     }
 
     /// Whether `other` has one of its base patches.
     pub(crate) fn is_based_on(&self, other: &Self) -> bool {
-        let mut bases = self.deltas.iter().flat_map(|delta| &delta.bases);
-        self.digest != other.digest && bases.any(|base| other.deltas.iter().any(|delta| delta.id == *base))
+        let mut bases = self.deltas.iter().flat_map(|delta| &delta.part.bases);
+        self.digest != other.digest
+            && bases.any(|base| other.deltas.iter().any(|delta| delta.part.id == *base))
     }
 
     /// A base patch that neither the process nor the bundle itself has.
     pub(crate) fn missing_base(&self, process: &Process) -> Option<String> {
         let present =
-            || process.patches.iter().map(|(id, _)| id).chain(self.deltas.iter().map(|delta| &delta.id));
-        let mut bases = self.concerned_deltas(process).flat_map(|delta| &delta.bases);
+            || process.patches.iter().map(|(id, _)| id).chain(self.deltas.iter().map(|delta| &delta.part.id));
+        let mut bases = self.concerned_deltas(process).flat_map(|delta| &delta.part.bases);
         bases.find(|base| present().all(|id| id != *base)).cloned()
     }
 
@@ -237,7 +298,7 @@ impl Bundle {
     }
 
     fn patches_in<'p>(&self, process: &'p Process) -> impl Iterator<Item = &'p (String, PatchState)> {
-        process.patches.iter().filter(|(id, _)| self.deltas.iter().any(|delta| delta.id == *id))
+        process.patches.iter().filter(|(id, _)| self.deltas.iter().any(|delta| delta.part.id == *id))
     }
 
     /// Whether a process has any of its patches, on or off.
@@ -252,13 +313,18 @@ impl Bundle {
 
     /// The largest number of base patches that one of its deltas needs.
     pub(crate) fn depth(&self) -> usize {
-        self.deltas.iter().map(|delta| delta.bases.len()).max().unwrap_or(0)
+        self.deltas.iter().map(|delta| delta.part.bases.len()).max().unwrap_or(0)
     }
 }
 
 impl Delta {
+    /// A delta that is in no catalog yet.
+    pub fn new(part: Part, is_for_library: bool) -> Self {
+        Self { part, is_for_library, relations: BTreeMap::new() }
+    }
+
     fn concerns(&self, process: &Process) -> bool {
-        process.builds.contains(&self.old) || process.patches.iter().any(|(id, _)| *id == self.id)
+        process.builds.contains(&self.part.old) || process.patches.iter().any(|(id, _)| *id == self.part.id)
     }
 }
 

@@ -4,6 +4,7 @@ mod children;
 mod directed;
 mod ends;
 mod goals;
+mod precedence;
 mod roles;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +15,7 @@ pub(crate) use self::directed::Direction;
 use self::ends::Counted;
 pub(crate) use self::ends::Harm;
 use self::roles::{Life, Place};
-use crate::catalog::{Bundle, Process, Verdict};
+use crate::catalog::{Bundle, Process, Verdict, relate_all};
 use crate::messages::{Effect, Goal, Input, Order, Outcome, ProcessRefusal, Report};
 use crate::probation::{Blame, Trial};
 use crate::saved_state::Memory;
@@ -69,6 +70,8 @@ pub struct Agent {
     pub(crate) harms: Vec<Harm>,
     /// In a fleet, the bundles that an operator has sent as a rescue.
     pub(crate) rescues: BTreeSet<String>,
+    /// The pairs of bundles, by digest, whose overlap has been told.
+    told_overlaps: BTreeSet<(String, String)>,
 }
 
 impl Agent {
@@ -89,7 +92,7 @@ impl Agent {
     /// The builds that the bundles are about: other processes are of no interest.
     pub fn builds(&self) -> BTreeSet<&str> {
         let deltas = self.catalog.iter().flat_map(|bundle| &bundle.deltas);
-        deltas.flat_map(|delta| [delta.old.as_str(), delta.new.as_str()]).collect()
+        deltas.flat_map(|delta| [delta.part.old.as_str(), delta.part.new.as_str()]).collect()
     }
 
     /// Whether a bundle is about a library.
@@ -130,7 +133,7 @@ impl Agent {
     /// Handles one input and returns its effects. `now` is the reading of a monotonic clock.
     pub fn step(&mut self, input: Input, now: Duration) -> Vec<Effect> {
         let mut effects = Vec::new();
-        let mut concerned = None;
+        let mut concerned: Option<Vec<i32>> = None;
         for (digest, trial) in &mut self.trials {
             trial.order_rescue(self.rescues.contains(digest));
         }
@@ -162,7 +165,7 @@ impl Agent {
         self.excuse_older_patches();
         self.pass_probation(now, &mut effects);
         self.forget_crashes(now, &mut effects);
-        self.order(concerned, now, &mut effects);
+        self.order(concerned.as_deref(), now, &mut effects);
         self.start_due_checks(now, &mut effects);
         effects
     }
@@ -192,6 +195,7 @@ impl Agent {
                 self.catalog.push(bundle);
             }
         }
+        relate_all(self.catalog.iter_mut());
     }
 
     fn see(&mut self, process: Process, now: Duration) {

@@ -15,6 +15,7 @@ mod arming;
 mod duty;
 mod groups;
 mod hand_over;
+mod inventory;
 mod messages;
 mod progress;
 mod view;
@@ -27,6 +28,7 @@ use suture_rollout::{Generation, Membership};
 pub use self::duty::{Duties, bundle_file};
 use self::duty::{HandOverState, Phase, Rescue};
 use self::groups::Groups;
+pub use self::inventory::Inspected;
 pub use self::messages::{Answers, Baseline, Checkpoint, DataJob, DataResult, Event, Files, Questions, Task};
 use self::view::View;
 use crate::machine::{Agent, Harm};
@@ -45,6 +47,8 @@ pub struct Member {
     has_surveyed: bool,
     signers: Result<Signers, String>,
     groups: Groups,
+    /// The processes of the node, whatever their builds.
+    inventory: Vec<Inspected>,
     /// The bundle and the order for which a hand-over runs.
     handing_over: Option<(String, Generation)>,
 }
@@ -59,6 +63,7 @@ impl Member {
             has_surveyed: false,
             signers: Err("the node's trust root has not been read".to_owned()),
             groups: Groups::default(),
+            inventory: Vec::new(),
             handing_over: None,
         };
         agent.catalog = member.duties.catalog();
@@ -179,6 +184,7 @@ impl Member {
                 match &input {
                     Input::Settings(settings) => self.groups.configure(&settings.groups),
                     Input::Operated { .. } => self.groups.outdate(),
+                    Input::Ended { pid, .. } => self.inventory.retain(|own| own.process.pid != *pid),
                     _ => {}
                 }
                 return input;
@@ -199,6 +205,7 @@ impl Member {
             }
             Event::Paused { order, micros } => self.take_pause(agent, order, micros),
             Event::Data { bundle, result } => self.take_data(agent, &bundle, result, now, tasks),
+            Event::Inventory(processes) => self.inventory = processes,
             Event::Surveyed => self.has_surveyed = true,
         }
         Input::Tick

@@ -129,9 +129,14 @@ impl PatchRule {
         self.bundle.is_match(&bundle.file)
     }
 
+    /// Whether it is for certain processes, and not for all.
+    pub fn names_processes(&self) -> bool {
+        !self.names.is_empty() || !self.units.is_empty()
+    }
+
     /// Whether the rule matches this process. A rule without names and units matches all.
     pub(crate) fn is_for(&self, process: &Process) -> bool {
-        let everybody = self.names.is_empty() && self.units.is_empty();
+        let everybody = !self.names_processes();
         let program = process.program.rsplit('/').next().unwrap_or_default();
         let named = || self.names.iter().any(|name| *name == process.name || name == program);
         everybody || named() || self.units.iter().any(|unit| process.units.contains(unit))

@@ -154,7 +154,8 @@ impl Agent {
                 Some(format!("`suture agent retry {}` tries it again", bundle.file)),
             ),
             Some(refusal) => (Some(refusal.why.clone()), refusal.help.clone()),
-            None => (None, None),
+            None if self.protects(bundle, process) => (None, None),
+            None => self.overlap(bundle, known).map(|overlap| (overlap.text(), overlap.help())).unzip(),
         };
         ProcessStatus {
             pid: process.pid,

@@ -22,6 +22,7 @@ mod authority;
 mod authorize;
 mod case;
 mod facts;
+mod footprint;
 mod patch;
 mod refusal;
 mod statements;

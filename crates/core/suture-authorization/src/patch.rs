@@ -1,17 +1,22 @@
 //! Parses a patch file: a bundle or a bare delta.
 
+use std::collections::BTreeMap;
 use std::str::FromStr as _;
 
 use suture_bundle::{
     Bundle, BundleError, BundledDelta, Contents, ContentsError, Facts, begins_like_a_bundle,
 };
+use suture_case::names::VulnerabilityId;
 use suture_delta::Delta;
 use suture_delta::format::{self, FormatError};
 use suture_dossier::{Compatibility, Dossier, lint};
+use suture_patch::{Fix, Part};
 use suture_policy::Class;
 use suture_text::page::counted;
 use suture_trust::Digest;
 use thiserror::Error;
+
+use crate::footprint;
 
 /// A patch that has been read.
 #[derive(Debug)]
@@ -26,6 +31,10 @@ pub struct Patch {
     pub declared: Option<Class>,
     /// The case that it is for.
     pub case: Option<String>,
+    /// The ids of the vulnerabilities that its dossier says it closes.
+    pub vulnerabilities: Vec<String>,
+    /// For each delta that is made from an update of a package: that version, by the delta's id.
+    pub updates: BTreeMap<String, String>,
     /// The title from its dossier.
     pub title: Option<String>,
     /// What its dossier says about nodes with and without it.
@@ -80,6 +89,18 @@ impl Patch {
         let digest = Digest::of(bytes);
         if begins_like_a_bundle(bytes) { bundle(digest, bytes) } else { bare(digest, bytes) }
     }
+
+    /// What it changes and closes.
+    pub fn fix(&self) -> Fix {
+        let parts = self.deltas.iter().map(|(delta, facts)| Part {
+            id: facts.id.clone(),
+            old: facts.old_build_id.clone(),
+            new: facts.new_build_id.clone(),
+            bases: facts.on.clone(),
+            footprint: footprint::of(delta, &self.vulnerabilities),
+        });
+        Fix { case: self.case.clone(), parts: parts.collect() }
+    }
 }
 
 fn bare(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
@@ -92,6 +113,8 @@ fn bare(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
         deltas,
         declared: None,
         case: None,
+        vulnerabilities: Vec::new(),
+        updates: BTreeMap::new(),
         title: None,
         compatibility: Compatibility::default(),
         is_bundle: false,
@@ -107,6 +130,11 @@ fn bundle(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
     let case = &dossier.answers.case;
     let class = Some(case.consensus_class.trim()).filter(|class| !class.is_empty());
     let declared = class.map(declared).transpose()?;
+    let ids =
+        case.vulnerabilities.iter().map(|id| id.parse().map(|id: VulnerabilityId| id.as_str().to_owned()));
+    let vulnerabilities = ids.collect::<Result<_, _>>().map_err(PatchError::Dossier)?;
+    let updates = dossier.answers.delta.iter().filter(|stated| !stated.origin.update.is_empty());
+    let updates = updates.map(|stated| (stated.id.clone(), stated.origin.update.clone())).collect();
     let case = Some(case.id.trim().to_owned()).filter(|id| !id.is_empty());
     let facts: Vec<Facts> = contents.deltas.iter().map(|delta| delta.facts.clone()).collect();
     let gaps = Gaps::of(&dossier, &facts);
@@ -119,6 +147,8 @@ fn bundle(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
         deltas,
         declared,
         case,
+        vulnerabilities,
+        updates,
         title,
         compatibility,
         is_bundle: true,

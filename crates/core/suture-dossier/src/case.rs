@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 pub struct CaseFacts {
     /// Its id.
     pub id: String,
+    /// Its CVE and GHSA ids.
+    pub vulnerabilities: Vec<String>,
     /// Its one-line title.
     pub title: String,
     /// How bad it is, such as `critical (CVSS 4.0: 9.3)`.

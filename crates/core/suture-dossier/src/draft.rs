@@ -39,6 +39,10 @@ pub fn draft(draft: &Draft<'_>) -> String {
             table = of_table;
         }
         text += &question_text(question, key, &answers);
+        if question.id == "case.id" && !answers.case.vulnerabilities.is_empty() {
+            text += &comment("The vulnerabilities that the patch closes in full.");
+            pair(&mut text, "vulnerabilities", Value::from(answers.case.vulnerabilities.clone()));
+        }
     }
     for signal in &answers.monitoring.signals {
         text += &signal_table(signal);
@@ -64,6 +68,9 @@ fn known(draft: &Draft<'_>) -> Answers {
         // Keep the earlier answer where the case has no value yet.
         for (answer, known) in rows.into_iter().filter(|(_, known)| !known.is_empty()) {
             answer.clone_from(known);
+        }
+        if !case.vulnerabilities.is_empty() {
+            own.vulnerabilities.clone_from(&case.vulnerabilities);
         }
         own.forensics = String::from(if case.forensics { "yes" } else { "no" });
         if answers.title.is_empty() {
@@ -203,6 +210,7 @@ fn origin(origin: &Origin, or_open: &dyn Fn(&str, &str) -> Value) -> String {
     let texts = [
         ("source_sha256", &origin.source_sha256),
         ("patch_sha256", &origin.patch_sha256),
+        ("update", &origin.update),
         ("old_sha256", &origin.old_sha256),
         ("new_sha256", &origin.new_sha256),
         ("directory", &origin.directory),

@@ -51,6 +51,8 @@ pub struct Answers {
 #[expect(missing_docs, reason = "the questions in `question` say what each answers")]
 pub struct Case {
     pub id: String,
+    /// The CVE and GHSA ids that the patch closes. Not every vulnerability has one.
+    pub vulnerabilities: Vec<String>,
     pub severity: String,
     pub due: String,
     pub consensus_class: String,

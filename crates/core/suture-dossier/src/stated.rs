@@ -60,6 +60,8 @@ pub struct Origin {
     pub source_sha256: String,
     /// SHA-256 of the fix.
     pub patch_sha256: String,
+    /// The version of the package that is the fix, if it is an update.
+    pub update: String,
     /// SHA-256 of the build without the fix.
     pub old_sha256: String,
     /// SHA-256 of the build with it.

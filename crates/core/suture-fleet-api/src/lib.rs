@@ -12,6 +12,7 @@
 pub mod act;
 pub mod drill;
 mod error;
+pub mod exposure;
 pub mod node;
 pub mod record;
 pub mod signal;

@@ -8,6 +8,7 @@ use suture_rollout::{Activation, Generation, Membership, Observed, Order, Point,
 use utoipa::ToSchema;
 
 use crate::act::Act;
+use crate::exposure::ProcessGroup;
 use crate::signal::Sample;
 
 /// Asks for the first certificate of a node. It may be repeated with the same key.
@@ -81,6 +82,10 @@ pub struct Assignment {
     pub statements: String,
     /// Without an order, the node only fetches and checks the bundle, or keeps to its last order.
     pub order: Option<Order>,
+    /// Whether an operator has stopped the rollout before its end. A later patch may then take the place
+    /// of this one without having its fix.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub yields: bool,
     /// Present from the start if the plan has an activation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activation: Option<Box<Directive>>,
@@ -124,6 +129,10 @@ pub struct NodeReport {
     /// The names of all signals of the node's settings, also of those that can't be measured now.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub signals: Vec<String>,
+    /// The processes that the node's settings name or its bundles concern. Agents of older releases
+    /// don't send them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub processes: Option<Vec<ProcessGroup>>,
     /// The samples since the last receipt, the oldest first.
     pub samples: Vec<Sample>,
     /// The result of the audit that is due.
@@ -162,7 +171,7 @@ pub struct PatchReport {
     pub rollout: String,
     /// The last order that the node has finished working on, with or without success.
     pub generation: Generation,
-    /// What the processes run. A patch counts as on where a later one, or a build with the fix, replaces it.
+    /// What the processes run. A patch counts as on where another patch or the build has its fix.
     pub observed: Observed,
     /// Whether the node has the bundle, its policy allows it, and it could take the patch back.
     pub ready: bool,
@@ -173,6 +182,12 @@ pub struct PatchReport {
     pub harm: Option<String>,
     /// How many processes the bundle concerns.
     pub processes: u32,
+    /// Whether all of them run a build that has the fix.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub fixed: bool,
+    /// A process that runs another build of the program, which isn't known to have the fix.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other_build: Option<String>,
     /// The longest time for which the last order stopped a process, in microseconds.
     pub pause_us: Option<u32>,
     /// What else the last order did, for the log: checkpoints with their digests, restores, comparisons.

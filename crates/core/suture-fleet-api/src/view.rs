@@ -125,6 +125,15 @@ pub struct RolloutSummary {
     pub dark: usize,
     /// How many are to run it.
     pub targets: usize,
+    /// How many more need no patch, because their builds have the fix.
+    #[serde(default)]
+    pub fixed: usize,
+    /// How many more have been silent for so long that they are no longer waited for.
+    #[serde(default)]
+    pub gone: usize,
+    /// Whether the patch is no longer needed, because all nodes run builds that have the fix.
+    #[serde(default)]
+    pub retired: bool,
 }
 
 /// Where a rollout stands.
@@ -207,6 +216,9 @@ pub struct RolloutView {
     /// The risks that the planner sees.
     #[serde(default)]
     pub warnings: Vec<String>,
+    /// What its rollback means for the fixes of other rollouts.
+    #[serde(default)]
+    pub on_rollback: Vec<String>,
     /// The consensus groups of its nodes.
     #[serde(default)]
     pub groups: Vec<GroupView>,
@@ -246,6 +258,15 @@ pub struct MemberView {
     pub unavailable: bool,
     /// Whether an operator left it out.
     pub skipped: bool,
+    /// Whether it needs no patch, because its builds have the fix.
+    #[serde(default)]
+    pub fixed: bool,
+    /// Whether a process runs without the fix although the node has confirmed the patch, or has another build.
+    #[serde(default)]
+    pub exposed: bool,
+    /// Whether it is no longer waited for.
+    #[serde(default)]
+    pub gone: bool,
     /// Whether the load balancer sends it no traffic.
     pub drained: bool,
     /// Its error or harm.

@@ -4,6 +4,8 @@ mod acts;
 mod clones;
 mod consensus;
 mod desired;
+mod exposure;
+mod fixes;
 mod joining;
 mod refusals;
 mod reports;
@@ -24,7 +26,7 @@ use suture_drill::Calendar;
 use suture_fleet_api::act::{Act, Command, Steering};
 use suture_fleet_api::record::{Record, RolloutRecord, cloned};
 use suture_gates::{History, PlanFile};
-use suture_rollout::{Event, Input, Refusal, Rollout, Term};
+use suture_rollout::{Desired, Event, Input, Refusal, Rollout, Term};
 
 use crate::access::Token;
 use crate::done_acts::DoneActs;
@@ -76,6 +78,9 @@ pub struct Fleet {
     tokens: BTreeMap<String, Token>,
     acts: DoneActs,
     bundles: BTreeMap<String, Bundle>,
+    /// What the bundles change and close. It is read from their files, and is not in the log.
+    #[serde(skip)]
+    fixes: fixes::Fixes,
     /// The oldest first.
     rollouts: Vec<GatedRollout>,
     /// Each unconfirmed order, as rollout and node.
@@ -117,6 +122,7 @@ impl Fleet {
             tokens: BTreeMap::new(),
             acts: DoneActs::default(),
             bundles: BTreeMap::new(),
+            fixes: fixes::Fixes::default(),
             rollouts: Vec::new(),
             in_flight: BTreeSet::new(),
             new_plan: None,
@@ -210,6 +216,7 @@ impl Fleet {
 
     /// Records the events of a step that began in `stage`, and the verdicts with which that stage ends.
     fn record_events(&mut self, rollout: usize, stage: usize, events: Vec<Event>) {
+        let rolls_back = events.iter().any(|event| matches!(event, Event::RollbackStarted(_)));
         for event in events {
             if event == Event::Completed || event == Event::StageStarted(stage + 1) {
                 for gate in self.rollouts[rollout].gates.views() {
@@ -220,6 +227,9 @@ impl Fleet {
                 }
             }
             self.record_about(rollout, RolloutRecord::Event(event));
+        }
+        if rolls_back {
+            self.announce_rollback(rollout);
         }
     }
 
@@ -252,6 +262,7 @@ impl Fleet {
             Record::Rollout(name, RolloutRecord::Event(event)) => {
                 let (now, clock) = (self.now, self.clock);
                 self.rollout_mut(name)?.note(event, now, clock);
+                self.rollout_mut(name)?.note_exposure(event, now);
                 if let Event::Ordered(node, _) = event {
                     let others = self.rollouts.iter_mut().filter(|other| other.name != *name);
                     others.for_each(|other| other.note_other(name, node, now));
@@ -269,9 +280,12 @@ impl Fleet {
                     _ => {}
                 }
             }
-            Record::Rollout(name, RolloutRecord::Operated { pause_us, .. }) => {
+            Record::Rollout(name, RolloutRecord::Operated { node, desired, pause_us, .. }) => {
                 let rollout = self.rollout_mut(name)?;
                 rollout.longest_pause_us = rollout.longest_pause_us.max(*pause_us);
+                if *desired == Desired::On {
+                    rollout.exposed_since.remove(node);
+                }
             }
             Record::Rollout(..)
             | Record::Refused { .. }

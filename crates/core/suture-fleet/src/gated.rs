@@ -10,7 +10,9 @@ use suture_fleet_api::node::Directive;
 use suture_fleet_api::signal::Query;
 use suture_gates::{Arms, Gates, History, PlanFile};
 use suture_rollout::judge::Verdict;
-use suture_rollout::{Action, Event, Input, Member, Node, Phase, Request, Rollout, Signed, State};
+use suture_rollout::{
+    Action, Desired, Event, Input, Lapse, Member, Node, Order, Phase, Request, Rollout, Signed, State,
+};
 
 use crate::limits::line;
 
@@ -35,6 +37,8 @@ pub(crate) struct GatedRollout {
     completed: Option<Timestamp>,
     /// The nodes that another rollout has changed while this one stood still, each with that rollout.
     overtaken: BTreeMap<String, String>,
+    /// Since when each node that lacks the fix is known to lack it.
+    pub(crate) exposed_since: BTreeMap<String, Timestamp>,
 }
 
 impl GatedRollout {
@@ -53,6 +57,7 @@ impl GatedRollout {
             watch: file.watch(),
             completed: None,
             overtaken: BTreeMap::new(),
+            exposed_since: BTreeMap::new(),
         }
     }
 
@@ -129,6 +134,34 @@ impl GatedRollout {
         verdicts.into_iter().filter_map(input).collect()
     }
 
+    pub(crate) fn note_exposure(&mut self, event: &Event, now: Timestamp) {
+        match event {
+            Event::Exposed(_, Lapse::UntilRestart, _) => {}
+            Event::Joined(Node { name: node, .. }) if !self.state().members()[node].is_unpatched() => {}
+            Event::Joined(Node { name: node, .. })
+            | Event::Exposed(node, ..)
+            | Event::Fixed(node, false)
+            | Event::Ordered(node, Order { desired: Desired::Off, .. }) => {
+                self.exposed_since.entry(node.clone()).or_insert(now);
+            }
+            Event::Protected(node) | Event::Fixed(node, true) | Event::Retired(node) => {
+                self.exposed_since.remove(node);
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether an operator has stopped it before its end. A later patch may then take its place.
+    pub(crate) fn yields(&self) -> bool {
+        let state = self.state();
+        state.phase() == Phase::Aborted || state.is_paused() && state.phase().is_in_stage()
+    }
+
+    /// Whether it is going through its stages.
+    pub(crate) fn is_running(&self) -> bool {
+        self.state().phase().is_in_stage() && !self.state().is_paused() && !self.state().is_retired()
+    }
+
     pub(crate) fn state(&self) -> &State {
         self.machine.state()
     }
@@ -143,11 +176,12 @@ impl GatedRollout {
     }
 
     pub(crate) fn is_moving(&self) -> bool {
-        self.state().phase().is_in_stage() || self.state().phase() == Phase::RollingBack
+        self.state().phase().is_in_stage() && !self.state().is_retired()
+            || self.state().phase() == Phase::RollingBack
     }
 
     /// Whether it will never patch a node again.
-    fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         matches!(self.state().phase(), Phase::RolledBack | Phase::Aborted)
     }
 

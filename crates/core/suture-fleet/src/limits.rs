@@ -2,6 +2,7 @@
 
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::BadInput;
+use suture_fleet_api::exposure::ProcessGroup;
 use suture_fleet_api::node::NodeReport;
 use suture_rollout::{Membership, Node};
 
@@ -119,6 +120,18 @@ fn trim_groups(memberships: &mut Vec<Membership>) {
     }
 }
 
+fn trim_processes(groups: &mut Vec<ProcessGroup>) {
+    ProcessGroup::limit(groups);
+    for group in groups {
+        group.name = clip(&group.name, VERSION_BYTES_MAX);
+        group.pids.truncate(ProcessGroup::PIDS_MAX);
+        for finding in group.fixes.values_mut() {
+            finding.build = clip(&finding.build, NAME_BYTES_MAX);
+            finding.why = finding.why.as_deref().map(|why| clip(why, SENTENCE_BYTES_MAX));
+        }
+    }
+}
+
 /// Shortens a report. Refusing it could hide a crash.
 pub(crate) fn trim(report: &mut NodeReport) {
     report.version = clip(&report.version, VERSION_BYTES_MAX);
@@ -129,10 +142,14 @@ pub(crate) fn trim(report: &mut NodeReport) {
         patch.error = patch.error.as_deref().map(line);
         patch.harm = patch.harm.as_deref().map(line);
         patch.build = patch.build.as_deref().map(line);
+        patch.other_build = patch.other_build.as_deref().map(|text| clip(text, SENTENCE_BYTES_MAX));
         clip_all(&mut patch.notes);
     }
     report.signals.retain(|name| name.len() <= SIGNAL_BYTES_MAX);
     report.signals.truncate(SIGNALS_MAX);
+    if let Some(groups) = &mut report.processes {
+        trim_processes(groups);
+    }
     trim_groups(&mut report.groups);
     if let Some(audit) = &mut report.audit {
         clip_all(&mut audit.drift);

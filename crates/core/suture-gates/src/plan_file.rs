@@ -73,6 +73,7 @@ struct File {
     attempt_timeout: Option<Spanned<Span>>,
     fresh_for: Option<Spanned<Span>>,
     missing_data: MissingData,
+    gone_after: Option<Spanned<Span>>,
     emergency_soak: Option<Span>,
     deadline: Option<Deadline>,
     watch: Watch,
@@ -225,6 +226,7 @@ impl File {
             attempt_timeout: given(self.attempt_timeout.as_ref(), Span(ATTEMPT_TIMEOUT)).0,
             fresh_for,
             missing_data: (missing_for, self.missing_data.action.unwrap_or(Action::Hold)),
+            gone_after: self.gone_after.as_ref().map(|time| time.as_ref().0),
         };
         plan.check().map_err(|error| (self.offset(&error.place).unwrap_or(0), error.to_string()))?;
         Ok(plan)
@@ -241,6 +243,7 @@ impl File {
             ("attempts", _) => self.attempts.as_ref()?.span(),
             ("attempt_timeout", _) => self.attempt_timeout.as_ref()?.span(),
             ("fresh_for", _) => self.fresh_for.as_ref()?.span(),
+            ("gone_after", _) => self.gone_after.as_ref()?.span(),
             ("missing_data", _) => self.missing_data.after.as_ref()?.span(),
             _ => self.stage.first()?.span(),
         };

@@ -60,6 +60,32 @@ pub enum Event {
     RollbackFinished,
     /// The last stage has passed.
     Completed,
+    /// Whether this node runs only builds that have the fix, and so needs no patch.
+    Fixed(String, bool),
+    /// Whether this node has been silent for so long that the rollout no longer waits for it.
+    Gone(String, bool),
+    /// This node should be protected and isn't, with the explanation. It is an alarm that only tells.
+    Exposed(String, Lapse, String),
+    /// This node is protected again.
+    Protected(String),
+    /// Whether all nodes run builds that have the fix, so that the patch is no longer needed.
+    PatchRetired(bool),
+}
+
+/// How a node falls short of the protection that it should have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Lapse {
+    /// A process runs without the patch that the node has confirmed.
+    Lost,
+    /// A process runs a build that the patch isn't for, and that isn't known to have the fix.
+    OtherBuild,
+    /// The patch runs, but a process that starts would not get it.
+    UntilRestart,
+    /// The node has come after the completion, and doesn't get the patch.
+    Waits,
+    /// The node has long had no process that the patch is for.
+    NoProcess,
 }
 
 /// A cause for telling, holding or rolling back.
@@ -78,4 +104,12 @@ pub enum Alarm {
     Point(u64),
     /// A rollback has waited long for a group.
     Delay,
+    /// This node has a [`Lapse`].
+    Exposed(String),
+    /// This node has fallen silent with a patch that has not passed all stages.
+    Gone(String),
+    /// A patch that retired in the middle of its stages is needed again.
+    Needed,
+    /// A rollback concerns both this rollout and the one with this name.
+    Rollout(String),
 }

@@ -46,6 +46,8 @@ guards! {
     LateReports: "A report doesn't replace a newer one.",
     LostOrders: "An order that the database has lost is taken back when a report shows it.",
     LostRollback: "After a fail-over, a rollback reaches the nodes that seem unpatched too.",
+    Lapses: "A node that has lost its protection raises an alarm.",
+    Counting: "Only a fresh report counts a node as patched.",
     Point: "A replicated patch goes on only for a point.",
     WaitingPeriod: "A point must leave the whole waiting period.",
     SecondPerson: "Another person approves the point.",

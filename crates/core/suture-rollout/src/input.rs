@@ -35,6 +35,8 @@ pub enum Input {
     Verdict(String, Verdict),
     /// After completion, the gate with this name has found harm. The response is at most this action.
     LateVerdict(String, Verdict, Action),
+    /// A rollback concerns both this rollout and the one with this name, as the text explains.
+    Notice(String, String),
     /// An operator asks for something.
     Request(Signed),
 }

@@ -26,7 +26,7 @@ mod status;
 mod window;
 
 pub use activation::{Activation, Class, Point, Progress, Readiness, Standing, Unit};
-pub use event::{Alarm, Event};
+pub use event::{Alarm, Event, Lapse};
 pub use generation::{Generation, Term};
 pub use group::{Absence, Group, Membership, Peer, Quorum, Roster, Seat, Voter};
 #[cfg(feature = "mutants")]

@@ -5,6 +5,7 @@ mod census;
 mod groups;
 mod observations;
 mod progress;
+mod protection;
 mod replacement;
 mod reports;
 mod requests;
@@ -19,12 +20,12 @@ use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
 use serde::{Deserialize, Serialize};
 
-use crate::event::Event;
+use crate::event::{Alarm, Event};
 use crate::generation::Generation;
 use crate::guard::{Guard, is_on};
 use crate::input::{Input, Refusal};
 use crate::node::{Desired, Node, Order, Report};
-use crate::plan::Plan;
+use crate::plan::{Action, Plan};
 use crate::state::{Member, State};
 use census::Census;
 use observations::Observations;
@@ -109,6 +110,9 @@ impl Rollout {
             Input::Drained(nodes) => (self.seen.drained, self.census) = (nodes, OnceLock::new()),
             Input::Verdict(gate, verdict) => self.take_verdict(gate, verdict)?,
             Input::LateVerdict(gate, verdict, action) => self.take_late_verdict(gate, &verdict, action)?,
+            Input::Notice(other, text) => {
+                self.record(Event::Raised(Alarm::Rollout(other), Action::Tell, text))
+            }
             Input::Request(signed) => self.take_request(signed)?,
         }
         Ok(std::mem::take(&mut self.events))

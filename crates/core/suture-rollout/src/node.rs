@@ -104,6 +104,10 @@ pub struct Report {
     pub harm: Option<String>,
     /// Whether a process runs that the patch is for.
     pub has_process: bool,
+    /// Whether all such processes run a build that has the fix.
+    pub is_fixed: bool,
+    /// A process that runs another build of the program, which isn't known to have the fix.
+    pub other_build: Option<String>,
     /// The builds whose code the node runs once the patch is on.
     pub build: Option<String>,
     /// Its members of consensus groups.
@@ -113,6 +117,11 @@ pub struct Report {
 }
 
 impl Report {
+    /// Whether the program runs on the node, in whatever build.
+    pub(crate) fn serves(&self) -> bool {
+        self.has_process || self.other_build.is_some()
+    }
+
     /// Whether it is newer than `last`, and says the same.
     pub(crate) fn repeats(&self, last: &Self) -> bool {
         let Self {
@@ -123,6 +132,8 @@ impl Report {
             error,
             harm,
             has_process,
+            is_fixed,
+            other_build,
             build,
             groups,
             activation,
@@ -130,6 +141,7 @@ impl Report {
         *sequence > last.sequence
             && (*generation, *observed, *activation) == (last.generation, last.observed, last.activation)
             && (*can_roll_back, *has_process) == (last.can_roll_back, last.has_process)
+            && (*is_fixed, other_build) == (last.is_fixed, &last.other_build)
             && (error, harm, build, groups) == (&last.error, &last.harm, &last.build, &last.groups)
     }
 }

@@ -55,6 +55,10 @@ pub struct Plan {
     /// How long data about patched nodes may be missing, and what happens then. Missing data always
     /// makes the rollout wait.
     pub missing_data: (Duration, Action),
+    /// How long a node may be silent before the rollout stops waiting for it. Without this, that is
+    /// so only after the completion, and after the time of `missing_data`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub gone_after: Option<Duration>,
 }
 
 /// One step of a plan.
@@ -207,6 +211,8 @@ impl Plan {
         require(!self.fresh_for.is_zero(), "fresh_for", POSITIVE)?;
         // After a restart of the server, all data is missing until each node has reported.
         require(self.missing_data.0 >= self.fresh_for, "missing_data", "wait at least as long as fresh_for")?;
+        let is_patient = self.gone_after.is_none_or(|time| time >= self.fresh_for);
+        require(is_patient, "gone_after", "wait at least as long as fresh_for")?;
         self.group_limits
             .iter()
             .try_for_each(|(group, limit)| require(*limit > 0, &format!("group {group}"), POSITIVE))

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::activation::{Point, Progress};
-use crate::event::{Alarm, Event};
+use crate::event::{Alarm, Event, Lapse};
 use crate::generation::{Generation, Term};
 use crate::group::Seat;
 use crate::input::{Request, Signed};
@@ -46,6 +46,8 @@ pub struct State {
     pub(crate) armed_by: String,
     /// Whether an operator has told the rollback to wait for nothing.
     pub(crate) is_hurried: bool,
+    /// Whether all nodes run builds that have the fix.
+    pub(crate) is_retired: bool,
 }
 
 /// How far a rollout is, whatever it waits for.
@@ -101,6 +103,12 @@ pub struct Member {
     pub(crate) acknowledged: Option<String>,
     /// Whether it no longer exists.
     pub retired: bool,
+    /// Whether it runs only builds that have the fix.
+    pub fixed: bool,
+    /// Whether it has been silent for so long that the rollout no longer waits for it.
+    pub gone: bool,
+    /// How it falls short of its protection, once that has been recorded.
+    pub(crate) lapse: Option<Lapse>,
     /// Whether it is to lose the patch, and waits for its turn.
     pub recalled: bool,
     /// Its members of discovered groups.
@@ -118,6 +126,11 @@ pub struct Member {
 impl Member {
     /// Whether it is to have the patch in the end.
     pub(crate) fn is_target(&self) -> bool {
+        self.is_planned() && !self.fixed && !self.gone
+    }
+
+    /// Whether the plan is for it, whatever it runs.
+    pub(crate) fn is_planned(&self) -> bool {
         !self.retired && !self.skipped && self.has_labels
     }
 
@@ -163,6 +176,7 @@ impl State {
             past_points: BTreeSet::new(),
             armed_by: String::new(),
             is_hurried: false,
+            is_retired: false,
         }
     }
 
@@ -184,6 +198,11 @@ impl State {
     /// Whether it has been paused.
     pub fn is_paused(&self) -> bool {
         self.pause.is_some()
+    }
+
+    /// Whether the patch is no longer needed, because all nodes run builds that have the fix.
+    pub fn is_retired(&self) -> bool {
+        self.is_retired
     }
 
     /// The nodes that have joined, by name.
@@ -299,10 +318,15 @@ impl State {
                 self.seat(&node.name, None)?;
             }
             Event::Retired(node) => {
-                self.members.get_mut(node)?.retired = true;
+                let member = self.members.get_mut(node)?;
+                (member.retired, member.fixed, member.gone) = (true, false, false);
+                self.end_lapse(node)?;
                 self.seat(node, None)?;
             }
-            Event::Replaced(node) => self.members.get_mut(node)?.start_afresh(),
+            Event::Replaced(node) => {
+                self.end_lapse(node)?;
+                self.members.get_mut(node)?.start_afresh();
+            }
             Event::Recognized(node) => self.members.get_mut(node)?.resume_former()?,
             Event::Seated(node, seats) => self.seat(node, Some(seats))?,
             Event::Recalled(node) => self.members.get_mut(node)?.recalled = true,
@@ -329,14 +353,32 @@ impl State {
                 self.alarms.insert(alarm.clone(), (*action, text.clone()));
             }
             Event::Acknowledged(node, text) => self.members.get_mut(node)?.acknowledged = Some(text.clone()),
-            Event::RollbackStarted(stage) => self.enter(Phase::RollingBack, *stage)?,
+            Event::RollbackStarted(stage) => {
+                self.enter(Phase::RollingBack, *stage)?;
+                self.is_retired = false;
+                self.members.values_mut().for_each(|member| member.lapse = None);
+                self.alarms.retain(|alarm, _| !matches!(alarm, Alarm::Exposed(_)));
+            }
             Event::RollbackFinished if self.stage == 0 => self.phase = Phase::RolledBack,
             Event::RollbackFinished => self.phase = Phase::Running,
             Event::Completed => {
                 (self.phase, self.proven, self.deadline_settled) = (Phase::Completed, true, true);
             }
+            Event::Fixed(node, is_fixed) => self.members.get_mut(node)?.fixed = *is_fixed,
+            Event::Gone(node, is_gone) => self.members.get_mut(node)?.gone = *is_gone,
+            Event::Exposed(node, lapse, text) => {
+                self.members.get_mut(node)?.lapse = Some(*lapse);
+                self.alarms.insert(Alarm::Exposed(node.clone()), (Action::Tell, text.clone()));
+            }
+            Event::Protected(node) => self.end_lapse(node)?,
+            Event::PatchRetired(is_retired) => self.is_retired = *is_retired,
         }
         Some(())
+    }
+
+    fn end_lapse(&mut self, node: &str) -> Option<()> {
+        self.alarms.remove(&Alarm::Exposed(node.to_owned()));
+        self.members.get_mut(node).map(|member| member.lapse = None)
     }
 
     pub(crate) fn set_plan(&mut self, plan: &Plan) {

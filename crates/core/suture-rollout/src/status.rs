@@ -18,12 +18,16 @@ pub struct Status {
     pub blockers: Vec<Blocker>,
     /// The nodes that count against the plan's `max_unavailable`.
     pub unavailable: Vec<String>,
-    /// How many nodes have confirmed the patch, and not reported otherwise since.
+    /// How many nodes have confirmed the patch, and have a fresh report that all processes run it.
     pub patched: usize,
     /// The same for those that have it dark.
     pub dark: usize,
     /// How many are to have it.
     pub targets: usize,
+    /// How many need no patch, by a fresh report that their builds have the fix.
+    pub fixed: usize,
+    /// How many are no longer waited for.
+    pub gone: usize,
 }
 
 /// How far an activation is.

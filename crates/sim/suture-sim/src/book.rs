@@ -16,13 +16,17 @@ pub(crate) struct Entry {
     pub(crate) has_failed: bool,
     /// Whether an alarm has told of harm on it since it was last ordered to have the patch.
     pub(crate) has_alarmed: bool,
+    pub(crate) is_fixed: bool,
+    pub(crate) is_gone: bool,
+    /// Whether an alarm says that it lacks its protection.
+    pub(crate) is_exposed: bool,
     /// The groups in which the log has its seat.
     pub(crate) seats: Vec<String>,
 }
 
 impl Entry {
     pub(crate) fn is_target(&self) -> bool {
-        self.is_planned && self.is_in_fleet && !self.is_skipped
+        self.is_planned && self.is_in_fleet && !self.is_skipped && !self.is_fixed && !self.is_gone
     }
 
     pub(crate) fn is_untouched(&self) -> bool {
@@ -109,7 +113,14 @@ impl Book {
     pub(crate) fn note(&mut self, event: &Event, now: Millis) {
         match event {
             Event::Joined(node) => self.entry(&node.name).is_in_fleet = true,
-            Event::Retired(node) => self.entry(node).is_in_fleet = false,
+            Event::Retired(node) => {
+                let entry = self.entry(node);
+                (entry.is_in_fleet, entry.is_fixed, entry.is_gone, entry.is_exposed) = Default::default();
+            }
+            Event::Fixed(node, is_fixed) => self.entry(node).is_fixed = *is_fixed,
+            Event::Gone(node, is_gone) => self.entry(node).is_gone = *is_gone,
+            Event::Exposed(node, ..) => self.entry(node).is_exposed = true,
+            Event::Protected(node) => self.entry(node).is_exposed = false,
             Event::Seated(node, seats) => {
                 let named = seats.iter().filter(|seat| !seat.member.is_empty());
                 self.entry(node).seats = named.map(|seat| seat.group.clone()).collect();
@@ -155,7 +166,8 @@ impl Book {
             | Event::Soaked(_)
             | Event::Replaced(_)
             | Event::Recognized(_)
-            | Event::Acknowledged(..) => {}
+            | Event::Acknowledged(..)
+            | Event::PatchRetired(_) => {}
         }
     }
 

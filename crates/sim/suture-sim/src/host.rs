@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use suture_activation::{ChainId, Feature, Ledger, MemberId, Node, Reply, Request, Support, Terms, Unit};
 use suture_rollout::{Activation, Generation};
 
-use crate::scenario::{FEATURE, Lie, MEMBERS_MAX, Millis, Trouble};
+use crate::scenario::{Build, FEATURE, Lie, MEMBERS_MAX, Millis, Trouble};
 
 static OLD: Support = Support::new();
 static NEW: LazyLock<Support> =
@@ -81,6 +81,22 @@ impl Host {
         !self.has_any(&[Trouble::Down, Trouble::Retired, Trouble::ProcessDown])
     }
 
+    pub(crate) fn build(&self) -> Build {
+        let upgrade =
+            |trouble: &Trouble| if let Trouble::Upgraded(build) = trouble { Some(*build) } else { None };
+        self.troubles.iter().rev().find_map(upgrade).unwrap_or(Build::Old)
+    }
+
+    /// Whether the hole is closed in its process.
+    pub(crate) fn is_protected(&self) -> bool {
+        self.code == Code::On || self.has_process() && self.build() == Build::Fixed
+    }
+
+    /// Whether its agent would refuse to apply the patch now.
+    pub(crate) fn refuses_patch(&self) -> bool {
+        self.has_any(&[Trouble::SecondFix, Trouble::Leaver])
+    }
+
     pub(crate) fn has_agent(&self) -> bool {
         !self.has_any(&[Trouble::Down, Trouble::Retired, Trouble::AgentDown])
     }
@@ -95,7 +111,7 @@ impl Host {
     pub(crate) fn is_connected(&self) -> bool {
         self.has_process()
             && self.operation.is_none()
-            && !self.has_any(&[Trouble::Isolated, Trouble::OtherWork])
+            && !self.has_any(&[Trouble::Isolated, Trouble::OtherWork, Trouble::Hung])
     }
 
     /// Whether the library lets it work on the next block.

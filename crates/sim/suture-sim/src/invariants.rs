@@ -4,10 +4,11 @@ mod activation;
 mod knowledge;
 mod margin;
 mod progress;
+mod protection;
 
 use std::collections::BTreeSet;
 
-use suture_rollout::{Action, Desired, Event, Generation, Order, Status};
+use suture_rollout::{Action, Desired, Event, Generation, Order};
 
 pub(crate) use knowledge::{Evidence, GroupView, Knowledge};
 
@@ -99,7 +100,7 @@ impl Invariants {
                 Desired::Off => evidence.code != Code::On,
                 Desired::Removed => evidence.code == Code::Absent,
             };
-            is_reached && evidence.finished == order.generation
+            (is_reached || evidence.is_fixed()) && evidence.finished == order.generation
         });
         Invariant::Generations.require(is_true, || {
             format!("{} counts as confirmed, and has not carried out its order", truth.scenario.name(node))
@@ -108,8 +109,10 @@ impl Invariants {
 
     fn check_rollback(&self, truth: &Truth<'_>) -> Checked {
         // A rule that became active unseen brings its patch back.
-        let has_it =
-            |node: &usize| self.book.nodes[*node].is_in_fleet && truth.hosts[*node].code != Code::Absent;
+        let has_it = |node: &usize| {
+            let entry = &self.book.nodes[*node];
+            entry.is_in_fleet && !entry.is_gone && truth.hosts[*node].code != Code::Absent
+        };
         let left = (0..truth.hosts.len())
             .find(has_it)
             .filter(|_| !self.book.is_hurried || truth.active_since().is_none());
@@ -183,20 +186,6 @@ impl Invariants {
         halted.map_or(Ok(()), |group| {
             Invariant::NoHalt
                 .require(false, || format!("{} has lost its quorum", truth.scenario.groups[*group].name))
-        })
-    }
-
-    /// Checks the number of patched nodes that an operator sees.
-    pub(crate) fn check_status(&self, truth: &Truth<'_>, status: &Status) -> Checked {
-        let may_run = |node: &usize| {
-            let entry = &self.book.nodes[*node];
-            let has_denied =
-                self.known.surely_fresh(*node, truth.now).is_some_and(|evidence| evidence.code != Code::On);
-            entry.is_target() && entry.order.desired == Desired::On && !entry.is_unconfirmed && !has_denied
-        };
-        let most = (0..truth.hosts.len()).filter(may_run).count();
-        Invariant::Exposure.require(status.patched <= most, || {
-            format!("the status counts {} patched nodes, and at most {most} can be", status.patched)
         })
     }
 }

@@ -8,6 +8,8 @@ use suture_rollout::{Labels, Node, Plan, Quorum, Readiness};
 /// Virtual time since the start of a run.
 pub(crate) type Millis = u64;
 pub(crate) const SECOND: Millis = 1000;
+/// A fault that lasts this long never ends, such as an upgrade or a scale-in.
+pub(crate) const FOR_GOOD: Millis = Millis::MAX;
 /// The most nodes in a scenario.
 pub const NODES_MAX: usize = 100_000;
 /// The most members of one group.
@@ -131,6 +133,7 @@ pub(crate) enum Milestone {
     Armed,
     Approved,
     Active,
+    Completed,
     Rollback,
 }
 
@@ -172,7 +175,25 @@ pub(crate) enum Trouble {
     /// Another rollout works on it.
     OtherWork,
     Retired,
+    /// It is restarted with another build, which has the fix or lacks it.
+    Upgraded(Build),
+    /// A second fix has taken the patch's place.
+    SecondFix,
+    /// The key of the patch's reviewer is revoked, so the patch stays only until a restart.
+    Leaver,
+    /// The process is there, and serves nothing.
+    Hung,
     Lies(Lie),
+}
+
+/// What a process was started from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Build {
+    /// The patch is for it.
+    Old,
+    Fixed,
+    /// A release without the fix.
+    Other,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::scenario::{Patch, SECOND, Scenario};
+use crate::scenario::{FOR_GOOD, Patch, SECOND, Scenario};
 
 impl Scenario {
     /// A simpler scenario that breaks the same invariant, or `None` if this one breaks none.
@@ -41,7 +41,7 @@ impl Scenario {
             add(&|other| other.plan.stages[place].needs_approval = false);
             add(&|other| other.plan.stages[place].soak = Duration::ZERO);
         }
-        for place in 0..self.faults.len() {
+        for place in (0..self.faults.len()).filter(|place| self.faults[*place].lasts != FOR_GOOD) {
             add(&|other| other.faults[place].lasts = (other.faults[place].lasts / 2).max(SECOND));
         }
         all

@@ -49,8 +49,10 @@ invariants! {
     ActiveRule, "active-rule", "No order takes the patch off while its rule is active or may still become so.";
     NoFork, "no-fork", "All members apply the same rule at each height.";
     VotingState, "voting-state", "The voting state of a member never goes back.";
-    Rollback, "rollback", "When a rollback of all stages finishes, no node has the patch.";
-    Exposure, "exposure", "The log knows each node that has the patch, and the status counts no node that has denied it.";
+    Rollback, "rollback", "When a rollback of all stages finishes, no node has the patch, unless it is gone.";
+    Exposure, "exposure", "The log knows each node that has the patch.";
+    Protection, "protection", "The status claims no more protection than the nodes had at their fresh reports.";
+    Alarm, "alarm", "A node that reports the loss of its patch gets an alarm within 15 seconds.";
     Liveness, "liveness", "Once the faults are over, all nodes of the plan get the patch or all lose it.";
     Determinism, "determinism", "Two runs of one seed have the same trace.";
 }

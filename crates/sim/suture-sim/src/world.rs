@@ -231,7 +231,7 @@ impl<'a> World<'a> {
         }
         let (mut protected, mut touched) = (0, 0);
         for host in &self.truth.hosts {
-            protected += u32::from(host.code == Code::On);
+            protected += u32::from(host.is_protected());
             touched += usize::from(host.code != Code::Absent || host.operation.is_some());
         }
         self.protected.push(protected);
@@ -245,21 +245,33 @@ impl<'a> World<'a> {
         if let Some(end) = self.operate()? {
             return Ok(Some(end));
         }
-        self.conclude(protected as usize, touched)
+        self.conclude(touched)
     }
 
     fn is_calm(&self) -> bool {
         self.truth.now > self.calm_from
     }
 
-    fn conclude(&self, protected: usize, touched: usize) -> Checked<Option<End>> {
+    fn conclude(&self, touched: usize) -> Checked<Option<End>> {
         let Some(rollout) = self.server.rollout.as_ref().filter(|_| self.is_calm()) else { return Ok(None) };
         let is_active = self.truth.active_since().is_some();
-        let is_settled =
-            || self.invariants.book.nodes.iter().all(|entry| !entry.is_unconfirmed && !entry.is_recalled);
-        let targets = || self.scenario.roles.iter().filter(|role| **role == Role::Target).count();
+        let is_settled = || {
+            self.invariants
+                .book
+                .nodes
+                .iter()
+                .all(|entry| !entry.is_unconfirmed && !entry.is_recalled || entry.is_gone)
+        };
+        // Once the faults are over, a machine without a process has been scaled in.
+        let are_protected = || {
+            let mut hosts = self.truth.hosts.iter().zip(&self.scenario.roles);
+            hosts.all(|(host, role)| *role != Role::Target || host.is_protected() || !host.has_process())
+        };
+        let is_retired = rollout.state().is_retired();
         match rollout.state().phase() {
-            Phase::Completed if protected == targets() && is_settled() => return Ok(Some(End::Completed)),
+            phase if (phase == Phase::Completed || is_retired) && are_protected() && is_settled() => {
+                return Ok(Some(End::Completed));
+            }
             Phase::RolledBack
                 if touched == 0
                     && !is_active

@@ -74,6 +74,7 @@ fn plan() -> Plan {
         attempt_timeout: Duration::from_mins(5),
         fresh_for: Duration::from_secs(20),
         missing_data: (Duration::from_mins(5), Action::Hold),
+        gone_after: None,
     }
 }
 

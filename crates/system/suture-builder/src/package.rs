@@ -193,9 +193,13 @@ impl<'a> Job<'a> {
         if this.is_empty() {
             return Err(PackageError::Unchanged { file: file.clone(), others }.into());
         }
+        let update = match change {
+            Change::Patch(_) => None,
+            Change::Version(other) => Some(other.version.clone()),
+        };
         let provenance = Provenance::of_package(
             &|command| root.ask(command),
-            (self.shipped(others), &distribution.description(root, package)?),
+            (Shipped { update, ..self.shipped(others) }, &distribution.description(root, package)?),
             (distribution.command(), &root.build_path, file),
             &fix,
             (&old, &new),
@@ -205,6 +209,13 @@ impl<'a> Job<'a> {
 
     fn shipped(&self, also_changed: Vec<PackageFile>) -> Shipped {
         let Package { name, source, version, .. } = self.package.clone();
-        Shipped { package: name, source, version, accepted: self.order.accepted.to_vec(), also_changed }
+        Shipped {
+            package: name,
+            source,
+            version,
+            update: None,
+            accepted: self.order.accepted.to_vec(),
+            also_changed,
+        }
     }
 }

@@ -53,6 +53,9 @@ pub struct Shipped {
     pub source: String,
     /// Version of its source.
     pub version: String,
+    /// The version of its source that is the fix, unless that is a patch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub update: Option<String>,
     /// Accepted differences between the rebuilt and the shipped program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted: Vec<String>,

@@ -25,6 +25,7 @@ use suture_process::TargetProcess;
 
 use self::findings::Findings;
 use self::other_builds::OtherBuilds;
+pub use self::other_builds::{OtherBuild, other_builds};
 use crate::Failure;
 use crate::trust::permission;
 

@@ -24,10 +24,10 @@ impl Topic {
 
     pub(crate) fn of(kind: &str) -> Option<Self> {
         Some(match kind.split_once('.')? {
-            ("rollout", "stage" | "soak" | "activation" | "completed") => Self::Stages,
+            ("rollout", "stage" | "soak" | "activation" | "completed" | "retired") => Self::Stages,
             ("rollout", "verdict" | "gate") | ("operator", "report-drill") => Self::Verdicts,
             // A request has a line only if the server paused, and an audit only if it found drift.
-            ("rollout", "alarm" | "request" | "attempt-failed")
+            ("rollout", "alarm" | "protected" | "request" | "attempt-failed")
             | ("node", "audit" | "cloned" | "pool-closed")
             | ("drill", "overdue")
             | ("server", "entries-lost" | "key-expires") => Self::Alarms,
@@ -37,7 +37,7 @@ impl Topic {
                 "start" | "pause" | "hold" | "resume" | "promote" | "waive" | "abort" | "roll-back" | "skip"
                 | "retry" | "rescue" | "replace" | "roll-back-now" | "arm" | "activate" | "call-off",
             ) => Self::Decisions,
-            ("rollout", "operated") | ("node", _) => Self::Nodes,
+            ("rollout", "operated" | "node") | ("node", _) => Self::Nodes,
             ("operator", "refused") => Self::Refusals,
             ("operator" | "server", _) => Self::Administration,
             _ => return None,

@@ -82,6 +82,8 @@ pub(crate) fn plan(
                 return Ok(operate(image.clone(), None, register_frames));
             }
             let module = module.ok_or(Refusal::NotApplied)?;
+            check_address_range(delta, module)?;
+            check_base_patches(target, delta, module, leaving, request.beside)?;
             let installation = prepare(target, (id, delta), (module, leaving), image, &scope, unix_s)?;
             Ok(operate(installation.image.clone(), Some(Box::new(installation)), register_frames))
         }
@@ -231,8 +233,6 @@ fn prepare(
     scope: &Scope<'_>,
     unix_s: u64,
 ) -> Result<Installation, Refusal> {
-    check_address_range(delta, module)?;
-    check_base_patches(target, delta, module, leaving)?;
     check_export_users(target, delta, module, leaving)?;
     let before = before(target, delta, module.bias, leaving)?;
     let prelude = remote_call::prelude();
@@ -298,16 +298,24 @@ fn check_address_range(delta: &Delta, module: &Module) -> Result<(), Refusal> {
     Err(Refusal::Unsupported(why))
 }
 
-/// A patch for a module that has patches already must have been made on top of them.
+/// A patch for a module that has patches already must have been made on top of them, or be independent.
 fn check_base_patches(
     target: &TargetProcess,
     delta: &Delta,
     module: &Module,
     leaving: &[String],
+    beside: &[String],
 ) -> Result<(), Refusal> {
     let on = &delta.meta.on;
+    // Whatever the caller says, no two patches own one jump.
+    let is_beside = |image: &&PatchImage| {
+        let jumps = || delta.meta.sites.iter().map(|site| site.jump_address.wrapping_add(module.bias));
+        let is_apart = |address: u64| jumps().all(|own| own.abs_diff(address) >= JUMP_LEN as u64);
+        beside.contains(&image.record.id) && image.record.sites.iter().all(|site| is_apart(site.jump_address))
+    };
     let stays = |image: &&PatchImage| image.record.is_for(module) && !leaving.contains(&image.record.id);
-    let applied: Vec<&PatchImage> = target.applied().filter(stays).collect();
+    let applied: Vec<&PatchImage> =
+        target.applied().filter(stays).filter(|image| !is_beside(image)).collect();
     let refused = |why: &str, order: Vec<String>| Err(Refusal::Order { why: why.to_owned(), order });
     let missing = |id: &&String| !applied.iter().any(|image| &image.record.id == *id);
     let missing: Vec<String> = on.iter().filter(missing).cloned().collect();

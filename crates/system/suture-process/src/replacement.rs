@@ -24,6 +24,7 @@ pub(crate) fn find(pid: i32, requests: &[Request<'_>]) -> Result<Vec<String>, (u
             image.record.build_id == delta.meta.old.build_id
                 && image.record.id != id
                 && !delta.meta.on.contains(&image.record.id)
+                && !request.beside.contains(&image.record.id)
         };
         let found: Vec<&PatchImage> = target.applied().filter(is_replaced).collect();
         let alone = |why: &str, image: &PatchImage| {

@@ -29,6 +29,8 @@ pub struct Request<'a> {
     /// Whether to remove the build's other patches, except this one's base patches, in the stop
     /// that enables it.
     pub replace: bool,
+    /// The ids of patches that the caller has found to be independent of this one. They stay.
+    pub beside: &'a [String],
 }
 
 /// Which patch.

@@ -8,6 +8,7 @@ use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use suture_fleet_api::act::{self, Act, Credentials};
+use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Receipt, RenewRequest};
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_fleet_api::{ApiError, ErrorKind};
@@ -118,6 +119,14 @@ impl OperatorClient {
     /// One rollout.
     pub fn rollout(&self, by: &Credentials, name: &str) -> Result<RolloutView> {
         parse(&self.get(by, &["rollouts", name], VIEW)?)
+    }
+
+    /// Where the vulnerability with this name is open, or else all of them.
+    pub fn exposure(&self, by: &Credentials, name: Option<&str>) -> Result<ExposureView> {
+        let proof = proof(by)?;
+        parse(&self.0.send(&Method::GET, &["exposure"], VIEW, &|request| {
+            request.headers(proof.clone()).query(&[("vulnerability", name)])
+        })?)
     }
 
     /// Up to 500 lines of a rollout or of the whole fleet: the first from this index on, or else the last.

@@ -7,6 +7,7 @@ use suture_fleet::Bundle;
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{Forbidden, NotFound};
 use suture_fleet_api::act::{Act, Command, Credentials, Steering};
+use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{DesiredState, Peer};
 use suture_fleet_api::view::{Approvals, Identity, RolloutView};
 use tokio::sync::watch;
@@ -65,6 +66,12 @@ impl Leader<'_> {
     pub(crate) fn rollout(&mut self, name: &str) -> Result<RolloutView, ApiError> {
         let Replica { store, trust, bundles, .. } = &mut *self.replica;
         self.fleet.rollout_view(name, &mut Archive { bundles, store, authority: &trust.authority })
+    }
+
+    pub(crate) fn exposure(&mut self, name: Option<&str>) -> Result<ExposureView, ApiError> {
+        let Replica { store, trust, bundles, .. } = &mut *self.replica;
+        self.fleet.read_bundles(&mut Archive { bundles, store, authority: &trust.authority });
+        self.fleet.exposure(name)
     }
 
     pub(crate) fn upload_bundle(

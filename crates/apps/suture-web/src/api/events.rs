@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response, Sse};
 use futures_util::{StreamExt, stream};
 use serde::Serialize;
 use suture_fleet_api::act::Credentials;
+use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::view::{FleetView, RolloutView};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -24,10 +25,10 @@ const PAUSE_MAX: Duration = Duration::from_secs(3);
 const LOOK_AGAIN: Duration = Duration::from_millis(800);
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
-/// The events `fleet`, `rollout` and `log`, at first and on each change.
+/// The events `fleet`, `rollout` and `log`, at first and on each change. Without a rollout, also `exposure`.
 ///
-/// Their data is that of `/v1/fleet`, `/v1/rollouts/{name}` and `/v1/log`. The stream ends when the
-/// credentials stop counting or the leader changes.
+/// Their data is that of `/v1/fleet`, `/v1/rollouts/{name}`, `/v1/log` and `/v1/exposure`. The stream ends
+/// when the credentials stop counting or the leader changes.
 #[utoipa::path(get, path = "/v1/events",
     params(Selection), responses((status = OK, content_type = "text/event-stream")))]
 pub(super) async fn events<B: Backend>(
@@ -42,6 +43,7 @@ pub(super) async fn events<B: Backend>(
         selection,
         fleet: None,
         rollout: None,
+        exposure: Some(ExposureView::default()),
         pause: PAUSE_MIN,
     };
     let first = watcher.changes().await?;
@@ -59,6 +61,7 @@ struct Watcher<B> {
     selection: Selection,
     fleet: Option<FleetView>,
     rollout: Option<RolloutView>,
+    exposure: Option<ExposureView>,
     /// It grows with the time that the views take, so watchers yield to agents on a busy server.
     pause: Duration,
 }
@@ -76,6 +79,8 @@ impl<B: Backend> Watcher<B> {
         let mut events = Vec::from_iter(changed("fleet", self.backend.fleet().await?, &mut self.fleet));
         if let Some(name) = &self.selection.rollout {
             events.extend(changed("rollout", self.backend.rollout(name.clone()).await?, &mut self.rollout));
+        } else {
+            events.extend(changed("exposure", self.backend.exposure(None).await?, &mut self.exposure));
         }
         let lines = self.backend.log(self.selection.rollout.clone(), self.selection.from).await?;
         if let Some(last) = lines.last() {

@@ -17,7 +17,7 @@ use super::{events, nodes, operators};
         openapi, nodes::join, nodes::renew, nodes::desired, nodes::report, nodes::file,
         operators::info, operators::identity, operators::act, operators::upload_bundle,
         operators::upload_statements, operators::fleet, operators::rollout, operators::log,
-        operators::signer, operators::export, operators::metrics, events::events,
+        operators::signer, operators::exposure, operators::export, operators::metrics, events::events,
     ),
     components(schemas(ApiError)),
     security(("token" = []), ("login" = [])),

@@ -11,11 +11,12 @@ use futures_util::stream;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use suture_fleet_api::act::{Act, Credentials};
+use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_transport::FILE_BYTES_MAX;
 use utoipa::ToSchema;
 
-use super::request::{Operator, Selection, bytes, credentials, json};
+use super::request::{Asked, Operator, Selection, bytes, credentials, json};
 use crate::answer::Result;
 use crate::backend::Backend;
 use crate::caller::Caller;
@@ -120,6 +121,16 @@ pub(super) async fn signer<B: Backend>(
     Query(moment): Query<Moment>,
 ) -> Result<Json<Vec<SignedPatch>>> {
     Ok(Json(backend.signer(name, moment.before).await?))
+}
+
+/// Where vulnerabilities are open.
+#[utoipa::path(get, path = "/v1/exposure", params(Asked), responses((status = OK, body = ExposureView)))]
+pub(super) async fn exposure<B: Backend>(
+    backend: State<Arc<B>>,
+    _by: Operator,
+    Query(asked): Query<Asked>,
+) -> Result<Json<ExposureView>> {
+    Ok(Json(backend.exposure(asked.vulnerability).await?))
 }
 
 /// Up to 500 lines of the log, in words.

@@ -65,6 +65,14 @@ pub(super) struct Selection {
     pub(super) from: Option<u64>,
 }
 
+/// Which vulnerability is asked for.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Asked {
+    /// A CVE or GHSA id, a case, a rollout, or the beginning of a bundle's SHA-256. Without it, all.
+    pub(super) vulnerability: Option<String>,
+}
+
 pub(super) async fn bytes(body: Body, bytes_max: usize) -> Result<Vec<u8>> {
     let too_large =
         || BadInput.because(format!("the body is too large; this path takes {} KiB", bytes_max >> 10));

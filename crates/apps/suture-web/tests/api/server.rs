@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use suture_fleet_api::act::{Act, Credentials};
+use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{
     DesiredState, Issued, JoinRequest, NodeReport, Peer, Position, Receipt, RenewRequest,
 };
@@ -98,6 +99,9 @@ impl Backend for Echo {
     }
     async fn signer(&self, _: String, _: Option<Timestamp>) -> Result<Vec<SignedPatch>> {
         Ok(Vec::new())
+    }
+    async fn exposure(&self, name: Option<String>) -> Result<ExposureView> {
+        name.map_or(Ok(ExposureView::default()), |name| Err(ErrorKind::NotFound.because(name)))
     }
     async fn log(&self, rollout: Option<String>, from: Option<u64>) -> Result<Vec<LogLine>> {
         let (at, text) = (Timestamp::UNIX_EPOCH, "a\n\nevent: b");

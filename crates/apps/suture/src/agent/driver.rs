@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use sd_notify::NotifyState;
 use serde::de::DeserializeOwned;
 use suture_agent::member::Event;
-use suture_agent::{Agent, Effect, End, Goal, Input, Memory, Order, Settings, Source};
+use suture_agent::{Agent, Bundle, Effect, End, Goal, Input, Memory, Order, Settings, Source};
 use suture_host::{Failure, files};
 
 use self::fleet::Fleet;
@@ -411,9 +411,10 @@ impl Driver {
         let operation = Operation {
             file: self.directory().join(&order.file),
             bundle: order.bundle.clone(),
-            ids: deltas.unwrap_or_default().iter().map(|delta| delta.id.clone()).collect(),
+            ids: deltas.unwrap_or_default().iter().map(|delta| delta.part.id.clone()).collect(),
             goal: order.goal.into(),
             replace: matches!(order.goal, Goal::Apply { replace: true, .. }),
+            beside: self.agent.bundle(&order.bundle).map(Bundle::independent).unwrap_or_default(),
             pids: order.pids.clone(),
             trust: Trust::of(&self.settings),
             point: self.fleet.as_ref().and_then(|fleet| fleet.point(&order.bundle)).map(Box::new),

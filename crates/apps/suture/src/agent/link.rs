@@ -15,6 +15,7 @@ use suture_agent::member::Files;
 use suture_agent::{
     FIRST_REPORT_WAIT, ServerSettings, SignalSettings, calls_for_report, is_news, reconnect_delay,
 };
+use suture_fleet_api::exposure::ProcessGroup;
 use suture_fleet_api::node::{DesiredState, MemoryAudit, PatchReport};
 use suture_fleet_api::signal::Reading;
 use suture_host::{Failure, files};
@@ -42,6 +43,7 @@ pub(super) struct Outbox {
     /// Nothing is reported until these are known.
     pub(super) patches: Option<Vec<PatchReport>>,
     pub(super) groups: Vec<Membership>,
+    pub(super) processes: Vec<ProcessGroup>,
     pub(super) audit: Option<MemoryAudit>,
     pub(super) files: Vec<Files>,
     pub(super) pids: Vec<i32>,

@@ -182,7 +182,7 @@ pub(super) fn covered(rules: &[PatchRule]) -> Result<Vec<i32>, Failure> {
     Ok(pids)
 }
 
-fn process(pid: i32, builds: Vec<String>, patches: Vec<(String, PatchState)>) -> Process {
+pub(super) fn process(pid: i32, builds: Vec<String>, patches: Vec<(String, PatchState)>) -> Process {
     Process {
         pid,
         name: suture_process::process_name(pid),
@@ -243,7 +243,7 @@ fn state(patch: &applied::Applied) -> PatchState {
 }
 
 /// A value that `exec` changes: the auxiliary vector has the addresses of program and stack.
-fn exec_stamp(pid: i32) -> Vec<u8> {
+pub(super) fn exec_stamp(pid: i32) -> Vec<u8> {
     std::fs::read(format!("/proc/{pid}/auxv")).unwrap_or_default()
 }
 

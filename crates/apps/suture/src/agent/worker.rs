@@ -24,6 +24,7 @@ use suture_livepatch::switch::Direction;
 use suture_process::{Readiness, TargetProcess};
 
 use super::permit::{Point, Trust, permit, road};
+use super::releases::{self, Candidate};
 use super::{OPERATION_TIMEOUT, data, inputs};
 use crate::console::Console;
 use crate::exit::Exit;
@@ -47,6 +48,8 @@ pub(super) enum Request {
     Operate(Operation),
     /// Work on the data of services, with the checkpoints in this directory.
     Data(PathBuf, DataJob),
+    /// Look for the fixes of these bundles in other builds that these processes run.
+    Search { bundles: Vec<PathBuf>, processes: Vec<Candidate> },
     /// Compare the code of these processes with their builds and these bundles.
     Audit { bundles: Vec<PathBuf>, withdrawn: Vec<PathBuf>, pids: Vec<i32> },
 }
@@ -69,6 +72,9 @@ pub(super) struct Operation {
     pub(super) goal: Target,
     /// Whether it replaces older patches.
     pub(super) replace: bool,
+    /// The ids of the patches that stay beside it.
+    #[serde(default)]
+    pub(super) beside: Vec<String>,
     pub(super) pids: Vec<i32>,
     pub(super) trust: Trust,
     pub(super) point: Option<Box<Point>>,
@@ -144,6 +150,10 @@ pub(crate) fn run(console: &Console) -> Result<Exit, Failure> {
             }
             Request::Audit { bundles, withdrawn, pids } => {
                 answer(console, &suture_host::drift::audit(&bundles, &withdrawn, &pids))?;
+                break;
+            }
+            Request::Search { bundles, processes } => {
+                answer(console, &releases::search(&bundles, &processes))?;
                 break;
             }
             Request::Operate(operation) => {
@@ -222,13 +232,9 @@ fn bundle(file: &Path, request: &Prepare) -> Bundle {
         Ok(road) => (Verdict::Allowed, road),
         Err(failure) => (refused(&failure), Road::default()),
     };
-    let deltas = patch.deltas.iter().map(|(delta, facts)| Delta {
-        id: facts.id.clone(),
-        is_for_library: delta.meta.old.kind == BuildKind::SharedLibrary,
-        old: delta.meta.old.build_id.clone(),
-        new: delta.meta.new.build_id.clone(),
-        bases: facts.on.clone(),
-    });
+    let are_libraries = patch.deltas.iter().map(|(delta, _)| delta.meta.old.kind == BuildKind::SharedLibrary);
+    let deltas =
+        patch.fix().parts.into_iter().zip(are_libraries).map(|(part, is_one)| Delta::new(part, is_one));
     Bundle { file: name, digest: patch.digest.to_string(), deltas: deltas.collect(), data, verdict, road }
 }
 
@@ -271,7 +277,7 @@ fn operate(operation: &Operation, ready: Option<Ready>) -> Result<Vec<ProcessRes
             let patience = StopOptions { deadline: OPERATION_TIMEOUT, stop_all: are_young };
             rows.extend(
                 operate::run(
-                    OperationRequest { goal, replace: operation.replace },
+                    OperationRequest { goal, replace: operation.replace, beside: &operation.beside },
                     patch,
                     &targets,
                     patience,

@@ -22,7 +22,7 @@ pub(super) fn run(args: &ApplyArgs, act: &Act, console: &Console) -> Result<Exit
     let wanted = Use::Run { dark: args.dark };
     permission::require(&patch, &args.file, terms(&args.trust), &wanted, &|text| console.note(text))?;
     let patch = PatchName::File(Box::new(patch));
-    let wish = OperationRequest { goal: Goal::Apply { dark: args.dark }, replace: args.replace };
+    let wish = OperationRequest { goal: Goal::Apply { dark: args.dark }, replace: args.replace, beside: &[] };
     let exit = operate::run(wish, &patch, &args.target, &args.patience, act, console)?;
     if exit == Exit::Done {
         warn_of_probes(&patch, console);

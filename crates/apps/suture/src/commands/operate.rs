@@ -12,7 +12,7 @@ use crate::exit::Exit;
 
 /// Runs the operation on every selected process, and prints a row for each.
 pub(super) fn run(
-    wish: impl Into<OperationRequest>,
+    wish: impl Into<OperationRequest<'static>>,
     patch: &PatchName,
     target: &TargetArgs,
     patience: &StopArgs,

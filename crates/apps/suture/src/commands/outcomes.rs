@@ -1,13 +1,15 @@
 //! Prints the outcome of an operation, one row per process, as text or JSON.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use suture_host::Failure;
 use suture_host::operation::explanation::Explanation;
 use suture_host::operation::operate::Operated;
 use suture_host::operation::patch_name::Part;
-use suture_host::operation::row::{Row, Unexamined};
+use suture_host::operation::row::{Replaced, Row, Unexamined};
 use suture_livepatch::outcome::{End, FrameText, Outcome, Refusal};
-use suture_text::page::{Column, Look, Page, Tone, grouped};
+use suture_text::page::{Column, Look, Page, Tone, grouped, listed};
 
 use crate::console::Console;
 use crate::exit::Exit;
@@ -43,9 +45,12 @@ struct Line<'a> {
     stack: &'a [FrameText],
     /// Ids of the deltas that were taken out in the same stop (`--replace`).
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    replaced: &'a [String],
+    replaced: Vec<&'a str>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    dropped: &'a [Replaced],
 }
 
+const INDENT: usize = 4;
 const GROWING: &str = "some processes may be left: new ones keep starting with the old code";
 const GROWING_WHY: &str = "something starts them faster than `suture` can handle them";
 const GROWING_HELP: &str =
@@ -126,7 +131,8 @@ fn line(row: &Row) -> Line<'_> {
         hooks_ms: row.outcome.hooks_ms,
         attempts: row.outcome.attempts,
         stack: refusal.map_or(&[], Refusal::stack),
-        replaced: &row.replaced,
+        replaced: row.replaced.iter().map(|patch| patch.id.as_str()).collect(),
+        dropped: &row.replaced,
     }
 }
 
@@ -150,12 +156,32 @@ fn text(rows: &[Row], unexamined: &Unexamined, nobody: &str, look: &Look) -> Str
     for row in rows {
         reason(row, &mut page);
     }
+    dropped(rows, &mut page);
     page.finish()
+}
+
+/// Names each replaced patch once, with the fixes that are gone for certain and those that may be.
+fn dropped(rows: &[Row], page: &mut Page) {
+    const NAMES_MAX: usize = 20;
+    let patches: BTreeMap<_, _> =
+        rows.iter().flat_map(|row| &row.replaced).map(|own| (&own.id, own)).collect();
+    for Replaced { id, functions, reopened } in patches.into_values() {
+        page.heading(&format!("patch {id:.16} is gone"));
+        if !reopened.is_empty() {
+            let text = format!("its fix of {}; the old code runs again", listed(reopened, NAMES_MAX));
+            page.prose(INDENT, "dropped:", Tone::Bad, &text);
+        }
+        let others: Vec<_> = functions.iter().filter(|name| !reopened.contains(name)).cloned().collect();
+        if !others.is_empty() {
+            let names = listed(&others, NAMES_MAX);
+            let text = format!("its fix of {names}, which stays only if the new patch was built with it");
+            page.prose(INDENT, "replaced:", Tone::Warn, &text);
+        }
+    }
 }
 
 /// Explains the refusal or failure of one process.
 fn reason(row: &Row, page: &mut Page) {
-    const INDENT: usize = 4;
     match &row.outcome.end {
         End::Done | End::Already => {}
         End::Failed(why) => {

@@ -12,6 +12,7 @@ use serde_json::json;
 use suture_fleet_api::act::{Command, Steering};
 use suture_fleet_api::view::RolloutView;
 use suture_host::Failure;
+use suture_text::page::{INDENT, Page, Tone, clean};
 use suture_transport::OperatorClient;
 
 use super::connection::{Connection, document};
@@ -88,7 +89,25 @@ fn steer(server: &Connection<'_>, command: &SteerCommand, console: &Console) -> 
     };
     let rollout = args.rollout.name.clone();
     let done = done(&rollout, &request);
-    server.act_and_answer(Command::Steer { rollout, request }, &args.reason, &done)
+    if !matches!(request, Steering::RollBack(_) | Steering::RollBackNow) {
+        return server.act_and_answer(Command::Steer { rollout, request }, &args.reason, &done);
+    }
+    let command = Command::Steer { rollout, request };
+    let id = server.act(command.clone(), &args.reason)?;
+    // The rollback has begun, whatever becomes of this question.
+    let warnings = view(server, &args.rollout).map_or_else(
+        |failure| vec![format!("it is not known which other fixes this concerns: {}", failure.in_one_line())],
+        |view| view.on_rollback,
+    );
+    console.answer(&document(json!({ "id": id, "command": command, "warnings": warnings })), |look| {
+        let mut page = Page::new(*look);
+        page.line(&clean(&done));
+        for warning in &warnings {
+            page.prose(INDENT, "warning:", Tone::Warn, warning);
+        }
+        page.finish()
+    })?;
+    Ok(Exit::Done)
 }
 
 fn done(name: &str, request: &Steering) -> String {

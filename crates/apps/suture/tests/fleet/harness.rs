@@ -32,7 +32,7 @@ pub(crate) const APPROVED: &str =
     "[[stage]]\ncount = 1\nsoak = \"1s\"\napproval = true\n[[stage]]\npercent = 100\nsoak = \"0s\"\n";
 
 /// Answers each byte of its input with a line.
-const TARGET: &str = r#"
+pub(crate) const TARGET: &str = r#"
 #include <stdio.h>
 __attribute__((noinline)) int answer(void) { return printf("%s code\n", "old"); }
 int main(void) { while (getchar() != EOF) { answer(); fflush(stdout); } }
@@ -134,9 +134,20 @@ impl Fleet {
 
     /// Makes and signs `NAME.bundle`. Its code answers with the C expression `answer`, and `edit` changes its dossier.
     pub(crate) fn bundle(&self, name: &str, answer: &str, edit: impl Fn(&str) -> String) {
+        self.bundle_of(name, &TARGET.replace("\"old\"", answer), &[], edit);
+    }
+
+    /// The same from a whole source, whose build is left in `new`. `options` are for `suture diff`.
+    pub(crate) fn bundle_of(
+        &self,
+        name: &str,
+        source: &str,
+        options: &[&str],
+        edit: impl Fn(&str) -> String,
+    ) {
         let (here, delta, bundle) = (&self.here, format!("{name}.delta"), format!("{name}.bundle"));
-        patch::compile(here, "new", &TARGET.replace("\"old\"", answer));
-        done(here, &["diff", "--old", "target", "--new", "new", "-o", &delta]);
+        patch::compile(here, "new", source);
+        done(here, &[&["diff", "--old", "target", "--new", "new", "-o", &delta], options].concat());
         patch::dossier(here, &[&delta]);
         let dossier = fs::read_to_string(here.join("dossier.toml")).unwrap();
         fs::write(here.join("dossier.toml"), edit(&dossier.replace("answer to modified", "none"))).unwrap();
@@ -318,6 +329,14 @@ impl Node {
         let mut command = Command::new(self.here.join(&self.program));
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         self.target = Some(Running::start(&mut command, &self.here.join("target.log")));
+    }
+
+    /// Restarts the target with another build of the fleet's directory, as an upgrade does.
+    pub(crate) fn upgrade(&mut self, build: &str) {
+        self.target = None;
+        fs::remove_file(self.here.join(&self.program)).unwrap();
+        fs::hard_link(self.here.join("..").join(build), self.here.join(&self.program)).unwrap();
+        self.start_target();
     }
 
     /// The code that the target runs: `old`, or what a bundle answers. Empty if it has died.

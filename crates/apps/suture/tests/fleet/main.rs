@@ -30,6 +30,7 @@ mod other_clock;
 #[path = "../bundle/patch.rs"]
 mod patch;
 mod plans;
+mod protection;
 #[path = "../../../../system/suture-traffic/tests/traffic/real_haproxy.rs"]
 mod real_haproxy;
 #[path = "../../../../system/suture-notify/tests/notify/receiver.rs"]

@@ -7,7 +7,7 @@ use suture_fleet_api::act::Steering;
 use suture_fleet_api::view::RolloutState::{Completed, RolledBack};
 
 use crate::fixture::sign;
-use crate::harness::{APPROVED, Fleet, QUICK, running, until};
+use crate::harness::{APPROVED, Fleet, QUICK, TARGET, running, until};
 
 #[test]
 fn a_fix_goes_out_in_stages_reaches_a_late_node_and_is_rolled_back() {
@@ -36,7 +36,7 @@ fn a_patch_that_crashes_the_canary_is_taken_back_and_the_earlier_fix_stays() {
     let mut nodes = fleet.nodes(["a", "b"], "");
     fleet.roll_out("fix", QUICK);
     fleet.await_state("fix", Completed);
-    fleet.bundle("bad", "(char *)8", str::to_owned);
+    fleet.bundle_of("bad", &TARGET.replace("\"old\"", "(char *)8"), &["--base", "fix.delta"], str::to_owned);
     fleet.roll_out("bad", APPROVED);
     let view = fleet.await_blocker("bad", "approval");
     let canary = view.nodes.iter().position(|node| node.stage.is_some()).unwrap();

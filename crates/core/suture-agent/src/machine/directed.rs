@@ -19,6 +19,10 @@ pub(crate) struct Direction {
     pub(crate) is_held: bool,
     /// The digests of the bundles that must not replace it.
     pub(crate) barred: BTreeSet<String>,
+    /// The digests of the bundles with a higher version of its rule, which count as having its fix.
+    pub(crate) successors: BTreeSet<String>,
+    /// Whether an operator has stopped its rollout, so that a later patch may take its place.
+    pub(crate) yields: bool,
 }
 
 impl Agent {
@@ -141,7 +145,7 @@ impl Agent {
         let first = first.map(|(_, index)| &self.catalog[*index]);
         if let Some(bundle) = first.filter(|bundle| !known.refusals.contains_key(&bundle.digest)) {
             goals.retain(|(goal, index)| {
-                *goal != Goal::Off || !bundle.replaces(&self.catalog[*index], &known.process)
+                *goal != Goal::Off || !bundle.excludes(&self.catalog[*index], &known.process)
             });
         }
     }

@@ -14,16 +14,17 @@ const ORDERS_MAX: usize = 8;
 
 impl Agent {
     /// Issues orders for processes that are not in the wanted state. `None` means all processes.
-    pub(super) fn order(&mut self, concerned: Option<Vec<i32>>, now: Duration, effects: &mut Vec<Effect>) {
+    pub(super) fn order(&mut self, concerned: Option<&[i32]>, now: Duration, effects: &mut Vec<Effect>) {
         let mut bundles: Vec<usize> = (0..self.catalog.len()).collect();
         // Base patches come first.
         bundles.sort_by_key(|index| self.catalog[*index].depth());
-        let pids = concerned.unwrap_or_else(|| self.processes.keys().copied().collect());
+        let pids = concerned.map_or_else(|| self.processes.keys().copied().collect(), <[_]>::to_vec);
         let mut wanted: BTreeMap<(Goal, usize), Vec<i32>> = BTreeMap::new();
         for pid in pids {
             let goals = bundles.iter().filter_map(|index| Some((self.goal(*index, pid, now)?, *index)));
             let mut goals: Vec<(Goal, usize)> = goals.collect();
             self.prefer_replacement(&mut goals, pid);
+            self.tell_of_overlaps(pid, effects);
             // One order per process. Switching off and reverting take priority.
             if let Some(first) = goals.into_iter().min_by_key(|(goal, _)| *goal) {
                 wanted.entry(first).or_default().push(pid);
@@ -83,11 +84,12 @@ impl Agent {
                 let is_in_the_way = |other: &Bundle| {
                     self.is_barred(bundle, other)
                         && other.has_patch_in(process)
-                        && bundle.replaces(other, process)
+                        && bundle.excludes(other, process)
                 };
                 if !self.may_run(bundle, known)
                     || self.is_replaced(index, known, now)
                     || self.catalog.iter().any(is_in_the_way)
+                    || self.overlap(bundle, known).is_some()
                 {
                     return None;
                 }
@@ -104,14 +106,14 @@ impl Agent {
     }
 
     /// Whether the policy, the direction and the recorded failures and crashes allow applying a bundle.
-    fn may_run(&self, bundle: &Bundle, known: &TrackedProcess) -> bool {
+    pub(super) fn may_run(&self, bundle: &Bundle, known: &TrackedProcess) -> bool {
         bundle.verdict == Verdict::Allowed
             && self.direction(bundle).is_none_or(|direction| direction.may_apply)
             && self.memory.failure(&bundle.digest).is_none()
             && !self.memory.is_crash_looping(&known.process.program, &bundle.digest)
     }
 
-    /// Whether a newer bundle replaces this one or is about to. A newer bundle does not count
+    /// Whether another bundle has taken the place of this one, or is about to. It does not count
     /// while the process refuses it or its checks have yet to pass.
     fn is_replaced(&self, index: usize, known: &TrackedProcess, now: Duration) -> bool {
         let (bundle, process) = (&self.catalog[index], &known.process);
@@ -120,8 +122,7 @@ impl Agent {
             let is_refused = known.refusals.get(&newer.digest).is_some_and(|refused| refused.until > now);
             let is_ready = self.memory.has_passed(&newer.digest)
                 || self.trials.get(&newer.digest).is_some_and(Trial::allows_apply);
-            self.is_newer(newer, bundle)
-                && newer.replaces(bundle, process)
+            self.takes_place_of(newer, bundle, process)
                 && !self.is_barred(newer, bundle)
                 && settings.rule(newer, process).and_then(|rule| self.wanted(newer, rule)) == Some(Wanted::On)
                 && self.may_run(newer, known)
@@ -134,9 +135,9 @@ impl Agent {
     fn replaces_older(&self, index: usize, known: &TrackedProcess) -> bool {
         let (bundle, process) = (&self.catalog[index], &known.process);
         let mut others = self.catalog.iter().filter(|other| other.digest != bundle.digest);
-        others.any(|other| other.has_patch_in(process) && bundle.replaces(other, process))
+        others.any(|other| other.has_patch_in(process) && bundle.excludes(other, process))
             && process.patches.iter().all(|(id, _)| {
-                self.catalog.iter().flat_map(|known| &known.deltas).any(|delta| delta.id == *id)
+                self.catalog.iter().flat_map(|known| &known.deltas).any(|delta| delta.part.id == *id)
             })
     }
 }

@@ -72,18 +72,24 @@ impl<'a> View<'a> {
     /// The bundles that must not take the place of this one. Only a higher version of its feature may.
     pub(super) fn barred(self) -> BTreeSet<String> {
         let arming = &self.duty.arming;
-        let Some(own) =
-            arming.activation().filter(|_| arming.is_held() || arming.is_active && !self.is_vetoed())
-        else {
+        if arming.activation().is_none() || !(arming.is_held() || arming.is_active && !self.is_vetoed()) {
             return BTreeSet::new();
-        };
-        let others = self.member.duties.list.iter().filter(|other| {
+        }
+        let others = self.member.duties.list.iter().filter(|other| other.is_live());
+        let others: BTreeSet<_> = others.map(|other| other.files.bundle.clone()).collect();
+        let mut barred = &others - &self.successors();
+        barred.remove(&self.duty.files.bundle);
+        barred
+    }
+
+    /// The bundles that have a signed point for a higher version of its feature.
+    pub(super) fn successors(self) -> BTreeSet<String> {
+        let Some(own) = self.duty.arming.activation() else { return BTreeSet::new() };
+        let later = self.member.duties.list.iter().filter(|other| {
             let next = other.arming.point().map(|point| &point.terms.activation);
-            other.is_live()
-                && other.files != self.duty.files
-                && !next.is_ok_and(|next| next.feature == own.feature && next.version > own.version)
+            next.is_ok_and(|next| next.feature == own.feature && next.version > own.version)
         });
-        others.map(|other| other.files.bundle.clone()).collect()
+        later.map(|other| other.files.bundle.clone()).collect()
     }
 
     /// Why this patch may not replace the one that runs.
@@ -91,7 +97,7 @@ impl<'a> View<'a> {
         let other = self.member.views(self.agent).find(|other| {
             other.barred().contains(&self.duty.files.bundle)
                 && self.unprotected().any(|(bundle, known)| {
-                    other.bundle().is_some_and(|other| bundle.replaces(other, &known.process))
+                    other.bundle().is_some_and(|other| bundle.excludes(other, &known.process))
                 })
         })?;
         Some(format!(

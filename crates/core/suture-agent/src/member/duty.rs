@@ -1,6 +1,6 @@
 //! What a node has been told about each bundle, and how far it has got. This survives restarts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ use suture_rollout::{Desired, Generation};
 
 use super::arming::Arming;
 use super::messages::{Baseline, Files};
-use crate::catalog::{Bundle, DataBoundary, Road, Verdict};
+use crate::catalog::{Bundle, DataBoundary, Road, Verdict, relate_all};
 
 const SCHEMA: u32 = 1;
 const DUTIES_MAX: usize = 1024;
@@ -36,6 +36,8 @@ pub(super) struct Duty {
     /// Whether the server's last message had it.
     pub(super) is_listed: bool,
     pub(super) desired: Option<Desired>,
+    /// Whether a later patch may take its place without having its fix.
+    pub(super) yields: bool,
     /// The order that `desired` overrules, because the patch has to stay on.
     pub(super) refused: Option<Desired>,
     pub(super) hand_over: HandOverState,
@@ -47,6 +49,8 @@ pub(super) struct Duty {
     earlier: BTreeMap<String, Generation>,
     /// With this, the patch can be found and taken back without its file.
     pub(super) described: Option<Bundle>,
+    /// The builds that the bundle is about. Their processes are still reported after a rollback.
+    pub(super) builds: BTreeSet<String>,
     pub(super) phase: Phase,
     pub(super) baseline: Baseline,
     /// The last incident, and how many there have been since the patch was last removed.
@@ -166,6 +170,7 @@ impl Duties {
                 (duty.current, duty.finished, duty.earlier, duty.arming.offered) = Default::default();
             }
         }
+        stored.relate();
         Ok(Self { list: stored.list, ..Self::new(fleet) })
     }
 
@@ -177,6 +182,11 @@ impl Duties {
     /// The digest of each bundle, and whether it is ordered on.
     pub fn bundles(&self) -> impl Iterator<Item = (&str, bool)> {
         self.list.iter().map(|duty| (duty.files.bundle.as_str(), duty.is_ordered_on()))
+    }
+
+    /// The builds that present and earlier bundles are about.
+    pub fn builds(&self) -> BTreeSet<String> {
+        self.list.iter().flat_map(|duty| &duty.builds).cloned().collect()
     }
 
     /// The files to get from the server.
@@ -240,6 +250,8 @@ impl Duties {
             let (file, digest) = (bundle_file(&duty.files.bundle), duty.files.bundle.clone());
             let verdict = match bundles.iter().find(|bundle| bundle.file == file) {
                 Some(bundle) if bundle.digest == digest => {
+                    let parts = bundle.deltas.iter().map(|delta| &delta.part);
+                    duty.builds = parts.flat_map(|part| [part.old.clone(), part.new.clone()]).collect();
                     duty.described = Some(bundle.clone());
                     continue;
                 }
@@ -263,6 +275,11 @@ impl Duties {
                 },
             });
         }
+        self.relate();
+    }
+
+    fn relate(&mut self) {
+        relate_all(self.list.iter_mut().filter_map(|duty| duty.described.as_mut()));
     }
 }
 
@@ -286,7 +303,7 @@ impl Duty {
     }
 
     fn assign(&mut self, assignment: &Assignment) {
-        self.is_listed = true;
+        (self.is_listed, self.yields) = (true, assignment.yields);
         self.files = Files { bundle: assignment.bundle.clone(), statements: assignment.statements.clone() };
         if self.rollout != assignment.rollout {
             if self.earlier.len() >= EARLIER_MAX {

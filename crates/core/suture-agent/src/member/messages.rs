@@ -9,6 +9,7 @@ use suture_activation::{Reply, Request};
 use suture_fleet_api::node::Assignment;
 use suture_rollout::Membership;
 
+use super::inventory::Inspected;
 use crate::messages::{Effect, Input};
 use crate::settings::{CheckpointSettings, GroupSettings};
 use crate::signers::Signers;
@@ -26,6 +27,8 @@ pub enum Event {
     Stored(Result<(), String>),
     /// All processes have just been looked at.
     Surveyed,
+    /// The processes of the node, whatever their builds.
+    Inventory(Vec<Inspected>),
     /// An operation has stopped processes. This comes before its [`Input::Operated`].
     Paused {
         /// The id of the operation.

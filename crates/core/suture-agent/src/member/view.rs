@@ -34,16 +34,9 @@ impl<'a> View<'a> {
             .flat_map(|bundle| self.agent.concerned(bundle).map(move |known| (bundle, known)))
     }
 
-    /// The processes that run neither the patch nor a newer one in its place.
+    /// The processes that run neither the patch nor one with its fix.
     pub(super) fn unprotected(self) -> impl Iterator<Item = (&'a Bundle, &'a TrackedProcess)> {
-        self.concerned().filter(move |(bundle, TrackedProcess { process, .. })| {
-            let mut running =
-                self.agent.catalog.iter().filter(|other| other.state_in(process) == PatchState::On);
-            !running.any(|other| {
-                other.digest == bundle.digest
-                    || self.agent.is_newer(other, bundle) && other.covers(bundle, process)
-            })
-        })
+        self.concerned().filter(move |(bundle, known)| !self.agent.protects(bundle, &known.process))
     }
 
     pub(super) fn rules(self) -> impl Iterator<Item = &'a PatchRule> {
@@ -52,10 +45,12 @@ impl<'a> View<'a> {
 
     /// How many processes the bundle concerns, or run a build with its fix.
     pub(super) fn processes(self) -> usize {
-        self.concerned().chain(self.fixed()).count()
+        let named = self.concerned().chain(self.fixed()).map(|(_, known)| known.process.pid);
+        let later = self.other_builds().filter(|(_, finding)| !finding.state.is_open());
+        named.chain(later.map(|(process, _)| process.pid)).collect::<BTreeSet<_>>().len()
     }
 
-    fn fixed(self) -> impl Iterator<Item = (&'a Bundle, &'a TrackedProcess)> {
+    pub(super) fn fixed(self) -> impl Iterator<Item = (&'a Bundle, &'a TrackedProcess)> {
         let all = self
             .bundle()
             .into_iter()
@@ -121,7 +116,14 @@ impl<'a> View<'a> {
             Wanted::Removed => false,
         };
         let may_apply = is_allowed && duty.hand_over == HandOverState::Done;
-        Some(Direction { wanted, may_apply, is_held: self.is_held(), barred: self.barred() })
+        Some(Direction {
+            wanted,
+            may_apply,
+            is_held: self.is_held(),
+            barred: self.barred(),
+            successors: self.successors(),
+            yields: duty.yields,
+        })
     }
 
     /// Why the node takes the patch back whatever the server says.
@@ -185,7 +187,19 @@ impl<'a> View<'a> {
             .or_else(|| self.duty.is_ordered_on().then(|| self.obstacle_on_road())?)
             .or_else(|| self.obstacle_to_arm())
             .or_else(|| self.obstacle_to_replace())
+            .or_else(|| self.overlap())
             .or_else(|| self.obstacle_to_start(bundle).filter(|_| !is_begun))
+    }
+
+    /// Why a process would lose another fix if it got this one.
+    fn overlap(self) -> Option<String> {
+        let overlap = self.unprotected().find_map(|(bundle, known)| self.agent.overlap(bundle, known))?;
+        let other = self.member.duties.list.iter().find(|duty| duty.files.bundle == overlap.with.digest)?;
+        Some(format!(
+            "it can't run beside the patch of the rollout `{}`: {}; build one on top of the other with \
+             `suture build --base`",
+            other.rollout, overlap.why
+        ))
     }
 
     fn obstacle_to_start(self, bundle: &Bundle) -> Option<String> {
@@ -236,6 +250,8 @@ impl<'a> View<'a> {
                 .map(short),
             harm: harm.as_deref().map(short),
             processes: u32::try_from(self.processes()).unwrap_or(u32::MAX),
+            fixed: self.is_fixed(),
+            other_build: self.other_build(),
             pause_us: finished.pause_us,
             notes: finished.notes.iter().map(|note| short(note)).collect(),
             build: self.build(),

@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use suture_agent::{
-    Agent, Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Memory, Outcome, PatchState, Probation,
-    Process, ProcessRefusal, Settings, Verdict,
+    Agent, Bundle, DataBoundary, Effect, End, Goal, Input, Memory, Outcome, PatchState, Probation, Process,
+    ProcessRefusal, Settings, Verdict,
 };
+
+use crate::deltas::delta;
 
 const OLD: &str = "aaaa";
 const NEW: &str = "bbbb";
@@ -35,13 +37,7 @@ fn settings(patch: &str) -> Settings {
 }
 
 fn bundle() -> Bundle {
-    let delta = Delta {
-        id: "d1".to_owned(),
-        is_for_library: false,
-        old: OLD.to_owned(),
-        new: NEW.to_owned(),
-        bases: Vec::new(),
-    };
+    let delta = delta("d1", (OLD, NEW), &[], "f=1");
     Bundle {
         file: "fix.bundle".to_owned(),
         digest: "b1".to_owned(),
@@ -345,11 +341,47 @@ fn a_bundle_whose_file_is_gone_can_still_be_taken_out() {
     assert_eq!(sim.state(1), PatchState::Absent);
 }
 
-/// The second bundle for the same build, with all that the first has.
+/// A second bundle for the same build.
+fn second(changes: &str) -> Bundle {
+    let deltas = vec![delta("d2", (OLD, "newer"), &[], changes)];
+    Bundle { file: "fix-2.bundle".to_owned(), digest: "b2".to_owned(), deltas, ..bundle() }
+}
+
+/// One with all that the first has.
 fn newer_bundle() -> Bundle {
-    let mut newer = Bundle { file: "fix-2.bundle".to_owned(), digest: "b2".to_owned(), ..bundle() };
-    "d2".clone_into(&mut newer.deltas[0].id);
-    newer
+    second("f=1 g=1")
+}
+
+#[test]
+fn a_bundle_that_lacks_the_running_fix_is_refused_until_a_person_takes_that_one_away() {
+    let mut sim = Simulation::new("");
+    let older = Bundle { file: "fix-1.bundle".to_owned(), ..bundle() };
+    let patch = |sim: &Simulation, pid| sim.processes[&pid].patches[0].0.clone();
+    sim.give(Input::Catalog(vec![older.clone()]));
+    sim.start(1);
+    sim.give(Input::Catalog(vec![older, second("f=2")]));
+    sim.start(2);
+    sim.pass(Duration::from_mins(5));
+    assert_eq!([1, 2].map(|pid| patch(&sim, pid)), ["d1", "d1"]);
+    let [warning] = &sim.warnings[..] else { panic!("{:?}", sim.warnings) };
+    assert!(warning.contains("both change f") && warning.contains("build --base fix-1.bundle"), "{warning}");
+    assert!(sim.agent.status().bundles[1].processes[0].why.as_ref().unwrap().contains("fix-1.bundle"));
+
+    sim.give(Input::Catalog(vec![second("f=2")]));
+    sim.pass(Duration::from_secs(5));
+    assert_eq!([1, 2].map(|pid| patch(&sim, pid)), ["d2", "d2"]);
+    assert!(sim.warnings[1].contains("drops the fix of `fix-1.bundle`"), "{:?}", sim.warnings);
+}
+
+#[test]
+fn a_bundle_with_a_part_of_the_running_fix_does_not_replace_it_whatever_its_name() {
+    let mut sim = Simulation::new("");
+    let part = Bundle { file: "fix-3.bundle".to_owned(), ..bundle() };
+    sim.give(Input::Catalog(vec![newer_bundle(), part]));
+    sim.start(1);
+    sim.pass(Duration::from_mins(5));
+    assert_eq!(sim.processes[&1].patches, [("d2".to_owned(), PatchState::On)]);
+    assert_eq!(sim.warnings, [""; 0]);
 }
 
 #[test]

@@ -161,6 +161,7 @@ fn a_good_patch_stays_on_while_a_bad_one_comes_and_goes() {
     // In the last pair, the later rollout has the file that sorts first.
     for (good, bad) in [("a", "b"), ("a", "c"), ("b", "a")] {
         let mut node = Node::new(CHECK);
+        node.bundles[1].deltas[0].part.footprint = node.bundles[0].deltas[0].part.footprint.clone();
         node.order(&[(good, 1, On)]);
         node.fork(1, 2);
         node.reports.clear();

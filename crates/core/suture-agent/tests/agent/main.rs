@@ -3,9 +3,11 @@
 mod activation;
 mod alone;
 mod data;
+mod deltas;
 mod fleet;
 mod groups;
 mod incidents;
 mod node;
 mod program;
+mod protection;
 mod settings;

@@ -7,12 +7,14 @@ use suture_agent::member::{
     Baseline, Checkpoint, DataJob, DataResult, Duties, Event, Member, Questions, Task, bundle_file,
 };
 use suture_agent::{
-    Agent, Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Memory, Outcome, PatchState, Process,
+    Agent, Bundle, DataBoundary, Effect, End, Goal, Input, Memory, Outcome, PatchState, Process,
     ProcessRefusal, Road, Settings, Verdict,
 };
+use suture_fleet_api::exposure::ProcessGroup;
 use suture_fleet_api::node::{Assignment, PatchReport};
 use suture_rollout::{Desired, Generation, Membership, Observed, Order};
 
+use crate::deltas::delta;
 use crate::program::{Program, signers};
 
 pub(crate) const SERVER: &str = "[server]\nurls = ['https://127.0.0.1:1']\nca = 'ca.pem'\n";
@@ -40,7 +42,8 @@ pub(crate) struct Node {
     pending: VecDeque<Task>,
     stored: (String, Memory),
     marks: BTreeSet<String>,
-    /// The bundles `a`, `b` and `c`, all for one build. `c` is based on `a`.
+    /// The bundles `a` to `e`, all for one build. `c` is based on `a`, `b` contains both, `d` is independent
+    /// of all, and `e` changes the function of `a` in another way.
     pub(crate) bundles: Vec<Bundle>,
     pub(crate) processes: BTreeMap<i32, Process>,
     pub(crate) faults: BTreeSet<Fault>,
@@ -56,14 +59,14 @@ pub(crate) struct Node {
 }
 
 fn bundle(name: &str) -> Bundle {
-    let bases = if name == "c" { vec!["a".to_owned()] } else { Vec::new() };
-    let delta = Delta {
-        id: name.to_owned(),
-        is_for_library: false,
-        old: "old".to_owned(),
-        new: name.to_owned(),
-        bases,
+    let (bases, changes) = match name {
+        "a" => (&[][..], "f=1"),
+        "b" => (&[][..], "f=1 g=1 h=1"),
+        "c" => (&["a"][..], "h=1"),
+        "d" => (&[][..], "k=1"),
+        _ => (&[][..], "f=2"),
     };
+    let delta = delta(name, ("old", name), bases, changes);
     let digest = name.repeat(64);
     Bundle {
         file: bundle_file(&digest),
@@ -79,6 +82,7 @@ fn bundle(name: &str) -> Bundle {
 pub(crate) fn assignment(&(rollout, serial, desired): &(&str, u64, Desired)) -> Assignment {
     let order = Order { generation: Generation { serial, ..Generation::default() }, desired };
     Assignment {
+        yields: false,
         activation: None,
         rescue: false,
         rollout: rollout.to_owned(),
@@ -105,7 +109,7 @@ impl Node {
             pending: VecDeque::new(),
             stored: (Duties::new("fleet").to_json(), Memory::default()),
             marks: BTreeSet::new(),
-            bundles: ["a", "b", "c"].map(bundle).into(),
+            bundles: ["a", "b", "c", "d", "e"].map(bundle).into(),
             processes: BTreeMap::new(),
             faults: BTreeSet::new(),
             done: Vec::new(),
@@ -133,6 +137,10 @@ impl Node {
     pub(crate) fn configure(&mut self, rule: &str) {
         self.settings = settings(rule);
         self.input(Input::Settings(self.settings.clone()));
+    }
+
+    pub(crate) fn process_groups(&self) -> Vec<ProcessGroup> {
+        self.member.processes(&self.agent)
     }
 
     pub(crate) fn groups(&self) -> Vec<Membership> {
@@ -332,6 +340,8 @@ impl Node {
     fn operate(&mut self, pid: i32, id: &str, goal: Goal) -> Result<(), String> {
         let mut patches = self.processes.get(&pid).ok_or("gone")?.patches.clone();
         patches.retain(|(other, _)| other != id);
+        let independent = self.agent.bundle(&id.repeat(64)).unwrap().independent();
+        let beside: Vec<_> = patches.extract_if(.., |(other, _)| independent.contains(other)).collect();
         let verb = match goal {
             Goal::Apply { dark, replace } => {
                 self.unless(&Fault::RefusesApply, "busy")?;
@@ -348,7 +358,7 @@ impl Node {
             }
             Goal::Revert => self.unless(&Fault::RefusesRevert, "busy").map(|()| "revert")?,
         };
-        self.processes.get_mut(&pid).unwrap().patches = patches;
+        self.processes.get_mut(&pid).unwrap().patches = [beside, patches].concat();
         self.done.push(format!("{verb} {id}"));
         Ok(())
     }

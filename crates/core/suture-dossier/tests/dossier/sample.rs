@@ -87,6 +87,7 @@ pub(crate) fn origin() -> Origin {
 pub(crate) fn case() -> CaseFacts {
     CaseFacts {
         id: "2026-0042".into(),
+        vulnerabilities: Vec::new(),
         title: "Heap overflow in the parser".into(),
         severity: "critical".into(),
         due: "3 days".into(),

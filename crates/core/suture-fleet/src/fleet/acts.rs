@@ -65,6 +65,7 @@ impl Fleet {
         if let Some(is_same) = self.acts.repeats(&sender.name, act) {
             return require(is_same, || Conflict.because("another act had this id; make a new one"));
         }
+        self.read_bundles(inquiry);
         let acted = Record::Acted { by: sender.name.clone(), role: role.to_string(), act: act.clone() };
         match &act.command {
             Command::Login => {}

@@ -7,6 +7,7 @@ use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{Conflict, Forbidden};
 use suture_fleet_api::act::{Act, Terms};
 use suture_fleet_api::view::Approvals;
+use suture_patch::Fix;
 use suture_rollout::{Class, Phase, Progress};
 
 use super::{Bundle, Fleet};
@@ -24,8 +25,8 @@ pub struct Assessment {
     pub pause: Option<Duration>,
     /// How its nodes get on with unpatched ones.
     pub mixing: Mixing,
-    /// For each delta, the build-ids without and with the patch.
-    pub builds: Vec<(String, String)>,
+    /// What it changes and closes.
+    pub fix: Fix,
 }
 
 /// Answers the questions that need files or the database.
@@ -47,10 +48,9 @@ impl Fleet {
     ) -> Result<(), ApiError> {
         let completed = self.rollouts.iter().filter(|other| other.state().phase() == Phase::Completed);
         for other in completed.filter(|other| nodes.iter().any(|node| other.assigned(node).is_some())) {
-            let fixed = inquiry.assess(other.bundle(), &self.bundles[other.bundle()])?.builds;
-            if let Some((_, build)) =
-                new.builds.iter().find(|(_, to)| fixed.iter().any(|(from, _)| from == to))
-            {
+            let fixed = inquiry.assess(other.bundle(), &self.bundles[other.bundle()])?.fix.parts;
+            let mut builds = new.fix.parts.iter().map(|part| &part.new);
+            if let Some(build) = builds.find(|new| fixed.iter().any(|part| part.old == **new)) {
                 return Err(Conflict.because(format!(
                     "the bundle leads back to build {build:.12}, which rollout {} has fixed; \
                      build it on the fixed source, or roll that rollout back",

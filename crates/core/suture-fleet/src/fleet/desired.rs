@@ -41,6 +41,7 @@ impl Fleet {
                 bundle: rollout.bundle().to_owned(),
                 statements: self.bundles[rollout.bundle()].statements.clone(),
                 order: state.order(node).filter(|_| !is_withheld),
+                yields: rollout.yields(),
                 activation: rollout.directive(),
                 rescue: member.is_rescued,
             });
@@ -88,6 +89,7 @@ impl Fleet {
                 Event::Accepted(_)
                 | Event::RollbackStarted(_)
                 | Event::RollbackFinished
+                | Event::PatchRetired(_)
                 | Event::Activation(_)
                 | Event::Completed => None,
                 _ => return,

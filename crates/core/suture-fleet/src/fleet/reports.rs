@@ -114,6 +114,8 @@ impl Fleet {
             error: patch.error.clone(),
             harm: patch.harm.clone(),
             has_process: patch.processes > 0,
+            is_fixed: patch.fixed,
+            other_build: patch.other_build.clone(),
             build: patch.build.clone(),
             groups: groups.clone(),
             activation: patch.activation,

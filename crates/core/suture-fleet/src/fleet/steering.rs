@@ -64,6 +64,7 @@ impl Fleet {
             }
         }
         self.check_floor(&assessment, &nodes, inquiry)?;
+        self.check_overlap(bundle, &nodes)?;
         let rollout = self.rollouts.len();
         self.record(acted);
         self.record(Record::Rollout(name.to_owned(), RolloutRecord::Created(Box::new(plan))));
@@ -167,9 +168,12 @@ impl Fleet {
     /// up the whole limit.
     fn check_alone(&self, rollout: usize) -> Result<(), ApiError> {
         let own = &self.rollouts[rollout];
+        let nodes: Vec<_> = own.state().targets().map(|member| member.node.name.as_str()).collect();
+        self.check_overlap(own.bundle(), &nodes)?;
         for other in self.rollouts.iter().filter(|other| other.name != own.name) {
-            let runs = other.state().phase().is_in_stage() && !other.state().is_paused();
-            if runs && let Some(place) = own.shared_with(other) {
+            if other.is_running()
+                && let Some(place) = own.shared_with(other)
+            {
                 let name = &other.name;
                 return Err(
                     Conflict.because(format!("rollout {name} works on {place} too; let it end, or pause it"))

@@ -10,7 +10,7 @@ use suture_fleet_api::node::{PatchReport, Position};
 use suture_fleet_api::view::{
     Approvals, FleetView, MemberView, RolloutState, RolloutSummary, RolloutView, StageView,
 };
-use suture_rollout::{Blocker, Member, Phase, Scope, Status, Summary};
+use suture_rollout::{Blocker, Member, Observed, Phase, Scope, Status, Summary};
 
 use super::{Assessment, Fleet, Inquiry};
 use crate::gated::GatedRollout;
@@ -73,7 +73,13 @@ impl Fleet {
             nodes: members.map(|member| self.member(rollout, &status, member)).collect(),
             approvals: assessment.approvals,
             class: plan.class,
-            warnings: review.warnings.into_iter().chain(assessment.mixing.warnings(plan)).collect(),
+            warnings: review
+                .warnings
+                .into_iter()
+                .chain(assessment.mixing.warnings(plan))
+                .chain(self.displacements(rollout))
+                .collect(),
+            on_rollback: self.entangled(rollout).map(|entangled| entangled.text).collect(),
             groups: review.groups.iter().map(consensus::group).collect(),
             activation: consensus::activation(&rollout.machine),
         })
@@ -102,6 +108,9 @@ impl Fleet {
             patched: status.patched,
             dark: status.dark,
             targets: status.targets,
+            fixed: status.fixed,
+            gone: status.gone,
+            retired: rollout.state().is_retired(),
         }
     }
 
@@ -160,8 +169,15 @@ impl Fleet {
             observed: patch.as_ref().map(|patch| patch.observed),
             unavailable: rollout.assigned(name).is_some() && status.unavailable.binary_search(name).is_ok(),
             skipped: member.skipped,
+            fixed: member.fixed,
+            exposed: patch.as_ref().is_some_and(|patch| {
+                let has_lost_it =
+                    member.is_patched() && patch.processes > 0 && patch.observed != Observed::On;
+                has_lost_it || patch.other_build.is_some()
+            }),
+            gone: member.gone,
             drained: self.traffic.is_drained(name),
-            problem: patch.and_then(|patch| patch.harm.or(patch.error)),
+            problem: patch.and_then(|patch| patch.harm.or(patch.other_build).or(patch.error)),
         }
     }
 }

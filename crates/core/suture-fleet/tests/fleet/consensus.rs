@@ -114,9 +114,9 @@ fn a_member_that_cannot_be_asked_keeps_its_name() {
 #[test]
 fn no_bundle_leads_back_to_a_build_that_a_rollout_has_fixed() {
     let mut world = chain();
-    world.builds.insert("fix".into(), ("old".into(), "new".into()));
-    world.builds.insert("undo".into(), ("new".into(), "old".into()));
-    world.builds.insert("next".into(), ("old".into(), "newer".into()));
+    world.fix("fix", ("old", "new"), "f=1");
+    world.fix("undo", ("new", "old"), "f=0");
+    world.fix("next", ("old", "newer"), "f=1 g=1");
     world.start("fix", "").unwrap();
     world.run(30);
     let error = world.create("undo", "undo", "").unwrap_err();

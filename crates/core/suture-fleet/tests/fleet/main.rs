@@ -2,6 +2,7 @@
 
 mod consensus;
 mod drills;
+mod fixes;
 mod gates;
 mod machines;
 mod nodes;

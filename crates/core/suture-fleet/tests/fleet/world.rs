@@ -12,6 +12,7 @@ use suture_fleet_api::act::{Act, Command, Credentials, Steering, digest};
 use suture_fleet_api::node::{Assignment, NodeReport, PatchReport, Peer, Receipt};
 use suture_fleet_api::record::Record;
 use suture_fleet_api::view::{Identity, RolloutView};
+use suture_patch::{Change, Fix, Part};
 use suture_rollout::{Desired, Node, Observed, Term};
 use suture_trust::{PublicKey, SignError, Signer, TrustRoot};
 
@@ -46,8 +47,8 @@ pub(crate) struct World {
     pub(crate) peers: BTreeMap<String, Peer>,
     /// What is found out about every bundle.
     pub(crate) facts: Assessment,
-    /// The builds of some bundles.
-    pub(crate) builds: BTreeMap<String, (String, String)>,
+    /// What some bundles change and close.
+    pub(crate) fixes: BTreeMap<String, Fix>,
     pub(crate) is_durable: bool,
     /// Adds to each report of a node.
     pub(crate) describe: fn(&str, &[Assignment], &mut NodeReport),
@@ -56,11 +57,11 @@ pub(crate) struct World {
     count: u64,
 }
 
-struct Answers(Assessment, BTreeMap<String, (String, String)>, bool);
+struct Answers(Assessment, BTreeMap<String, Fix>, bool);
 
 impl Inquiry for Answers {
     fn assess(&mut self, digest: &str, _: &Bundle) -> Result<Assessment, ApiError> {
-        Ok(Assessment { builds: self.1.get(digest).into_iter().cloned().collect(), ..self.0.clone() })
+        Ok(Assessment { fix: self.1.get(digest).cloned().unwrap_or_default(), ..self.0.clone() })
     }
 
     fn is_durable(&mut self) -> Result<bool, ApiError> {
@@ -126,7 +127,7 @@ impl World {
             root: root(""),
             peers,
             facts: Assessment::default(),
-            builds: BTreeMap::new(),
+            fixes: BTreeMap::new(),
             is_durable: true,
             describe: |_, _, _| {},
             clock: Duration::ZERO,
@@ -148,6 +149,23 @@ impl World {
         self.fleet = replayed(&self.log);
         self.pass(Duration::from_secs(1));
         self.fleet.lead("server", Term { timeline, epoch: 1 });
+    }
+
+    /// Gives a bundle its fix. `changes` are such as `f=1 g=2`, and may name vulnerabilities and base patches.
+    pub(crate) fn fix(&mut self, bundle: &str, (old, new): (&str, &str), changes: &str) {
+        let mut part = Part { id: bundle.into(), old: old.into(), new: new.into(), ..Part::default() };
+        for word in changes.split_whitespace() {
+            match word.split_once('=') {
+                Some(("base", base)) => part.bases.push(base.into()),
+                Some((name, version)) => {
+                    part.footprint
+                        .changes
+                        .insert(name.into(), Change { name: name.into(), digest: version.into() });
+                }
+                None => _ = part.footprint.closes.insert(word.into()),
+            }
+        }
+        self.fixes.insert(bundle.into(), Fix { case: Some(format!("case-{bundle}")), parts: vec![part] });
     }
 
     pub(crate) fn log(&mut self) -> &[Record] {
@@ -182,7 +200,7 @@ impl World {
     }
 
     fn answers(&self) -> Answers {
-        Answers(self.facts.clone(), self.builds.clone(), self.is_durable)
+        Answers(self.facts.clone(), self.fixes.clone(), self.is_durable)
     }
 
     pub(crate) fn send(&mut self, token: Option<&str>, act: &Act) -> Result<(), ApiError> {

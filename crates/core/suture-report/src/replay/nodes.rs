@@ -5,7 +5,7 @@ use std::mem::swap;
 
 use jiff::Timestamp;
 use suture_fleet_api::record::RolloutRecord;
-use suture_rollout::{Desired, Event, Labels, Plan, Progress, Request};
+use suture_rollout::{Desired, Event, Labels, Lapse, Plan, Progress, Request};
 
 use super::stages::Stages;
 use crate::model::{Coverage, NodeHistory, NodeOutcome, Operation, Protection, between};
@@ -31,7 +31,9 @@ struct Member {
     is_on: bool,
     /// Whether it has the patch, dark or on.
     is_installed: bool,
+    /// Whether it has the fix, by the patch or by its build.
     is_patched: bool,
+    is_fixed: bool,
     is_skipped: bool,
     /// The last machine with this name.
     former: Option<Box<Member>>,
@@ -101,7 +103,7 @@ impl Nodes {
                     let order = member.unconfirmed.take();
                     member.is_on = order == Some(Desired::On);
                     member.is_installed = member.is_on || order == Some(Desired::Dark);
-                    member.is_patched = member.is_on && is_in_effect;
+                    member.is_patched = member.is_fixed || member.is_on && is_in_effect;
                 });
             }
             Event::Activation(point) if point.progress == Progress::Active => {
@@ -109,6 +111,19 @@ impl Nodes {
                 for node in self.members.keys().cloned().collect::<Vec<_>>() {
                     self.change(&node, at, stages, |member| member.is_patched = member.is_on);
                 }
+            }
+            Event::Exposed(node, Lapse::Lost | Lapse::OtherBuild | Lapse::NoProcess, _) => {
+                self.change(node, at, stages, |member| member.is_patched = false);
+            }
+            Event::Fixed(node, true) => {
+                self.change(node, at, stages, |member| (member.is_fixed, member.is_patched) = (true, true));
+            }
+            Event::Fixed(node, false) | Event::Protected(node) => {
+                let (is_in_effect, stays) = (!self.awaits_activation, matches!(event, Event::Protected(_)));
+                self.change(node, at, stages, |member| {
+                    member.is_fixed &= stays;
+                    member.is_patched = member.is_fixed || member.is_on && is_in_effect;
+                });
             }
             Event::Accepted(signed) => match &signed.request {
                 Request::Skip(node) => self.change(node, at, stages, |member| member.is_skipped = true),

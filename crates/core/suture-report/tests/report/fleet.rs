@@ -49,6 +49,7 @@ pub(crate) fn plan() -> Plan {
         attempt_timeout: Duration::from_mins(1),
         fresh_for: Duration::from_secs(15),
         missing_data: (Duration::from_secs(20), Action::Hold),
+        gone_after: None,
     }
 }
 

@@ -12,6 +12,11 @@ pub(super) struct Census {
     pub(super) settled: usize,
     /// How many nodes, in the order of their names, it takes to include all that may have the patch.
     pub(super) touched_within: usize,
+    /// The nodes that fit the current stage, and need no patch or are gone.
+    pub(super) excused: usize,
+    /// The nodes with builds that have the fix, and the others that may be there.
+    pub(super) fixed: usize,
+    pub(super) unfixed: usize,
     /// Whether any node has yet to confirm an order.
     pub(super) has_in_flight: bool,
     /// Whether any node waits for its turn to lose the patch.
@@ -28,6 +33,11 @@ impl Rollout {
                 }
                 census.has_in_flight |= member.in_flight;
                 census.has_recalled |= member.recalled;
+                if self.state.covers(member) && !member.retired && !member.gone {
+                    *(if member.fixed { &mut census.fixed } else { &mut census.unfixed }) += 1;
+                }
+                census.excused +=
+                    usize::from(member.is_planned() && !member.is_target() && scope.admits(&member.node));
                 if member.is_target() && scope.admits(&member.node) {
                     census.candidates += 1;
                     census.ordered += usize::from(self.state.has_order(member));

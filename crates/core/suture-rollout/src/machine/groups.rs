@@ -119,7 +119,7 @@ impl Rollout {
 
     /// Without a preset, the only sign of life is that the node has a process for the patch.
     fn lacks_process(&self, member: &Member) -> Option<Absence> {
-        let report = self.fresh_report(member).filter(|_| member.is_target())?;
+        let report = self.fresh_report(member).filter(|_| member.is_planned())?;
         (!report.has_process).then(|| Absence::Unknown("no process for the patch is known".to_owned()))
     }
 
@@ -364,7 +364,9 @@ impl Rollout {
             builds: self.builds(group),
             targets: names(&|member| member.is_target()),
             leaders: names(&|member| self.leads(member, group)),
-            patched: names(&|member| is_in_effect && member.is_patched() && self.doubt(member).is_none()),
+            patched: names(&|member| {
+                is_in_effect && (member.fixed || member.is_patched()) && self.doubt(member).is_none()
+            }),
         }
     }
 

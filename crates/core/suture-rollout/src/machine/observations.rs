@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::event::Event;
+use crate::event::{Event, Lapse};
 use crate::input::{Request, Signed};
 use crate::judge::Verdict;
 use crate::node::Report;
@@ -35,7 +35,11 @@ pub(super) struct Observations {
     pub(super) busy: BTreeSet<String>,
 
     pub(super) missing_since: BTreeMap<Blocker, Duration>,
+    /// The lapse of each node that has one, by slot, and since when.
+    pub(super) lapses: BTreeMap<usize, (Lapse, Duration)>,
     pub(super) last_tick: Duration,
+    /// When all nodes were last checked for silence and lapses.
+    pub(super) last_watch: Duration,
     pub(super) unrecorded_soak: Duration,
 }
 
@@ -44,11 +48,24 @@ struct NodeObservations {
     report: Option<Report>,
     /// A report from before a jump has no time of arrival.
     arrived: Option<Duration>,
+    /// When it last reported or joined, and when it last reported a process. Jumps leave both alone.
+    heard: Duration,
+    served: Duration,
     ordered_at: Duration,
     /// Whether the report sees any peer as down. Few do, and a tick asks for each pair of members.
     accuses: bool,
     /// The revision in which the report has caused no event.
     quiet_in: Option<u64>,
+}
+
+impl NodeObservations {
+    fn hear(&mut self) {
+        let Some(arrived) = self.arrived else { return };
+        self.heard = arrived;
+        if self.report.as_ref().is_some_and(Report::serves) {
+            self.served = arrived;
+        }
+    }
 }
 
 impl Observations {
@@ -75,6 +92,7 @@ impl Observations {
         let accuses = peers.any(|peer| peer.is_up == Some(false));
         let earlier = std::mem::replace(&mut node.accuses, accuses);
         (node.report, node.arrived, node.quiet_in) = (report, arrived, None);
+        node.hear();
         self.accusers = self.accusers + usize::from(accuses) - usize::from(earlier);
     }
 
@@ -92,7 +110,18 @@ impl Observations {
         let last = node.report.as_mut().filter(|_| node.quiet_in == Some(self.revision));
         let Some(last) = last.filter(|last| report.repeats(last)) else { return false };
         (last.sequence, node.arrived) = (report.sequence, Some(self.clock));
+        node.hear();
         true
+    }
+
+    /// For how long a node has not reported. After a restart, that counts from the restart.
+    pub(super) fn silence(&self, member: &Member) -> Duration {
+        self.since(self.nodes.get(member.slot).map(|node| node.heard).unwrap_or_default())
+    }
+
+    /// For how long it has reported no process of the program.
+    pub(super) fn idleness(&self, member: &Member) -> Duration {
+        self.since(self.nodes.get(member.slot).map(|node| node.served).unwrap_or_default())
     }
 
     pub(super) fn has_accusers(&self) -> bool {
@@ -132,6 +161,11 @@ impl Observations {
         match event {
             Event::Ordered(node, _) | Event::Recalled(node) | Event::Recognized(node) => {
                 self.of(state.members[node].slot).ordered_at = self.clock;
+            }
+            Event::Joined(node) => {
+                let clock = self.clock;
+                let node = self.of(state.members[&node.name].slot);
+                (node.heard, node.served) = (clock, clock);
             }
             Event::Soaked(time) => {
                 self.unrecorded_soak = Duration::ZERO;

@@ -19,6 +19,10 @@ impl Rollout {
         if self.census().has_in_flight {
             self.end_overdue_attempts();
         }
+        self.watch_protection();
+        if self.state.is_retired && self.state.phase.is_in_stage() {
+            return self.release_recalled();
+        }
         self.check_deadline();
         self.check_missing_data();
         self.watch_activation();

@@ -52,6 +52,7 @@ impl Rollout {
         {
             self.take_outcome(node, order.desired, &report);
         }
+        self.take_builds(node, &report);
         if is_seated {
             self.take_seats(node, &report.groups);
         }

@@ -123,7 +123,11 @@ impl Rollout {
 
     /// The nodes that have yet to confirm that the patch is gone.
     pub(super) fn reverting(&self) -> impl Iterator<Item = &Member> {
+        // A gone node has its order, should it return. A member of a group is waited for all the same.
+        let is_awaited = |member: &Member| {
+            !member.retired && (!member.gone || self.state.consensus_groups(member).next().is_some())
+        };
         let is_reverting = |member: &Member| member.recalled || !member.is_ordered_in() && member.in_flight;
-        self.state.members.values().filter(move |member| !member.retired && is_reverting(member))
+        self.state.members.values().filter(move |member| is_awaited(member) && is_reverting(member))
     }
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use super::Rollout;
 use crate::activation::Class;
 use crate::guard::{Guard, is_on};
+use crate::node::Report;
 use crate::state::{Member, Phase, State};
 use crate::status::Blocker;
 
@@ -48,7 +49,7 @@ impl Rollout {
     }
 
     pub(super) fn is_stage_empty(&self) -> bool {
-        self.census().candidates == 0
+        self.census().candidates == 0 && self.census().excused == 0
     }
 
     pub(super) fn is_stage_full(&self) -> bool {
@@ -60,13 +61,16 @@ impl Rollout {
     }
 
     fn is_unavailable(&self, member: &Member) -> bool {
-        !member.retired && (self.is_at_work(member) || self.is_in_doubt(member))
+        // A node that has lost a proven patch serves all the same, and has an alarm of its own.
+        let serves = || self.state.proven && self.fresh_report(member).is_some_and(Report::serves);
+        !member.retired && (self.is_at_work(member) || self.is_in_doubt(member) && !serves())
     }
 
     /// Whether a node counts against `max_unavailable`. A skipped one does only while it is at work.
     pub(super) fn holds_fleet_place(&self, member: &Member) -> bool {
         let is_at_work = || self.is_at_work(member) && self.fresh_report(member).is_some();
-        self.is_unavailable(member) && (member.is_target() || is_at_work())
+        let is_idle = || self.state.proven && self.gone_after() < Some(self.seen.idleness(member));
+        self.is_unavailable(member) && (member.is_target() && !is_idle() || is_at_work())
     }
 
     pub(super) fn select(&self, purpose: Purpose) -> Selection {

@@ -161,6 +161,7 @@ impl Rollout {
         let reverting = || Vec::from_iter(self.reverting().filter_map(delay).collect::<BTreeSet<_>>());
         let (summary, blockers) = match self.state.phase {
             Phase::Planned => (Summary::Planned, self.stops()),
+            _ if self.state.is_retired && self.state.phase.is_in_stage() => (Summary::Completed, Vec::new()),
             Phase::RolledBack if self.reverting().next().is_none() => (Summary::RolledBack, Vec::new()),
             Phase::RollingBack | Phase::RolledBack => (Summary::RollingBack, reverting()),
             Phase::Aborted => (Summary::Aborted, reverting()),
@@ -191,7 +192,11 @@ impl Rollout {
             }
             Phase::Running | Phase::Soaking(_) => self.patching_status(),
         };
-        let is_paused = self.state.pause.is_some() && self.state.phase.is_in_stage();
+        let is_paused =
+            self.state.pause.is_some() && self.state.phase.is_in_stage() && !self.state.is_retired;
+        let planned = || self.state.members.values().filter(|member| member.is_planned());
+        let is_fixed =
+            |member: &&Member| member.fixed && self.fresh_report(member).is_some_and(|own| own.is_fixed);
         Status {
             summary: if is_paused { Summary::Paused } else { summary },
             stage: self.state.stage,
@@ -200,16 +205,22 @@ impl Rollout {
             patched: self.confirmed(Desired::On),
             dark: self.confirmed(Desired::Dark),
             targets: self.state.targets().count(),
+            fixed: planned().filter(is_fixed).count(),
+            gone: planned().filter(|member| member.gone).count(),
         }
     }
 
     fn confirmed(&self, desired: Desired) -> usize {
         let confirmed =
             self.state.targets().filter(|member| member.order.desired == desired && !member.in_flight);
-        confirmed.filter(|member| !matches!(self.doubt(member), Some(Blocker::Differs(_)))).count()
+        let is_whole =
+            |member: &Member| self.fresh_report(member).is_some_and(|own| own.other_build.is_none());
+        confirmed
+            .filter(|member| is_whole(member) && !self.is_in_doubt(member) || !is_on(Guard::Counting))
+            .count()
     }
 
-    fn patching_status(&self) -> (Summary, Vec<Blocker>) {
+    pub(super) fn patching_status(&self) -> (Summary, Vec<Blocker>) {
         let blockers = self.before_next_node();
         if !blockers.is_empty() {
             return (Summary::Blocked, blockers);

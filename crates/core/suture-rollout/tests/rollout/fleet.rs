@@ -41,6 +41,7 @@ pub(crate) fn plan() -> Plan {
         attempt_timeout: seconds(8),
         fresh_for: seconds(3),
         missing_data: (seconds(30), Action::Tell),
+        gone_after: None,
     }
 }
 

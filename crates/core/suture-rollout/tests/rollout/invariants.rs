@@ -13,6 +13,8 @@ use suture_rollout::{
 pub(crate) struct Invariants {
     nodes: BTreeMap<String, Node>,
     skipped: BTreeSet<String>,
+    fixed: BTreeSet<String>,
+    gone: BTreeSet<String>,
     orders: BTreeMap<String, Order>,
     in_flight: BTreeSet<String>,
     reports: BTreeMap<String, (Timestamp, Report)>,
@@ -81,7 +83,10 @@ impl Invariants {
                 }
                 Event::Completed => assert!(self.may_go_on(plan) || self.is_active),
                 Event::RollbackFinished if self.stage == 0 => {
-                    let mut touched = self.orders.keys().filter(|node| self.nodes.contains_key(*node));
+                    let mut touched = self
+                        .orders
+                        .keys()
+                        .filter(|node| self.nodes.contains_key(*node) && !self.gone.contains(*node));
                     assert!(touched.all(|node| self.has_confirmed(node, Desired::Removed)));
                 }
                 _ => {}
@@ -108,8 +113,10 @@ impl Invariants {
         };
         assert!(!is_away(&&self.nodes[name]) && self.reports[name].1.can_roll_back);
         let away = || self.nodes.values().filter(is_away);
-        let is_target =
-            |node: &&Node| node.labels.contains_key("service") && !self.skipped.contains(&node.name);
+        let is_target = |node: &&Node| {
+            node.labels.contains_key("service")
+                && [&self.skipped, &self.fixed, &self.gone].iter().all(|set| !set.contains(&node.name))
+        };
         assert!(away().filter(is_target).count() < plan.max_unavailable);
         for group in &self.nodes[name].groups {
             assert!(
@@ -122,7 +129,14 @@ impl Invariants {
     fn note(&mut self, event: &Event) {
         match event.clone() {
             Event::Joined(node) => _ = self.nodes.insert(node.name.clone(), node),
-            Event::Retired(node) => _ = self.nodes.remove(&node),
+            Event::Retired(node) => {
+                self.nodes.remove(&node);
+                self.gone.remove(&node);
+            }
+            Event::Fixed(node, true) => _ = self.fixed.insert(node),
+            Event::Fixed(node, false) => _ = self.fixed.remove(&node),
+            Event::Gone(node, true) => _ = self.gone.insert(node),
+            Event::Gone(node, false) => _ = self.gone.remove(&node),
             Event::Ordered(node, order) => {
                 self.generation = order.generation;
                 self.in_flight.insert(node.clone());

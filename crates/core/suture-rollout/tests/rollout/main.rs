@@ -10,4 +10,5 @@ mod invariants;
 mod nodes;
 mod operators;
 mod plans;
+mod protection;
 mod stages;

@@ -5,7 +5,7 @@ use suture_rollout::{Activation, Desired, Generation, Observed, Progress, Readin
 
 use super::{Agent, Assignment};
 use crate::host::{self, Code, Host};
-use crate::scenario::{Millis, Patch, Role, SECOND, Scenario, Trouble};
+use crate::scenario::{Build, Millis, Patch, Role, SECOND, Scenario, Trouble};
 
 const RETRY: Millis = 3 * SECOND;
 
@@ -38,7 +38,8 @@ impl<'a> Model<'a> {
         let lacks_point = self.activation.is_some() && self.assignment.point.is_none();
         match self.assignment.order.desired {
             _ if self.keeps => Code::On,
-            _ if self.crash.1 || !self.is_approved => Code::Absent,
+            _ if self.crash.1 || !self.is_approved || host.build() != Build::Old => Code::Absent,
+            Desired::On | Desired::Dark if host.refuses_patch() => host.code,
             Desired::Removed => Code::Absent,
             Desired::On if !lacks_point => Code::On,
             Desired::Dark => Code::Dark,
@@ -126,18 +127,26 @@ impl Agent for Model<'_> {
     }
 
     fn report(&self, host: &Host) -> Option<Report> {
-        let has_process = self.is_target && host.has_process();
+        let build = Some(host.build()).filter(|_| self.is_target && host.has_process());
+        let (has_process, is_fixed) =
+            (build.is_some_and(|build| build != Build::Other), build == Some(Build::Fixed));
+        let is_approved = self.is_approved && !host.refuses_patch();
         Some(Report {
             generation: self.finished,
             observed: match host.code {
                 Code::On => Observed::On,
+                _ if is_fixed && is_approved && self.assignment.order.desired == Desired::On => Observed::On,
+                _ if is_fixed && self.assignment.order.desired == Desired::Dark => Observed::Dark,
                 Code::Dark if self.assignment.order.desired == Desired::Dark => Observed::Dark,
                 Code::Dark => Observed::Off,
                 Code::Absent => Observed::Removed,
             },
-            can_roll_back: has_process && self.is_approved && !host.has(Trouble::NoWayBack),
+            can_roll_back: has_process && is_approved && !host.has(Trouble::NoWayBack),
             harm: self.crash.1.then(|| "the process crashed".to_owned()),
+            error: host.refuses_patch().then(|| "the node refuses the patch".to_owned()),
             has_process,
+            is_fixed,
+            other_build: (build == Some(Build::Other)).then(|| "it runs another build".to_owned()),
             activation: self.standing,
             ..Report::default()
         })

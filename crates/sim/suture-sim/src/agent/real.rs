@@ -1,6 +1,6 @@
 //! The real agent's logic, with the world in place of its workers, its disk and its network.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -8,20 +8,22 @@ use std::time::Duration;
 use ed25519_dalek::{Signer as _, SigningKey};
 use jiff::Timestamp;
 use suture_agent::member::{
-    Baseline, Checkpoint, DataJob, DataResult, Duties, Event, Member, Task, bundle_file,
+    Baseline, Checkpoint, DataJob, DataResult, Duties, Event, Inspected, Member, Task, bundle_file,
 };
 use suture_agent::{
     Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Memory, Outcome, PatchState, Process,
     ProcessRefusal, Road, Settings, Signers, Verdict,
 };
 use suture_fleet_api::act::{Act, Command, Steering, Terms};
+use suture_fleet_api::exposure::{Finding, Protection};
 use suture_fleet_api::node::Directive;
+use suture_patch::Part;
 use suture_rollout::{Order, Progress, Report};
 use suture_trust::{PublicKey, SignError, Signer, TrustRoot};
 
 use super::{Agent, Assignment};
 use crate::host::{Code, Host};
-use crate::scenario::{Millis, Patch, Scenario, Trouble};
+use crate::scenario::{Build, Millis, Patch, Scenario, Trouble};
 
 const FLEET: &str = "simulated";
 const ROLLOUT: &str = "fix";
@@ -98,6 +100,8 @@ struct Running {
     /// The process that it knows of.
     process: Option<u32>,
     has_fetched: bool,
+    /// Whether its catalog says that the patch is refused.
+    refuses: bool,
     /// The id and the process of its operation, and the result once there is one.
     operation: Option<(u64, i32, Option<bool>)>,
 }
@@ -112,7 +116,12 @@ fn processes(host: &Host) -> Vec<Process> {
         Code::Dark => vec![("delta".to_owned(), PatchState::Off)],
         Code::On => vec![("delta".to_owned(), PatchState::On)],
     };
-    let (name, builds) = ("web".to_owned(), vec!["old".to_owned()]);
+    let build = match host.build() {
+        Build::Old => "old",
+        Build::Fixed => "new",
+        Build::Other => "other",
+    };
+    let (name, builds) = ("web".to_owned(), vec![build.to_owned()]);
     let process = Process {
         pid: pid(host.process),
         program: name.clone(),
@@ -133,19 +142,16 @@ impl<'a> Real<'a> {
 
     fn bundle(&self) -> Bundle {
         let (plan, text) = (&self.scenario.plan, str::to_owned);
-        let delta = Delta {
-            id: text("delta"),
-            is_for_library: false,
-            old: text("old"),
-            new: text("new"),
-            bases: Vec::new(),
-        };
+        let part = Part { id: text("delta"), old: text("old"), new: text("new"), ..Part::default() };
+        let delta = Delta::new(part, false);
+        let is_refused =
+            self.scenario.patch == Patch::Unapproved || self.running.as_ref().is_some_and(|own| own.refuses);
         let refused = Verdict::Refused { code: text("refused"), why: text("it is not approved"), help: None };
         Bundle {
             file: bundle_file(&plan.bundle),
             digest: plan.bundle.clone(),
             deltas: vec![delta],
-            verdict: if self.scenario.patch == Patch::Unapproved { refused } else { Verdict::Allowed },
+            verdict: if is_refused { refused } else { Verdict::Allowed },
             data: DataBoundary { modifies: true, untouched: Vec::new() },
             road: if plan.activation.is_some() { Road::Activation { refusal: None } } else { Road::Stages },
         }
@@ -163,6 +169,7 @@ impl<'a> Real<'a> {
             tasks: [Task::Survey].into(),
             process: None,
             has_fetched: false,
+            refuses: false,
             operation: None,
         });
         self.input(Input::Settings(SETTINGS.clone()));
@@ -207,6 +214,7 @@ impl<'a> Real<'a> {
             Box::new(Directive { activation, point, acts })
         });
         self.give(Event::Desired(vec![suture_fleet_api::node::Assignment {
+            yields: false,
             rollout: ROLLOUT.to_owned(),
             bundle: plan.bundle.clone(),
             statements: "0".repeat(64),
@@ -229,6 +237,9 @@ impl<'a> Real<'a> {
         running.now = Duration::from_millis(now - running.began);
         let current = host.has_process().then_some(host.process);
         let known = std::mem::replace(&mut running.process, current);
+        let is_decided_anew = std::mem::replace(&mut running.refuses, host.refuses_patch())
+            != host.refuses_patch()
+            && running.has_fetched;
         let ended = running.operation.take_if(|(_, _, result)| result.is_some());
         let is_due = running
             .agent
@@ -243,8 +254,16 @@ impl<'a> Real<'a> {
         if let Some((order, pid, result)) = ended {
             self.end_operation(order, pid, result == Some(true));
         }
+        if is_decided_anew {
+            self.input(Input::Catalog(vec![self.bundle()]));
+        }
         if known != current {
             self.input(Input::Seen(processes(host)));
+            let finding = Finding { state: Protection::Exposed, ..Finding::default() };
+            let findings = BTreeMap::from([(self.scenario.plan.bundle.clone(), finding)]);
+            let others = processes(host).into_iter().filter(|_| host.build() == Build::Other);
+            let others = others.map(|process| Inspected { process, findings: findings.clone() });
+            self.give(Event::Inventory(others.collect()));
         }
         is_due.then(|| self.input(Input::Tick))
     }
@@ -360,6 +379,8 @@ impl Agent for Real<'_> {
             error: patch.error,
             harm: patch.harm,
             has_process: patch.processes > 0,
+            is_fixed: patch.fixed,
+            other_build: patch.other_build,
             build: patch.build,
             activation: patch.activation,
             ..Report::default()

@@ -3,7 +3,7 @@
 use suture_rollout::Generation;
 
 use crate::host::Code;
-use crate::scenario::{Millis, Scenario};
+use crate::scenario::{Build, Millis, Scenario};
 
 /// What was so when a report was made.
 #[derive(Debug, Clone)]
@@ -12,6 +12,7 @@ pub(crate) struct Evidence {
     pub(crate) finished: Generation,
     pub(crate) code: Code,
     pub(crate) has_process: bool,
+    pub(crate) build: Build,
     pub(crate) has_way_back: bool,
     /// The position that the report names, and the point that it says it is armed for.
     pub(crate) standing: Option<(u64, Option<u64>)>,
@@ -30,6 +31,14 @@ pub(crate) struct GroupView {
 }
 
 impl Evidence {
+    pub(super) fn is_fixed(&self) -> bool {
+        self.has_process && self.build == Build::Fixed
+    }
+
+    fn is_exposed(&self) -> bool {
+        self.has_process && self.code != Code::On && !self.is_fixed()
+    }
+
     pub(super) fn group_view(&self, group: usize) -> Option<&GroupView> {
         self.group_views.iter().find(|group_view| group_view.group == group)
     }
@@ -40,6 +49,8 @@ pub(crate) struct Knowledge {
     reports: Vec<Option<(Option<Millis>, Evidence)>>,
     /// When the last verdict arrived, and whether it was a pass.
     pub(crate) verdict: Option<(Millis, bool)>,
+    /// Since when the reports of each node have shown, without a gap, the same process with the hole.
+    exposed_since: Vec<Option<Millis>>,
     fresh_for: Millis,
     /// By how much small jumps of the clock may have falsified a duration.
     pub(crate) skew: Millis,
@@ -48,16 +59,29 @@ pub(crate) struct Knowledge {
 impl Knowledge {
     pub(super) fn new(scenario: &Scenario) -> Self {
         let fresh_for = scenario.plan.fresh_for.as_millis() as Millis;
-        Self { reports: vec![None; scenario.nodes()], verdict: None, fresh_for, skew: 0 }
+        Self {
+            reports: vec![None; scenario.nodes()],
+            exposed_since: vec![None; scenario.nodes()],
+            verdict: None,
+            fresh_for,
+            skew: 0,
+        }
     }
 
     /// Returns whether the report is the newest.
     pub(crate) fn hear(&mut self, node: usize, evidence: Evidence, now: Millis) -> bool {
         let is_newest = self.last(node).is_none_or(|last| last.sequence < evidence.sequence);
         if is_newest {
+            let goes_on = self.surely_fresh(node, now).is_some_and(|last| last.build == evidence.build);
+            let since = self.exposed_since[node].filter(|_| goes_on).unwrap_or(now);
+            self.exposed_since[node] = evidence.is_exposed().then_some(since);
             self.reports[node] = Some((Some(now), evidence));
         }
         is_newest
+    }
+
+    pub(super) fn exposed_since(&self, node: usize) -> Option<Millis> {
+        self.exposed_since[node]
     }
 
     pub(super) fn forget(&mut self, node: usize) {

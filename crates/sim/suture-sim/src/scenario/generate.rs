@@ -6,8 +6,9 @@ use std::time::Duration;
 use suture_rollout::{Action, Activation, Class, Gate, Group, Plan, Quorum, Readiness, Scope, Stage, Unit};
 
 use super::{
-    FEATURE, Fault, GATE, GroupSpec, Kind, Lie, MEMBERS_MAX, Milestone, Millis, Mistake, NODES_MAX, Patch,
-    Role, SECOND, Scenario, Sight, Symptom, Timing, Trouble, Workload, labels, name, report_every,
+    Build, FEATURE, FOR_GOOD, Fault, GATE, GroupSpec, Kind, Lie, MEMBERS_MAX, Milestone, Millis, Mistake,
+    NODES_MAX, Patch, Role, SECOND, Scenario, Sight, Symptom, Timing, Trouble, Workload, labels, name,
+    report_every,
 };
 use crate::random::{Random, Stream};
 
@@ -65,6 +66,7 @@ impl Scenario {
         };
         scenario.describe_groups(random);
         scenario.add_faults(random);
+        scenario.add_ordinary_days(random);
         scenario
     }
 
@@ -130,6 +132,43 @@ impl Scenario {
             let lie = Kind::Node(liar, Trouble::Lies(Lie::Says(Readiness::Armed)));
             self.faults
                 .extend([fault(Milestone::Armed, 30, lie), fault(Milestone::Approved, 60, Kind::Partition)]);
+        }
+    }
+
+    /// Adds what happens to a fleet without any fault of the rollout, often after its end.
+    fn add_ordinary_days(&mut self, random: &mut Random) {
+        let targets: Vec<_> = (0..self.nodes()).filter(|node| self.roles[*node] == Role::Target).collect();
+        // A group that changes its rule must run one build, and needs all of its machines.
+        if self.plan.activation.is_some() || !random.percent(40) {
+            return;
+        }
+        let may_scale_in = self.groups.is_empty() && self.racks == 0 && random.percent(50);
+        self.plan.gone_after = (may_scale_in || random.percent(30)).then(|| 2 * self.plan.fresh_for);
+        let is_named = self.plan.stages.iter().any(|stage| matches!(stage.scope, Scope::Cohort(_)));
+        let mut days = Vec::new();
+        for _ in 0..random.pick(&[1, 2, 4]) {
+            let (node, fixed) = (random.pick(&targets), Trouble::Upgraded(Build::Fixed));
+            let passing = [
+                Trouble::Upgraded(Build::Other),
+                fixed,
+                Trouble::SecondFix,
+                Trouble::Leaver,
+                Trouble::ProcessDown,
+            ];
+            days.push(match random.below(10) {
+                0 if may_scale_in && node != targets[0] && !is_named => (node, Trouble::Down, FOR_GOOD),
+                1 if !is_named => (node, fixed, FOR_GOOD),
+                2 => (node, Trouble::Hung, 20 * SECOND),
+                _ => (node, random.pick(&passing), random.pick(&[2, 10, 45]) * SECOND),
+            });
+        }
+        if self.nodes() <= MEMBERS_MAX && random.percent(10) {
+            days.extend(targets.iter().map(|node| (*node, Trouble::Upgraded(Build::Fixed), 45 * SECOND)));
+        }
+        for (node, trouble, lasts) in days {
+            let (after, delay) = self.moment(random);
+            let after = if random.percent(50) { Milestone::Completed } else { after };
+            self.faults.push(Fault { after, delay, lasts, kind: Kind::Node(node, trouble) });
         }
     }
 
@@ -303,5 +342,6 @@ fn plan(random: &mut Random, class: Class, roles: &[Role], report_every: u64) ->
         attempt_timeout: Duration::from_secs(random.pick(&[8, 15])) + fresh_for / 2,
         fresh_for,
         missing_data: (fresh_for + Duration::from_secs(random.pick(&[10, 30])), missing),
+        gone_after: None,
     }
 }

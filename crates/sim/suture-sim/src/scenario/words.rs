@@ -4,7 +4,7 @@ use std::fmt;
 
 use suture_rollout::{Quorum, Scope};
 
-use super::{Kind, Lie, Patch, Role, SECOND, Scenario, Sight, Symptom, Trouble};
+use super::{Build, Kind, Lie, Patch, Role, SECOND, Scenario, Sight, Symptom, Trouble};
 
 const GROUPS_SHOWN: usize = 3;
 
@@ -103,6 +103,11 @@ impl fmt::Display for Trouble {
             Self::Busy => "fails to apply patches",
             Self::NoWayBack => "couldn't take a patch back",
             Self::OtherWork => "is worked on by another rollout",
+            Self::Upgraded(Build::Fixed) => "runs a build with the fix",
+            Self::Upgraded(_) => "runs another build without the fix",
+            Self::SecondFix => "has a second fix in place of the patch",
+            Self::Leaver => "no longer trusts the patch's reviewer",
+            Self::Hung => "hangs",
             Self::Retired => "is retired",
             Self::Lies(Lie::Healthy) => "lies that it is well",
             Self::Lies(Lie::Accuses) => "lies that all others are down",

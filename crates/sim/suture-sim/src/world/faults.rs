@@ -5,7 +5,7 @@ use suture_rollout::{Desired, Generation, Order};
 use super::{Happening, World};
 use crate::agent::Assignment;
 use crate::host::Code;
-use crate::scenario::{Fault, Kind, Milestone, SECOND, Trouble};
+use crate::scenario::{FOR_GOOD, Fault, Kind, Milestone, SECOND, Trouble};
 use crate::violation::Checked;
 
 /// The rollout takes a longer gap between two inputs for a jump of the clock.
@@ -45,6 +45,9 @@ impl World<'_> {
             Kind::Clock(seconds) => self.move_clock(seconds)?,
             Kind::Network | Kind::Partition | Kind::NoSignals => {}
         }
+        if lasts == FOR_GOOD {
+            return Ok(());
+        }
         self.ongoing.push(kind);
         self.calm_from = self.calm_from.max(self.truth.now + lasts);
         self.schedule(lasts, Happening::End(kind));
@@ -81,6 +84,7 @@ impl World<'_> {
         let host = &mut self.truth.hosts[node];
         let (had_process, had_agent, was_connected) =
             (host.has_process(), host.has_agent(), host.is_connected());
+        let build = host.build();
         if begins {
             host.troubles.push(trouble);
         } else if let Some(place) = host.troubles.iter().position(|other| *other == trouble) {
@@ -89,7 +93,9 @@ impl World<'_> {
         let is_harmless =
             matches!(trouble, Trouble::AgentDown | Trouble::Slow | Trouble::CutOff | Trouble::NoWayBack);
         self.invariants.is_disturbed |= !is_harmless;
-        if had_process && !host.has_process() {
+        // The real agent is told of a second fix as of a restart.
+        let is_restarted = host.build() != build || begins && trouble == Trouble::SecondFix;
+        if had_process && (!host.has_process() || is_restarted) {
             (host.code, host.is_sick) = (Code::Absent, false);
             host.process += 1;
             host.version += 1;

@@ -84,7 +84,7 @@ impl World<'_> {
     pub(super) fn end_operation(&mut self, node: usize) -> Checked {
         let host = &mut self.truth.hosts[node];
         let Some(code) = host.operation.take() else { return Ok(()) };
-        let has_succeeded = code < host.code || !host.has(Trouble::Busy);
+        let has_succeeded = code < host.code || !host.has(Trouble::Busy) && !host.has(Trouble::Hung);
         if has_succeeded {
             (host.code, host.is_sick) = (code, false);
         }
@@ -198,6 +198,7 @@ impl World<'_> {
             finished: host.finished,
             code: host.code,
             has_process: host.has_process(),
+            build: host.build(),
             has_way_back: report.can_roll_back,
             standing: report.activation.map(|standing| (standing.position, armed(standing))),
             group_views,

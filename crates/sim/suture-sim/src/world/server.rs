@@ -82,6 +82,7 @@ impl World<'_> {
                 self.server.durable = self.server.log.len() + 1;
             }
             Event::StageStarted(stage) => self.reach(Milestone::Stage(*stage)),
+            Event::Completed => self.reach(Milestone::Completed),
             Event::RollbackStarted(_) => self.reach(Milestone::Rollback),
             _ => {}
         }
@@ -171,6 +172,7 @@ impl World<'_> {
         if is_harm {
             self.invariants.check_harm(node)?;
         }
+        self.invariants.check_alarm(&self.truth, node, self.server.census_until)?;
         self.send_assignment(node);
         Ok(())
     }
@@ -186,7 +188,10 @@ impl World<'_> {
         let has_signals =
             !self.ongoing.contains(&Kind::NoSignals) && !self.ongoing.contains(&Kind::Partition);
         for (entry, host) in book.nodes.iter().zip(&self.truth.hosts).filter(|_| has_signals) {
-            let delivers = host.has_process() && host.has_agent() && !host.has(Trouble::CutOff);
+            let delivers = host.has_process()
+                && host.has_agent()
+                && !host.has(Trouble::CutOff)
+                && !host.has(Trouble::Hung);
             if let Some(side) = book.side(entry).filter(|_| delivers) {
                 let hides = host.lie() == Some(Lie::Healthy);
                 sides[side].nodes += 1;

@@ -3,10 +3,14 @@
 //! Equal code proves a fix. Other code proves nothing, because a release may change the same function
 //! again. A delta has its old constants, but only the length and the first bytes of old functions.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::PathBuf;
 
+use suture_authorization::Patch as Bundle;
 use suture_delta::model::{BuildKind, Delta};
 use suture_elf::Build;
+use suture_fleet_api::exposure::{Finding, Protection};
 use suture_livepatch::modules::Module;
 use suture_process::TargetProcess;
 
@@ -54,8 +58,78 @@ impl<'d> OtherBuilds<'d> {
     }
 }
 
-fn examine(bundles: &[Vec<Patch<'_>>], target: &TargetProcess, module: &Module) -> Findings {
-    let mut found = Findings::default();
+/// A module that is another build of what a bundle patches.
+#[derive(Debug)]
+pub struct OtherBuild {
+    /// The index of the bundle.
+    pub bundle: usize,
+    /// The id of the delta that it was compared with.
+    pub delta: String,
+    /// Whether it has the fix.
+    pub finding: Finding,
+    /// Its path, if the file that is there now is the one that runs.
+    pub installed: Option<PathBuf>,
+}
+
+/// Looks for the fixes of `bundles` in the modules of a process. Unless it `is_thorough`, only files with
+/// the name of a patched build are read.
+pub fn other_builds(bundles: &[Bundle], target: &TargetProcess, is_thorough: bool) -> Vec<OtherBuild> {
+    let patches = bundles.iter().map(|bundle| bundle.deltas.iter().map(|(delta, facts)| (&*facts.id, delta)));
+    let patches: Vec<Vec<Patch<'_>>> = patches.map(Iterator::collect).collect();
+    let mut found = Vec::new();
+    for module in target.modules.iter().filter(|module| !module.is_vdso()) {
+        if !is_thorough && !patches.iter().flatten().any(|(_, delta)| has_name(delta, module)) {
+            continue;
+        }
+        for Comparison { bundle, id, states } in comparisons(&patches, target, module) {
+            let worst = states.map(|states| states.into_iter().min_by_key(|(_, state)| *state));
+            let (state, why) = match worst {
+                Ok(Some((_, State::Fixed))) => (Protection::Fixed, "has the code of the fix".to_owned()),
+                Ok(Some((name, State::Vulnerable))) => {
+                    (Protection::Exposed, format!("has the vulnerable {name}"))
+                }
+                Ok(Some((name, State::LikeVulnerable))) => (
+                    Protection::Exposed,
+                    format!("has {name} with the length and first bytes of the vulnerable code"),
+                ),
+                Ok(Some((name, State::Unknown))) => {
+                    (Protection::Unknown, format!("doesn't show whether {name} is fixed"))
+                }
+                Ok(None) => (Protection::Unknown, "can't be compared".to_owned()),
+                Err(why) => (Protection::Unknown, format!("can't be read: {why}")),
+            };
+            let why = Some(format!("{} is another build, which {why}", module.name));
+            let finding = Finding { state, build: module.build_id.clone().unwrap_or_default(), why };
+            found.push(OtherBuild {
+                bundle,
+                delta: id.to_owned(),
+                finding,
+                installed: installed(target, module),
+            });
+        }
+    }
+    found
+}
+
+fn installed(target: &TargetProcess, module: &Module) -> Option<PathBuf> {
+    let mapped = target.mapped_file(code::first_mapping(target, module).ok()?).ok()?.metadata().ok()?;
+    let there = std::fs::metadata(&module.path).ok()?;
+    ((mapped.dev(), mapped.ino()) == (there.dev(), there.ino())).then(|| PathBuf::from(&module.path))
+}
+
+/// What a build has of the fix of one bundle.
+struct Comparison<'d> {
+    bundle: usize,
+    id: &'d str,
+    /// By function or object, or why the file can't be read.
+    states: Result<Vec<(&'d str, State)>, String>,
+}
+
+fn comparisons<'d>(
+    bundles: &[Vec<Patch<'d>>],
+    target: &TargetProcess,
+    module: &Module,
+) -> Vec<Comparison<'d>> {
     let names_it = |(_, delta): &Patch<'_>| {
         [&delta.meta.old, &delta.meta.new]
             .iter()
@@ -63,35 +137,53 @@ fn examine(bundles: &[Vec<Patch<'_>>], target: &TargetProcess, module: &Module) 
     };
     let is_of_kind =
         |(_, delta): &&Patch<'_>| module.is_executable != (delta.meta.old.kind == BuildKind::SharedLibrary);
-    let others = bundles.iter().filter(|bundle| !bundle.iter().any(names_it));
-    let candidates = others.map(|bundle| bundle.iter().filter(is_of_kind));
-    if candidates.clone().flatten().next().is_none() {
-        return found;
+    let others = bundles.iter().enumerate().filter(|(_, bundle)| !bundle.iter().any(names_it));
+    let candidates =
+        others.map(|(index, bundle)| (index, bundle.iter().filter(is_of_kind).copied().collect::<Vec<_>>()));
+    if candidates.clone().all(|(_, patches)| patches.is_empty()) {
+        return Vec::new();
     }
     let file = code::read_file(target, module);
     let build = file.as_ref().map_err(ToString::to_string);
-    let build = match build.and_then(|file| Build::parse(file).map_err(|why| why.to_string())) {
-        Ok(build) => build,
-        Err(why) => {
-            let lines = candidates.flatten().filter(|(_, delta)| has_name(delta, module)).map(|(id, _)| {
-                format!("{} may lack the fix in patch {id:.12}, and can't be read: {why}", module.name)
-            });
-            found.unchecked.extend(lines);
-            return found;
+    let build = build.and_then(|file| Build::parse(file).map_err(|why| why.to_string()));
+    let compare = |(bundle, patches): (usize, Vec<Patch<'d>>)| {
+        let mut stacks = BTreeMap::<&str, Vec<Patch<'d>>>::new();
+        for patch @ (_, delta) in patches {
+            stacks.entry(&delta.meta.old.build_id).or_default().push(patch);
         }
+        let is_related = |(_, delta): &Patch<'_>| {
+            has_name(delta, module) || build.as_ref().is_ok_and(|build| has_symbols(delta, build))
+        };
+        let related = stacks.into_values().filter(|stack| stack.iter().any(is_related));
+        let compared = related.map(|stack| {
+            let all = |build| stack.iter().flat_map(|patch| states(*patch, bundles, build)).collect();
+            Comparison {
+                bundle,
+                id: stack[stack.len() - 1].0,
+                states: build.as_ref().map(all).map_err(String::clone),
+            }
+        });
+        // A bundle has the same fix for several builds, so the deltas for one of them are enough.
+        compared.max_by_key(|own| own.states.iter().flatten().all(|(_, state)| *state == State::Fixed))
     };
-    for bundle in candidates {
-        let related = bundle.filter(|(_, delta)| has_name(delta, module) || has_symbols(delta, &build));
-        // A bundle has the same fix for several builds, so one delta that fits is enough.
-        let best = related
-            .map(|patch| (patch.0, states(*patch, bundles, &build)))
-            .max_by_key(|(_, states)| states.iter().all(|(_, state)| *state == State::Fixed));
-        let Some((id, states)) = best else { continue };
+    candidates.filter_map(compare).collect()
+}
+
+fn examine(bundles: &[Vec<Patch<'_>>], target: &TargetProcess, module: &Module) -> Findings {
+    let mut found = Findings::default();
+    for Comparison { id, states, .. } in comparisons(bundles, target, module) {
+        let states = states.unwrap_or_else(|why| {
+            let name = &module.name;
+            found
+                .unchecked
+                .push(format!("{name} may lack the fix in patch {id:.12}, and can't be read: {why}"));
+            Vec::new()
+        });
         let other = format!("{} is another build than those of patch {id:.12}", module.name);
         for (name, state) in states {
             match state {
                 State::Vulnerable => {
-                    found.drift.push(format!("{other}, and still has the vulnerable {name}"));
+                    found.drift.push(format!("{other}, and still has the vulnerable {name}"))
                 }
                 State::LikeVulnerable => found.unchecked.push(format!(
                     "{other}, and probably lacks the fix: {name} has the length and the first bytes of the \

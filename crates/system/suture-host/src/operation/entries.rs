@@ -15,7 +15,7 @@ use crate::audit::record::actor;
 /// One entry per row, with its outcome. A replaced patch is logged as reverted.
 pub(super) fn entries(goal: Goal, patch: &PatchName, rows: &[Row]) -> Vec<Draft> {
     let taken_out = |row: &Row| {
-        let gone = row.replaced.iter().map(|id| Row { patch: id.clone(), ..row.clone() });
+        let gone = row.replaced.iter().map(|patch| Row { patch: patch.id.clone(), ..row.clone() });
         gone.map(|gone| act(Goal::Revert, &PatchName::Every, &gone)).collect::<Vec<_>>()
     };
     rows.iter().flat_map(|row| taken_out(row).into_iter().chain([act(goal, patch, row)])).collect()

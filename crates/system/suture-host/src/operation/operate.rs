@@ -10,23 +10,25 @@ use super::entries::{concerned, entries};
 use super::explanation::explain_for;
 use super::patch_name::{Part, PatchName};
 use super::processes::{self, Selection};
-use super::row::{Row, Unexamined};
+use super::row::{Replaced, Row, Unexamined};
 use super::{config, new_processes};
 use crate::Failure;
 use crate::audit::Act;
 
 /// The requested operation.
 #[derive(Debug, Clone, Copy)]
-pub struct OperationRequest {
+pub struct OperationRequest<'a> {
     /// The state to reach.
     pub goal: Goal,
     /// Whether this patch replaces the other patches of the build.
     pub replace: bool,
+    /// The ids of patches that are independent of this one, and stay.
+    pub beside: &'a [String],
 }
 
-impl From<Goal> for OperationRequest {
+impl From<Goal> for OperationRequest<'_> {
     fn from(goal: Goal) -> Self {
-        Self { goal, replace: false }
+        Self { goal, replace: false, beside: &[] }
     }
 }
 
@@ -59,7 +61,7 @@ pub struct Operated {
 
 /// Carries out `wish` on every chosen process in parallel, and records each in `act`.
 pub fn run(
-    wish: OperationRequest,
+    wish: OperationRequest<'_>,
     patch: &PatchName,
     targets: &Targets,
     patience: StopOptions,
@@ -94,7 +96,7 @@ pub fn ordered(patch: &PatchName, goal: Goal) -> Vec<Part<'_>> {
 }
 
 fn operate_on_all(
-    wish: OperationRequest,
+    wish: OperationRequest<'_>,
     parts: &[Part<'_>],
     pids: &[i32],
     patience: StopOptions,
@@ -112,7 +114,7 @@ fn operate_on_all(
 /// Operates on one process with all parts that concern it, in one stop, and returns a row for each.
 /// If a part is refused, nothing changes and only its row is returned. If no part concerns the
 /// process, the first is tried so that its refusal explains why.
-fn operate(wish: OperationRequest, parts: &[Part<'_>], pid: i32, patience: StopOptions) -> Vec<Row> {
+fn operate(wish: OperationRequest<'_>, parts: &[Part<'_>], pid: i32, patience: StopOptions) -> Vec<Row> {
     let target = if parts.len() > 1 { TargetProcess::examine(pid).ok() } else { None };
     let concerned = parts.iter().filter(|part| target.as_ref().is_some_and(|target| concerns(part, target)));
     let mut chosen: Vec<&Part<'_>> = concerned.collect();
@@ -120,7 +122,7 @@ fn operate(wish: OperationRequest, parts: &[Part<'_>], pid: i32, patience: StopO
         chosen.extend(parts.first());
     }
     let StopOptions { deadline, stop_all } = patience;
-    let OperationRequest { goal, replace } = wish;
+    let OperationRequest { goal, replace, beside } = wish;
     let name = suture_process::process_name(pid);
     let row = |patch: &str, outcome: Outcome| {
         let part = chosen.iter().find(|part| part.id() == Some(patch));
@@ -148,9 +150,9 @@ fn operate(wish: OperationRequest, parts: &[Part<'_>], pid: i32, patience: StopO
         Part::Id(id) => Some(Patch::Id(id)),
         Part::Every => None,
     });
-    let patches = patches.chain(every.iter().map(|id| Patch::Id(id)));
+    let patches = patches.chain(every.iter().map(|patch| Patch::Id(&patch.id)));
     let requests: Vec<Request<'_>> =
-        patches.map(|patch| Request { goal, patch, deadline, stop_all, replace }).collect();
+        patches.map(|patch| Request { goal, patch, deadline, stop_all, replace, beside }).collect();
     if requests.is_empty() {
         let outcome = Outcome { end: End::Already, pause_us: 0, hooks_ms: None, attempts: 0 };
         return vec![row("", outcome)];
@@ -161,7 +163,12 @@ fn operate(wish: OperationRequest, parts: &[Part<'_>], pid: i32, patience: StopO
             let mut rows: Vec<Row> =
                 outcomes.map(|(request, outcome)| row(request.patch.id(), outcome)).collect();
             if replace && let (Some(first), Ok(now)) = (rows.first_mut(), applied(pid)) {
-                first.replaced = before.into_iter().filter(|id| !now.contains(id)).collect();
+                let is_gone = |patch: &Replaced| now.iter().all(|stays| stays.id != patch.id);
+                let is_open = |name: &String| now.iter().all(|stays| !stays.functions.contains(name));
+                first.replaced = before.into_iter().filter(is_gone).collect();
+                for patch in &mut first.replaced {
+                    patch.reopened = patch.functions.iter().cloned().filter(is_open).collect();
+                }
             }
             rows
         }
@@ -169,21 +176,22 @@ fn operate(wish: OperationRequest, parts: &[Part<'_>], pid: i32, patience: StopO
     }
 }
 
-/// The ids of a process's patches, each before its base patches.
-fn applied(pid: i32) -> Result<Vec<String>, Refusal> {
+/// The patches of a process, each before its base patches.
+fn applied(pid: i32) -> Result<Vec<Replaced>, Refusal> {
     let target = TargetProcess::examine(pid)?;
     if let Some(error) = target.unreadable.first() {
         return Err(Refusal::PatchImage(error.clone()));
     }
     let mut images: Vec<_> = target.applied().map(|image| &image.record).collect();
     images.sort_by_key(|record| std::cmp::Reverse(record.on.len()));
-    let mut ids: Vec<String> = Vec::new();
+    let mut patches: Vec<Replaced> = Vec::new();
     for record in images {
-        if !ids.contains(&record.id) {
-            ids.push(record.id.clone());
+        if patches.iter().all(|patch| patch.id != record.id) {
+            let functions = record.sites.iter().map(|site| site.name.clone()).collect();
+            patches.push(Replaced { id: record.id.clone(), functions, reopened: Vec::new() });
         }
     }
-    Ok(ids)
+    Ok(patches)
 }
 
 /// The processes that are named, or, if all are asked for, those that are `wanted`; `known` are

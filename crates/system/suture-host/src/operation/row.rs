@@ -1,5 +1,6 @@
 //! The outcome for each process.
 
+use serde::Serialize;
 use suture_livepatch::outcome::{Outcome, Refusal};
 
 use super::explanation::{Explanation, explain};
@@ -13,12 +14,23 @@ pub struct Row {
     pub name: String,
     /// Id of the delta, or the beginning of it.
     pub patch: String,
-    /// Ids of the deltas that it replaced.
-    pub replaced: Vec<String>,
+    /// The patches that it replaced.
+    pub replaced: Vec<Replaced>,
     /// How it ended.
     pub outcome: Outcome,
     /// Why it was refused, in view of the patch that was named.
     pub explanation: Option<Explanation>,
+}
+
+/// A patch that has made way for another.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Replaced {
+    /// Id of its delta.
+    pub id: String,
+    /// The functions that it had fixed.
+    pub functions: Vec<String>,
+    /// Those of them that run the code of the build again.
+    pub reopened: Vec<String>,
 }
 
 impl Row {

@@ -11,6 +11,7 @@ use suture_host::Failure;
 use suture_signals::{activation, groups};
 
 use super::Driver;
+use crate::agent::inventory::{Inventory, Question};
 use crate::agent::link::{Link, News, Outbox};
 use crate::agent::messages::Message;
 use crate::agent::permit::{self, Point, Trust};
@@ -20,6 +21,7 @@ use crate::agent::{StateDirectory, catalog, duties, observe};
 pub(super) struct Fleet {
     member: Member,
     pub(super) link: Arc<Link>,
+    inventory: Inventory,
     /// Fetched files that wait for the next catalog, and those that the running one covers.
     arrived: Vec<Files>,
     checking: Vec<Files>,
@@ -39,10 +41,15 @@ impl Fleet {
     ) -> Result<Self, Failure> {
         duties::make_directories(state)?;
         // Sending fails only if the event loop has ended.
+        let agent_loop = sender.clone();
+        let inventory = Inventory::start(move |found| {
+            drop(agent_loop.send(Message::Member(Box::new(Event::Inventory(found)))))
+        });
         let link = Link::start(server, state, move |news| drop(sender.send(Message::Link(news))))?;
         Ok(Self {
             member: Member::new(duties::read(state, &link.fleet)?, agent),
             link,
+            inventory,
             arrived: Vec::new(),
             checking: Vec::new(),
             audit_due: None,
@@ -156,7 +163,17 @@ impl Driver {
         let Some(fleet) = self.fleet.as_mut().filter(|fleet| !fleet.is_published) else { return };
         fleet.is_published = true;
         fleet.audit.take_if(|audit| Some(&audit.id) != fleet.audit_due.as_ref());
+        let directory = catalog::directory(&self.settings, &self.state);
+        let bundles = fleet.member.duties().bundles().filter_map(|(digest, _)| self.agent.bundle(digest));
+        fleet.inventory.ask(Question {
+            rules: self.settings.patches.clone(),
+            bundles: bundles.map(|bundle| directory.join(&bundle.file)).collect(),
+            builds: fleet.member.duties().builds(),
+            pids: self.agent.own_processes(),
+            timeout: self.settings.worker_timeout,
+        });
         fleet.link.publish(Outbox {
+            processes: fleet.member.processes(&self.agent),
             patches: fleet.member.report(&self.agent),
             groups: fleet.member.groups(),
             audit: fleet.audit.clone(),

@@ -131,6 +131,7 @@ impl Reporter<'_> {
             patches: shared.outbox.patches.clone()?,
             groups: shared.outbox.groups.clone(),
             signals: Sampler::names(&shared.outbox.signals),
+            processes: Some(shared.outbox.processes.clone()),
             sequence: self.sequence.take(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             machine: Some(machine()),

@@ -58,6 +58,7 @@ impl Record {
             unrecorded: String::new(),
             source_sha256: builds.source_sha256,
             patch_sha256: builds.patch_sha256,
+            update: builds.package.and_then(|package| package.update).unwrap_or_default(),
             old_sha256: builds.old_sha256,
             new_sha256: builds.new_sha256,
             directory: builds.directory,

@@ -16,6 +16,7 @@ pub(super) fn of_case(cases: &Path, id: &CaseId) -> Result<CaseFacts, Failure> {
     let (case, found) = case::classified(cases, id)?;
     Ok(CaseFacts {
         id: case.id.to_string(),
+        vulnerabilities: case.ids.iter().map(|id| id.as_str().to_owned()).collect(),
         title: case.title.to_string(),
         severity: severity(&found.severity),
         due: found.due.as_ref().map(|due| due_at(due.ends_unix_s)).unwrap_or_default(),

@@ -50,7 +50,7 @@ pub(super) fn list(rollouts: &[RolloutSummary], look: &Look) -> String {
     let rows = rollouts.iter().map(|rollout| {
         vec![
             (rollout.name.clone(), Tone::Plain),
-            (rollout.state.words().to_owned(), tone(rollout.state)),
+            (state_words(rollout).to_owned(), summary_tone(rollout)),
             (rollout.stage.to_string(), Tone::Plain),
             (format!("{}/{}", rollout.patched, rollout.targets), Tone::Plain),
             (format!("{:.0}", rollout.created), Tone::Plain),
@@ -61,6 +61,16 @@ pub(super) fn list(rollouts: &[RolloutSummary], look: &Look) -> String {
     let columns = [Column::Left, Column::Left, Column::Right, Column::Right, Column::Left, Column::Name];
     page.table(&columns, [head.to_vec()].into_iter().chain(rows).collect());
     page.finish()
+}
+
+fn state_words(rollout: &RolloutSummary) -> &'static str {
+    if rollout.retired { "retired" } else { rollout.state.words() }
+}
+
+/// A completed rollout is green only while all of its nodes are known to be protected.
+fn summary_tone(rollout: &RolloutSummary) -> Tone {
+    let is_short = rollout.patched < rollout.targets || rollout.gone > 0;
+    if rollout.state == RolloutState::Completed && is_short { Tone::Warn } else { tone(rollout.state) }
 }
 
 fn tone(state: RolloutState) -> Tone {
@@ -76,7 +86,8 @@ fn tone(state: RolloutState) -> Tone {
 
 /// Where a rollout stands, in one line.
 pub(super) fn headline(view: &RolloutView) -> String {
-    let RolloutSummary { name, state, stage: number, patched, dark, targets, .. } = &view.summary;
+    let RolloutSummary { name, state, stage: number, patched, dark, targets, fixed, gone, .. } =
+        &view.summary;
     let place = match state {
         RolloutState::Planned
         | RolloutState::Completed
@@ -84,14 +95,17 @@ pub(super) fn headline(view: &RolloutView) -> String {
         | RolloutState::RolledBack => String::new(),
         _ => format!(" in stage {number} of {}", view.stages.len()),
     };
-    let (state, patched) = (state.words(), grouped(*patched as u64));
-    let dark = if *dark == 0 { String::new() } else { format!(", {} dark", grouped(*dark as u64)) };
-    clean(&format!("{name} is {state}{place}: {patched} of {} patched{dark}", counted(*targets, "node")))
+    let (state, patched) = (state_words(&view.summary), grouped(*patched as u64));
+    let others = [(*dark, "dark"), (*fixed, "with a fixed build"), (*gone, "gone")];
+    let others = others.into_iter().filter(|(count, _)| *count > 0);
+    let others: String =
+        others.flat_map(|(count, what)| [", ".into(), grouped(count as u64), format!(" {what}")]).collect();
+    clean(&format!("{name} is {state}{place}: {patched} of {} patched{others}", counted(*targets, "node")))
 }
 
 pub(super) fn text(view: &RolloutView, look: &Look, detail: Detail) -> String {
     let mut page = Page::new(*look);
-    page.line(&paint(*look, &headline(view), tone(view.summary.state)));
+    page.line(&paint(*look, &headline(view), summary_tone(&view.summary)));
     if detail == Detail::Full {
         let about = format!(
             "{} ({}, bundle {:.12}, plan {:.12})",
@@ -196,11 +210,16 @@ fn nodes(page: &mut Page, nodes: &[MemberView], detail: Detail) {
             page.prose(INDENT, word, tone, &listed(&names, detail.items().max(4)));
         }
     };
-    group("patched:", Tone::Good, |node| node.observed == Some(Observed::On));
+    group("patched:", Tone::Good, |node| node.observed == Some(Observed::On) && !node.fixed && !node.exposed);
+    group("not protected:", Tone::Bad, |node| node.exposed);
+    group("fixed build:", Tone::Good, |node| node.fixed && node.observed.is_some());
     group("dark:", Tone::Plain, |node| node.observed == Some(Observed::Dark));
     group("partly patched:", Tone::Bad, |node| node.observed == Some(Observed::Partial));
-    group("unpatched:", Tone::Plain, |node| matches!(node.observed, Some(Observed::Off | Observed::Removed)));
-    group("silent:", Tone::Bad, |node| node.observed.is_none());
+    group("unpatched:", Tone::Plain, |node| {
+        matches!(node.observed, Some(Observed::Off | Observed::Removed)) && !node.fixed && !node.exposed
+    });
+    group("silent:", Tone::Bad, |node| node.observed.is_none() && !node.gone);
+    group("gone:", Tone::Warn, |node| node.gone);
     group("counted as unavailable:", Tone::Warn, |node| node.unavailable);
     group("drained:", Tone::Warn, |node| node.drained);
     group("skipped:", Tone::Warn, |node| node.skipped);

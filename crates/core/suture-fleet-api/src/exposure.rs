@@ -1,0 +1,164 @@
+//! Which processes a vulnerability is open in: what nodes report about that, and what people are shown.
+
+use std::collections::BTreeMap;
+use std::ops::AddAssign;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// Whether a process has a fix, from the worst to the best.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Protection {
+    /// It runs the vulnerable code.
+    Exposed,
+    /// Nobody can tell.
+    #[default]
+    Unknown,
+    /// It runs a live patch with the fix.
+    Patched,
+    /// Its build has the fix.
+    Fixed,
+}
+
+impl Protection {
+    /// Whether the vulnerability is open, or may be.
+    pub fn is_open(self) -> bool {
+        self <= Self::Unknown
+    }
+}
+
+/// What a node has found out about one bundle in one process.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct Finding {
+    /// Whether the process has the fix.
+    pub state: Protection,
+    /// The build-id of the program or library that this is about.
+    pub build: String,
+    /// How the node knows, if the bundle doesn't name that build.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub why: Option<String>,
+}
+
+/// The processes of a node that have the same name, builds and fixes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct ProcessGroup {
+    /// Their name.
+    pub name: String,
+    /// How many there are.
+    pub count: u32,
+    /// The lowest of their ids.
+    pub pids: Vec<i32>,
+    /// The build-ids of their program and libraries. There are none if they can't be examined.
+    pub builds: Vec<String>,
+    /// For each bundle of the node that concerns them, by its SHA-256.
+    pub fixes: BTreeMap<String, Finding>,
+}
+
+impl ProcessGroup {
+    /// How many groups a report has at most.
+    pub const MAX: usize = 256;
+    /// How many ids a group has at most.
+    pub const PIDS_MAX: usize = 8;
+
+    /// Keeps a list within [`Self::MAX`]. Those that are left out become one group about which nothing is known.
+    pub fn limit(groups: &mut Vec<Self>) {
+        if groups.len() > Self::MAX {
+            groups.sort_by_key(|group| {
+                group.fixes.values().map(|own| own.state).min().unwrap_or(Protection::Fixed)
+            });
+            let count = groups.drain(Self::MAX - 1..).map(|group| group.count).fold(0, u32::saturating_add);
+            groups.push(Self { name: "others".to_owned(), count, ..Self::default() });
+        }
+    }
+}
+
+/// Where vulnerabilities are open.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ExposureView {
+    /// Those that bundles on the server close, the open ones first.
+    pub vulnerabilities: Vec<VulnerabilityView>,
+}
+
+/// One vulnerability.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct VulnerabilityView {
+    /// Its CVE or GHSA id, or else the id of its case.
+    pub id: String,
+    /// The title of its newest bundle.
+    pub title: String,
+    /// The SHA-256 of each bundle that closes it.
+    pub bundles: Vec<String>,
+    /// Their rollouts, the oldest first.
+    pub rollouts: Vec<String>,
+    /// How many processes there are in each state.
+    #[serde(flatten)]
+    pub counts: Counts,
+    /// The open ones first. Unless one vulnerability was asked for, these are only the first open ones.
+    pub processes: Vec<ProcessView>,
+}
+
+/// Processes by their protection. A node about which nothing is known counts as one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Counts {
+    /// They run the vulnerable code.
+    pub exposed: u64,
+    /// Nobody can tell.
+    pub unknown: u64,
+    /// They run a live patch.
+    pub patched: u64,
+    /// Their build has the fix.
+    pub fixed: u64,
+}
+
+impl Counts {
+    /// Whether the vulnerability is open in a process, or may be.
+    pub fn is_open(self) -> bool {
+        self.exposed + self.unknown > 0
+    }
+
+    /// Each number with the name of its state.
+    pub fn by_name(self) -> [(&'static str, u64); 4] {
+        [
+            ("exposed", self.exposed),
+            ("unknown", self.unknown),
+            ("patched", self.patched),
+            ("fixed", self.fixed),
+        ]
+    }
+}
+
+impl AddAssign<(Protection, u32)> for Counts {
+    fn add_assign(&mut self, (state, count): (Protection, u32)) {
+        *match state {
+            Protection::Exposed => &mut self.exposed,
+            Protection::Unknown => &mut self.unknown,
+            Protection::Patched => &mut self.patched,
+            Protection::Fixed => &mut self.fixed,
+        } += u64::from(count);
+    }
+}
+
+/// Equal processes of one node, or a node about whose processes nothing is known.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ProcessView {
+    /// The node.
+    pub node: String,
+    /// Their name, if it is known.
+    pub name: Option<String>,
+    /// How many there are.
+    pub count: u32,
+    /// The lowest of their ids.
+    pub pids: Vec<i32>,
+    /// The build-id of the program or library with the vulnerability or its fix.
+    pub build: Option<String>,
+    /// Whether they have the fix.
+    pub state: Protection,
+    /// Since when the fleet knows that they are exposed.
+    pub since: Option<Timestamp>,
+    /// Why they are in that state.
+    pub why: Option<String>,
+}

@@ -1,0 +1,264 @@
+//! Answers where a vulnerability is open. Only fresh reports of processes count, never orders.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use suture_fleet_api::ApiError;
+use suture_fleet_api::ErrorKind::NotFound;
+use suture_fleet_api::exposure::{
+    Counts, ExposureView, ProcessGroup, ProcessView, Protection, VulnerabilityView,
+};
+use suture_fleet_api::node::NodeReport;
+use suture_patch::{Fix, Part};
+use suture_rollout::{Observed, Phase};
+
+use super::Fleet;
+use crate::gated::GatedRollout;
+use crate::limits::line;
+use crate::nodes::{Machine, patch_of};
+
+/// How many open processes the list of all vulnerabilities has for each.
+const LISTED_MAX: usize = 50;
+/// A shorter beginning of a digest could be meant as something else.
+const DIGITS_MIN: usize = 8;
+
+/// A vulnerability, and the bundles that close it.
+struct Vulnerability<'a> {
+    id: &'a str,
+    remedies: Vec<Remedy<'a>>,
+}
+
+/// One bundle.
+#[derive(Clone)]
+struct Remedy<'a> {
+    digest: &'a str,
+    case: Option<&'a str>,
+    parts: &'a [Part],
+    /// The oldest first.
+    rollouts: Vec<&'a GatedRollout>,
+    /// The other bundles that have its fix.
+    carriers: Vec<&'a str>,
+}
+
+/// The state of some processes, or of a node as a whole.
+struct Row<'a> {
+    group: Option<&'a ProcessGroup>,
+    count: u32,
+    state: Protection,
+    build: Option<&'a str>,
+    why: Option<&'a str>,
+    remedy: &'a Remedy<'a>,
+}
+
+impl<'a> Remedy<'a> {
+    /// The newest of its rollouts that is for a node.
+    fn rollout(&self, node: &str) -> Option<&'a GatedRollout> {
+        let covers = |rollout: &GatedRollout| {
+            rollout.state().members().get(node).is_some_and(|member| rollout.state().covers(member))
+        };
+        self.rollouts.iter().rev().copied().find(|rollout| covers(rollout))
+    }
+
+    /// What the node itself has found.
+    fn reported(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
+        let finding = group.fixes.get(self.digest)?;
+        Some(Row { why: finding.why.as_deref(), ..self.row(group, finding.state, Some(&finding.build)) })
+    }
+
+    /// What the builds tell about a bundle that the node doesn't have.
+    fn inferred(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
+        let named = |build: fn(&Part) -> &String| {
+            self.parts.iter().map(build).find(|build| group.builds.contains(build))
+        };
+        let carried = self.carriers.iter().filter_map(|carrier| group.fixes.get(*carrier));
+        let carried = carried.filter(|finding| !finding.state.is_open()).max();
+        let (state, build) = match (named(|part| &part.old), carried) {
+            (_, Some(finding)) => (finding.state, &finding.build),
+            (Some(old), None) => (Protection::Exposed, old),
+            (None, None) => (Protection::Fixed, named(|part| &part.new)?),
+        };
+        Some(self.row(group, state, Some(build)))
+    }
+
+    fn row(&'a self, group: &'a ProcessGroup, state: Protection, build: Option<&'a str>) -> Row<'a> {
+        Row { group: Some(group), count: group.count, state, build, why: None, remedy: self }
+    }
+
+    fn unknown(&'a self, why: &'a str) -> Row<'a> {
+        Row { group: None, count: 1, state: Protection::Unknown, build: None, why: Some(why), remedy: self }
+    }
+}
+
+impl<'a> Vulnerability<'a> {
+    fn is_called(&self, name: &str) -> bool {
+        let is = |own: &str| own.eq_ignore_ascii_case(name);
+        is(self.id)
+            || self.remedies.iter().any(|remedy| {
+                remedy.case.is_some_and(is)
+                    || remedy.rollouts.iter().any(|rollout| rollout.name == name)
+                    || name.len() >= DIGITS_MIN && remedy.digest.get(..name.len()).is_some_and(is)
+            })
+    }
+
+    /// The worst that a bundle says about a group. One that the node doesn't have, such as an attempt
+    /// that was taken back, counts only for builds that no bundle of the node is about.
+    fn of_group(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
+        let reported = || self.remedies.iter().filter_map(|remedy| remedy.reported(group));
+        let others = self.remedies.iter().filter(|remedy| !group.fixes.contains_key(remedy.digest));
+        let inferred = others.filter_map(|remedy| remedy.inferred(group));
+        let inferred = inferred.filter(|row| reported().all(|own| own.build != row.build));
+        reported().chain(inferred).min_by_key(|row| row.state)
+    }
+
+    fn of_node(&'a self, machine: &'a Machine, report: Option<&'a NodeReport>, rows: &mut Vec<Row<'a>>) {
+        let node = &machine.node.name;
+        let planned = self.remedies.iter().rev().find(|remedy| remedy.rollout(node).is_some());
+        let Some(report) = report else {
+            let mut last = machine.last.iter().flat_map(|(_, last)| last.processes.iter().flatten());
+            let remedy = planned.or_else(|| last.find_map(|group| Some(self.of_group(group)?.remedy)));
+            return rows.extend(remedy.map(|remedy| remedy.unknown("the node doesn't report")));
+        };
+        for group in report.processes.iter().flatten() {
+            let unexamined = planned.filter(|_| group.builds.is_empty()).map(|remedy| Row {
+                why: Some("the agent can't tell which build runs"),
+                ..remedy.row(group, Protection::Unknown, None)
+            });
+            rows.extend(self.of_group(group).or(unexamined));
+        }
+        if report.processes.is_none() {
+            let patches = self.remedies.iter().filter_map(|remedy| {
+                let patch =
+                    patch_of(report, &remedy.rollout(node)?.name).filter(|patch| patch.processes > 0)?;
+                let state =
+                    if patch.observed == Observed::On { Protection::Patched } else { Protection::Exposed };
+                Some(Row { group: None, count: patch.processes, state, build: None, why: None, remedy })
+            });
+            rows.extend(patches.min_by_key(|row| row.state));
+        }
+        if rows.is_empty() {
+            let is_skipped = |remedy: &Remedy<'_>| {
+                remedy.rollout(node).is_some_and(|own| own.state().members()[node].skipped)
+            };
+            let remedy = planned.filter(|remedy| !is_skipped(remedy));
+            rows.extend(remedy.map(|remedy| remedy.unknown("no process runs a build that the bundle knows")));
+        }
+    }
+}
+
+impl Fleet {
+    /// Where the vulnerability with this id, case, rollout or bundle is open. Without a name, all of them.
+    pub fn exposure(&self, name: Option<&str>) -> Result<ExposureView, ApiError> {
+        let name = name.map(str::trim);
+        let mut all = self.vulnerabilities();
+        if let Some(name) = name {
+            all.retain(|vulnerability| vulnerability.is_called(name));
+            if all.is_empty() {
+                return Err(NotFound.because(line(&format!(
+                    "no bundle on the server names {name:?}, so the fleet can't tell where that is open; \
+                     `suture exposure` lists what it knows"
+                ))));
+            }
+        }
+        let mut views: Vec<_> = all.iter().map(|own| self.vulnerability_view(own, name.is_some())).collect();
+        views.sort_by_key(|view| (view.counts.exposed == 0, view.counts.unknown == 0));
+        Ok(ExposureView { vulnerabilities: views })
+    }
+
+    fn vulnerabilities<'a>(&'a self) -> Vec<Vulnerability<'a>> {
+        let mut all = BTreeMap::<_, Vec<_>>::new();
+        for (digest, bundle) in &self.bundles {
+            let fix = self.fixes.get(digest);
+            let others = self.bundles.keys().filter(|other| *other != digest);
+            let remedy = Remedy {
+                digest,
+                case: fix.and_then(|fix| fix.case.as_deref()),
+                parts: fix.map_or(&[], |fix| &fix.parts),
+                rollouts: self.rollouts.iter().filter(|rollout| rollout.bundle() == digest).collect(),
+                carriers: others
+                    .filter(|other| self.fixes.carries(other, digest))
+                    .map(String::as_str)
+                    .collect(),
+            };
+            let ids = fix.map(Fix::vulnerabilities).unwrap_or_default();
+            // People write anything for a case that they don't have, so the title must be equal too.
+            let unnamed = ids.is_empty().then(|| (remedy.case.unwrap_or(digest), bundle.title.as_str()));
+            for key in ids.into_iter().map(|id| (id, "")).chain(unnamed) {
+                all.entry(key).or_default().push(remedy.clone());
+            }
+        }
+        let vulnerability = |((id, _), mut remedies): (_, Vec<Remedy<'a>>)| {
+            remedies.sort_by_key(|remedy| remedy.rollouts.last().map(|rollout| rollout.created));
+            Vulnerability { id, remedies }
+        };
+        all.into_iter().map(vulnerability).collect()
+    }
+
+    fn vulnerability_view(&self, own: &Vulnerability<'_>, in_full: bool) -> VulnerabilityView {
+        let (mut counts, mut listed, mut rows) = (Counts::default(), Vec::new(), Vec::new());
+        for machine in self.nodes.by_name.values().filter(|machine| machine.exists()) {
+            own.of_node(machine, machine.report(self.clock), &mut rows);
+            for row in rows.drain(..) {
+                counts += (row.state, row.count);
+                listed.extend((in_full || row.state.is_open()).then_some((machine, row)));
+            }
+        }
+        listed.sort_by_key(|(_, row)| row.state);
+        listed.truncate(if in_full { usize::MAX } else { LISTED_MAX });
+        let rollouts = own.remedies.iter().flat_map(|remedy| &remedy.rollouts);
+        let rollouts: BTreeSet<_> = rollouts.map(|rollout| (rollout.created, &rollout.name)).collect();
+        VulnerabilityView {
+            id: line(own.id),
+            title: own
+                .remedies
+                .last()
+                .map(|remedy| self.bundles[remedy.digest].title.clone())
+                .unwrap_or_default(),
+            bundles: own.remedies.iter().map(|remedy| remedy.digest.to_owned()).collect(),
+            rollouts: rollouts.into_iter().map(|(_, name)| name.clone()).collect(),
+            counts,
+            processes: listed.iter().map(|(machine, row)| self.process_view(machine, row)).collect(),
+        }
+    }
+
+    fn process_view(&self, machine: &Machine, row: &Row<'_>) -> ProcessView {
+        let (node, is_exposed) = (&machine.node.name, row.state == Protection::Exposed);
+        let rollout = row.remedy.rollout(node);
+        let since = match rollout {
+            Some(rollout) => rollout.exposed_since.get(node).copied(),
+            None => row.remedy.rollouts.first().map(|rollout| rollout.created),
+        };
+        ProcessView {
+            node: node.clone(),
+            name: row.group.map(|group| group.name.clone()),
+            count: row.count,
+            pids: row.group.map(|group| group.pids.clone()).unwrap_or_default(),
+            build: row.build.map(str::to_owned),
+            state: row.state,
+            since: since.filter(|_| is_exposed),
+            why: row
+                .why
+                .map(str::to_owned)
+                .or_else(|| is_exposed.then(|| self.why_exposed(machine, rollout))),
+        }
+    }
+
+    fn why_exposed(&self, machine: &Machine, rollout: Option<&GatedRollout>) -> String {
+        let Some(rollout) = rollout else { return "no rollout is for this node".to_owned() };
+        let (name, state) = (&rollout.name, rollout.state());
+        let member = &state.members()[&machine.node.name];
+        let error = machine.report(self.clock).and_then(|report| patch_of(report, name)?.error.clone());
+        match (state.phase(), error) {
+            _ if member.skipped => format!("an operator has left it out of {name}"),
+            (Phase::RollingBack | Phase::RolledBack, _) if !member.is_ordered_in() => {
+                format!("{name} was rolled back")
+            }
+            (_, Some(error)) => error,
+            _ if member.is_patched() => format!("it has lost the patch of {name}"),
+            (Phase::Planned, _) => format!("{name} has not been started"),
+            (Phase::Aborted, _) => format!("{name} was aborted"),
+            _ if member.is_ordered_on() => format!("{name} is patching it"),
+            _ if member.is_ordered_in() => format!("the patch of {name} is still switched off"),
+            _ if state.is_paused() => format!("{name} is paused"),
+            _ => format!("it waits for its turn in {name}"),
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! A bundle as the fix of vulnerabilities, with one part for each delta.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+/// What a bundle fixes, and in which builds.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Fix {
+    /// The id of its case.
+    pub case: Option<String>,
+    /// Its deltas.
+    pub parts: Vec<Part>,
+}
+
+impl Fix {
+    /// The ids of the vulnerabilities that it closes.
+    pub fn vulnerabilities(&self) -> BTreeSet<&str> {
+        self.parts.iter().flat_map(|part| &part.footprint.closes).map(String::as_str).collect()
+    }
+}
+
+/// The patch for one build.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Part {
+    /// SHA-256 of its delta.
+    pub id: String,
+    /// The build-id that it patches.
+    pub old: String,
+    /// The build-id that has its fix.
+    pub new: String,
+    /// The ids of its base patches.
+    pub bases: Vec<String>,
+    /// What it does to the build. An empty one is unknown, and overlaps with every other.
+    #[serde(default)]
+    pub footprint: Footprint,
+}
+
+/// What a patch changes in a build, and what it needs to stay as it is.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Footprint {
+    /// The ids of the vulnerabilities that its signed dossier says it closes.
+    pub closes: BTreeSet<String>,
+    /// What it replaces or adds, by a key that is the same in all patches of the build.
+    pub changes: BTreeMap<String, Change>,
+    /// The names of all that is no longer as the build's compiler has seen it.
+    pub affects: BTreeSet<String>,
+    /// The names of all that must be as the build's compiler has seen it.
+    pub relies_on: BTreeSet<String>,
+    /// Whether it may change live state in ways that other patches don't know.
+    pub has_hooks: bool,
+}
+
+/// One function or object that a patch replaces or adds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    /// Its name, for people.
+    pub name: String,
+    /// A digest of its new content, and of all new content that it refers to.
+    pub digest: String,
+}
