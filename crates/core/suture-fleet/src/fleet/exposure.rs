@@ -112,6 +112,9 @@ impl<'a> Vulnerability<'a> {
     fn of_node(&'a self, machine: &'a Machine, report: Option<&'a NodeReport>, rows: &mut Vec<Row<'a>>) {
         let node = &machine.node.name;
         let planned = self.remedies.iter().rev().find(|remedy| remedy.rollout(node).is_some());
+        if let Some(why) = &machine.cloned {
+            return rows.extend(planned.map(|remedy| remedy.unknown(why)));
+        }
         let Some(report) = report else {
             let mut last = machine.last.iter().flat_map(|(_, last)| last.processes.iter().flatten());
             let remedy = planned.or_else(|| last.find_map(|group| Some(self.of_group(group)?.remedy)));

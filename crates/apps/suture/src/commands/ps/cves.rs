@@ -56,7 +56,10 @@ fn fix(file: &Path, cases: &Path) -> Result<Fix, Failure> {
     let of_case = case.iter().flat_map(|(case, _)| case.ids.iter().map(ToString::to_string));
     let of_name = patch.case.iter().map(|id| id.to_ascii_uppercase()).filter(|id| id.starts_with("CVE-"));
     let deltas = patch.deltas.iter().map(|(_, facts)| (facts.id.clone(), facts.old_build_id.clone()));
-    Ok(Fix { deltas: deltas.collect(), vulnerabilities: of_case.chain(of_name).collect() })
+    // The signed dossier says what the patch closes. The case may have got more ids since.
+    let signed = patch.vulnerabilities.iter().cloned().collect::<BTreeSet<_>>();
+    let vulnerabilities = if signed.is_empty() { of_case.chain(of_name).collect() } else { signed };
+    Ok(Fix { deltas: deltas.collect(), vulnerabilities })
 }
 
 impl Fix {
