@@ -31,6 +31,8 @@ pub struct State {
     pub(crate) alarms: BTreeMap<Alarm, (Action, String)>,
     pub(crate) waived_gates: BTreeSet<String>,
     pub(crate) failed_gates: BTreeMap<String, String>,
+    /// Those whose alarm an operator has acknowledged since they failed, with its response.
+    pub(crate) acknowledged_gates: BTreeMap<String, Action>,
     /// Whether the deadline was met, or its alarm raised.
     pub(crate) deadline_settled: bool,
     /// Whether the rollout has completed, and no stage has patched a node since.
@@ -168,6 +170,7 @@ impl State {
             alarms: BTreeMap::new(),
             waived_gates: BTreeSet::new(),
             failed_gates: BTreeMap::new(),
+            acknowledged_gates: BTreeMap::new(),
             deadline_settled: false,
             proven: false,
             orders_may_be_lost: false,
@@ -345,7 +348,10 @@ impl State {
             Event::AttemptFailed(node, reason) => self.members.get_mut(node)?.failures.push(reason.clone()),
             Event::StageStarted(stage) => self.enter(Phase::Running, *stage)?,
             Event::GatesWaived(gates) => self.waived_gates.clone_from(gates),
-            Event::GateFailed(gate, text) => _ = self.failed_gates.insert(gate.clone(), text.clone()),
+            Event::GateFailed(gate, text) => {
+                self.failed_gates.insert(gate.clone(), text.clone());
+                self.acknowledged_gates.remove(gate);
+            }
             Event::GateRecovered(gate) => _ = self.failed_gates.remove(gate),
             Event::Soaked(time) => self.phase = Phase::Soaking(*time),
             Event::Raised(alarm, action, text) => {
@@ -435,9 +441,11 @@ impl State {
             Request::Hold => self.hold = Some(signed.clone()),
             Request::Resume => {
                 (self.pause, self.hold) = (None, None);
-                for (alarm, (_, text)) in std::mem::take(&mut self.alarms) {
-                    if let Alarm::Harm(node) = alarm {
-                        self.members.get_mut(&node)?.acknowledged = Some(text);
+                for (alarm, (action, text)) in std::mem::take(&mut self.alarms) {
+                    match alarm {
+                        Alarm::Harm(node) => self.members.get_mut(&node)?.acknowledged = Some(text),
+                        Alarm::Gate(gate) => _ = self.acknowledged_gates.insert(gate, action),
+                        _ => {}
                     }
                 }
             }

@@ -1,8 +1,9 @@
 //! Alarms that operators acknowledge, and rescues of unhealthy nodes.
 
-use suture_rollout::{Absence, Blocker, Quorum, Refusal, Request, Summary};
+use suture_rollout::judge::Verdict;
+use suture_rollout::{Absence, Action, Blocker, Quorum, Refusal, Request, Summary};
 
-use crate::fleet::{Fleet, GROUP, node, plan};
+use crate::fleet::{Fleet, GATE, GROUP, node, plan};
 use crate::groups::wide;
 
 fn alarms_after(fleet: &mut Fleet, name: &str, harm: &str) -> Vec<String> {
@@ -31,6 +32,29 @@ fn an_acknowledged_incident_stays_so_and_the_next_is_a_new_alarm() {
     fleet.ask(Request::Resume).unwrap();
     fleet.restart(0);
     assert_eq!(alarms_after(&mut fleet, "n1", "third").len(), 0);
+}
+
+#[test]
+fn a_gate_that_goes_on_failing_stays_acknowledged_where_no_stage_waits_for_it() {
+    for (action, is_completed) in [(Action::Tell, false), (Action::Tell, true), (Action::Hold, true)] {
+        let mut plan = plan();
+        plan.gates.get_mut(GATE).unwrap().action = action;
+        let mut fleet = Fleet::started(plan);
+        fleet.reach_soak(0);
+        if is_completed {
+            fleet.reach(Summary::Completed);
+        }
+        let alarms_with = |fleet: &mut Fleet, verdict: fn(String) -> Verdict| {
+            fleet.verdict = Some(verdict("so".into()));
+            fleet.run(2);
+            fleet.rollout.state().alarms().count()
+        };
+        assert_eq!(alarms_with(&mut fleet, Verdict::Fail), 1);
+        fleet.ask(Request::Resume).unwrap();
+        fleet.restart(0);
+        let counts = [Verdict::Fail, Verdict::Pass, Verdict::Fail].map(|next| alarms_with(&mut fleet, next));
+        assert_eq!(counts, [0, 0, 1], "{action:?}");
+    }
 }
 
 #[test]

@@ -107,3 +107,21 @@ fn children_that_crashed_before_the_bundle_came_may_go_on_so() {
     crash(30);
     agent.until_harm("before the patch");
 }
+
+#[test]
+fn checks_may_fail_during_a_reload() {
+    let pair = own_build(SOURCE);
+    let ill = pair.directory().join("ill");
+    // Each failure makes the file one byte longer.
+    let script = "test ! -e $0 || { echo >> $0; false; }";
+    let check = format!(
+        "[[patch.check]]\ncommand = ['sh', '-c', '{script}', '{}']\nevery = '20ms'\nfailures = 1\n",
+        ill.display()
+    );
+    let agent = Agent::start(&pair, &format!("{LONG_PROBATION}{check}"));
+    let service = agent.patched(&[]);
+    kill(Pid::from_raw(service.pid()), Signal::SIGHUP).unwrap();
+    std::fs::write(&ill, "").unwrap();
+    until("five failures", || ill.metadata().unwrap().len() >= 5);
+    assert_eq!(agent.bundle_status()["probation"], "running");
+}
