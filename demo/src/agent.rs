@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::probe::Hole;
 use crate::resp::{Client, Reply};
 use crate::scenario::say;
-use crate::site::last_words;
+use crate::server::last_words;
 use crate::{Failure, server};
 
 /// Timeout of every wait.

@@ -11,7 +11,6 @@ use std::time::{Duration, Instant};
 
 use crate::Failure;
 use crate::resp::{Client, Reply};
-use crate::site::last_words;
 
 /// Longest that the server may take to come up.
 const START_MAX: Duration = Duration::from_secs(20);
@@ -104,6 +103,17 @@ pub(crate) fn load(program: &Path, port: u16) -> io::Result<Running> {
     command.args(["-h", "127.0.0.1", "-p", &port.to_string(), "--dbnum", LOAD_DATABASE, "-n", REQUESTS]);
     command.args(["-c", "16", "-r", "10000", "-d", "64", "-q", "-t", "set,get,incr,lpush,hset"]);
     Ok(Running { child: command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()? })
+}
+
+/// The end of a log, on lines of their own, to follow a message. Nothing if the log is empty.
+pub(crate) fn last_words(log: &Path) -> String {
+    const LINES: usize = 5;
+    let text = String::from_utf8_lossy(&std::fs::read(log).unwrap_or_default()).into_owned();
+    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+    match &lines[lines.len().saturating_sub(LINES)..] {
+        [] => String::new(),
+        last => format!("\n{} ends with:\n    {}", log.display(), last.join("\n    ")),
+    }
 }
 
 /// The kernel ends it when the demo is killed.

@@ -13,22 +13,11 @@ use serde_json::Value;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
 use crate::Failure;
-use crate::server::{self, Running};
+use crate::server::{self, Running, last_words};
 
 /// The longest wait for anything but a person.
 pub(crate) const WAIT_MAX: Duration = Duration::from_mins(5);
 const POLL: Duration = Duration::from_millis(200);
-
-/// The end of a log, on lines of their own, to follow a message. Nothing if the log is empty.
-pub(crate) fn last_words(log: &Path) -> String {
-    const LINES: usize = 5;
-    let text = String::from_utf8_lossy(&fs::read(log).unwrap_or_default()).into_owned();
-    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
-    match &lines[lines.len().saturating_sub(LINES)..] {
-        [] => String::new(),
-        last => format!("\n{} ends with:\n    {}", log.display(), last.join("\n    ")),
-    }
-}
 
 /// Dropping it ends the daemons, and then deletes the directory.
 pub(crate) struct Site {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::control::{self, Answer, Control};
 use crate::Failure;
 use crate::scenario::say;
-use crate::server::Running;
-use crate::site::{Site, last_words};
+use crate::server::{Running, last_words};
+use crate::site::Site;
 
 /// The processes of a site, as the commands of its target file see them.
 pub(super) trait Stage {

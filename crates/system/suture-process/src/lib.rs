@@ -126,6 +126,15 @@ pub fn age(pid: i32) -> Option<std::time::Duration> {
     proc::age(pid).ok()
 }
 
+/// Begins to record which processes are asked to stop or to reload.
+///
+/// # Errors
+/// The kernel has no tracepoints, or this process lacks `CAP_SYS_ADMIN`.
+pub fn watch_stop_signals() -> std::io::Result<StopSignals> {
+    let cpus = cpus::Cpus::online().ok_or_else(|| std::io::Error::other("the CPUs can't be listed"))?;
+    StopSignals::watch(&cpus.numbers)
+}
+
 /// The parent of a process that has not called `exec` since it was forked.
 pub fn forked_from(pid: i32) -> Option<i32> {
     proc::forked_from(pid)

@@ -10,7 +10,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use suture_agent::Memory;
 use suture_host::{Failure, files};
-use suture_process::{ProcessEvents, StopSignals};
+use suture_process::{ProcessEvents, watch_stop_signals};
 
 use super::driver::Driver;
 use super::exits::Forks;
@@ -110,7 +110,7 @@ fn listen_to_kernel(agent: Sender<Message>) {
 }
 
 fn watch_signals(agent: Sender<Message>) {
-    std::thread::spawn(move || match StopSignals::watch() {
+    std::thread::spawn(move || match watch_stop_signals() {
         Ok(signals) => drop(agent.send(Message::Signals(signals))),
         Err(error) => tracing::warn!(
             "the kernel does not report signals ({error}): a stop with an exit code looks like a failure"

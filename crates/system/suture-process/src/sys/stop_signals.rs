@@ -11,7 +11,6 @@ use std::ptr;
 use super::check;
 use super::events::{Attributes, Subject};
 use super::ring::{PAGE_LEN, RECORD_SAMPLE, Ring};
-use crate::cpus::Cpus;
 
 /// The description of the tracepoint, within the tracing file system.
 const FORMAT: &str = "events/signal/signal_generate/format";
@@ -35,11 +34,8 @@ pub struct StopSignals {
 }
 
 impl StopSignals {
-    /// Begins to watch.
-    ///
-    /// # Errors
-    /// The kernel has no tracepoints, or this process lacks `CAP_SYS_ADMIN`.
-    pub fn watch() -> io::Result<Self> {
+    /// Begins to watch the signals that are sent on these CPUs.
+    pub(crate) fn watch(cpus: &[usize]) -> io::Result<Self> {
         let odd = || io::Error::other("the tracepoint `signal_generate` has another form");
         let (id, offset) = id_and_offset(&format()?).ok_or_else(odd)?;
         let attributes = Attributes {
@@ -55,8 +51,7 @@ impl StopSignals {
             // Nothing is recorded before this.
             Ring::map(&event, DATA_LEN)
         };
-        let cpus = Cpus::online().ok_or_else(|| io::Error::other("the CPUs can't be listed"))?;
-        let rings = cpus.numbers.iter().map(ring).collect::<io::Result<_>>()?;
+        let rings = cpus.iter().map(ring).collect::<io::Result<_>>()?;
         Ok(Self { rings, pid_at: FIELDS_AT + offset })
     }
 
