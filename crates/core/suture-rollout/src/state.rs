@@ -31,8 +31,8 @@ pub struct State {
     pub(crate) alarms: BTreeMap<Alarm, (Action, String)>,
     pub(crate) waived_gates: BTreeSet<String>,
     pub(crate) failed_gates: BTreeMap<String, String>,
-    /// Those whose alarm an operator has acknowledged since they failed, with its response.
-    pub(crate) acknowledged_gates: BTreeMap<String, Action>,
+    /// Those whose alarm an operator has acknowledged since they failed.
+    pub(crate) acknowledged_gates: BTreeSet<String>,
     /// Whether the deadline was met, or its alarm raised.
     pub(crate) deadline_settled: bool,
     /// Whether the rollout has completed, and no stage has patched a node since.
@@ -170,7 +170,7 @@ impl State {
             alarms: BTreeMap::new(),
             waived_gates: BTreeSet::new(),
             failed_gates: BTreeMap::new(),
-            acknowledged_gates: BTreeMap::new(),
+            acknowledged_gates: BTreeSet::new(),
             deadline_settled: false,
             proven: false,
             orders_may_be_lost: false,
@@ -441,10 +441,10 @@ impl State {
             Request::Hold => self.hold = Some(signed.clone()),
             Request::Resume => {
                 (self.pause, self.hold) = (None, None);
-                for (alarm, (action, text)) in std::mem::take(&mut self.alarms) {
+                for (alarm, (_, text)) in std::mem::take(&mut self.alarms) {
                     match alarm {
                         Alarm::Harm(node) => self.members.get_mut(&node)?.acknowledged = Some(text),
-                        Alarm::Gate(gate) => _ = self.acknowledged_gates.insert(gate, action),
+                        Alarm::Gate(gate) => _ = self.acknowledged_gates.insert(gate),
                         _ => {}
                     }
                 }

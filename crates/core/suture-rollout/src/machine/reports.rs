@@ -99,8 +99,14 @@ impl Rollout {
                 if !self.has_failed(&name) {
                     self.record(Event::GateFailed(name.clone(), text.clone()));
                 }
+                // A stage goes on only after a resume that comes when its gate has stopped failing.
+                let may_rest = action == Action::Tell || self.state.proven;
+                let is_news = !(may_rest && self.state.acknowledged_gates.contains(&name));
                 // While no node has the patch, it can't be the cause. The gate only blocks then.
-                if !self.state.members.values().all(Member::is_unpatched) && is_on(Guard::FailedGate) {
+                if is_news
+                    && !self.state.members.values().all(Member::is_unpatched)
+                    && is_on(Guard::FailedGate)
+                {
                     self.raise(Alarm::Gate(name.clone()), action, format!("gate {name} failed: {text}"));
                 }
             }

@@ -22,13 +22,6 @@ impl Rollout {
         if self.state.alarms.get(&alarm).is_some_and(|(earlier, _)| *earlier >= action) {
             return;
         }
-        // A stage goes on only after a resume that comes when its gate has stopped failing.
-        if let Alarm::Gate(gate) = &alarm
-            && (action == Action::Tell || self.state.proven)
-            && self.state.acknowledged_gates.get(gate).is_some_and(|earlier| *earlier >= action)
-        {
-            return;
-        }
         self.record(Event::Raised(alarm, action, text));
         if action == Action::RollBack {
             self.roll_back(0);
