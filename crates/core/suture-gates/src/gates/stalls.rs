@@ -16,7 +16,7 @@ use crate::history::{Pace, Requests};
 /// A node with a request in so many last seconds serves.
 const SERVING: u64 = 3;
 /// A stall begins with the patch if the last request is at most so many seconds before or after the node's word.
-const WITH_PATCH: (u64, u64) = (10, 5);
+const WITH_PATCH: (u64, u64) = (10, 2);
 /// A node that was idle for so many seconds before its patch didn't serve before. A drain takes less.
 const IDLE: u64 = 120;
 /// From this many requests a second on, a node must serve one under the patch before the gate passes.
@@ -47,7 +47,7 @@ struct Stall {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Finding {
     Acknowledged,
-    /// The control has lost its traffic too.
+    /// The control has lost its traffic too, or all traffic has faded away.
     AllIdle,
     /// It began at another time than the patch, and is not looked into yet.
     Late,
@@ -90,7 +90,7 @@ impl Stall {
             Finding::Suspect => {
                 Verdict::Suspect(format!("{}: it hangs, or its traffic has moved away", text()))
             }
-            Finding::AllIdle => Verdict::Wait(format!("{}, and the other nodes are idle too", text())),
+            Finding::AllIdle => Verdict::Wait(format!("{}, and no other node serves as before", text())),
             // Its signal is missing by now, and the gate says that.
             _ if self.next + STALE < second => return None,
             _ if self.exceeds(&DOUBT) => Verdict::Unsure(text()),
@@ -180,7 +180,7 @@ fn look_into(name: &str, stall: &Stall, signal: &str, moment: &Moment<'_>, is_st
     let has_moved = 2.0 * (now - before) > own.max(stall.pace.least_rate);
     if is_sudden && (has_witness || before == 0.0) && !has_moved && !is_steered {
         Finding::Failed
-    } else if is_sudden || has_witness || moment.control.is_empty() {
+    } else if is_sudden || has_witness || moment.control.is_empty() && !stall.pace.has_faded {
         Finding::Suspect
     } else {
         Finding::AllIdle

@@ -20,6 +20,8 @@ pub(crate) struct Pace {
     pub(crate) longest_gap: u64,
     /// If its traffic had only just begun, the idle seconds before. That traffic may have been one burst.
     pub(crate) idle_before: u64,
+    /// Whether the last minute had less than half the rate of the whole time.
+    pub(crate) has_faded: bool,
 }
 
 impl Requests {
@@ -66,6 +68,8 @@ impl Requests {
         Pace {
             least_rate: (count - 2.0 * count.sqrt()).max(0.0) / seconds(recent.len().max(1)) as f64,
             longest_gap: seconds(busy.split(|count| *count > 0).map(<[u64]>::len).max().unwrap_or(0)),
+            has_faded: 2.0 * count * (busy.len() as f64)
+                < busy.iter().sum::<u64>() as f64 * recent.len() as f64,
             idle_before: if busy.len() < RATE_BLOCKS { seconds(idle.len()) } else { 0 },
         }
     }

@@ -99,6 +99,16 @@ fn idle_nights_and_uneven_traffic_raise_no_alarm() {
 }
 
 #[test]
+fn without_a_control_traffic_may_fade_but_not_break_off() {
+    says(&soaked(1, COMPARE).run(20, &[served(0)]), "Suspect", "");
+    let mut evening = soaked(1, COMPARE);
+    for requests in (0..100).rev() {
+        never(&mut evening, &["Suspect", "Fail"], 3, &[served(requests)]);
+    }
+    says(&never(&mut evening, &["Suspect", "Fail"], 60, &[served(0)]), "Lacking", "no other node serves");
+}
+
+#[test]
 fn a_jump_on_both_sides_with_the_patch_is_suspect_until_it_is_acknowledged() {
     for (before, after) in [
         (errors(0), errors(50)),
