@@ -23,6 +23,7 @@ test: setup ## the tests of CI; after a change of the code that patches, patcher
 	@if scripts/every-call due; then export SUTURE_TEST_EVERY_CALL=1; fi; scripts/test
 	$(CARGO) test --profile $(PROFILE) --workspace --doc --quiet
 	@demo/run --short
+	@demo/run --agent
 	@scripts/test-dashboard
 	@$(MAKE) --no-print-directory test-chain
 	@demo/run --redis-cluster good-patch
@@ -89,7 +90,7 @@ try-deploy: package ## runs the tarball on Debian 11 and 13, builds and runs the
 agent-demo: setup ## the agent on a redis that is restarted and given a bad fix (five minutes, the first time)
 	@demo/run --agent
 
-fleet-demo: setup ## rolls a fix out over six redis servers under load, takes a bad patch back, and shows both on a page (two minutes after the builds)
+fleet-demo: setup ## rolls two fixes out over six redis servers under load, takes a bad patch back, and shows it on a page (three minutes after the builds)
 	@demo/run --fleet
 
 test-dashboard: setup ## drives the fleet demo through its page in Chromium; screenshots go to demo/out/fleet

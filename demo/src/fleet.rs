@@ -1,4 +1,4 @@
-//! Two rollouts over six redis servers under load: a security fix, and a patch that is subtly bad.
+//! Three rollouts over six redis servers under load: two security fixes, and a patch that is subtly bad.
 //!
 //! ```text
 //!  load ─► HAProxy ─► 6 × redis ◄─ 6 × suture agent ─► suture server ◄─ commands, dashboard
@@ -21,11 +21,13 @@ use crate::probe::Hole;
 use crate::scenario::say;
 use crate::site::{Site, WAIT_MAX};
 use load::Load;
-use release::{BAD, FIX, Patch};
+use release::{BAD, FIX, Patch, SECOND};
 use services::{NODES, Services};
 
 /// The judge needs traffic from before the first patch.
 const BASELINE_REQUESTS: u64 = 10_000;
+const PATCHES: [Patch; 3] = [FIX, SECOND, BAD];
+const FIXES: [(Patch, Hole); 2] = [(FIX, Hole::Rule), (SECOND, Hole::Reply)];
 
 struct Demo<'a> {
     site: &'a Site,
@@ -47,14 +49,13 @@ pub(crate) fn tell(suture: &Path, redis: &Path, out: &Path, manual: bool) -> Res
     say("dashboard", &format!("{}/#token={}", site.url(), token.trim()));
     say("", "the browser will warn, because the certificate comes from the fleet's own CA");
 
-    FIX.bundle(site)?;
-    BAD.bundle(site)?;
+    PATCHES.iter().try_for_each(|patch| patch.bundle(site))?;
     site.until("the load", WAIT_MAX, || Ok(demo.load.tally().requests >= BASELINE_REQUESTS))?;
     site.write("plan.toml", include_str!("../fleet/plan.toml"))?;
-    for name in [FIX.name, BAD.name] {
+    for Patch { name, .. } in PATCHES {
         site.run(&format!("rollout create {name} --bundle {name}.bundle --plan plan.toml --key cora"))?;
     }
-    demo.fix()?;
+    demo.fixes()?;
     demo.bad_patch()?;
     demo.report()?;
     if manual || io::stdin().is_terminal() {
@@ -71,14 +72,18 @@ fn require(holds: bool, otherwise: &str) -> Result<(), Failure> {
 }
 
 impl Demo<'_> {
-    fn fix(&self) -> Result<(), Failure> {
+    fn fixes(&self) -> Result<(), Failure> {
+        println!();
+        require(self.probe()? == [NODES, NODES], "both holes must be open at first")?;
         println!("\nA security fix: {}", FIX.title);
-        require(self.probe()? == NODES, "the hole must be open at first")?;
         self.roll_out(&FIX, "completed")?;
-        require(self.probe()? == 0, "the fix has not closed the hole everywhere")?;
+        require(self.probe()? == [0, NODES], "the fix has not closed its hole everywhere")?;
+        println!("\nA second fix, built without the first: {}", SECOND.title);
+        self.roll_out(&SECOND, "completed")?;
+        require(self.probe()? == [0, 0], "a hole is open after the second fix")?;
         let tally = self.load.tally();
         say("load", &tally.to_string());
-        require(tally.failed == 0, "requests failed under the fix")
+        require(tally.failed == 0, "requests failed under the fixes")
     }
 
     fn bad_patch(&self) -> Result<(), Failure> {
@@ -89,18 +94,27 @@ impl Demo<'_> {
         say("load", &self.load.tally().since(before).to_string());
         self.services.caches.iter().try_for_each(|port| load::read_back(*port))?;
         say("data", "each server answers for all of its keys again, and none was restarted");
-        require(self.probe()? == 0, "the rollback has taken the security fix out too")
+        require(self.probe()? == [0, 0], "the rollback has taken a security fix out too")
     }
 
-    /// Counts the servers that have the hole.
-    fn probe(&self) -> Result<usize, Failure> {
-        let answers = self.services.caches.iter().map(|port| Hole::Rule.is_open(*port, 0).map(usize::from));
-        let open = answers.sum::<Result<usize, _>>()?;
-        say(
-            "hole",
-            &format!("{open} of {NODES} servers take `ACL SETUSER probe %`, a rule that crashes them"),
-        );
-        Ok(open)
+    /// Counts the servers that have each hole by trying it, and waits until `suture exposure` says the same.
+    fn probe(&self) -> Result<Vec<usize>, Failure> {
+        let count = |(Patch { name, id, .. }, hole): &(Patch, Hole)| {
+            let answers = self.services.caches.iter().map(|port| hole.is_open(*port, 0).map(usize::from));
+            let open = answers.sum::<Result<usize, _>>()?;
+            let id = id.unwrap_or(name);
+            let patched = NODES - open;
+            self.site.until("`suture exposure` to agree with the probes", WAIT_MAX, || {
+                // Its exit code tells whether the hole is open.
+                let output = self.site.suture(&format!("exposure {id} --key cora --json")).output()?;
+                let answer: Value = serde_json::from_slice(&output.stdout)?;
+                let counts = &answer["vulnerabilities"][0];
+                Ok(counts["exposed"] == open && counts["patched"] == patched)
+            })?;
+            say("exposure", &format!("{id}: {open} exposed, {patched} patched live; trying the hole confirms it"));
+            Ok(open)
+        };
+        FIXES.iter().map(count).collect()
     }
 
     /// Has the patch reviewed, and follows its rollout to the expected end. Returns the last status.
@@ -153,7 +167,7 @@ impl Demo<'_> {
 
     fn report(&self) -> Result<(), Failure> {
         println!();
-        for name in [FIX.name, BAD.name] {
+        for Patch { name, .. } in PATCHES {
             for ending in ["md", "html", "json"] {
                 let file = self.site.out.join(format!("{name}.{ending}"));
                 self.site.run_with(

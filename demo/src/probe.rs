@@ -12,6 +12,8 @@ pub(crate) enum Hole {
     /// CVE-2026-66373: a dumped stream in which two consumers share one pending entry is accepted.
     /// The entry is freed twice when the stream is deleted.
     Stream,
+    /// CVE-2025-67733: an error quotes the line breaks of a request, so a client can forge answers.
+    Reply,
 }
 
 impl Hole {
@@ -24,6 +26,7 @@ impl Hole {
             Self::Stream => {
                 "CVE-2026-66373 is open: the server takes a forged dump that makes it free memory twice"
             }
+            Self::Reply => "CVE-2025-67733 is open: a line break in a request forges an answer",
         }
     }
 
@@ -43,6 +46,12 @@ impl Hole {
                 let key = format!("probe:{number}");
                 let words: [&[u8]; 4] = [b"RESTORE", key.as_bytes(), b"0", &forged];
                 (client.ask_bytes(&words)?, "Bad data format")
+            }
+            Self::Reply => {
+                let error = client.ask(&["FUNCTION", "LIST", "probe\r\n+OK"])?;
+                // Without the fix, the second line arrives as an answer of its own.
+                let is_cut = matches!(&error, Reply::Error(why) if why.ends_with("probe"));
+                (if is_cut { client.hear()? } else { error }, "probe  +OK")
             }
         };
         match &answer {

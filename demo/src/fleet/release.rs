@@ -19,6 +19,8 @@ pub(super) struct Patch {
     /// The name of its case, files and rollout.
     pub(super) name: &'static str,
     pub(super) title: &'static str,
+    /// The public name of what it fixes.
+    pub(super) id: Option<&'static str>,
     /// What is at stake without it.
     risk: &'static str,
     cvss: &'static str,
@@ -35,6 +37,7 @@ pub(super) struct Patch {
 pub(super) const FIX: Patch = Patch {
     name: "cve-2024-51741",
     title: "Refuse ACL rules that crash the server",
+    id: Some("CVE-2024-51741"),
     risk: "A user who may set ACL rules can crash the server.",
     cvss: "CVSS:3.1/AV:L/AC:L/PR:H/UI:N/S:U/C:N/I:N/A:H",
     base: None,
@@ -44,9 +47,24 @@ pub(super) const FIX: Patch = Patch {
     probe: None,
 };
 
+/// Built without the first fix, as if by another team. They touch different functions, so both run.
+pub(super) const SECOND: Patch = Patch {
+    name: "cve-2025-67733",
+    title: "Keep line breaks out of answers",
+    id: Some("CVE-2025-67733"),
+    risk: "A user can forge the answers that others get over the same connection.",
+    cvss: "CVSS:3.1/AV:L/AC:L/PR:H/UI:N/S:U/C:N/I:H/A:N",
+    base: None,
+    script: "demo/build-redis",
+    build: "redis-server.second",
+    diff: "redis/debian/patches/CVE-2025-67733.patch",
+    probe: Some(r#"redis-cli function list "$(printf 'probe\r\n+OK')" | grep 'probe  +OK'"#),
+};
+
 pub(super) const BAD: Patch = Patch {
     name: "check-values",
     title: "Check each value before GET returns it",
+    id: None,
     risk: "Clients may get a damaged value.",
     cvss: "CVSS:3.1/AV:L/AC:L/PR:H/UI:N/S:U/C:N/I:H/A:N",
     base: Some(FIX.name),
@@ -65,8 +83,9 @@ impl Patch {
         let base = self.base.map(|base| format!(" --base {base}.delta")).unwrap_or_default();
         let [old, new] = ["redis-server.old", build].map(|file| site.builds.join(file).display().to_string());
         site.run_with(&format!("diff -o {name}.delta{base}"), &["--old", &old, "--new", &new])?;
+        let id = self.id.map(|id| format!(" --id {id}")).unwrap_or_default();
         let case =
-            format!("case new {name} --program redis-server --cvss-v3 {cvss} --answer exposed=yes --by cora");
+            format!("case new {name} --program redis-server --cvss-v3 {cvss} --answer exposed=yes --by cora{id}");
         site.run_with(&case, &["--title", title])?;
         let class = ["--class", "local:no other node sees the change"];
         site.run_with(&format!("case classify {name} --delta {name}.delta --by ann"), &class)?;

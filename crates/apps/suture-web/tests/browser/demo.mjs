@@ -1,4 +1,4 @@
-// Drives and watches the two rollouts of the fleet demo through the page. Everything here is real.
+// Drives and watches the rollouts of the fleet demo through the page. Everything here is real.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -21,6 +21,7 @@ import {
 } from "./chromium.mjs";
 
 const FIX = "cve-2024-51741";
+const SECOND = "cve-2025-67733";
 const BAD = "check-values";
 
 /** The demo checks its own claims, and ends with an error if one fails. */
@@ -82,6 +83,20 @@ async function rollOutTheFix(page) {
   await sees(page.getByRole("main"), "6 of 6 patched");
 }
 
+const exposure = (page, name) => region(page, "Exposure").getByRole("row", { name: new RegExp(name, "i") });
+
+async function rollOutTheSecondFix(page) {
+  await visit(page, "Fleet");
+  await sees(exposure(page, FIX), /^Closed$/);
+  await sees(exposure(page, SECOND), /^Open$/);
+  await inspect(page, "exposure");
+  await visit(page, SECOND);
+  await steer(page, "Start", "another hole is open");
+  for (const gate of ["errors", "latency", "capacity"]) await sees(region(page, `Gate ${gate}`), /^Pass$/);
+  await steer(page, "Promote", "the gates pass");
+  await heading(page, `${SECOND} Completed`);
+}
+
 async function watchTheBadPatch(page) {
   await visit(page, BAD);
   await heading(page, `${BAD} Planned`);
@@ -110,6 +125,8 @@ async function drive(demo, { page, errors }) {
   assert.ok(await button(page, "Start").isDisabled());
   await demo.says(`start ${FIX}`);
   await rollOutTheFix(page);
+  await demo.says(`start ${SECOND}`);
+  await rollOutTheSecondFix(page);
   await demo.says(`start ${BAD}`);
   await watchTheBadPatch(page);
   await demo.says(/press Enter/);
@@ -120,13 +137,17 @@ async function drive(demo, { page, errors }) {
   assert.match(await readFile("demo/out/fleet/logs/haproxy.log", "utf8"), /cache-6 enters drain state/);
   await inspect(page, "fleet");
   await rollBackTheFix(page);
+  await visit(page, "Fleet");
+  await sees(exposure(page, FIX), /^Open$/);
+  await sees(exposure(page, SECOND), /^Closed$/);
   assert.deepEqual(errors, []);
   demo.pressEnter();
-  await demo.says(/hole +6 of 6/);
+  await demo.says(/CVE-2024-51741: 6 exposed/);
+  await demo.says(/CVE-2025-67733: 0 exposed, 6 patched/);
   await sees(page, "Not live since");
 }
 
-test("an operator rolls a fix out, sees a bad patch taken back, and rolls back", async (t) => {
+test("an operator rolls two fixes out, sees a bad patch taken back, and rolls back", async (t) => {
   const browser = await open(t);
   const demo = startDemo(t);
   try {

@@ -34,6 +34,9 @@ function views() {
     state: "soaking",
     stage: 2,
     patched: 4999,
+    fixed: 0,
+    gone: 0,
+    retired: false,
     targets: 5000,
   };
   const machine = { region: "east", labels: { note: MARKUP }, groups: [], state: "online", patches: [] };
@@ -56,11 +59,16 @@ function views() {
     approvals: { present: [MARKUP], missing: [] },
     class: "local",
     warnings: [],
+    on_rollback: [],
     groups: [],
     activation: null,
   };
   const fleet = { leader: "one", nodes: names.map((name) => ({ name, ...machine })), rollouts: [summary] };
-  return { fleet, rollout, log: [line(7, "first")] };
+  const processes = names.slice(0, 10).map((node) => ({ node, since: AT, why: MARKUP }));
+  const counts = { exposed: 10, unknown: 1, patched: 4989, fixed: 0 };
+  const hole = { id: "CVE-2026-0001", title: LONG, bundles: [rollout.bundle], rollouts: ["large"] };
+  const exposure = { vulnerabilities: [{ ...hole, ...counts, processes }] };
+  return { fleet, rollout, exposure, log: [line(7, "first")] };
 }
 
 /** Seven validators, of which five are armed and one lags. */
@@ -140,6 +148,12 @@ test("the page before a scripted server", async (t) => {
     await inspect(page, "login");
     await enter(" secret ");
     await sees(page, "5,000 of 5,000 online");
+  });
+
+  await t.test("an open vulnerability is shown with its reason", async () => {
+    await sees(region(page, "Exposure"), /^Open$/);
+    await sees(region(page, "Exposure"), MARKUP);
+    assert.equal(await page.locator("main img, main b").count(), 0);
   });
 
   await t.test("5,000 nodes come in pages, and the one in trouble comes first", async () => {

@@ -7,7 +7,7 @@ use nix::unistd::Pid;
 
 use super::{Agent, LONG_PROBATION};
 use crate::support::{Pair, Target};
-use crate::surroundings::{is_root, own_build, until};
+use crate::surroundings::{own_build, require_root, until};
 
 const SOURCE: &str = "c/service_life.c";
 
@@ -40,7 +40,8 @@ impl Agent<'_> {
 }
 
 fn watching(pair: &Pair) -> Agent<'_> {
-    assert!(is_root(), "only root hears the kernel's process events");
+    // Only root hears the kernel's process events.
+    require_root();
     Agent::start(pair, LONG_PROBATION)
 }
 
