@@ -118,7 +118,7 @@ bench: setup ## the figures that the documents quote (about forty minutes; the f
 	@$(MAKE) --no-print-directory bench-chain
 	@PROFILE=release demo/run --drill slow-patch stalling-patch
 
-bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes); PARTS="sizing bad-patches rollback restart"
+bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes); PARTS="sizing bad-patches exposure rollback restart long-log"
 	$(CARGO) build --quiet --release --package suture --package suture-bench
 	@target=$${CARGO_TARGET_DIR:-target}; $$target/release/suture-bench --suture $$target/release/suture fleet --directory $$target $(PARTS)
 

@@ -5,6 +5,7 @@ mod bad_patches;
 #[expect(dead_code, reason = "the tests of the store use the rest")]
 #[path = "../../crates/system/suture-fleet-store/tests/store/cluster.rs"]
 mod cluster;
+mod exposure;
 mod history;
 mod orders;
 mod server;
@@ -42,13 +43,13 @@ pub(crate) struct Options {
     /// The databases; `bad-patches` uses the first
     #[arg(long, value_delimiter = ',', default_value = "sqlite,postgresql")]
     databases: Vec<Database>,
-    /// The numbers of agents for `sizing`
+    /// The numbers of agents for `sizing` and `exposure`
     #[arg(long, value_delimiter = ',', default_value = "100,1000,5000")]
     sizes: Vec<usize>,
     /// The number of agents for `rollback`, `restart` and `long-log`
     #[arg(long, default_value_t = 1000)]
     agents: usize,
-    /// How often `rollback`, `restart` and `long-log` are measured
+    /// How often `exposure`, `rollback`, `restart` and `long-log` are measured
     #[arg(long, default_value_t = 3)]
     rounds: usize,
     #[command(flatten)]
@@ -63,6 +64,8 @@ enum Part {
     Sizing,
     /// How soon gates take back a bad patch, and how often a good one
     BadPatches,
+    /// How long `suture exposure` takes
+    Exposure,
     /// How soon an operator's rollback reaches the agents
     Rollback,
     /// How soon a rollout goes on after the leader is killed
@@ -90,6 +93,9 @@ pub(crate) fn measure(suture: &Path, options: &Options) -> Result<(), Failure> {
         sized
     })?;
     for setup in setups {
+        for &size in options.sizes.iter().filter(|_| wanted(Part::Exposure)) {
+            exposure::measure(setup, size, options.rounds)?;
+        }
         if wanted(Part::Rollback) {
             orders::rollback(setup, options.agents, options.rounds)?;
         }

@@ -137,7 +137,7 @@ pub(crate) fn median(mut values: Vec<u64>) -> u64 {
     values.get(values.len() / 2).copied().unwrap_or(0)
 }
 
-fn succeed(command: &mut Command) -> Result<String, Failure> {
+pub(crate) fn succeed(command: &mut Command) -> Result<String, Failure> {
     let output = command.output()?;
     if output.status.success() {
         return Ok(String::from_utf8(output.stdout)?);

@@ -7,6 +7,7 @@ use rand::RngExt;
 use reqwest::{Client, RequestBuilder};
 use serde::de::DeserializeOwned;
 use suture_agent::{FIRST_REPORT_WAIT, calls_for_report, reconnect_delay, report_interval};
+use suture_fleet_api::exposure::{Finding, ProcessGroup, Protection};
 use suture_fleet_api::node::{Assignment, DesiredState, NodeReport, PatchReport, Receipt};
 use suture_fleet_api::signal::Sample;
 use suture_rollout::{Desired, Observed, Order};
@@ -37,6 +38,7 @@ pub(super) struct State {
     pub(super) receipts: u64,
     pub(super) failures: u64,
     patches: Vec<PatchReport>,
+    processes: ProcessGroup,
     samples: Vec<(Instant, Sample)>,
     report_every_ms: u32,
     is_poll_failing: bool,
@@ -100,6 +102,7 @@ impl Agent {
                 for assignment in &desired.assignments {
                     patches.push(self.obey(assignment).await);
                 }
+                self.state().processes = processes(&desired.assignments, &patches);
                 if std::mem::replace(&mut self.state().patches, patches.clone()) != patches {
                     self.is_report_due.notify_one();
                 }
@@ -152,6 +155,7 @@ impl Agent {
             report.sequence += 1;
             report.samples = self.state().samples.iter().map(aged).collect();
             report.patches.clone_from(&self.state().patches);
+            report.processes = Some(vec![self.state().processes.clone()]);
             let sent = Instant::now();
             let answer = self.ask(|url| self.http.post(format!("{url}/v1/report")).json(&report)).await;
             pause = if let Some(Receipt { position, .. }) = answer {
@@ -199,4 +203,15 @@ impl Agent {
         self.state().failures += 1;
         None
     }
+}
+
+/// The one process of a node, with the fix of each patch that is on.
+fn processes(assignments: &[Assignment], patches: &[PatchReport]) -> ProcessGroup {
+    let build = "0123456789".repeat(4);
+    let fixes = assignments.iter().zip(patches).map(|(assignment, patch)| {
+        let state = if patch.observed == Observed::On { Protection::Patched } else { Protection::Exposed };
+        (assignment.bundle.clone(), Finding { state, build: build.clone(), why: None })
+    });
+    let fixes = fixes.collect();
+    ProcessGroup { name: "web".to_owned(), count: 1, pids: vec![4711], builds: vec![build], fixes }
 }

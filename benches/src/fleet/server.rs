@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::Path;
+use std::process::Command;
 
 use clap::ValueEnum;
 use nix::sys::signal::{Signal, kill};
@@ -15,7 +16,7 @@ use tempfile::TempDir;
 use super::cluster::Cluster;
 use crate::Failure;
 use crate::authorization::COMMANDER_KEY;
-use crate::program::{Pair, Running};
+use crate::program::{Pair, Running, succeed};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Database {
@@ -123,12 +124,17 @@ impl<'a> Server<'a> {
         Ok((store, key.map_err(|failure| failure.in_one_line())?))
     }
 
+    /// A command of the commander against the first replica.
+    pub(super) fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = self.pair.command(arguments);
+        command.args(["--key", COMMANDER_KEY, "--server", &self.endpoint.urls[0], "--ca"]);
+        command.arg(self.directory.path().join("ca.pem"));
+        command
+    }
+
     /// A new token of the commander.
     pub(super) fn token(&self) -> Result<String, Failure> {
-        let ca = self.directory.path().join("ca.pem");
-        let access =
-            ["--key", COMMANDER_KEY, "--server", &self.endpoint.urls[0], "--ca", &ca.to_string_lossy()];
-        self.pair.run(&[&["fleet", "token", "--role", "commander"], &access[..]].concat())
+        succeed(&mut self.command(&["fleet", "token", "--role", "commander"]))
     }
 
     /// Adds the end of the server's log to a failure.
