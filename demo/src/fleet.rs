@@ -111,7 +111,10 @@ impl Demo<'_> {
                 let counts = &answer["vulnerabilities"][0];
                 Ok(counts["exposed"] == open && counts["patched"] == patched)
             })?;
-            say("exposure", &format!("{id}: {open} exposed, {patched} patched live; trying the hole confirms it"));
+            say(
+                "exposure",
+                &format!("{id}: {open} exposed, {patched} patched live; trying the hole confirms it"),
+            );
             Ok(open)
         };
         FIXES.iter().map(count).collect()

@@ -84,8 +84,9 @@ impl Patch {
         let [old, new] = ["redis-server.old", build].map(|file| site.builds.join(file).display().to_string());
         site.run_with(&format!("diff -o {name}.delta{base}"), &["--old", &old, "--new", &new])?;
         let id = self.id.map(|id| format!(" --id {id}")).unwrap_or_default();
-        let case =
-            format!("case new {name} --program redis-server --cvss-v3 {cvss} --answer exposed=yes --by cora{id}");
+        let case = format!(
+            "case new {name} --program redis-server --cvss-v3 {cvss} --answer exposed=yes --by cora{id}"
+        );
         site.run_with(&case, &["--title", title])?;
         let class = ["--class", "local:no other node sees the change"];
         site.run_with(&format!("case classify {name} --delta {name}.delta --by ann"), &class)?;
