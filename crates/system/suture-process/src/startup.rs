@@ -29,6 +29,8 @@ const ENTRY_CODE_LEN: u64 = 256;
 /// An older process counts as started even without the return address: its entry code makes no
 /// call.
 const LOADING_MAX: Duration = Duration::from_secs(10);
+/// Most programs have started by then, and aren't searched for a runtime.
+const RUNTIME_AFTER: Duration = Duration::from_millis(100);
 /// The pause between two looks grows with the time waited, within these bounds.
 const RETRY_MIN: Duration = Duration::from_micros(200);
 const RETRY_MAX: Duration = Duration::from_millis(1);
@@ -86,7 +88,15 @@ fn has_started(pid: i32, memory: &RemoteMemory, looked: Duration) -> io::Result<
         return Ok(true);
     }
     let is_loading = loader.is_some_and(|loader| calls_from(loader, first));
-    Ok(proc::age(pid)? >= LOADING_MAX && (!is_loading || looked >= LOADING_MAX))
+    let is_old = proc::age(pid)? >= LOADING_MAX && (!is_loading || looked >= LOADING_MAX);
+    Ok(is_old || looked >= RUNTIME_AFTER && has_foreign_runtime(pid, memory, &auxv)?)
+}
+
+/// Go's entry code makes no call. Such a process gets no patch, so there is nothing to wait for.
+fn has_foreign_runtime(pid: i32, memory: &RemoteMemory, auxv: &[u8]) -> io::Result<bool> {
+    let maps = proc::read_text(proc::living_thread(pid), "maps")?;
+    let Ok(maps) = maps::parse(&maps) else { return Ok(false) };
+    Ok(modules::foreign_runtime(&modules::find(&maps, &Paged::new(memory), auxv), memory).is_some())
 }
 
 /// The state of a dynamic loader that was executed directly.

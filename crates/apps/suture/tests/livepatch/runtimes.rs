@@ -52,7 +52,7 @@ fn process_is_refused(pair: &Pair, target: &Target, name: &str) {
     for (arguments, exit) in [
         (&["doctor", &pid][..], 4),
         (&["build", "--pid", &pid, "--to", "candidate", "--cache", "cache"], 3),
-        (&["apply", delta, "--pid", &pid], 4),
+        (&["apply", delta, "--timeout", "2s", "--pid", &pid], 4),
         (&["apply", delta, "--dark", "--pid", &pid], 4),
     ] {
         assert!(refused(pair, arguments, exit, name).contains(CODE), "{arguments:?}");
