@@ -80,7 +80,9 @@ impl Knowledge {
         is_newest
     }
 
-    pub(super) fn exposed_since(&self, node: usize) -> Option<Millis> {
+    /// The time counts only while the node is meant to have the patch.
+    pub(super) fn exposed_since(&mut self, node: usize, is_meant: bool) -> Option<Millis> {
+        self.exposed_since[node].take_if(|_| !is_meant);
         self.exposed_since[node]
     }
 

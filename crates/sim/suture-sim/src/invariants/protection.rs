@@ -30,11 +30,10 @@ impl Invariants {
     }
 
     /// Checks a node that has just reported. Before `earliest`, the server had no turn to raise an alarm.
-    pub(crate) fn check_alarm(&self, truth: &Truth<'_>, node: usize, earliest: Millis) -> Checked {
+    pub(crate) fn check_alarm(&mut self, truth: &Truth<'_>, node: usize, earliest: Millis) -> Checked {
         let (book, entry) = (&self.book, &self.book.nodes[node]);
         let has_patch = entry.order.desired == Desired::On && !entry.is_unconfirmed && !entry.is_recalled;
-        let since =
-            self.known.exposed_since(node).filter(|_| has_patch && book.is_going && entry.is_target());
+        let since = self.known.exposed_since(node, has_patch && book.is_going && entry.is_target());
         let is_long = |since: Millis| {
             truth.now > since.max(earliest).max(book.stage_began) + ALARM_WITHIN + self.known.skew
         };
