@@ -133,7 +133,10 @@ impl Fleet {
     }
 
     /// Makes and signs `NAME.bundle`. Its code answers with the C expression `answer`, and `edit` changes its dossier.
+    /// All such bundles close the same vulnerability, so each may take the place of another.
     pub(crate) fn bundle(&self, name: &str, answer: &str, edit: impl Fn(&str) -> String) {
+        let edit =
+            |text: &str| edit(&text.replace("[case]\n", "[case]\nvulnerabilities = ['CVE-2026-0100']\n"));
         self.bundle_of(name, &TARGET.replace("\"old\"", answer), &[], edit);
     }
 
