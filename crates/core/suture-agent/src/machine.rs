@@ -157,7 +157,7 @@ impl Agent {
             Input::Unseen(pid) => drop(self.processes.remove(&pid)),
             Input::Operated { order, outcomes } => self.operated(order, outcomes, now, &mut effects),
             Input::Checked { bundle, check, answer } => {
-                self.checked(bundle, check, answer, now, &mut effects)
+                self.checked(bundle, check, answer, now, &mut effects);
             }
             Input::Retry(name) => self.retry(&name, &mut effects),
             Input::Tick => {}

@@ -245,6 +245,7 @@ pub struct StageView {
 
 /// A node within a rollout.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a key of the JSON")]
 pub struct MemberView {
     /// Its name.
     pub name: String,

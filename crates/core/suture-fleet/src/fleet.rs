@@ -270,7 +270,7 @@ impl Fleet {
                 match event {
                     Event::Ordered(node, _) => _ = self.in_flight.insert((name.clone(), node.clone())),
                     Event::Confirmed(node) | Event::Replaced(node) => {
-                        _ = self.in_flight.remove(&(name.clone(), node.clone()))
+                        _ = self.in_flight.remove(&(name.clone(), node.clone()));
                     }
                     Event::Recognized(node)
                         if self.rollout_mut(name)?.state().members().get(node)?.in_flight =>
@@ -318,7 +318,7 @@ impl Fleet {
             | Command::ReportDrill(_) => {}
             Command::Invite { node, token, expires } => self.nodes.invite(node, token, *expires),
             Command::InvitePool { pool, token, expires, count } => {
-                self.pools.invite(pool, token, *expires, *count)
+                self.pools.invite(pool, token, *expires, *count);
             }
             Command::RevokePool(pool) => self.pools.revoke(pool),
             Command::Label(node) => self.nodes.label(node)?,

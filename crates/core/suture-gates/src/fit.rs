@@ -190,11 +190,11 @@ impl<'a> Survey<'a> {
             self.unreported(text);
         }
         // A group may have members outside the fleet.
-        let names: BTreeSet<_> = self.all.iter().map(|view| view.node.name.as_str()).collect();
+        let nodes: BTreeSet<_> = self.all.iter().map(|view| view.node.name.as_str()).collect();
         for (group, declared) in &plan.groups {
-            let strangers = declared.members.keys().filter(|name| !names.contains(name.as_str()));
+            let strangers = declared.members.keys().filter(|name| !nodes.contains(name.as_str()));
             let text = format!("[[group]] {group}: there is no node");
-            self.fit.warnings.extend(strangers.map(|name| misspelt(&text, name, names.iter().copied())));
+            self.fit.warnings.extend(strangers.map(|name| misspelt(&text, name, nodes.iter().copied())));
         }
     }
 

@@ -111,7 +111,7 @@ impl Rollout {
             Input::Verdict(gate, verdict) => self.take_verdict(gate, verdict)?,
             Input::LateVerdict(gate, verdict, action) => self.take_late_verdict(gate, &verdict, action)?,
             Input::Notice(other, text) => {
-                self.record(Event::Raised(Alarm::Rollout(other), Action::Tell, text))
+                self.record(Event::Raised(Alarm::Rollout(other), Action::Tell, text));
             }
             Input::Request(signed) => self.take_request(signed)?,
         }

@@ -51,7 +51,7 @@ impl Replica {
         if covered > 0 {
             match self.resume(&replayed.fleet, &signed, lease) {
                 Err(DamagedLog(why)) => {
-                    tracing::info!(entries = size, why, "no snapshot fits, so the whole log is read")
+                    tracing::info!(entries = size, why, "no snapshot fits, so the whole log is read");
                 }
                 resumed => return resumed,
             }

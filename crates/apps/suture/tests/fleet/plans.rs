@@ -13,7 +13,7 @@ fn a_plan_is_held_against_the_fleet() {
     let sources = || answered(|| fleet.client.fleet(&fleet.credentials())).unwrap().sources;
     until("the signals", sources, |sources| sources.iter().all(|own| own.is_complete));
     let plan = |more: &str| {
-        fs::write(fleet.here.join("plan.toml"), format!("version = 1\n{more}\n{QUICK}")).unwrap()
+        fs::write(fleet.here.join("plan.toml"), format!("version = 1\n{more}\n{QUICK}")).unwrap();
     };
     let create = "rollout create fix --bundle fix.bundle --plan plan.toml";
     for (more, text) in [

@@ -23,7 +23,7 @@ fn lengthen(fleet: &Fleet) {
     std::thread::scope(|scope| {
         for _ in 0..8 {
             scope.spawn(|| {
-                (0..70).for_each(|_| fleet.act(act::Command::RevokeTokens("ann".to_owned())).unwrap())
+                (0..70).for_each(|_| fleet.act(act::Command::RevokeTokens("ann".to_owned())).unwrap());
             });
         }
     });

@@ -106,14 +106,14 @@ impl Agent {
     }
 
     fn lose_child(&mut self, lost: &Lost<'_>, end: &End, now: Duration, effects: &mut Vec<Effect>) {
-        let (loss, tolerated) = match end {
+        let (kind, tolerated) = match end {
             End::Crashed(_) => (Loss::Crash, 0),
             End::Killed => (Loss::Kill, CRASHES_MAX as usize - 1),
             End::Well | End::Failed { .. } | End::Unknown => return,
         };
-        let ends = self.children.of(lost.program, loss);
+        let ends = self.children.of(lost.program, kind);
         // Children that are killed together count once.
-        if loss == Loss::Kill && ends.times.back().is_some_and(|last| *last > lost.born) {
+        if kind == Loss::Kill && ends.times.back().is_some_and(|last| *last > lost.born) {
             return;
         }
         if ends.times.len() >= ENDS_MAX {
@@ -123,9 +123,9 @@ impl Agent {
         let is_new = ends.harm.is_none_or(|last| last + SAME_INCIDENT < now);
         let mut harms = Vec::new();
         for (digest, since) in &lost.suspects {
-            let usual = self.memory.usual(lost.program, digest, loss).unwrap_or_else(|| {
+            let usual = self.memory.usual(lost.program, digest, kind).unwrap_or_else(|| {
                 let usual = ends.usual(*since);
-                self.memory.set_usual(lost.program, digest, loss, usual);
+                self.memory.set_usual(lost.program, digest, kind, usual);
                 effects.push(Effect::Remember);
                 usual
             });

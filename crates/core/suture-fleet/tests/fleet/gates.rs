@@ -23,7 +23,7 @@ fn serve(world: &mut World, seconds: u32, failing: &str) {
             let signals = [("errors".to_owned(), reading)].into();
             world
                 .report(&node, |report| {
-                    report.samples = vec![Sample { sequence: report.sequence, age_ms: 0, signals }]
+                    report.samples = vec![Sample { sequence: report.sequence, age_ms: 0, signals }];
                 })
                 .unwrap();
         }

@@ -47,13 +47,13 @@ impl Survey<'_> {
                 None => {
                     _ = warnings.insert(format!(
                         "no node has delivered `{signal}` yet; if that lasts, look at `suture agent status`"
-                    ))
+                    ));
                 }
                 Some(Some(why)) if misfits.iter().all(Option::is_some) => {
-                    self.fit.mistakes.push(format!("{place}: {why}"))
+                    self.fit.mistakes.push(format!("{place}: {why}"));
                 }
                 Some(_) => {
-                    warnings.extend(misfits.into_iter().flatten().map(|why| format!("on some nodes, {why}")))
+                    warnings.extend(misfits.into_iter().flatten().map(|why| format!("on some nodes, {why}")));
                 }
             }
             if let Rule::Threshold(rule) = &gate.rule {

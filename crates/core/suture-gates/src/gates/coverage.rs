@@ -16,7 +16,7 @@ pub(super) struct Selectors<'a> {
     /// The labels that are matched against their names.
     labels: Vec<&'a str>,
     /// Each as an instant vector.
-    selectors: Vec<String>,
+    vectors: Vec<String>,
 }
 
 fn is_of_name(letter: char) -> bool {
@@ -44,7 +44,7 @@ fn calls(query: &str, names: &[&str]) -> bool {
 impl<'a> Selectors<'a> {
     /// `None` if the query doesn't promise a series for each patched node.
     pub(super) fn of(query: &'a str) -> Option<Self> {
-        let mut found = Self { query, labels: Vec::new(), selectors: Vec::new() };
+        let mut found = Self { query, labels: Vec::new(), vectors: Vec::new() };
         let (mut letters, mut brace, mut is_about_canary) = (query.char_indices(), 0, false);
         while let Some((at, letter)) = letters.next() {
             match letter {
@@ -66,19 +66,19 @@ impl<'a> Selectors<'a> {
                 }
                 '{' => brace = at,
                 '}' if std::mem::take(&mut is_about_canary) => {
-                    found.selectors.push(selector(query, brace, at))
+                    found.vectors.push(selector(query, brace, at));
                 }
                 _ => {}
             }
         }
         found.labels.sort_unstable();
         found.labels.dedup();
-        (!found.selectors.is_empty() && !calls(query, &EXPECTS_ABSENCE)).then_some(found)
+        (!found.vectors.is_empty() && !calls(query, &EXPECTS_ABSENCE)).then_some(found)
     }
 
     /// The second query. It still has `$canary`.
     pub(super) fn census(&self) -> String {
-        format!("count by ({}) ({})", self.labels.join(", "), self.selectors.join(" or "))
+        format!("count by ({}) ({})", self.labels.join(", "), self.vectors.join(" or "))
     }
 
     /// The patched nodes that lack a series in the `census`, or in an `answer` that has one for each node.

@@ -210,7 +210,7 @@ impl Day {
                     Self::Departure | Self::Hang(_) => nodes[0] = Counts::default(),
                     Self::Spells => {
                         *nodes =
-                            [0, 1, 2].map(|node| if is_busy[node] { nodes[node] } else { Counts::default() })
+                            [0, 1, 2].map(|node| if is_busy[node] { nodes[node] } else { Counts::default() });
                     }
                     Self::Outage | Self::Poison
                         if signal == 0 && (self == Self::Poison || second < begins + 60) =>

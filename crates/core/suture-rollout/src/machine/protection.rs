@@ -1,5 +1,6 @@
 //! Follows what nodes really run, also long after their orders: builds with the fix, lost patches, silence.
 
+use std::cell::OnceCell;
 use std::time::Duration;
 
 use super::Rollout;
@@ -96,7 +97,7 @@ impl Rollout {
     fn watch_lapses(&mut self) {
         let earlier = std::mem::take(&mut self.seen.lapses);
         let (mut lapses, mut events) = (Vec::new(), Vec::new());
-        let mut blocker = None;
+        let blocker = OnceCell::new();
         for member in self.state.members.values() {
             let node = || member.node.name.clone();
             match self.finding(member) {
@@ -106,7 +107,7 @@ impl Rollout {
                     let since = before.map_or(self.seen.clock, |(_, since)| *since);
                     lapses.push((member.slot, (lapse, since)));
                     if self.is_lasting(lapse, self.seen.since(since)) && is_on(Guard::Lapses) {
-                        events.push(Event::Exposed(node(), lapse, self.explain(member, lapse, &mut blocker)));
+                        events.push(Event::Exposed(node(), lapse, self.explain(member, lapse, &blocker)));
                     }
                 }
                 _ => {}
@@ -150,7 +151,7 @@ impl Rollout {
     }
 
     /// `blocker` keeps what the rollout waits for, which is the same for all nodes.
-    fn explain(&self, member: &Member, lapse: Lapse, blocker: &mut Option<Option<String>>) -> String {
+    fn explain(&self, member: &Member, lapse: Lapse, blocker: &OnceCell<Option<String>>) -> String {
         let (node, report) = (&member.node.name, self.seen.last_report(member.slot));
         let error = report.and_then(|report| report.error.clone());
         let (what, why) = match lapse {
@@ -160,7 +161,7 @@ impl Rollout {
             Lapse::NoProcess => ("runs no build that the bundle knows, so it may be exposed", None),
             Lapse::Waits => {
                 let first = || self.patching_status().1.first().map(ToString::to_string);
-                ("waits for the patch", error.or_else(|| blocker.get_or_insert_with(first).clone()))
+                ("waits for the patch", error.or_else(|| blocker.get_or_init(first).clone()))
             }
         };
         why.map_or_else(|| format!("{node} {what}"), |why| format!("{node} {what}: {why}"))

@@ -73,11 +73,12 @@ fn a_patch_retires_when_all_builds_have_the_fix_and_returns_for_an_old_one() {
 
 #[test]
 fn each_loss_of_protection_is_one_alarm_and_blocks_no_new_node() {
-    let rows: [(Lapse, fn(&mut Report)); 4] = [
+    type Edit = fn(&mut Report);
+    let rows: [(Lapse, Edit); 4] = [
         (Lapse::Lost, |report| report.observed = Observed::Removed),
         (Lapse::OtherBuild, |report| report.other_build = Some("it is older".into())),
         (Lapse::UntilRestart, |report| {
-            (report.can_roll_back, report.error) = (false, Some("revoked".into()))
+            (report.can_roll_back, report.error) = (false, Some("revoked".into()));
         }),
         (Lapse::NoProcess, |report| (report.has_process, report.observed) = (false, Observed::Removed)),
     ];

@@ -93,7 +93,7 @@ impl Parameters {
         let (names, ports): (Vec<&str>, Vec<&str>) =
             hosts.split(',').map(name_and_port).collect::<Result<_>>()?;
         let (names, ports) = (names.join(","), ports.join(","));
-        let parts = [
+        let given = [
             ("user", user),
             ("password", password),
             ("host", &names),
@@ -101,7 +101,7 @@ impl Parameters {
             ("dbname", database),
         ];
         let mut all: BTreeMap<_, _> =
-            parts.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())).collect();
+            given.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())).collect();
         for parameter in query.split_terminator('&') {
             let (key, value) =
                 parameter.split_once('=').ok_or_else(|| wrong("write each parameter as NAME=VALUE"))?;

@@ -183,7 +183,7 @@ fn examine(bundles: &[Vec<Patch<'_>>], target: &TargetProcess, module: &Module) 
         for (name, state) in states {
             match state {
                 State::Vulnerable => {
-                    found.drift.push(format!("{other}, and still has the vulnerable {name}"))
+                    found.drift.push(format!("{other}, and still has the vulnerable {name}"));
                 }
                 State::LikeVulnerable => found.unchecked.push(format!(
                     "{other}, and probably lacks the fix: {name} has the length and the first bytes of the \

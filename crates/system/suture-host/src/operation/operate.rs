@@ -167,7 +167,7 @@ fn operate(wish: OperationRequest<'_>, parts: &[Part<'_>], pid: i32, patience: S
                 let is_open = |name: &String| now.iter().all(|stays| !stays.functions.contains(name));
                 first.replaced = before.into_iter().filter(is_gone).collect();
                 for patch in &mut first.replaced {
-                    patch.reopened = patch.functions.iter().cloned().filter(is_open).collect();
+                    patch.reopened = patch.functions.iter().filter(|name| is_open(name)).cloned().collect();
                 }
             }
             rows

@@ -43,7 +43,7 @@ impl Fleet {
         // Sending fails only if the event loop has ended.
         let agent_loop = sender.clone();
         let inventory = Inventory::start(move |found| {
-            drop(agent_loop.send(Message::Member(Box::new(Event::Inventory(found)))))
+            drop(agent_loop.send(Message::Member(Box::new(Event::Inventory(found)))));
         });
         let link = Link::start(server, state, move |news| drop(sender.send(Message::Link(news))))?;
         Ok(Self {

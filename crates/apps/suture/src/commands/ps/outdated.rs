@@ -78,11 +78,11 @@ impl Outdated {
 pub(super) fn mark(processes: &mut [Process], fixes: &[Fix]) -> Result<(), Failure> {
     let mut processes: Vec<&mut Process> =
         processes.iter_mut().filter(|process| is_of_system(process.pid)).collect();
-    let files = processes.iter().flat_map(|process| process.builds.iter().map(|build| on_disk(&build.path)));
-    let files: BTreeSet<PathBuf> = files.collect();
+    let paths = processes.iter().flat_map(|process| process.builds.iter().map(|build| on_disk(&build.path)));
+    let paths: BTreeSet<PathBuf> = paths.collect();
     let on_disk_now: BTreeMap<PathBuf, String> =
-        files.iter().filter_map(|file| Some((file.clone(), build_id(file)?))).collect();
-    let installed = suture_builder::installed(&Vec::from_iter(files)).map_err(|error| {
+        paths.iter().filter_map(|file| Some((file.clone(), build_id(file)?))).collect();
+    let installed = suture_builder::installed(&Vec::from_iter(paths)).map_err(|error| {
         Failure::unexpected("the packages can't be looked up").why(&error).help(error.help())
     })?;
     // Many processes run one build, and its update is downloaded once.
