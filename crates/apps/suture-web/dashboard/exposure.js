@@ -5,7 +5,15 @@ import { address, atMost, badge, card, count, time } from "./parts.js";
 
 /** @import { Process, Vulnerability } from "./types.js" */
 
-const COLUMNS = ["Vulnerability", "State", "Exposed", "Unknown", "Patched", "Fixed build", "Where it is open"];
+const COLUMNS = [
+  "Vulnerability",
+  "State",
+  "Exposed",
+  "Unknown",
+  "Patched",
+  "Fixed build",
+  "Where it is open",
+];
 const REASONS_MAX = 3;
 
 /** @param {Vulnerability[]} vulnerabilities */

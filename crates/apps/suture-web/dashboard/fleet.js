@@ -34,7 +34,9 @@ export function navigation(fleet, current) {
   return [
     link(null, h("span.muted", {}, `${count(nodesIn(fleet, "online"))} of ${count(total)} online`)),
     h("p.muted", {}, fleet.rollouts.length > 0 ? "Rollouts" : "No rollouts yet"),
-    ...fleet.rollouts.map((each) => link(each.name, h("span.muted", {}, coverage(each)), badge(standing(each)))),
+    ...fleet.rollouts.map((each) =>
+      link(each.name, h("span.muted", {}, coverage(each)), badge(standing(each))),
+    ),
   ];
 }
 

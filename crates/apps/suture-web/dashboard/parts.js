@@ -71,7 +71,9 @@ export const atMost = (most, texts) =>
 
 /** @param {import("./types.js").Summary} rollout */
 export function coverage({ patched, dark, fixed, gone, targets }) {
-  const others = Object.entries({ dark, "with a fixed build": fixed, gone }).filter(([, number]) => number > 0);
+  const others = Object.entries({ dark, "with a fixed build": fixed, gone }).filter(
+    ([, number]) => number > 0,
+  );
   const rest = others.map(([what, number]) => `, ${count(number)} ${what}`).join("");
   return `${count(patched)} of ${count(targets)} patched${rest}`;
 }

@@ -28,7 +28,11 @@ export function rolloutView(rollout, log, choice, may) {
     h("ol.stages", { "aria-label": "Stages" }, stages),
     notice("warn", "Waiting", rollout.blockers),
     notice("warn", "Risks", rollout.warnings),
-    notice("warn", "A rollback concerns other fixes", rollout.on_rollback.filter((text) => !rollout.alarms.includes(text))),
+    notice(
+      "warn",
+      "A rollback concerns other fixes",
+      rollout.on_rollback.filter((text) => !rollout.alarms.includes(text)),
+    ),
     consensus.length > 0 && h("div.gates", {}, consensus),
     rollout.gates.length > 0 && h("div.gates", {}, rollout.gates.map(gateCard)),
     h("div.columns", {}, h("div.stack", {}, nodes, approvals(rollout)), logCard(log, rollout.name)),
