@@ -11,6 +11,7 @@ const RECIPE: Recipe = Recipe {
 };
 
 #[test]
+#[ignore = "builds a large program twice: make real"]
 fn a_fix_of_redis_that_adds_a_field_is_refused() {
     let program = RECIPE.build();
     assert_eq!(program.report["verdict"], "full-update");
