@@ -120,6 +120,20 @@ fn another_vtable_is_refused() {
     }
 }
 
+/// With v0 symbols, a type's instance of a default method has the name of its own method. So the table
+/// keeps its entry, and the function behind it is replaced.
+#[test]
+fn an_override_goes_live_where_it_has_the_symbol_of_the_default() {
+    for optimised in ["-C opt-level=0", "-C opt-level=3"] {
+        let pair = methods(&format!("own {optimised} -C symbol-mangling-version=v0"));
+        pair.diff();
+        let mut target = pair.start();
+        assert_eq!(pair.operate(&["apply"], &target, &[]).outcome(), "done");
+        assert_eq!((target.ask("1"), target.ask("2")), ("now 7 154 1".into(), "now 3 2000 2003".into()));
+    }
+    assert_eq!(methods("order -C symbol-mangling-version=v0").try_diff(&[]).exit, Some(3));
+}
+
 #[test]
 fn another_method_in_the_same_table_is_called() {
     for optimised in ["-C opt-level=0", "-C opt-level=3"] {
