@@ -1,7 +1,7 @@
 //! Finds patched nodes that served requests before, and serve none now. They count no errors.
 //!
-//! A node that has lost its clients looks the same. So only a stall that begins with the patch fails a
-//! gate, and only if nothing else explains it. Other stalls are for an operator.
+//! A node that has lost its clients looks the same. So a stall fails a gate only if nothing else explains
+//! it. One that begins later than the patch first leaves an operator some time.
 
 #![expect(clippy::cast_precision_loss, reason = "a rate needs no 53 bits")]
 
@@ -28,6 +28,7 @@ const WITNESS: (u64, u64) = (10, 5);
 struct Patience(u64, u64, f64);
 const DOUBT: Patience = Patience(5, 2, 10.0);
 const PROOF: Patience = Patience(15, 3, 20.0);
+const LATE_PROOF: Patience = Patience(120, 3, 20.0);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Stalls(BTreeMap<String, Stall>);
@@ -52,6 +53,8 @@ enum Finding {
     /// It began at another time than the patch, and is not looked into yet.
     Late,
     Suspect,
+    /// It is late and suspect, and fails the gate if it lasts.
+    Unexplained,
     /// It began with the patch, and is not looked into yet.
     Sudden,
     Failed,
@@ -77,17 +80,24 @@ impl Stall {
     }
 
     fn is_due(&self) -> bool {
-        matches!(self.finding, Finding::Sudden | Finding::Late | Finding::AllIdle)
-            && self.exceeds(&PROOF)
-            && self.seconds > self.pace.idle_before
+        let patience = match self.finding {
+            Finding::Sudden | Finding::Late | Finding::AllIdle => &PROOF,
+            Finding::Unexplained => &LATE_PROOF,
+            Finding::Acknowledged | Finding::Suspect | Finding::Failed => return false,
+        };
+        self.exceeds(patience) && self.seconds > self.pace.idle_before
+    }
+
+    fn is_suspect(&self) -> bool {
+        matches!(self.finding, Finding::Suspect | Finding::Unexplained)
     }
 
     fn verdict(&self, node: &str, second: u64) -> Option<Verdict> {
         let text = || format!("{node} served requests before, and has served none for {} s", self.seconds);
         Some(match self.finding {
             Finding::Acknowledged => return None,
-            Finding::Failed => Verdict::Fail(format!("{}: it stopped when it got the patch", text())),
-            Finding::Suspect => {
+            Finding::Failed => Verdict::Fail(format!("{}: only the patch explains that", text())),
+            Finding::Suspect | Finding::Unexplained => {
                 Verdict::Suspect(format!("{}: it hangs, or its traffic has moved away", text()))
             }
             Finding::AllIdle => Verdict::Wait(format!("{}, and no other node serves as before", text())),
@@ -112,10 +122,19 @@ impl Stalls {
                 self.follow(node, requests, requests.latest().min(moment.seconds.end.saturating_sub(1)));
             }
         }
+        // Among many patched nodes, a single one that stops later is more likely to be out of service.
+        let is_widespread =
+            2 * self.0.values().filter(|stall| stall.is_suspect()).count() >= moment.canary.len();
         // It takes a look at all nodes, so each tick decides on one stall.
         let due = self.0.iter_mut().filter(|(_, stall)| stall.is_due());
         if let Some((name, stall)) = due.max_by_key(|(_, stall)| stall.finding) {
-            stall.finding = look_into(name, stall, signal, moment, is_steered);
+            stall.finding = match (stall.finding, look_into(name, stall, signal, moment)) {
+                (_, Finding::Unexplained) if is_steered => Finding::Suspect,
+                (Finding::Sudden, Finding::Unexplained) => Finding::Failed,
+                (Finding::Unexplained, Finding::Unexplained) if is_widespread => Finding::Failed,
+                (Finding::Unexplained, _) => Finding::Suspect,
+                (_, finding) => finding,
+            };
         }
         self.0
             .iter()
@@ -150,16 +169,15 @@ impl Stalls {
 
     /// An operator has seen the suspect nodes. Each counts again once it has served a request.
     pub(super) fn acknowledge(&mut self) {
-        if self.0.values().any(|stall| stall.finding == Finding::Suspect) {
-            let seen =
-                self.0.values_mut().filter(|stall| stall.finding == Finding::Suspect || stall.is_due());
+        if self.0.values().any(Stall::is_suspect) {
+            let seen = self.0.values_mut().filter(|stall| stall.is_suspect() || stall.is_due());
             seen.for_each(|stall| stall.finding = Finding::Acknowledged);
         }
     }
 }
 
 /// Asks what has become of the other nodes' traffic since the stall began.
-fn look_into(name: &str, stall: &Stall, signal: &str, moment: &Moment<'_>, is_steered: bool) -> Finding {
+fn look_into(name: &str, stall: &Stall, signal: &str, moment: &Moment<'_>) -> Finding {
     let began = stall.next.saturating_sub(stall.seconds);
     let (mut own, mut before, mut now, mut has_witness) = (0.0, 0.0, 0.0, false);
     for node in moment.canary.iter().chain(&moment.control) {
@@ -178,8 +196,8 @@ fn look_into(name: &str, stall: &Stall, signal: &str, moment: &Moment<'_>, is_st
     }
     let is_sudden = stall.finding == Finding::Sudden;
     let has_moved = 2.0 * (now - before) > own.max(stall.pace.least_rate);
-    if is_sudden && (has_witness || before == 0.0) && !has_moved && !is_steered {
-        Finding::Failed
+    if (has_witness || is_sudden && before == 0.0) && !has_moved {
+        Finding::Unexplained
     } else if is_sudden || has_witness || moment.control.is_empty() && !stall.pace.has_faded {
         Finding::Suspect
     } else {

@@ -45,7 +45,7 @@ fn a_node_that_hangs_with_its_patch_fails_each_gate_that_counts_requests() {
 fn the_only_node_and_a_histogram_can_hang_too() {
     let mut fleet = Fleet::new(1, COMPARE).after(60, &[latency([90, 10, 0, 0])]);
     fleet.run(3, &[latency([90, 10, 0, 0])]);
-    says(&fleet.run(20, &[latency([0; 4])]), "Fail", "it stopped when it got the patch");
+    says(&fleet.run(20, &[latency([0; 4])]), "Fail", "only the patch explains that");
     fleet.gates.replace(&fleet.file);
     says(&fleet.run(1, &[latency([0; 4])]), "Suspect", "");
 }
@@ -58,17 +58,37 @@ fn a_stall_whose_signal_ends_is_missing_data() {
 }
 
 #[test]
-fn a_later_stall_is_for_an_operator() {
+fn a_later_stall_waits_for_an_operator_who_may_accept_it() {
     let (mut fleet, hung) = (soaked(3, COMPARE), [errors(1), served(0), errors(1)]);
     fleet.patched = 2;
     fleet.run(30, &[errors(1)]);
     says(&fleet.run(6, &hung), "Unsure", "for 6 s");
     fleet.gates.acknowledge();
-    says(&never(&mut fleet, &["Pass", "Fail"], 700, &hung), "Suspect", "its traffic has moved away");
+    says(&never(&mut fleet, &["Pass", "Fail"], 100, &hung), "Suspect", "its traffic has moved away");
     fleet.gates.acknowledge();
-    says(&fleet.run(30, &hung), "Pass", "");
+    says(&fleet.run(300, &hung), "Pass", "");
     fleet.run(700, &[errors(1)]);
     says(&fleet.run(20, &hung), "Suspect", "");
+}
+
+#[test]
+fn a_later_stall_that_lasts_fails_unless_it_is_one_node_of_many_or_its_traffic_has_moved() {
+    let (well, hung) = (errors(1), served(0));
+    for gate in COUNTING {
+        let rows = [
+            (1, vec![hung.clone(), well.clone()], "Fail"),
+            (4, vec![well.clone(), hung.clone(), hung.clone(), hung.clone()], "Fail"),
+            (3, vec![well.clone(), hung.clone(), well.clone()], "Suspect"),
+            (1, vec![hung.clone(), served(133)], "Suspect"),
+        ];
+        for (patched, readings, kind) in rows {
+            let mut fleet = soaked(4, gate);
+            fleet.patched = patched;
+            fleet.run(30, &[errors(1)]);
+            says(&never(&mut fleet, &["Fail"], 100, &readings), "Suspect", "");
+            says(&fleet.run(40, &readings), kind, "served requests before");
+        }
+    }
 }
 
 #[test]

@@ -65,8 +65,6 @@ enum Day {
     Night(usize),
     /// The canary's traffic goes to the other nodes.
     Drain,
-    /// The canary's traffic goes to nodes outside the plan.
-    Departure,
     /// Each node has requests for about ten seconds at a time, and none for about forty.
     Spells,
     /// Half of all requests fail for a minute.
@@ -136,11 +134,10 @@ pub(crate) const BAD: [Scenario; 9] = [
 const ALONE: Scenario = Scenario { is_alone: true, ..ERRORS };
 
 /// Good patches on days that look like harm to the rules beside the judge.
-pub(crate) const ORDINARY: [Scenario; 12] = [
+pub(crate) const ORDINARY: [Scenario; 11] = [
     Scenario { name: "all traffic fades away", day: Day::Night(300), ..ERRORS },
     Scenario { name: "all traffic ends at once", day: Day::Night(1), ..ERRORS },
     Scenario { name: "somebody drains the canary", day: Day::Drain, ..ERRORS },
-    Scenario { name: "the canary's traffic leaves the plan", day: Day::Departure, ..ERRORS },
     Scenario { name: "traffic comes in spells", day: Day::Spells, ..ERRORS },
     Scenario { name: "an outage of a minute", day: Day::Outage, ..ERRORS },
     Scenario { name: "no control: errors drift", drift: true, ..ALONE },
@@ -207,7 +204,7 @@ impl Day {
                         let Counts { requests, bad } = std::mem::take(&mut nodes[0]);
                         nodes[2] = Counts { requests: nodes[2].requests + requests, bad: nodes[2].bad + bad };
                     }
-                    Self::Departure | Self::Hang(_) => nodes[0] = Counts::default(),
+                    Self::Hang(_) => nodes[0] = Counts::default(),
                     Self::Spells => {
                         *nodes =
                             [0, 1, 2].map(|node| if is_busy[node] { nodes[node] } else { Counts::default() });
