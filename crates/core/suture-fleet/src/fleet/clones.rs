@@ -7,7 +7,7 @@ use suture_fleet_api::record::Record;
 use suture_rollout::Membership;
 
 use super::Fleet;
-use crate::nodes::{HEARTBEAT, Machine};
+use crate::nodes::{HEARTBEAT, Machine, patch_of};
 use crate::turns::Senders;
 
 impl Fleet {
@@ -45,10 +45,15 @@ impl Fleet {
 
 /// A report that confirms nothing, runs no patch, and has no say in any group.
 fn only_harm(report: &NodeReport, machine: &Machine, why: &str) -> NodeReport {
+    // If only one of the machines runs the program, the node does.
+    let earlier = |name: &str| Some(patch_of(&machine.last.as_ref()?.1, name)?.processes);
     let patch = |patch: &PatchReport| PatchReport {
         rollout: patch.rollout.clone(),
         harm: patch.harm.clone(),
-        processes: patch.processes,
+        processes: patch
+            .processes
+            .max(patch.other_build.is_some().into())
+            .max(earlier(&patch.rollout).unwrap_or(0)),
         error: Some(why.to_owned()),
         ..PatchReport::default()
     };
@@ -65,6 +70,7 @@ fn only_harm(report: &NodeReport, machine: &Machine, why: &str) -> NodeReport {
         seen: report.seen,
         patches: report.patches.iter().map(patch).collect(),
         groups: seated.unwrap_or(report).groups.iter().map(unknown).collect(),
+        processes: report.processes.clone(),
         ..NodeReport::default()
     }
 }

@@ -20,6 +20,7 @@ use crate::nodes::{Machine, patch_of};
 const LISTED_MAX: usize = 50;
 /// A shorter beginning of a digest could be meant as something else.
 const DIGITS_MIN: usize = 8;
+const NOT_COMPARED: &str = "no rollout gives the node the bundle, so its build is not compared with it";
 
 /// A vulnerability, and the bundles that close it.
 struct Vulnerability<'a> {
@@ -112,20 +113,32 @@ impl<'a> Vulnerability<'a> {
     fn of_node(&'a self, machine: &'a Machine, report: Option<&'a NodeReport>, rows: &mut Vec<Row<'a>>) {
         let node = &machine.node.name;
         let planned = self.remedies.iter().rev().find(|remedy| remedy.rollout(node).is_some());
-        if let Some(why) = &machine.cloned {
-            return rows.extend(planned.map(|remedy| remedy.unknown(why)));
-        }
-        let Some(report) = report else {
+        // Until a plan says which nodes it is about, each may have the hole.
+        let is_unplanned = self.remedies.iter().all(|remedy| remedy.rollouts.is_empty());
+        let possible = planned.or(self.remedies.last().filter(|_| is_unplanned));
+        let Some(report) = report.filter(|_| machine.cloned.is_none()) else {
             let mut last = machine.last.iter().flat_map(|(_, last)| last.processes.iter().flatten());
-            let remedy = planned.or_else(|| last.find_map(|group| Some(self.of_group(group)?.remedy)));
-            return rows.extend(remedy.map(|remedy| remedy.unknown("the node doesn't report")));
+            let remedy = possible.or_else(|| last.find_map(|group| Some(self.of_group(group)?.remedy)));
+            let why = machine.cloned.as_deref().unwrap_or("the node doesn't report");
+            return rows.extend(remedy.map(|remedy| remedy.unknown(why)));
         };
-        for group in report.processes.iter().flatten() {
-            let unexamined = planned.filter(|_| group.builds.is_empty()).map(|remedy| Row {
-                why: Some("the agent can't tell which build runs"),
-                ..remedy.row(group, Protection::Unknown, None)
-            });
-            rows.extend(self.of_group(group).or(unexamined));
+        let groups = || report.processes.iter().flatten();
+        let compares = self
+            .remedies
+            .iter()
+            .any(|remedy| remedy.rollout(node).and_then(|own| own.assigned(node)).is_some());
+        for group in groups() {
+            let is_namesake =
+                || groups().any(|other| other.name == group.name && self.of_group(other).is_some());
+            let unknown = || {
+                let why = match () {
+                    () if group.builds.is_empty() => "the agent can't tell which build runs",
+                    () if !compares && (is_unplanned || is_namesake()) => NOT_COMPARED,
+                    () => return None,
+                };
+                Some(Row { why: Some(why), ..possible?.row(group, Protection::Unknown, None) })
+            };
+            rows.extend(self.of_group(group).or_else(unknown));
         }
         if report.processes.is_none() {
             let patches = self.remedies.iter().filter_map(|remedy| {
@@ -141,7 +154,7 @@ impl<'a> Vulnerability<'a> {
             let is_skipped = |remedy: &Remedy<'_>| {
                 remedy.rollout(node).is_some_and(|own| own.state().members()[node].skipped)
             };
-            let remedy = planned.filter(|remedy| !is_skipped(remedy));
+            let remedy = possible.filter(|remedy| !is_skipped(remedy));
             rows.extend(remedy.map(|remedy| remedy.unknown("no process runs a build that the bundle knows")));
         }
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use suture_fleet::Bundle;
 use suture_fleet_api::ErrorKind;
 use suture_fleet_api::act::Steering;
 use suture_fleet_api::exposure::Protection::{self, Exposed, Fixed, Patched, Unknown};
@@ -157,4 +158,18 @@ fn a_node_that_the_plan_leaves_out_is_exposed_if_it_runs_the_build() {
     world.start("first", "labels = { name = 'a' }").unwrap();
     world.run(15);
     assert_eq!(exposure(&world, "first")[0], ("b".into(), Exposed, "no rollout is for this node".into()));
+}
+
+#[test]
+fn before_its_rollout_a_hole_is_unknown_wherever_the_build_does_not_tell() {
+    let mut world = World::new(&["a", "b", "c", "d"]);
+    world.describe = one_process;
+    world.fix("first", ("old", "new"), "CVE-1 f=1");
+    world.fleet.uploaded("operator", "first", Bundle { statements: String::new(), title: String::new() });
+    world.read_bundles();
+    world.report("a", |_| {}).unwrap();
+    world.report("b", |report| report.processes.as_mut().unwrap()[0].builds = vec!["later".into()]).unwrap();
+    world.report("c", |report| report.processes = None).unwrap();
+    assert_eq!(states(&world, "CVE-1"), [Exposed, Unknown, Unknown, Unknown]);
+    assert!(exposure(&world, "CVE-1")[1].2.contains("its build is not compared"));
 }

@@ -177,6 +177,20 @@ fn two_machines_with_one_identity_are_found_and_neither_counts_until_one_is_left
 }
 
 #[test]
+fn clones_of_which_only_one_runs_the_build_have_lost_the_patch() {
+    let mut world = completed(&["a"]);
+    for sequence in 1000..1020 {
+        world.pass(Duration::from_secs(1));
+        world.report("a", |report| report.sequence = sequence << 20).unwrap();
+        world.fleet.tick();
+        world.pass(Duration::from_secs(1));
+        world.report("a", |report| (report.sequence, report.patches[0].processes) = (sequence, 0)).unwrap();
+        world.fleet.tick();
+    }
+    assert!(world.view("fix").alarms[0].starts_with("a has lost the patch: two machines"));
+}
+
+#[test]
 fn harm_counts_from_either_clone_and_a_rollback_reaches_both() {
     let mut world = completed(&["a"]);
     let mut behind = Agent { sequence: 1000, ..Agent::default() };

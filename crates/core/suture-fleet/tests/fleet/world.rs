@@ -203,6 +203,10 @@ impl World {
         Answers(self.facts.clone(), self.fixes.clone(), self.is_durable)
     }
 
+    pub(crate) fn read_bundles(&mut self) {
+        self.fleet.read_bundles(&mut self.answers());
+    }
+
     pub(crate) fn send(&mut self, token: Option<&str>, act: &Act) -> Result<(), ApiError> {
         let mut answers = self.answers();
         self.fleet.act(
