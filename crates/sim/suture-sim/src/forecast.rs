@@ -163,6 +163,7 @@ impl Scenario {
             faults: Vec::new(),
             has_real_agents: false,
             horizon: None,
+            day: None,
         };
         let seconds = scenario.estimate()?;
         Ok((Self { horizon: Some(horizon(seconds)), ..scenario }, remarks))

@@ -7,16 +7,20 @@
 //!                        suture-rollout ───┴──────────────► invariants
 //! ```
 //!
+//! Some seeds then live through a `day`: the real server and real agents, with several fixes.
 //! A scenario decides its run completely, so a seed is a test case. `docs/internals/simulation.md` says
 //! which parts are real.
 #![forbid(unsafe_code)]
 
 mod agent;
 mod book;
+mod day;
 mod forecast;
 mod host;
 mod invariants;
+mod people;
 mod random;
+mod running;
 mod scenario;
 mod shrink;
 mod signals;

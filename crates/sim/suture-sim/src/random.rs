@@ -16,6 +16,7 @@ pub(crate) enum Stream {
     Machines,
     Signals,
     Operator,
+    Day,
 }
 
 impl Random {

@@ -1,9 +1,12 @@
 //! Everything that decides a run: the fleet, the plan, the patch and the faults.
 
+mod day;
 mod generate;
 mod words;
 
 use suture_rollout::{Labels, Node, Plan, Quorum, Readiness};
+
+pub(crate) use self::day::{Day, Fix, Occurrence, Release};
 
 /// Virtual time since the start of a run.
 pub(crate) type Millis = u64;
@@ -35,6 +38,8 @@ pub struct Scenario {
     pub(crate) has_real_agents: bool,
     /// The end of a forecast, which a stop ends too. In other runs, an operator cleans up after the faults.
     pub(crate) horizon: Option<Millis>,
+    /// What follows the rollout, on a fleet of its own.
+    pub(crate) day: Option<Day>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

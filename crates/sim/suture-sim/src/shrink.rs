@@ -27,6 +27,10 @@ impl Scenario {
             all.extend((other != *self && other.plan.check().is_ok()).then_some(other));
         };
         add(&|other| other.faults.clear());
+        add(&|other| other.day = None);
+        for place in 0..self.day.as_ref().map_or(0, |day| day.occurrences.len()) {
+            add(&|other| other.day.iter_mut().for_each(|day| _ = day.occurrences.remove(place)));
+        }
         for place in 0..self.faults.len() {
             add(&|other| _ = other.faults.remove(place));
         }

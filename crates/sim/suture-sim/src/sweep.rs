@@ -27,6 +27,8 @@ pub struct Sweep {
     pub refused: u64,
     /// Those with the real agent's logic.
     pub with_real_agents: u64,
+    /// Those with a day of the real server.
+    pub with_day: u64,
     /// Those that ran twice.
     pub compared: u64,
     /// The virtual time of all.
@@ -59,6 +61,7 @@ impl Sweep {
         self.seeds += 1;
         self.compared += u64::from(is_compared);
         self.with_real_agents += u64::from(scenario.has_real_agents);
+        self.with_day += u64::from(scenario.day.is_some());
         self.activated += u64::from(run.has_activated);
         self.time += run.time;
         match run.end {

@@ -51,7 +51,10 @@ invariants! {
     VotingState, "voting-state", "The voting state of a member never goes back.";
     Rollback, "rollback", "When a rollback of all stages finishes, no node has the patch, unless it is gone.";
     Exposure, "exposure", "The log knows each node that has the patch.";
-    Protection, "protection", "The status claims no more protection than the nodes had at their fresh reports.";
+    Protection, "protection", "Status and exposure claim no more protection than the nodes had at their fresh reports.";
+    OpenHoles, "open-holes", "The exposure lists each node on which a hole has long been open, also if it is silent or a clone.";
+    SecondFix, "second-fix", "Applying a patch opens no hole that another rollout has closed, unless an operator has stopped that one.";
+    GoodPatch, "good-patch", "On an ordinary day, only an operator takes a rollout back.";
     Alarm, "alarm", "A node that reports the loss of its patch gets an alarm within 15 seconds.";
     Liveness, "liveness", "Once the faults are over, all nodes of the plan get the patch or all lose it.";
     Determinism, "determinism", "Two runs of one seed have the same trace.";

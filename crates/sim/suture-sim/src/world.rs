@@ -15,6 +15,7 @@ use self::machines::Machine;
 use self::operator::Operator;
 use self::server::Server;
 use crate::agent::Assignment;
+use crate::day;
 use crate::host::Code;
 use crate::invariants::{Evidence, Invariants};
 use crate::random::{Random, Stream};
@@ -143,7 +144,7 @@ impl<'a> World<'a> {
     }
 
     fn run(mut self) -> Run {
-        let end = self.live().unwrap_or_else(End::Broken);
+        let end = self.live().and_then(|end| self.live_day().map(|()| end)).unwrap_or_else(End::Broken);
         Run {
             end,
             time: Duration::from_millis(self.truth.now),
@@ -153,6 +154,11 @@ impl<'a> World<'a> {
             has_activated: self.truth.active_since().is_some(),
             trace: self.trace.lines.unwrap_or_default(),
         }
+    }
+
+    fn live_day(&mut self) -> Checked {
+        let Some(day) = &self.scenario.day else { return Ok(()) };
+        day::live(day, &mut self.truth.now, &mut self.trace)
     }
 
     fn live(&mut self) -> Checked<End> {

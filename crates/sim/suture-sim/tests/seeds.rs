@@ -22,6 +22,7 @@ fn ten_thousand_seeds_keep_all_invariants() {
         "{sweep:?}"
     );
     assert!(sweep.refused < 500 && sweep.with_real_agents > 200 && sweep.compared == 200, "{sweep:?}");
+    assert_eq!(sweep.with_day, 100);
 }
 
 #[test]
@@ -31,7 +32,7 @@ fn fleets_of_a_thousand_nodes_keep_all_invariants() {
 
 #[test]
 fn explaining_does_not_change_the_run() {
-    for seed in 0..50 {
+    for seed in (0..50).chain([99, 199]) {
         let scenario = Scenario::generate(seed, None);
         let (quiet, told) = (scenario.run(), scenario.explain());
         assert_eq!((quiet.digest, &quiet.end, quiet.steps), (told.digest, &told.end, told.steps));

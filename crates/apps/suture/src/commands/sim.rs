@@ -104,6 +104,7 @@ fn sweep(args: &SimArgs, count: u64, console: &Console) -> Result<Exit, Failure>
         "rolled_back": sweep.rolled_back,
         "refused": sweep.refused,
         "with_real_agents": sweep.with_real_agents,
+        "with_day": sweep.with_day,
         "run_twice": sweep.compared,
         "seconds": sweep.time.as_secs(),
         "failures": failures.collect::<Vec<_>>(),
@@ -125,6 +126,7 @@ fn sweep_text(sweep: &Sweep, nodes: Option<u32>, look: &Look) -> String {
         (sweep.rolled_back, "rolled back"),
         (sweep.refused, "refused by the planner"),
         (sweep.with_real_agents, "with the real agent's logic"),
+        (sweep.with_day, "with a day of the real server"),
         (sweep.compared, "run twice"),
     ] {
         page.prose(INDENT, "-", Tone::Plain, &format!("{} {what}", grouped(count)));

@@ -1,102 +1,57 @@
 //! The real agent's logic, with the world in place of its workers, its disk and its network.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use ed25519_dalek::{Signer as _, SigningKey};
 use jiff::Timestamp;
-use suture_agent::member::{
-    Baseline, Checkpoint, DataJob, DataResult, Duties, Event, Inspected, Member, Task, bundle_file,
-};
+use suture_agent::member::{Baseline, Checkpoint, DataJob, DataResult, Event, Inspected, Task, bundle_file};
 use suture_agent::{
-    Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Memory, Outcome, PatchState, Process,
-    ProcessRefusal, Road, Settings, Signers, Verdict,
+    Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Outcome, PatchState, Process, ProcessRefusal,
+    Road, Settings, Verdict,
 };
 use suture_fleet_api::act::{Act, Command, Steering, Terms};
 use suture_fleet_api::exposure::{Finding, Protection};
 use suture_fleet_api::node::Directive;
 use suture_patch::Part;
 use suture_rollout::{Order, Progress, Report};
-use suture_trust::{PublicKey, SignError, Signer, TrustRoot};
 
 use super::{Agent, Assignment};
 use crate::host::{Code, Host};
+use crate::people;
+use crate::running::{self, Disk, Running, TASKS_MAX};
 use crate::scenario::{Build, Millis, Patch, Scenario, Trouble};
 
-const FLEET: &str = "simulated";
 const ROLLOUT: &str = "fix";
 const VOTES: &str = "/votes";
-/// More tasks than this in a row are left for the next turn, so that an agent in a loop fails by liveness.
-const TASKS_MAX: usize = 1000;
 
 static SETTINGS: LazyLock<Settings> = LazyLock::new(|| {
-    let text = format!(
-        "version = 1\n[server]\nurls = ['https://server.invalid']\nca = 'ca.pem'\n\
-         [[patch]]\nbundle = '*'\nnames = ['web']\n[patch.checkpoint]\ncommand = ['save']\nrestore = ['restore']\n\
+    running::settings(&format!(
+        "[patch.checkpoint]\ncommand = ['save']\nrestore = ['restore']\n\
          [[group]]\nname = 'group-0'\nactivation = 'socket'\nvoting_state = ['{VOTES}']\n"
-    );
-    Settings::parse(&text).expect("the settings are valid")
+    ))
 });
-
-static SIGNERS: LazyLock<Signers> = LazyLock::new(|| {
-    let people = ["approver", "commander"].map(|role| {
-        format!(
-            "[[principal]]\nname = '{role}'\nteam = '{role}'\nroles = ['{role}']\n[[principal.key]]\n\
-             public = '{}'\nvalid_from = 1970-01-01T00:00:00Z\nvalid_until = 2099-01-01T00:00:00Z\n",
-            Key::of(role).1
-        )
-    });
-    let root =
-        TrustRoot::parse(&format!("schema = 1\n{}", people.concat())).expect("the trust root is valid");
-    Signers { fleet: FLEET.to_owned(), root, now: Timestamp::constant(1, 0) }
-});
-
-/// The key of a simulated person. It is no secret.
-struct Key(SigningKey, PublicKey);
-
-impl Key {
-    fn of(role: &str) -> Self {
-        let key = SigningKey::from_bytes(&[role.as_bytes()[0]; 32]);
-        let public = PublicKey::from_bytes(key.verifying_key().as_bytes(), role).expect("it is a key");
-        Self(key, public)
-    }
-}
-
-impl Signer for Key {
-    fn public_key(&self) -> &PublicKey {
-        &self.1
-    }
-
-    fn sign(&self, message: &[u8]) -> Result<[u8; 64], SignError> {
-        Ok(self.0.sign(message).to_bytes())
-    }
-}
 
 fn signed(role: &str, request: Steering) -> Act {
     let command = Command::Steer { rollout: ROLLOUT.to_owned(), request };
-    let act = Act { id: role.to_owned(), reason: String::new(), command, signature: None };
-    act.sign(FLEET, Timestamp::UNIX_EPOCH, &Key::of(role)).expect("the key signs anything")
+    people::signed(role, role.to_owned(), Timestamp::UNIX_EPOCH, command)
 }
 
 pub(super) struct Real<'a> {
     scenario: &'a Scenario,
     /// `None` until the agent has started.
-    running: Option<Running>,
+    running: Option<Started>,
     inbox: Vec<Assignment>,
-    /// The duties, the bundles that are ordered on, and the agent's memory.
-    disk: (String, BTreeSet<String>, Memory),
+    /// What the last agent has left.
+    disk: Disk,
     /// The voting state when the last checkpoint was made.
     checkpoint: u64,
 }
 
-struct Running {
-    agent: suture_agent::Agent,
-    member: Member,
+struct Started {
+    logic: Running,
     began: Millis,
-    now: Duration,
-    tasks: VecDeque<Task>,
     /// The process that it knows of.
     process: Option<u32>,
     has_fetched: bool,
@@ -136,8 +91,7 @@ fn processes(host: &Host) -> Vec<Process> {
 
 impl<'a> Real<'a> {
     pub(super) fn new(scenario: &'a Scenario) -> Self {
-        let disk = (Duties::new(FLEET).to_json(), BTreeSet::new(), Memory::default());
-        Self { scenario, running: None, inbox: Vec::new(), disk, checkpoint: 0 }
+        Self { scenario, running: None, inbox: Vec::new(), disk: Disk::default(), checkpoint: 0 }
     }
 
     fn bundle(&self) -> Bundle {
@@ -158,22 +112,14 @@ impl<'a> Real<'a> {
     }
 
     fn start(&mut self, now: Millis) {
-        let mut agent = suture_agent::Agent::new(self.disk.2.clone());
-        let duties = Duties::parse(&self.disk.0, FLEET, |bundle| self.disk.1.contains(bundle));
-        let member = Member::new(duties.expect("the agent reads what it wrote"), &mut agent);
-        self.running = Some(Running {
-            agent,
-            member,
+        self.running = Some(Started {
+            logic: Running::start(self.disk.clone(), &SETTINGS),
             began: now,
-            now: Duration::ZERO,
-            tasks: [Task::Survey].into(),
             process: None,
             has_fetched: false,
             refuses: false,
             operation: None,
         });
-        self.input(Input::Settings(SETTINGS.clone()));
-        self.give(Event::Trust(Ok(SIGNERS.clone())));
     }
 
     fn input(&mut self, input: Input) {
@@ -181,22 +127,8 @@ impl<'a> Real<'a> {
     }
 
     fn give(&mut self, event: Event) {
-        let Some(Running { agent, member, now, tasks, .. }) = &mut self.running else { return };
-        let mut has_stored = false;
-        for task in member.step(agent, event, *now) {
-            match task {
-                Task::Store => {
-                    let on = member.duties().bundles().filter(|(_, is_on)| *is_on);
-                    self.disk.1 = on.map(|(bundle, _)| bundle.to_owned()).collect();
-                    (self.disk.0, has_stored) = (member.duties().to_json(), true);
-                }
-                Task::Local(Effect::Remember) => self.disk.2 = agent.memory().clone(),
-                Task::Survey if tasks.contains(&task) => {}
-                task => tasks.push_back(task),
-            }
-        }
-        if has_stored {
-            self.give(Event::Stored(Ok(())));
+        if let Some(running) = &mut self.running {
+            running.logic.give(event);
         }
     }
 
@@ -224,7 +156,7 @@ impl<'a> Real<'a> {
         }]));
         let Some(running) = self.running.as_mut().filter(|running| !running.has_fetched) else { return };
         running.has_fetched = true;
-        let files = running.member.duties().files();
+        let files = running.logic.member.duties().files();
         self.input(Input::Catalog(vec![self.bundle()]));
         for files in files {
             self.give(Event::Fetched(files, Ok(())));
@@ -234,19 +166,14 @@ impl<'a> Real<'a> {
     /// Tells the agent what has happened to its operation and its process, and what time it is.
     fn notice(&mut self, host: &Host, now: Millis) -> Option<()> {
         let running = self.running.as_mut()?;
-        running.now = Duration::from_millis(now - running.began);
+        running.logic.now = Duration::from_millis(now - running.began);
         let current = host.has_process().then_some(host.process);
         let known = std::mem::replace(&mut running.process, current);
         let is_decided_anew = std::mem::replace(&mut running.refuses, host.refuses_patch())
             != host.refuses_patch()
             && running.has_fetched;
         let ended = running.operation.take_if(|(_, _, result)| result.is_some());
-        let is_due = running
-            .agent
-            .wake(Duration::ZERO)
-            .into_iter()
-            .chain(running.member.wake(Duration::ZERO))
-            .any(|due| due <= running.now);
+        let is_due = running.logic.is_due();
         if let Some(process) = known.filter(|_| known != current) {
             let end = if host.crashed == known { End::Crashed("signal 11".to_owned()) } else { End::Well };
             self.input(Input::Ended { pid: pid(process), end });
@@ -350,7 +277,7 @@ impl Agent for Real<'_> {
             self.receive(assignment);
         }
         for _ in 0..TASKS_MAX {
-            let task = self.running.as_mut()?.tasks.pop_front()?;
+            let task = self.running.as_mut()?.logic.tasks.pop_front()?;
             if let Some(code) = self.execute(task, host) {
                 return Some(code);
             }
@@ -365,12 +292,14 @@ impl Agent for Real<'_> {
     }
 
     fn restart(&mut self) {
-        self.running = None;
+        if let Some(running) = self.running.take() {
+            self.disk = running.logic.disk;
+        }
         self.inbox.clear();
     }
 
     fn report(&self, host: &Host) -> Option<Report> {
-        let running = self.running.as_ref()?;
+        let running = &self.running.as_ref()?.logic;
         let patch = running.member.report(&running.agent)?.pop().unwrap_or_default();
         Some(Report {
             generation: patch.generation,

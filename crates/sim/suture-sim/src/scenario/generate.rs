@@ -6,9 +6,9 @@ use std::time::Duration;
 use suture_rollout::{Action, Activation, Class, Gate, Group, Plan, Quorum, Readiness, Scope, Stage, Unit};
 
 use super::{
-    Build, FEATURE, FOR_GOOD, Fault, GATE, GroupSpec, Kind, Lie, MEMBERS_MAX, Milestone, Millis, Mistake,
-    NODES_MAX, Patch, Role, SECOND, Scenario, Sight, Symptom, Timing, Trouble, Workload, labels, name,
-    report_every,
+    Build, Day, FEATURE, FOR_GOOD, Fault, GATE, GroupSpec, Kind, Lie, MEMBERS_MAX, Milestone, Millis,
+    Mistake, NODES_MAX, Patch, Role, SECOND, Scenario, Sight, Symptom, Timing, Trouble, Workload, labels,
+    name, report_every,
 };
 use crate::random::{Random, Stream};
 
@@ -16,6 +16,8 @@ use crate::random::{Random, Stream};
 const GROUPED_NODES_MAX: usize = 1000;
 /// One in this many small fleets runs the real agents.
 const REAL_AGENTS_EVERY: usize = 25;
+/// One in this many seeds has a day.
+const DAY_EVERY: u64 = 100;
 
 impl Scenario {
     /// The scenario of a seed. It has `nodes` nodes, from 3 to [`NODES_MAX`]. Without that, most have 3 to 10.
@@ -59,6 +61,7 @@ impl Scenario {
             },
             has_real_agents: random.below(REAL_AGENTS_EVERY) == 0 && nodes <= MEMBERS_MAX,
             horizon: None,
+            day: (seed % DAY_EVERY == DAY_EVERY - 1).then(|| Day::generate(seed)),
             faults: Vec::new(),
             roles,
             groups,

@@ -69,8 +69,15 @@ impl fmt::Display for Scenario {
             stages.collect::<Vec<_>>().join(", "),
             self.plan.max_unavailable
         )?;
-        self.plan.activation.as_ref().map_or(Ok(()), |activation| {
-            write!(f, "; activation with {} % and a wait of {}", activation.threshold, activation.wait)
+        if let Some(activation) = &self.plan.activation {
+            write!(f, "; activation with {} % and a wait of {}", activation.threshold, activation.wait)?;
+        }
+        self.day.as_ref().map_or(Ok(()), |day| {
+            write!(
+                f,
+                "\nthen: a day of the real server with {} nodes of {} processes",
+                day.nodes, day.processes
+            )
         })
     }
 }

@@ -1,0 +1,169 @@
+//! The real server's logic, with its log in memory and an operator who sends it requests.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZoneDatabase;
+use suture_fleet::{Access, Assessment, Bundle, Facilities, Fleet, Inquiry, Roles};
+use suture_fleet_api::ApiError;
+use suture_fleet_api::act::{Command, Steering, digest};
+use suture_fleet_api::node::Peer;
+use suture_fleet_api::record::Record;
+use suture_fleet_api::view::RolloutView;
+use suture_patch::{Change, Part};
+use suture_rollout::{Node, Term};
+
+use crate::people::{FLEET, SIGNERS, signed};
+use crate::scenario::{Fix, Release};
+
+const PLAN: &str =
+    "version = 1\ngone_after = '40s'\nstage = [{ count = 1, soak = '3s' }, { percent = 100, soak = '0s' }]";
+
+pub(super) fn vulnerability(fix: Fix) -> String {
+    format!("CVE-2027-000{}", fix as usize + 1)
+}
+
+pub(super) fn bundle(fix: Fix) -> String {
+    (fix as usize).to_string().repeat(64)
+}
+
+pub(super) fn fix_of(digest: &str) -> Fix {
+    Fix::ALL[usize::from(digest.as_bytes()[0] - b'0')]
+}
+
+pub(super) fn part(fix: Fix) -> Part {
+    let mut part = Part {
+        id: fix.name().to_owned(),
+        old: Release::Old.build_id(),
+        new: Release::Of(fix).build_id(),
+        bases: fix.base().iter().map(|base| base.name().to_owned()).collect(),
+        ..Part::default()
+    };
+    part.footprint.closes.insert(vulnerability(fix));
+    for &(name, version) in fix.changes() {
+        let change = Change { name: name.to_owned(), digest: version.to_owned() };
+        part.footprint.changes.insert(name.to_owned(), change);
+    }
+    part
+}
+
+/// Stands in for the files of the bundles.
+struct Files;
+
+impl Inquiry for Files {
+    fn assess(&mut self, digest: &str, _: &Bundle) -> Result<Assessment, ApiError> {
+        let fix = suture_patch::Fix { case: None, parts: vec![part(fix_of(digest))] };
+        Ok(Assessment { fix, ..Assessment::default() })
+    }
+
+    fn is_durable(&mut self) -> Result<bool, ApiError> {
+        Ok(true)
+    }
+}
+
+fn empty() -> Fleet {
+    let zones = TimeZoneDatabase::none();
+    Fleet::new(Facilities { zones, balancer: false, prometheus: false, alertmanager: false }, b"secret")
+}
+
+pub(super) struct Server {
+    pub(super) fleet: Fleet,
+    pub(super) now: Timestamp,
+    /// The time since its start.
+    clock: Duration,
+    log: Vec<(Timestamp, Record)>,
+    /// How many entries [`Self::store`] has returned.
+    told: usize,
+    acts: u64,
+    /// The rollouts that have been started.
+    started: Vec<Fix>,
+}
+
+impl Server {
+    pub(super) fn new() -> Self {
+        let (now, (clock, log, told, acts, started)) =
+            (Timestamp::constant(1_798_761_600, 0), Default::default());
+        let mut server = Self { fleet: empty(), now, clock, log, told, acts, started };
+        server.restart(false);
+        server
+    }
+
+    pub(super) fn restart(&mut self, has_snapshot: bool) {
+        self.append();
+        self.fleet = empty();
+        for (at, record) in &self.log {
+            self.fleet.replay(*at, record).expect("the server reads what it wrote");
+        }
+        if has_snapshot {
+            let restored = self.fleet.snapshot().and_then(|snapshot| empty().restored(&snapshot));
+            self.fleet = restored.expect("the server reads what it wrote");
+        }
+        self.clock = Duration::ZERO;
+        self.fleet.set_time(self.now, self.clock);
+        self.fleet.lead("simulated", Term { timeline: 1, epoch: 1 });
+        self.fleet.read_bundles(&mut Files);
+    }
+
+    pub(super) fn pass_second(&mut self) {
+        self.now += Duration::from_secs(1);
+        self.clock += Duration::from_secs(1);
+        self.fleet.set_time(self.now, self.clock);
+    }
+
+    fn append(&mut self) {
+        self.log.extend(self.fleet.take_records().into_iter().map(|record| (self.now, record)));
+    }
+
+    /// Returns the entries since the last call.
+    pub(super) fn store(&mut self) -> impl Iterator<Item = &Record> {
+        self.append();
+        let first = std::mem::replace(&mut self.told, self.log.len());
+        self.log[first..].iter().map(|(_, record)| record)
+    }
+
+    pub(super) fn entries(&self) -> u64 {
+        self.log.len() as u64
+    }
+
+    fn act(&mut self, command: Command) -> Result<(), ApiError> {
+        self.acts += 1;
+        let act = signed("commander", self.acts.to_string(), self.now, command);
+        let access = Access { fleet: FLEET, root: &SIGNERS.root, roles: &Roles::default() };
+        self.fleet.act(&access, None, &act, &mut Files)
+    }
+
+    /// Invites a machine, and lets it join.
+    pub(super) fn enroll(&mut self, name: &str) -> Peer {
+        let (node, secret) = (Node { name: name.to_owned(), ..Node::default() }, self.acts.to_string());
+        let (token, expires) = (digest(secret.as_bytes()), self.now + Duration::from_hours(1));
+        let joined = self.act(Command::Invite { node, token, expires });
+        joined.and_then(|()| self.fleet.join(&secret, &secret)).expect("a commander may invite anybody")
+    }
+
+    pub(super) fn steer(&mut self, fix: Fix, request: Steering) -> Result<(), ApiError> {
+        self.act(Command::Steer { rollout: fix.name().to_owned(), request })
+    }
+
+    /// Returns the server's answer.
+    pub(super) fn roll_out(&mut self, fix: Fix) -> String {
+        let (rollout, statements) = (fix.name().to_owned(), "0".repeat(64));
+        self.fleet.uploaded("commander", &bundle(fix), Bundle { statements, title: rollout.clone() });
+        self.fleet.read_bundles(&mut Files);
+        let created = self.act(Command::Create { rollout, bundle: bundle(fix), plan: PLAN.to_owned() });
+        match created.and_then(|()| self.steer(fix, Steering::Start)) {
+            Ok(()) => {
+                self.started.push(fix);
+                format!("{} goes out", fix.name())
+            }
+            Err(refusal) => format!("{} is refused: {}", fix.name(), refusal.message),
+        }
+    }
+
+    pub(super) fn has_rollout(&self, fix: Fix) -> bool {
+        self.started.contains(&fix)
+    }
+
+    pub(super) fn status(&self, fix: Fix) -> Option<RolloutView> {
+        self.fleet.rollout_view(fix.name(), &mut Files).ok()
+    }
+}
