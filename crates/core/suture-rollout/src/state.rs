@@ -83,8 +83,9 @@ impl Phase {
     }
 }
 
-/// A node, and what the rollout has done with it.
+/// A node, and what the rollout has done with it. A snapshot has many, so it leaves out what is usual.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Member {
     /// The node.
@@ -92,37 +93,54 @@ pub struct Member {
     /// Its last order.
     pub order: Order,
     /// Whether the order is unconfirmed.
+    #[serde(skip_serializing_if = "is_default")]
     pub in_flight: bool,
     /// The stage in which it was last told to apply the patch.
     pub stage: Option<usize>,
     /// Why each attempt failed.
+    #[serde(skip_serializing_if = "is_default")]
     pub(crate) failures: Vec<String>,
     /// Whether an operator left it out.
+    #[serde(skip_serializing_if = "is_default")]
     pub skipped: bool,
     /// Whether an operator has sent it the patch although it is unhealthy.
+    #[serde(skip_serializing_if = "is_default")]
     pub is_rescued: bool,
     /// The text of the alarm for its last incident, once an operator has acknowledged that.
+    #[serde(skip_serializing_if = "is_default")]
     pub(crate) acknowledged: Option<String>,
     /// Whether it no longer exists.
+    #[serde(skip_serializing_if = "is_default")]
     pub retired: bool,
     /// Whether it runs only builds that have the fix.
+    #[serde(skip_serializing_if = "is_default")]
     pub fixed: bool,
     /// Whether it has been silent for so long that the rollout no longer waits for it.
+    #[serde(skip_serializing_if = "is_default")]
     pub gone: bool,
     /// How it falls short of its protection, once that has been recorded.
+    #[serde(skip_serializing_if = "is_default")]
     pub(crate) lapse: Option<Lapse>,
     /// Whether it is to lose the patch, and waits for its turn.
+    #[serde(skip_serializing_if = "is_default")]
     pub recalled: bool,
     /// Its members of discovered groups.
+    #[serde(skip_serializing_if = "is_default")]
     pub seats: BTreeSet<Seat>,
     /// The groups that the plan declares it for.
+    #[serde(skip_serializing_if = "is_default")]
     declared: Vec<String>,
     /// How many nodes joined before it. A tick finds its report by this, and compares no names.
     pub(crate) slot: usize,
     /// Whether it has the labels of the plan, which no child plan changes.
     has_labels: bool,
     /// What was known of the last machine with this name, until a decision is made without it.
+    #[serde(skip_serializing_if = "is_default")]
     pub(crate) former: Option<Box<Member>>,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl Member {
