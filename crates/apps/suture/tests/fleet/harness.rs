@@ -303,10 +303,10 @@ fn unsigned(command: act::Command) -> Act {
     Act { id: secret(), reason: "a test".to_owned(), command, signature: None }
 }
 
-/// A directory with `agent.toml`, `token`, the agent's `state` and `agent.log`.
+/// A directory with `agent.toml`, `token`, the agent's `state` and `agent.log`, and perhaps a database of `dpkg`.
 pub(crate) struct Node {
     pub(crate) here: PathBuf,
-    program: String,
+    pub(crate) program: String,
     pub(crate) urls: String,
     pub(crate) agent: Option<Running>,
     pub(crate) target: Option<Running>,
@@ -323,6 +323,7 @@ impl Node {
     pub(crate) fn start_agent(&mut self) {
         self.agent = None;
         let mut command = suture(&self.here, &self.agent_arguments());
+        command.env("DPKG_ADMINDIR", self.here.join("dpkg"));
         self.agent = Some(Running::start(&mut command, &self.here.join("agent.log")));
     }
 

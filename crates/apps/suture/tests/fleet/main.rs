@@ -35,6 +35,7 @@ mod protection;
 mod real_haproxy;
 #[path = "../../../../system/suture-notify/tests/notify/receiver.rs"]
 mod receiver;
+mod released;
 mod rollouts;
 mod server;
 mod snapshots;

@@ -1,6 +1,7 @@
 //! Second fixes, upgrades and exposure, with real builds and processes.
 
 use std::fs;
+use std::process::Command;
 
 use suture_authorization::Patch;
 use suture_fleet_api::ErrorKind;
@@ -9,7 +10,7 @@ use suture_fleet_api::view::RolloutState::{Completed, RolledBack};
 use suture_patch::{Relation, relate};
 
 use crate::fixture::{done, open};
-use crate::harness::{Fleet, QUICK, answered, running, until};
+use crate::harness::{Fleet, Node, QUICK, answered, running, until};
 use crate::patch;
 
 /// A program that answers with what its two functions return.
@@ -147,4 +148,41 @@ fn an_upgrade_is_an_alarm_unless_it_has_the_fix_and_the_patch_retires_when_all_h
     fleet.await_view("first", |view| view.summary.retired && view.alarms.is_empty());
     let (code, text) = run(&fleet, &["exposure", "first"]);
     assert!(code == Some(0) && text.starts_with("CVE-2026-0001 is closed: 4 fixed in the build"), "{text}");
+}
+
+/// Has dpkg install a build as a package, with the node's own database, and restarts the target.
+fn install(node: &mut Node, build: &str, version: &str) {
+    let (tree, program) = (node.here.join("package"), node.here.join(&node.program));
+    let packed = tree.join(program.strip_prefix("/").unwrap());
+    for directory in [packed.parent().unwrap(), &tree.join("DEBIAN"), &node.here.join("dpkg")] {
+        fs::create_dir_all(directory).unwrap();
+    }
+    fs::copy(node.here.join("..").join(build), packed).unwrap();
+    let control =
+        format!("Package: answers\nVersion: {version}\nArchitecture: all\nMaintainer: -\nDescription: -\n");
+    fs::write(tree.join("DEBIAN/control"), control).unwrap();
+    let script = "dpkg-deb --nocheck -b package answers.deb && \
+                  dpkg --admindir=dpkg --log=dpkg.log --force-not-root --force-bad-path -i answers.deb";
+    let output = Command::new("sh").args(["-c", script]).current_dir(&node.here).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    node.start_target();
+}
+
+#[test]
+fn the_version_of_its_package_tells_about_a_release_whose_code_does_not() {
+    let fleet = Fleet::start("versions", "");
+    patch::compile(&fleet.here, "target", &source(OLD, OLD));
+    let update =
+        |dossier: &str| dossier.replace("[delta.origin]\n", "[delta.origin]\nupdate = '1.0-1+deb12u2'\n");
+    fleet.bundle_of("first", &source(ONE, OLD), &[], update);
+    let mut nodes = fleet.nodes(["a", "b", "c"], "");
+    fleet.roll_out("first", QUICK);
+    fleet.await_state("first", Completed);
+    patch::compile(&fleet.here, "rewritten", &source("abs(n) * rand() + 1", TWO));
+    for (node, version) in nodes.iter_mut().zip(["1.0-1+deb12u10", "1.0-1+deb12u1", "2.0-1+deb13u1"]) {
+        install(node, "rewritten", version);
+    }
+    await_exposure(&fleet, "first", &[Fixed, Exposed, Unknown]);
+    let (_, text) = run(&fleet, &["exposure", "first"]);
+    assert!(text.contains("answers 1.0-1+deb12u1 is older than the update 1.0-1+deb12u2"), "{text}");
 }

@@ -83,14 +83,32 @@ fn the_format_of_a_signal_is_fixed() {
     assert_eq!(&*signal.encode(), b"SUAS\x01\x04test\x04rule\x01\x00\xac\x02\x43\x03\x01\x0b\xd1\x91\x67");
 }
 
-#[test]
-fn damaged_foreign_and_newer_state_is_refused() {
+/// The stored state of a node and its ledger, with an active rule, an open point and one that is called off.
+fn stored() -> (Vec<u8>, Vec<u8>) {
     let mut group = Group::new(&[1; 4]);
     group.tell_all(Request::Commit(terms(5)));
     group.tell_all(Request::Commit(Terms { version: 2, ..terms(50) }));
     group.tell_all(Request::CallOff(Terms { version: 2, ..terms(60) }));
     group.run_to(6);
-    let (node, ledger) = (group.nodes[0].encode().to_vec(), snapshot(&group.ledger));
+    (group.nodes[0].encode().to_vec(), snapshot(&group.ledger))
+}
+
+#[test]
+fn the_formats_of_stored_state_are_fixed() {
+    let (node, ledger) = stored();
+    let intents: &[&[u8]] = &[
+        b"SUAN\x01\x04test\x08\0\0\0\0\0\0\0\0\x03\x04rule\x01\0\x05C\x03\x02\0",
+        b"\x04rule\x02\x002C\x03\x02\0\x04rule\x02\0<C\x03\0\x01\0\xec@`[",
+    ];
+    assert_eq!(node, intents.concat());
+    let head = b"SUAL\x01\x04test\x06\x022\x01\x04rule\x01\0\x05\x05\x01\x04rule\x02\0<\x04";
+    let voter = |id| [b"\x08\0\0\0\0\0\0\0", &[id][..], b"\x01\x01\x04rule\x02\x002C\x03\0"].concat();
+    assert_eq!(ledger, [head, &[0, 1, 2, 3].map(voter).concat()[..], b"+\xfcL\x8f"].concat());
+}
+
+#[test]
+fn damaged_foreign_and_newer_state_is_refused() {
+    let (node, ledger) = stored();
     let read_node = |bytes: &[u8]| Node::decode(bytes, chain(), 0.into()).err();
     let read_ledger = |bytes: &[u8]| <Ledger>::decode(bytes, chain()).err();
     for (bytes, error) in [(&node, &read_node as &dyn Fn(&[u8]) -> _), (&ledger, &read_ledger)] {

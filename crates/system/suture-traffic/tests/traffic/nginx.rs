@@ -22,6 +22,11 @@ struct Nginx {
 
 impl Nginx {
     fn start(nodes: &Nodes) -> Self {
+        Self::start_with("/usr/sbin/nginx", nodes, "")
+    }
+
+    /// `more` are parameters of the server `b`.
+    fn start_with(program: &str, nodes: &Nodes, more: &str) -> Self {
         let (directory, front, [a, b]) = (tempfile::tempdir().unwrap(), free_address(), nodes.addresses);
         let root = directory.path().to_str().unwrap();
         let paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
@@ -30,15 +35,17 @@ impl Nginx {
         let server = format!("server {{ listen {front}; location / {{ proxy_pass http://web; }} }}");
         let http =
             format!("http {{ access_log off; {paths} include link.conf; include more*.conf; {server} }}");
-        let main = format!("daemon off; pid pid; error_log log; worker_processes 2; events {{}} {http}");
+        let main = format!(
+            "daemon off; user nobody nogroup; pid pid; error_log log; worker_processes 2; events {{}} {http}"
+        );
         fs::write(format!("{root}/nginx.conf"), main).unwrap();
         fs::write(
             format!("{root}/web.conf"),
-            format!("# été\r\nupstream web {{ server {a} weight=3; server {b}; }}"),
+            format!("# été\r\nupstream web {{ server {a} weight=3; server {b}{more}; }}"),
         )
         .unwrap();
         std::os::unix::fs::symlink("web.conf", format!("{root}/link.conf")).unwrap();
-        let command = ["/usr/sbin/nginx", "-p", root, "-c", "nginx.conf", "-e", "stderr"];
+        let command = [program, "-p", root, "-c", "nginx.conf", "-e", "stderr"];
         let settings = format!(
             "kind = 'nginx'\nfile = '{root}/link.conf'\npid_file = '{root}/pid'\ncommand = {command:?}\n\
              servers = {{ a = '{a}', b = '{b}' }}"
@@ -74,6 +81,24 @@ fn no_request_fails_while_a_node_is_drained_and_restored() {
     nodes.drain_under_load(nginx.front, &nginx.settings);
     assert_eq!(nginx.upstreams(), before);
     assert!(nginx.path("link.conf").is_symlink());
+}
+
+#[test]
+fn a_server_that_nginx_drains_does_not_count_as_serving() {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scripts/foreign");
+    let output = Command::new(script).args(["conda", "nginx=1.30.0"]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let program = format!("{}/sbin/nginx", String::from_utf8(output.stdout).unwrap().trim());
+    let nodes = Nodes::start();
+    let nginx = Nginx::start_with(&program, &nodes, " drain");
+    let (balancer, before) = (open(&nginx.settings), nginx.upstreams());
+    assert_fails(balancer.drain("a"), "last");
+    assert_eq!(nginx.upstreams(), before);
+    assert!((0..20).all(|_| get(nginx.front, "/") == "a"));
+    let saved = balancer.save("b").unwrap();
+    balancer.drain("b").unwrap();
+    balancer.restore("b", &saved).unwrap();
+    assert_eq!(nginx.upstreams(), before);
 }
 
 #[test]
