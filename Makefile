@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-pause every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak rollouts model fleet-kills package try-install try-service try-deploy packages kernels style lint docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-pause every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages kernels clippy style lint docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -41,7 +41,7 @@ every-call: setup ## kills patchers after each of their system calls, and notes 
 	SUTURE_TEST_EVERY_CALL=1 scripts/test --test livepatch killed interruption
 	@scripts/every-call done
 
-real: setup ## patches nginx, haproxy, unbound, memcached and libexpat under load (half an hour)
+real: setup ## patches a stock package, nginx, haproxy, unbound, memcached, redis and libexpat under load (half an hour)
 	$(CARGO) test --release --package suture --test real_programs -- --ignored
 
 demo: setup ## puts security updates into a stock redis under load, and takes them out (a quarter of an hour)
@@ -122,6 +122,9 @@ bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes);
 	$(CARGO) build --quiet --release --package suture --package suture-bench
 	@target=$${CARGO_TARGET_DIR:-target}; $$target/release/suture-bench --suture $$target/release/suture fleet --directory $$target $(PARTS)
 
+properties: ## the property tests of policy, agent and cases with 2,000 cases each (some minutes)
+	PROPTEST_CASES=2000 $(CARGO) test --release --package suture-policy --package suture-agent --package suture-case
+
 rollouts: ## twenty thousand simulated rollouts with faults, for each property (some minutes)
 	SUTURE_TEST_SEEDS=20000 $(CARGO) test --release --package suture-rollout --test rollout faults
 
@@ -149,9 +152,11 @@ kernels: ## patches services on the oldest and the newest kernel of the Debian a
 	$(CARGO) build --quiet --release --package suture
 	@scripts/kernels
 
-style:
-	$(CARGO) fmt --all --check
+clippy:
 	$(CARGO) clippy --workspace --all-targets --quiet -- -D warnings
+
+style: clippy
+	$(CARGO) fmt --all --check
 	$(CARGO) xtask tidy
 
 lint: style ## format, lints, tidiness, scripts, dependencies

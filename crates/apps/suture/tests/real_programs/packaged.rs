@@ -49,6 +49,7 @@ fn suture(scratch: &Path, arguments: &[&str]) -> Output {
 }
 
 #[test]
+#[ignore = "builds a package twice: make real"]
 fn a_stock_server_is_patched_as_it_runs() {
     assert_eq!(fs::metadata("/proc/self").unwrap().uid(), 0, "a package is built by root alone");
     let scratch = tempfile::tempdir().unwrap();

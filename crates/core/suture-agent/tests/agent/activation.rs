@@ -388,7 +388,7 @@ fn an_unsigned_directive_for_an_active_feature_does_not_keep_another_patch() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(7), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
     fn no_server_gets_an_active_patch_off(

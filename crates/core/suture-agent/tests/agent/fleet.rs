@@ -260,7 +260,7 @@ fn a_base_that_is_ordered_off_and_on_at_once_comes_back_with_its_dependent() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(7), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
     fn lost_doubled_and_reordered_states_converge(

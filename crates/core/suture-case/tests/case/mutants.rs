@@ -115,7 +115,7 @@ fn toml_in_one_line(text: &str) -> String {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1500, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
     fn a_broken_case(damages in proptest::collection::vec(damage(), 1..4)) {

@@ -98,7 +98,7 @@ fn stops(decision: &Decision) -> Vec<&str> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(128))]
+    #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
     fn a_statement_for_a_patch_never_stops_it(
@@ -206,7 +206,7 @@ proptest! {
 
 proptest! {
     // Each case asks some fifty requests.
-    #![proptest_config(ProptestConfig::with_cases(16))]
+    #![proptest_config(ProptestConfig::with_cases(6))]
 
     /// Anyone who is named as able to help can, and nobody else could alone.
     #[test]
