@@ -13,6 +13,7 @@ use suture_fleet::Facilities;
 use suture_fleet_store::Store;
 use suture_host::Failure;
 use suture_signals::Monitoring;
+use suture_transport::Ca;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 
@@ -52,7 +53,7 @@ pub fn run(path: &Path) -> Result<(), Failure> {
     directory.pop();
     std::env::set_current_dir(&directory).map_err(cannot_start)?;
     let (ca, key) = keys::read(&directory)?;
-    let tls = ca.server_config(&settings.names, Timestamp::now()).map_err(|error| unusable(path, &error))?;
+    Ca::check_names(&settings.names).map_err(|error| unusable(path, &error))?;
     let trust = Trust::read(directory.join(&settings.trust), ca.fleet_id(), settings.roles.clone())?;
     let engine = Engine::new();
     let mut threads =
@@ -88,7 +89,13 @@ pub fn run(path: &Path) -> Result<(), Failure> {
     if let Some(listener) = metrics {
         runtime.spawn(suture_web::serve_metrics(listener, server.clone()));
     }
-    threads.push(start(&engine.handle, move |_| runtime.block_on(suture_web::serve(listener, tls, server))));
+    // The first random key takes as long as reading a snapshot, so both happen at once.
+    threads.push(start(&engine.handle, move |_| {
+        match server.ca.server_config(&settings.names, Timestamp::now()) {
+            Ok(tls) => runtime.block_on(suture_web::serve(listener, tls, server)),
+            Err(error) => tracing::error!(%error, "the server has no certificate"),
+        }
+    }));
     tracing::info!(address = %bound, "the server listens");
     let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
     engine.run(&mut replica)?;

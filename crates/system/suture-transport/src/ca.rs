@@ -66,12 +66,18 @@ impl Ca {
         Ok(self.sign(draft, &certificate::requested_key(csr)?, ExtendedKeyUsagePurpose::ClientAuth)?.pem())
     }
 
-    /// TLS for a server with these names. It renews its certificate, and admits clients without one.
-    pub fn server_config(&self, names: &[String], now: Timestamp) -> Result<Arc<ServerConfig>> {
+    /// Refuses names that a server's certificate can't have.
+    pub fn check_names(names: &[String]) -> Result<()> {
         let wrong = names.iter().find(|name| ServerName::try_from(name.as_str()).is_err());
         if wrong.is_some() || names.is_empty() {
             return Err(Error::Name(wrong.cloned().unwrap_or_default()));
         }
+        Ok(())
+    }
+
+    /// TLS for a server with these names. It renews its certificate, and admits clients without one.
+    pub fn server_config(&self, names: &[String], now: Timestamp) -> Result<Arc<ServerConfig>> {
+        Self::check_names(names)?;
         let current = Mutex::new((now, self.server_key(names, now)?));
         let clients = WebPkiClientVerifier::builder_with_provider(self.roots.clone(), provider())
             .allow_unauthenticated()
