@@ -7,7 +7,7 @@ use crate::input::Refusal;
 use crate::judge::Verdict;
 use crate::node::{Desired, Observed, Report};
 use crate::plan::Action;
-use crate::state::Member;
+use crate::state::{Member, Phase};
 
 /// The text of the alarm for the harm in a report, unless an operator has acknowledged it.
 fn incident(member: &Member, report: &Report) -> Option<String> {
@@ -100,7 +100,7 @@ impl Rollout {
                     self.record(Event::GateFailed(name.clone(), text.clone()));
                 }
                 // A stage goes on only after a resume that comes when its gate has stopped failing.
-                let may_rest = action == Action::Tell || self.state.proven;
+                let may_rest = action == Action::Tell || self.state.phase == Phase::Completed;
                 let is_news = !(may_rest && self.state.acknowledged_gates.contains(&name));
                 // While no node has the patch, it can't be the cause. The gate only blocks then.
                 if is_news

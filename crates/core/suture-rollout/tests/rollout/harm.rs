@@ -58,6 +58,20 @@ fn a_gate_that_goes_on_failing_stays_acknowledged_where_no_stage_waits_for_it() 
 }
 
 #[test]
+fn a_stage_that_is_repeated_after_completion_stops_again_while_its_gate_fails() {
+    let mut fleet = Fleet::started(plan());
+    fleet.reach(Summary::Completed);
+    fleet.ask(Request::RollBack(1)).unwrap();
+    fleet.run(30);
+    fleet.verdict = Some(Verdict::Fail("so".into()));
+    for _ in 0..2 {
+        fleet.run(2);
+        assert_eq!(fleet.rollout.state().alarms().count(), 1);
+        fleet.ask(Request::Resume).unwrap();
+    }
+}
+
+#[test]
 fn the_same_harm_counts_again_after_the_node_was_patched_again() {
     let mut fleet = Fleet::started(plan());
     fleet.reach(Summary::Completed);
