@@ -21,6 +21,7 @@
 mod artifact;
 mod build_path;
 mod command;
+mod crate_hashes;
 mod environment;
 mod error;
 mod interrupt;
@@ -45,6 +46,7 @@ pub use provenance::{Provenance, Shipped, Tool};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use crate_hashes::Pass;
 use interrupt::Watch;
 use scratch::Scratch;
 use wrappers::FlagMode;
@@ -149,7 +151,7 @@ fn make(watch: &Watch, order: Order<'_>, on_stage: &mut dyn FnMut(Stage)) -> Res
         return Err(BuildError::NotTheRunningBuild { artifact, why });
     }
     patch::apply(watch, &scratch.tree(), &scratch.temporary(), &patch)?;
-    scratch.wrap(flag_mode.with_fix(&patch))?;
+    scratch.wrap(flag_mode.with_fix(&patch), Pass::New)?;
     on_stage(Stage::BuildingNew);
     command::run(watch, &scratch, order.run, "with the fix")?;
     let new = artifact::take(&scratch, &artifact, None)?;

@@ -8,6 +8,7 @@ use std::time::UNIX_EPOCH;
 use tempfile::TempDir;
 
 use crate::build_path::Mounting;
+use crate::crate_hashes::Pass;
 use crate::environment::{self, Environment};
 use crate::error::BuildError;
 use crate::interrupt::Watch;
@@ -64,7 +65,7 @@ impl Scratch {
         }
         let copied = tree::copy(watch, source, &scratch.tree());
         scratch.left_out = copied.map_err(BuildError::doing("copying the source tree"))?;
-        scratch.wrap(flag_mode)?;
+        scratch.wrap(flag_mode, Pass::Old)?;
         if scratch.mounting == Mounting::Nowhere {
             tracing::warn!(
                 "no mount namespace can be made: paths in the debug information are those of a scratch directory, \
@@ -75,8 +76,9 @@ impl Scratch {
     }
 
     /// Writes wrappers that add these flags.
-    pub(crate) fn wrap(&self, flag_mode: FlagMode) -> Result<(), BuildError> {
-        wrappers::write(&self.wrappers(), flag_mode).map_err(BuildError::doing("wrapping the compilers"))
+    pub(crate) fn wrap(&self, flag_mode: FlagMode, pass: Pass) -> Result<(), BuildError> {
+        wrappers::write(&self.wrappers(), flag_mode, pass)
+            .map_err(BuildError::doing("wrapping the compilers"))
     }
 
     /// Which flags are added to the build without the fix.

@@ -12,6 +12,8 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::crate_hashes::{self, Pass};
+
 /// Compiler flags: one section per function and object, and debug information.
 const COMPILER_FLAGS: &str = "-g -ffunction-sections -fdata-sections";
 /// The linker flag that keeps relocations, passed through the compiler.
@@ -71,7 +73,7 @@ pub(crate) const CARGO_WRAPPER: &str = "rustc-for-cargo";
 const COMPILERS: [&str; 8] = ["cc", "c++", "gcc", "g++", "clang", "clang++", "c99", "c11"];
 
 /// Writes a wrapper for each compiler in `PATH` into `directory`, or writes them anew.
-pub(crate) fn write(directory: &Path, flag_mode: FlagMode) -> io::Result<()> {
+pub(crate) fn write(directory: &Path, flag_mode: FlagMode, pass: Pass) -> io::Result<()> {
     for (name, real) in compilers(directory) {
         script(&directory.join(name), &compiler(&real, flag_mode))?;
     }
@@ -79,7 +81,11 @@ pub(crate) fn write(directory: &Path, flag_mode: FlagMode) -> io::Result<()> {
         script(&directory.join("rustc"), &rust_compiler(&quoted(&rustc), flag_mode))?;
     }
     let chained = std::env::var_os("RUSTC_WRAPPER").map(|wrapper| quoted(Path::new(&wrapper)));
-    script(&directory.join(CARGO_WRAPPER), &rust_compiler(&chained.unwrap_or_default(), flag_mode))?;
+    let hashes = crate_hashes::lines(&quoted(&directory.join("crates")), pass);
+    script(
+        &directory.join(CARGO_WRAPPER),
+        &(hashes + &rust_compiler(&chained.unwrap_or_default(), flag_mode)),
+    )?;
     script(&directory.join("strip"), STRIP)
 }
 
