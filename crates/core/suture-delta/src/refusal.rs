@@ -59,6 +59,8 @@ pub enum RefusalCode {
     TypeLayoutChanged,
     /// A vtable changed its size or order.
     VtableChanged,
+    /// A type is known by another id at run time than the one that live objects have.
+    TypeIdentityChanged,
     /// A thread-local variable is new, gone, resized or differently initialised.
     TlsChanged,
     /// A changed function is too short for the jump and has no room after it.

@@ -11,6 +11,7 @@ mod layouts;
 pub(crate) mod never_returns;
 pub(crate) mod preconditions;
 mod stale_pointers;
+mod type_identity;
 mod vtables;
 
 use suture_elf::Build;
@@ -94,6 +95,7 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     let overwritten: Vec<_> = work.overwrites.iter().map(data::Overwritten::pair).collect();
     let layouts = layouts::compare(&same, &work.changed, &overwritten, options);
     refusals.extend(layouts.refusals);
+    refusals.extend(type_identity::compare(&same, &work.changed, &overwritten));
     refusals.extend(pointed_to);
     refusals.extend(byte_ownership::compare(&same, &work.changed));
     report.notes.extend(layouts.notes);
@@ -125,6 +127,7 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     affected::touched(&same, &work, emitted.as_ref(), options, &mut report);
     let Some(emission::Emitted { mut delta, note, .. }) = emitted else {
         instrumented::name(&same, &mut refusals);
+        type_identity::advise(&same, &mut refusals);
         describe::locate(&same, &mut refusals);
         return refused(report, refusals);
     };

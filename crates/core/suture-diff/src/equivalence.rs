@@ -7,7 +7,7 @@ mod extent;
 mod interposition;
 mod start;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, HashMap};
 
 use iced_x86::{Decoder, DecoderOptions, Mnemonic};
@@ -36,6 +36,8 @@ pub(crate) struct Same<'a, 'b, 'd> {
     pub(crate) ignored: &'a dyn Fn(&str) -> bool,
     known: RefCell<HashMap<(u64, u64), bool>>,
     copies: RefCell<HashMap<(EntityId, EntityId), bool>>,
+    /// The copies that are being compared. Their jump tables lead back into them.
+    current: Cell<Option<(EntityId, EntityId)>>,
 }
 
 /// The reason reported for a function that differs only in a referenced constant.
@@ -51,7 +53,7 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
         ignored: &'a dyn Fn(&str) -> bool,
     ) -> Self {
         let (known, copies) = (RefCell::default(), RefCell::default());
-        Self { old, new, pairs, debug, ignored, known, copies }
+        Self { old, new, pairs, debug, ignored, known, copies, current: Cell::new(None) }
     }
 
     /// Why the code of two functions (each one piece) differs, or `None` if it does not.
@@ -244,7 +246,7 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
     /// functions and keeps an arbitrary name.
     ///
     /// Mutually recursive copies count as different.
-    fn does_the_same(&self, a: EntityId, b: EntityId) -> bool {
+    pub(crate) fn does_the_same(&self, a: EntityId, b: EntityId) -> bool {
         let (x, y) = (self.old.entity(a), self.new.entity(b));
         let is_copy = x.kind == EntityKind::Function
             && y.kind == EntityKind::Function
@@ -253,12 +255,17 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
             return false;
         }
         if let Some(known) = self.copies.borrow().get(&(a, b)) {
-            return *known;
+            return *known || self.current.get() == Some((a, b));
         }
         self.copies.borrow_mut().insert((a, b), false);
         let is_whole = self.old.with_fragments(a).count() == 1 && self.new.with_fragments(b).count() == 1;
         let stays = |new| self.code_difference(a, new).is_none();
-        let same = is_whole && self.pairs.new_of(a).is_none_or(stays) && self.code_difference(a, b).is_none();
+        let outer = self.current.take();
+        let same = is_whole && self.pairs.new_of(a).is_none_or(stays) && {
+            self.current.set(Some((a, b)));
+            self.code_difference(a, b).is_none()
+        };
+        self.current.set(outer);
         self.copies.borrow_mut().insert((a, b), same);
         same
     }

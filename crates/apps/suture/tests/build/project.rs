@@ -78,7 +78,7 @@ impl Project {
         self.root().join("source")
     }
 
-    fn fixed(&self) -> PathBuf {
+    pub(crate) fn fixed(&self) -> PathBuf {
         self.root().join("fixed")
     }
 

@@ -73,3 +73,40 @@ fn objects_without_live_pointers_change() {
 fn objects_without_live_pointers_change_not_optimised() {
     unreferenced_objects_change("clang -O0");
 }
+
+#[test]
+fn a_function_that_is_gone_is_refused_if_its_address_was_kept() {
+    for compiler in ["gcc -O2", "clang -O1 -no-pie"] {
+        for how in ["REGISTERED", "LISTED"] {
+            let pair = Pair::build("c/partners.c", &format!("{compiler} -D{how}"));
+            assert_eq!(codes(&pair.try_diff(&[])), ["unresolved-reference debugging"], "{compiler} {how}");
+            assert_eq!(pair.try_diff(&["--ignore-symbol", "debugging"]).exit, Some(0), "{compiler} {how}");
+        }
+        Pair::build("c/partners.c", &format!("{compiler} -DCALLED")).diff();
+    }
+}
+
+#[test]
+fn an_instance_that_is_gone_is_refused_and_one_that_only_prints_is_not() {
+    let options = "--check-cfg cfg(instance) -C opt-level=2";
+    for symbols in ["", "-C symbol-mangling-version=v0"] {
+        let ran = Pair::build_rust("rust/partners.rs", &format!("{options} --cfg instance {symbols}"))
+            .try_diff(&[]);
+        let told = codes(&ran);
+        assert!(told.len() == 1 && told[0].starts_with("unresolved-reference fixture::handle"), "{ran:?}");
+    }
+    Pair::build_rust("rust/partners.rs", options).diff();
+}
+
+#[test]
+fn a_type_that_gets_another_id_is_refused() {
+    let options = "--check-cfg cfg(before) -C opt-level=2";
+    let rust = Pair::build_rust("rust/type_ids.rs", &format!("{options} --cfg before"));
+    let cpp =
+        ["g++ -O2 -DNAMESPACE", "clang++ -O2"].map(|compiler| Pair::build("cpp/versioned.cpp", compiler));
+    for pair in cpp.iter().chain([&rust]) {
+        let ran = pair.try_diff(&[]);
+        assert!(codes(&ran).iter().any(|told| told.starts_with("type-identity-changed")), "{ran:?}");
+    }
+    Pair::build_rust("rust/type_ids.rs", options).diff();
+}

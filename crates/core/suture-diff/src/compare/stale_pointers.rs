@@ -2,11 +2,12 @@
 //!
 //! New code and constants get new addresses, but existing pointers keep their values. That is
 //! correct for a function, whose old entry jumps to the new code. It is wrong for a label inside a
-//! function, a replaced constant, or a function that two names share.
+//! function, a replaced constant, a function that two names share, or one that is gone.
 
 mod aligned;
 mod code;
 mod constants;
+mod partners;
 
 use crate::data::{self, Objects};
 use crate::equivalence::{Changed, Same};
@@ -18,7 +19,7 @@ pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed], objects: &Ob
     let mut found = constants::compare(same, objects);
     found.extend(code::labels(same, changed));
     found.extend(code::folded(same));
-    found.extend(code::renamed(same));
+    found.extend(partners::compare(same, changed));
     found.extend(aligned::compare(same, changed));
     found
 }

@@ -49,13 +49,11 @@ impl Same<'_, '_, '_> {
         if !same_places(x, y) {
             return false;
         }
-        let mut differing = differences(before.bytes, after.bytes, y).peekable();
-        if differing.peek().is_some()
-            && !(is_location(self.new, after) && differing.all(|at| at >= LOCATION_LINE))
-        {
-            return false;
+        if let (Some(was), Some(is)) = (located_file(self.old, before), located_file(self.new, after)) {
+            return same_file(was, is);
         }
-        x.iter().zip(y).all(|(x, y)| self.same_field_at(x, y, depth))
+        differences(before.bytes, after.bytes, y).next().is_none()
+            && x.iter().zip(y).all(|(x, y)| self.same_field_at(x, y, depth))
     }
 
     /// Whether two constants are equal apart from padding. One extent may hold several constants,
@@ -121,26 +119,48 @@ fn same_piece((before, x): (&Constant<'_>, Range<usize>), (after, y): (&Constant
     }
 }
 
-/// Offset of line and column in a `core::panic::Location`: after the file's name and its length.
-const LOCATION_LINE: usize = 16;
+/// Bytes of a `core::panic::Location`.
 const LOCATION_LEN: usize = 24;
 
-/// Whether the bytes are a `core::panic::Location`: a pointer to a `.rs` file name, its length, a
-/// line and a column. A shifted panic location is not a change of behaviour.
-fn is_location(side: &Side<'_, '_>, constant: &Constant<'_>) -> bool {
-    let ([name], bytes) = (constant.fields.as_slice(), constant.bytes) else { return false };
-    let number = |at: usize, len: usize| {
-        bytes
-            .get(at..at + len)
-            .map(|bytes| bytes.iter().rev().fold(0_u64, |sum, byte| sum << 8 | u64::from(*byte)))
+/// The file of a `core::panic::Location`, if the bytes are one: a pointer to a `.rs` file name, its
+/// length, a line and a column. A shifted panic location is not a change of behaviour.
+fn located_file<'d>(side: &Side<'_, 'd>, constant: &Constant<'_>) -> Option<&'d [u8]> {
+    let ([name], bytes) = (constant.fields.as_slice(), constant.bytes) else { return None };
+    let number = |at: usize, len: usize, limit: u64| {
+        let value = bytes.get(at..at + len)?.iter().rev().fold(0, |sum, byte| sum << 8 | u64::from(*byte));
+        (1..limit).contains(&value).then_some(value)
     };
-    let small = |value: Option<u64>, limit| value.is_some_and(|value| (1..limit).contains(&value));
-    let is_source = |len| side.build.read(name.address, len).is_some_and(|name| name.ends_with(b".rs"));
-    bytes.len() == LOCATION_LEN
-        && name.offset == 0
-        && name.form == Form::Absolute
-        && small(number(8, 8), 1024)
-        && number(8, 8).is_some_and(is_source)
-        && small(number(16, 4), 1 << 20)
-        && small(number(20, 4), 1 << 12)
+    let has_shape = bytes.len() == LOCATION_LEN && name.offset == 0 && name.form == Form::Absolute;
+    number(16, 4, 1 << 20).and(number(20, 4, 1 << 12)).filter(|_| has_shape)?;
+    side.build.read(name.address, number(8, 8, 1024)?).filter(|name| name.ends_with(b".rs"))
+}
+
+/// Whether two paths are equal, apart from the version in the folder of a crate: `bytes-1.11.0`.
+fn same_file(old: &[u8], new: &[u8]) -> bool {
+    fn folders(path: &[u8]) -> impl Iterator<Item = &[u8]> {
+        path.split(|byte| *byte == b'/').map(|folder| {
+            let is_version = |at: &usize| {
+                let numbers = folder[at + 1..].splitn(3, |byte| *byte == b'.');
+                folder[*at] == b'-'
+                    && numbers.filter(|own| own.first().is_some_and(u8::is_ascii_digit)).count() == 3
+            };
+            (0..folder.len()).rev().find(is_version).map_or(folder, |at| &folder[..at])
+        })
+    }
+    old == new || folders(old).eq(folders(new))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_version_of_a_crate_may_differ_in_a_path() {
+        let same = |old: &str, new: &str| same_file(old.as_bytes(), new.as_bytes());
+        assert!(same("/r/bytes-1.9.0/src/lib.rs", "/r/bytes-1.11.1/src/lib.rs"));
+        assert!(same("sha-1-0.10.0-rc.1/src/lib.rs", "sha-1-0.10.0/src/lib.rs"));
+        assert!(!same("bytes-1.9.0/src/lib.rs", "slab-1.9.0/src/lib.rs"));
+        assert!(!same("bytes-1.9.0/src/lib.rs", "bytes-1.9.1/src/buf.rs"));
+        assert!(!same("src/part-1.rs", "src/part-2.rs"));
+    }
 }

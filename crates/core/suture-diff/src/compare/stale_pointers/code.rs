@@ -1,8 +1,6 @@
-//! Stale code pointers: to labels, to formerly folded functions, and to renamed functions.
+//! Stale code pointers: to labels, and to formerly folded functions.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use suture_elf::debug::{DebugError, DebugInfo};
+use std::collections::BTreeMap;
 
 use super::refusal;
 use crate::equivalence::{Changed, Same};
@@ -68,78 +66,6 @@ fn by_name<'d>(side: &Side<'_, 'd>) -> BTreeMap<&'d str, EntityId> {
     found.into_iter().filter_map(only).collect()
 }
 
-/// Refuses address-taken functions that may have been renamed. Existing pointers would still lead
-/// to the old code.
-pub(super) fn renamed(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
-    let (Some(before), Some(after)) = (same.debug.old, same.debug.new) else { return Vec::new() };
-    let is_whole = |entity: &Entity<'_>| entity.parent.is_none() && is_of_its_own(entity.name);
-    let gone: BTreeSet<EntityId> = functions(same.old)
-        .filter(|(id, entity)| same.pairs.new_of(*id).is_none() && is_whole(entity))
-        .filter(|(_, entity)| !entity.names.iter().any(|name| (same.ignored)(name)))
-        .map(|(id, _)| id)
-        .collect();
-    let come: BTreeSet<EntityId> = functions(same.new)
-        .filter(|(id, entity)| same.pairs.old_of(*id).is_none() && is_whole(entity))
-        .map(|(id, _)| id)
-        .collect();
-    if gone.is_empty() || come.is_empty() {
-        return Vec::new();
-    }
-    let (gone, come) = (taken(same.old, &gone), taken(same.new, &come));
-    // Assume the worst if the debug information is unreadable.
-    let alike = |old: &EntityId, new: &EntityId| {
-        let (old, new) = (same.old.entity(*old).address, same.new.entity(*new).address);
-        !matches!(is_alike((before, old), (after, new)), Ok(false))
-    };
-    let pairs = gone.iter().filter_map(|old| Some((*old, *come.iter().find(|new| alike(old, new))?)));
-    let refused = pairs.map(|(old, new)| {
-        let was = names::demangle(same.old.entity(old).name);
-        let message = format!(
-            "it may be what `{was}` is called now: the process may still hold pointers to the old code"
-        );
-        let help =
-            format!("keep the old name, or say --ignore-symbol '{was}' if nothing keeps such a pointer");
-        refusal(RefusalCode::UnresolvedReference, same.new, new, &message, &help)
-    });
-    refused.collect()
-}
-
-/// Whether this is an ordinary named function: not a generic instance, closure, trait method or
-/// clone.
-fn is_of_its_own(name: &str) -> bool {
-    let name = names::demangle(name);
-    !name.contains(['<', '{']) && !name.contains("[clone") && !name.contains('.')
-}
-
-/// Whether two functions have the same source file and signature.
-fn is_alike((old, a): (&DebugInfo<'_>, u64), (new, b): (&DebugInfo<'_>, u64)) -> Result<bool, DebugError> {
-    let (Some(was), Some(is)) = (old.function_at(a), new.function_at(b)) else { return Ok(false) };
-    if was.file != is.file || was.unit != is.unit {
-        return Ok(false);
-    }
-    let (Some(x), Some(y)) = (old.signature_at(a)?, new.signature_at(b)?) else { return Ok(false) };
-    let pairs = std::iter::once((x.result, y.result))
-        .chain(x.parameters.iter().copied().zip(y.parameters.iter().copied()));
-    for pair in pairs {
-        match pair {
-            (None, None) => {}
-            (Some(a), Some(b)) if old.type_name(a)? == new.type_name(b)? => {}
-            _ => return Ok(false),
-        }
-    }
-    Ok(x.parameters.len() == y.parameters.len())
-}
-
-/// Those of the functions whose addresses code or data takes.
-fn taken(side: &Side<'_, '_>, of: &BTreeSet<EntityId>) -> BTreeSet<EntityId> {
-    if of.is_empty() {
-        return BTreeSet::new();
-    }
-    let all = 0..side.entities.len() as EntityId;
-    let addresses = |id| side.fields(id).into_iter().filter_map(move |field| address_of(side, id, &field));
-    all.flat_map(addresses).filter(|function| of.contains(function)).collect()
-}
-
 /// Whether a function's address escapes from code or is the initial value of a variable.
 fn address_escapes(side: &Side<'_, '_>, function: EntityId) -> bool {
     (0..).zip(&side.entities).any(|(id, entity)| {
@@ -153,7 +79,7 @@ fn address_escapes(side: &Side<'_, '_>, function: EntityId) -> bool {
 }
 
 /// The function whose address a field of `holder` takes. Branch targets don't count.
-fn address_of(side: &Side<'_, '_>, holder: EntityId, field: &Field) -> Option<EntityId> {
+pub(super) fn address_of(side: &Side<'_, '_>, holder: EntityId, field: &Field) -> Option<EntityId> {
     let meant = match referent::meaning(side, field) {
         Meaning::Slot(slot) if !is_called(side, holder, field) => referent::held(side, slot)?,
         meaning if field.form != Form::Branch && !field.accesses => meaning,
@@ -172,6 +98,6 @@ fn is_called(side: &Side<'_, '_>, holder: EntityId, field: &Field) -> bool {
     matches!(opcode, Some([0xff, 0x15 | 0x25]))
 }
 
-fn functions<'s, 'd>(side: &'s Side<'_, 'd>) -> impl Iterator<Item = (EntityId, &'s Entity<'d>)> {
+pub(super) fn functions<'s, 'd>(side: &'s Side<'_, 'd>) -> impl Iterator<Item = (EntityId, &'s Entity<'d>)> {
     (0..).zip(&side.entities).filter(|(_, entity)| entity.kind == EntityKind::Function)
 }
