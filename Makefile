@@ -22,17 +22,7 @@ check: setup style ## format, lints, tidiness and the fast tests
 test: setup ## the tests of CI; after a change of the code that patches, patchers are killed after each of their system calls
 	@if scripts/every-call due; then export SUTURE_TEST_EVERY_CALL=1; fi; scripts/test
 	$(CARGO) test --profile $(PROFILE) --workspace --doc --quiet
-	@demo/run --short
-	@demo/run --agent
-	@scripts/test-dashboard
-	@$(MAKE) --no-print-directory test-chain
-	@demo/run --redis-cluster good-patch
-	@if [ -n "$${SUTURE_TEST_ALL:-}" ] || unshare --net --mount true 2>/dev/null; then \
-	  demo/run --corosync good-patch near-timeout; partition=partition; \
-	else \
-	  echo 'skipped, because they need root: corosync and the drill partition'; partition=; \
-	fi; \
-	demo/run --drill good-patch slow-patch leaking-patch stalling-patch forking-patch leader-change $$partition rule-activation
+	@scripts/test-demos $(BESIDE_DEMOS)
 
 test-pause: setup ## the tests that stop processes, with the program as it is shipped
 	@PROFILE=release scripts/test --test livepatch --test cli
