@@ -3,6 +3,7 @@
 mod affected;
 mod ambiguities;
 mod build_id;
+mod causes;
 mod describe;
 mod emission;
 mod exports;

@@ -15,6 +15,7 @@ mod copies;
 mod describe;
 mod equivalence;
 mod functions;
+mod held;
 mod in_place;
 mod renumbered;
 
@@ -25,6 +26,7 @@ use std::rc::Rc;
 use suture_elf::debug::{DebugError, DebugInfo, EntryId, Shape, VariableInfo};
 
 use copies::Copies;
+pub(crate) use describe::is_future;
 use equivalence::Layouts;
 pub(crate) use equivalence::bare;
 use renumbered::Unnamed;
@@ -54,6 +56,10 @@ pub struct LayoutChange {
     /// Whether the size and all member offsets are unchanged. Then only the author knows whether
     /// new code can use live objects.
     pub keeps_places: bool,
+    /// The nearest changed types whose values lie within its own. It may have changed only with them.
+    pub holds: BTreeSet<String>,
+    /// The changed Rust enumeration or future of which it is a variant.
+    pub variant_of: Option<String>,
 }
 
 /// The consequence of a type change.
@@ -109,12 +115,15 @@ pub(crate) fn compare_in_units(
         same: HashSet::new(),
         other: HashSet::new(),
         changes: BTreeMap::new(),
+        changed: BTreeMap::new(),
     };
     comparison.functions(functions)?;
     comparison.objects(&variables.objects)?;
     comparison.thread_locals(&variables.thread_locals)?;
     comparison.work_off()?;
-    Ok(comparison.changes.into_values().collect())
+    let mut changes: Vec<_> = comparison.changes.into_values().collect();
+    held::relate(new, &comparison.changed, &mut changes)?;
+    Ok(changes)
 }
 
 struct Comparison<'a, 'o, 'n> {
@@ -133,6 +142,8 @@ struct Comparison<'a, 'o, 'n> {
     /// Pairs that differ, directly or in a type that they refer to.
     other: HashSet<(EntryId, EntryId)>,
     changes: BTreeMap<(String, LayoutChangeKind), LayoutChange>,
+    /// The types of the new build that have another layout, by name.
+    changed: BTreeMap<String, EntryId>,
 }
 
 /// Types that the old units of the changed functions define, by name.
@@ -380,9 +391,10 @@ impl Comparison<'_, '_, '_> {
         kind: LayoutChangeKind,
     ) {
         let keeps_places = kind == LayoutChangeKind::EnumValue;
+        let (key, holds, variant_of) = ((type_name.clone(), kind), BTreeSet::new(), None);
         let change =
-            LayoutChange { type_name: type_name.clone(), file, line, description, kind, keeps_places };
-        self.changes.entry((type_name, kind)).or_insert(change);
+            LayoutChange { type_name, file, line, description, kind, keeps_places, holds, variant_of };
+        self.changes.entry(key).or_insert(change);
     }
 
     /// Records another layout of a type, or of a variable's type.
@@ -394,6 +406,7 @@ impl Comparison<'_, '_, '_> {
     ) -> Result<(), DebugError> {
         let name = self.new.type_name(b)?;
         let key = (name.clone(), LayoutChangeKind::Layout);
+        self.changed.entry(name.clone()).or_insert(b);
         let keeps_places = in_place::keeps_places((self.old, Some(a)), (self.new, Some(b)), 0)?;
         // One name may stand for several types.
         let is_known = self.changes.get(&key).is_none_or(|known| known.keeps_places);

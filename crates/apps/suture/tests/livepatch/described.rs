@@ -88,12 +88,16 @@ fn a_function_is_no_pointer_to_a_function() {
     }
 }
 
-/// Objects that the new code no longer makes go on with the methods that were made for them.
+/// Objects that the new code no longer makes go on with the methods that were made for them, if the author agrees.
 #[test]
 fn one_instance_does_not_replace_another() {
     for options in ["", " -C symbol-mangling-version=v0"] {
         let pair = Pair::build_rust("rust/gone.rs", &format!("-C opt-level=2{options}"));
-        pair.diff();
+        let refused = pair.try_diff(&[]);
+        assert_eq!(refused.exit, Some(3), "{refused:?}");
+        let removed = refused.json["removed"].as_array().unwrap().iter();
+        let ignored = removed.flat_map(|function| ["--ignore-symbol", function["name"].as_str().unwrap()]);
+        assert_eq!(pair.try_diff(&ignored.collect::<Vec<_>>()).exit, Some(0));
         let mut parts: Vec<String> = Vec::new();
         scenario(&pair, &mut pair.start(), |target, is_new| {
             parts.push(format!("{} {}", if is_new { "Steel" } else { "Brass" }, parts.len()));

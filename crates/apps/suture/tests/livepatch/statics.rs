@@ -148,6 +148,30 @@ fn another_method_in_the_same_table_is_called() {
     }
 }
 
+#[test]
+fn one_cause_is_one_refusal_that_names_the_innermost_type() {
+    for (cause, name, words) in [
+        ("field", "fixture::Reader", "member 'frames' is new"),
+        ("variant", "fixture::Fault", "it was an enumeration of constants"),
+        ("point", "fixture::serve::{async_fn_env#0}", "it has a new await point"),
+        (
+            "local",
+            "fixture::serve::{async_fn_env#0}",
+            "a new local variable across an await: member 'budget'",
+        ),
+    ] {
+        let options =
+            format!("--check-cfg cfg(field,variant,point,local) -A dead-code -C opt-level=2 --cfg {cause}");
+        let ran = Pair::build_rust("rust/causes.rs", &options).try_diff(&[]);
+        let refusals = ran.json["refusals"].as_array().unwrap();
+        let layouts: Vec<_> =
+            refusals.iter().filter(|refusal| refusal["code"] == "type-layout-changed").collect();
+        assert!(layouts.len() == 1 && layouts[0]["symbol"] == name, "{cause}: {refusals:?}");
+        let message = layouts[0]["message"].as_str().unwrap();
+        assert!(message.contains(words) && message.contains(" hold") == (cause != "point"), "{message}");
+    }
+}
+
 /// Live values have the number of the other variant.
 #[test]
 fn another_order_of_variants_is_refused() {

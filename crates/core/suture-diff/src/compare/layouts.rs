@@ -67,6 +67,10 @@ pub(super) fn compare(
     variables.objects.extend(objects.iter().map(place));
     let now = |name: &str| same.pairs.renumbered(name);
     match types::compare_in_units((old, new), &functions, &variables, &now, &same.pairs.units) {
+        // An author who decides on types has to name each.
+        Ok(layouts) if options.converted_types.is_empty() && options.compatible_types.is_empty() => {
+            super::causes::innermost(&layouts).iter().for_each(|change| found.add(change, same, options));
+        }
         Ok(layouts) => layouts.iter().for_each(|change| found.add(change, same, options)),
         Err(error) => {
             found.refusals.push(unknown("", &format!("the debug information can't be read: {error}")));

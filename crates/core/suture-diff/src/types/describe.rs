@@ -1,6 +1,6 @@
 //! Describes layout differences for messages.
 
-use suture_elf::debug::{DebugError, DebugInfo, EntryId, Member, MemberPosition, Shape};
+use suture_elf::debug::{Aggregate, DebugError, DebugInfo, EntryId, Member, MemberPosition, Shape};
 
 /// A change of size.
 pub(super) fn sizes(old: u64, new: u64) -> String {
@@ -36,6 +36,31 @@ pub(super) fn places(old: &[&Member], new: &[&Member]) -> String {
 pub(super) fn captures(old: &[&Member], new: &[&Member]) -> Option<String> {
     let (was, is) = old.iter().zip(new).find(|(was, is)| was.name != is.name)?;
     Some(format!("it holds '{}' in place of '{}'", is.name, was.name))
+}
+
+/// Whether it is the state of an `async` function, block or closure, or one variant of that.
+pub(crate) fn is_future(name: &str) -> bool {
+    name.split('<').next().is_some_and(|own| own.contains("{async_"))
+}
+
+/// Describes a future that has more or fewer await points. It has a variant for each.
+pub(super) fn await_points(name: &str, old: &Aggregate, new: &Aggregate) -> Option<String> {
+    let (was, is) = (old.variants.as_ref()?.variants.len(), new.variants.as_ref()?.variants.len());
+    let what = if was < is { "it has a new await point" } else { "it has lost an await point" };
+    (was != is && is_future(name)).then(|| what.to_owned())
+}
+
+/// Tells two types of one name apart.
+pub(super) fn kind(shape: &Shape) -> String {
+    match shape {
+        Shape::Enumeration(_) => "an enumeration of constants".to_owned(),
+        Shape::Aggregate(own) if own.variants.is_some() => {
+            "an enumeration with values in its variants".to_owned()
+        }
+        Shape::Aggregate(_) => "a structure".to_owned(),
+        Shape::Base { size, .. } => format!("a number of {size} bytes"),
+        _ => "another kind of type".to_owned(),
+    }
 }
 
 fn place(member: &Member) -> String {

@@ -142,7 +142,11 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
                 return Ok((was.size != is.size).then(|| describe::sizes(was.size, is.size)));
             }
             (Shape::Aggregate(was), Shape::Aggregate(is)) => {
-                if is_environment(&self.new.known_type_name(b)?)
+                let name = self.new.known_type_name(b)?;
+                if let Some(found) = describe::await_points(&name, was, is) {
+                    return Ok(Some(found));
+                }
+                if is_environment(&name)
                     && let Some(found) = describe::captures(&in_place(&was.members), &in_place(&is.members))
                 {
                     return Ok(Some(found));
@@ -258,7 +262,15 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
     }
 
     fn kinds(&self, a: EntryId, b: EntryId) -> Result<String, DebugError> {
-        Ok(format!("'{}' becomes '{}'", self.old.type_name(a)?, self.new.type_name(b)?))
+        let (was, is) = (self.old.type_name(a)?, self.new.type_name(b)?);
+        if was != is {
+            return Ok(format!("'{was}' becomes '{is}'"));
+        }
+        Ok(format!(
+            "it was {}, and is {}",
+            describe::kind(&*self.old.shape(a)?),
+            describe::kind(&*self.new.shape(b)?)
+        ))
     }
 }
 
