@@ -147,6 +147,7 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
                     return Ok(Some(found));
                 }
                 if is_environment(&name)
+                    && was.members.len() == is.members.len()
                     && let Some(found) = describe::captures(&in_place(&was.members), &in_place(&is.members))
                 {
                     return Ok(Some(found));

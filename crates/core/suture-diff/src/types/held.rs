@@ -7,15 +7,15 @@ use suture_elf::debug::{Aggregate, DebugError, DebugInfo, EntryId, Shape};
 use super::LayoutChange;
 use super::equivalence::bare;
 
-/// Sets what each change holds, and whose variant it is. `changed` has the types of the new build.
+/// Sets what each change holds, and whose variant it is. `types` are the changed ones of the new build.
 pub(super) fn relate(
     debug: &DebugInfo<'_>,
-    changed: &BTreeMap<String, EntryId>,
+    types: &BTreeMap<String, EntryId>,
     changes: &mut [LayoutChange],
 ) -> Result<(), DebugError> {
     let mut owners = BTreeMap::new();
     for change in changes.iter_mut() {
-        let Some(id) = changed.get(&change.type_name) else { continue };
+        let Some(id) = types.get(&change.type_name) else { continue };
         let (mut open, mut seen) = (Vec::new(), HashSet::new());
         // A variant is a part of its enumeration, whether or not it has changed itself.
         for variant in variants(debug, *id)? {
@@ -28,7 +28,7 @@ pub(super) fn relate(
                 continue;
             }
             let name = debug.type_name(part)?;
-            if name != change.type_name && changed.contains_key(&name) {
+            if name != change.type_name && types.contains_key(&name) {
                 change.holds.insert(name);
             } else {
                 open.extend(parts(debug, part)?.into_iter().chain(variants(debug, part)?));
