@@ -20,13 +20,12 @@ pub(super) fn innermost(changes: &[LayoutChange]) -> Vec<LayoutChange> {
             let next = holders.get(inner.type_name.as_str()).into_iter().flatten();
             open.extend(next.filter(|holder| holder.variant_of.is_none() && outer.insert(&holder.type_name)));
         }
-        let mut description = own_words(cause, changes);
-        description += &match outer.len() {
+        let others = match outer.len() {
             0 => String::new(),
             1 => "; one type that holds it changes too".to_owned(),
             count => format!("; {count} types that hold it change too"),
         };
-        LayoutChange { description, ..cause.clone() }
+        LayoutChange { description: own_words(cause, changes) + &others, ..cause.clone() }
     };
     let causes: Vec<_> = changes.iter().filter(is_cause).map(told).collect();
     // Different types of one name can seem to hold each other.

@@ -69,7 +69,9 @@ pub(super) fn compare(
     match types::compare_in_units((old, new), &functions, &variables, &now, &same.pairs.units) {
         // An author who decides on types has to name each.
         Ok(layouts) if options.converted_types.is_empty() && options.compatible_types.is_empty() => {
-            super::causes::innermost(&layouts).iter().for_each(|change| found.add(change, same, options));
+            for change in super::causes::innermost(&layouts) {
+                found.add(&change, same, options);
+            }
         }
         Ok(layouts) => layouts.iter().for_each(|change| found.add(change, same, options)),
         Err(error) => {
