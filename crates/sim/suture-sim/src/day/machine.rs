@@ -212,13 +212,15 @@ impl Machine {
             logic.give(Event::Desired(desired.assignments.clone()));
             (*known, *reported) = (desired, None);
         }
-        let files = logic.member.duties().files();
-        let fixes: Vec<_> = files.iter().map(|files| fix_of(&files.bundle)).collect();
+        let wanted = logic.member.duties().files();
+        let fixes: Vec<_> = wanted.iter().map(|files| fix_of(&files.bundle)).collect();
         let decided: Vec<_> = fixes.iter().map(|fix| (*fix, revoked.contains(fix))).collect();
         let has_other_bundles = *catalog != decided;
         if has_other_bundles {
-            logic.input(Input::Catalog(decided.iter().map(described).collect()));
-            files.into_iter().for_each(|files| logic.give(Event::Fetched(files, Ok(()))));
+            logic.input(Input::Catalog(decided.iter().copied().map(described).collect()));
+            for files in wanted {
+                logic.give(Event::Fetched(files, Ok(())));
+            }
             *catalog = decided;
         }
         let current: Vec<_> = self.programs.iter().map(|program| program.pid).collect();
@@ -294,7 +296,7 @@ impl Machine {
     }
 }
 
-fn described(&(fix, is_revoked): &(Fix, bool)) -> Bundle {
+fn described((fix, is_revoked): (Fix, bool)) -> Bundle {
     let refused =
         Verdict::Refused { code: "refused".to_owned(), why: "a key is revoked".to_owned(), help: None };
     Bundle {
