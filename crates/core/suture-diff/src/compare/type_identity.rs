@@ -54,7 +54,7 @@ fn rehashed<'a, 'd>(same: &'a Same<'_, '_, 'd>) -> impl Iterator<Item = &'a Enti
     paired.filter(differs).map(|(_, is)| is)
 }
 
-/// The hash of a method or a closure also changes with its place in the source. That of a plain function doesn't.
+/// A guess: `main` or many functions have another hash. That of a single method also changes with its place.
 fn has_other_crates(same: &Same<'_, '_, '_>) -> bool {
     rehashed(same)
         .any(|own| own.kind == EntityKind::Function && names::demangle(own.name).ends_with("::main"))

@@ -47,9 +47,9 @@ fn ordinary_days_rarely_take_a_patch_back() {
 
 #[test]
 fn harm_that_the_judge_misses_stops_the_rollout() {
-    for (scenario, latest) in traces::HIDDEN.iter().zip([20, 430, 15, 15, 20, 20]) {
+    for (scenario, latest) in traces::HIDDEN.iter().zip([20, 320, 15, 15, 20, 20]) {
         let outcome = traces::gates(&scenario.trace(0));
-        let stop = outcome.failure.or(outcome.hold);
+        let stop = outcome.failure.into_iter().chain(outcome.hold).min();
         assert!(
             outcome.judge.is_none() && stop.is_some_and(|at| at <= latest),
             "{}: {outcome:?}",
