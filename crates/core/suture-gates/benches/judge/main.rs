@@ -33,10 +33,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     let page = SVGBackend::new(PLOT, (1280, 2710)).into_drawing_area();
     page.fill(&WHITE)?;
     let mut rest = page.clone();
+    let other_days = [&traces::ORDINARY[..], &[traces::DEPARTURE]].concat();
     let tables = [
         ("good patch", &traces::GOOD[..], false),
         ("bad patch", &traces::BAD, true),
-        ("good patch, other days", &traces::ORDINARY, false),
+        ("good patch, other days", &other_days, false),
         ("bad patch, hidden from a control", &traces::HIDDEN, true),
     ];
     for (table, (kind, scenarios, is_bad)) in tables.into_iter().enumerate() {

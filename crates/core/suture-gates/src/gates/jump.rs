@@ -29,8 +29,9 @@ const JUMP: (f64, f64) = (2.0, 0.01);
 const FAILURE: (f64, f64) = (10.0, 0.1);
 /// A jump of both sides is suspect if it begins at most so many seconds after a patch.
 const SUSPECT_WITHIN: u64 = 60;
-/// Without a control, only this nearness ties a jump to the patch.
-const FAILS_WITHIN: u64 = 15;
+/// Without a control, only this nearness ties a jump to the patch. Each second more takes good patches back
+/// for outages that begin by chance.
+const FAILS_WITHIN: u64 = 5;
 /// One second changes the logarithm of the evidence by at most this, so a jump must last ten seconds.
 const STEP_MAX: f64 = 1.1;
 const HINT: f64 = 2.0;

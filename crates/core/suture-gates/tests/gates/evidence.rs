@@ -172,7 +172,9 @@ fn without_a_control_the_time_before_the_patch_decides() {
         fleet.patched = nodes;
         says(&fleet.run(15, &[errors(bad)]), kind, "compares with the time before the patch");
     }
-    says(&never(&mut soaked(1, COMPARE), &["Fail"], 60, &[errors(100)]), "Suspect", "");
+    let mut later = Fleet::new(1, COMPARE).after(120, &[errors(1)]);
+    later.run(8, &[errors(1)]);
+    says(&never(&mut later, &["Fail"], 60, &[errors(100)]), "Suspect", "");
 }
 
 #[test]

@@ -57,3 +57,9 @@ fn harm_that_the_judge_misses_stops_the_rollout() {
         );
     }
 }
+
+#[test]
+fn an_operator_has_time_to_say_that_the_clients_have_left() {
+    let traces::Outcome { hold, failure, .. } = traces::gates(&traces::DEPARTURE.trace(0));
+    assert!(hold.zip(failure).is_some_and(|(hold, failure)| hold + 100 <= failure), "{hold:?} {failure:?}");
+}

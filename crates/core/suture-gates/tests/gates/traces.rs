@@ -154,6 +154,10 @@ pub(crate) const ORDINARY: [Scenario; 11] = [
     Scenario { name: "no control: an outage of a minute", day: Day::Outage, ..ALONE },
 ];
 
+/// A good patch whose counts are those of a hang.
+pub(crate) const DEPARTURE: Scenario =
+    Scenario { name: "the canary's clients leave the plan", day: Day::Hang(300), ..ERRORS };
+
 /// Bad patches that no control shows.
 pub(crate) const HIDDEN: [Scenario; 6] = [
     Scenario { name: "the canary hangs", day: Day::Hang(0), ..ERRORS },
