@@ -305,7 +305,11 @@ impl Operation {
         self.attempts += 1;
         let record = &self.image.record;
         let forbidden = record.forbidden(direction);
-        let entries = record.sites.iter().flat_map(|site| [site.entry, site.jump_address]).collect();
+        // With several sites, a thread may have jumped to one from the end of another, whose frame is gone.
+        let entries = match record.sites.as_slice() {
+            [site] => vec![site.entry, site.jump_address],
+            _ => Vec::new(),
+        };
         // Another module may have been loaded in its place since.
         let copy = record.copy.iter().map(|copy| Expected {
             function: record.name.clone(),

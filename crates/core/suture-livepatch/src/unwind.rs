@@ -22,6 +22,7 @@ use thiserror::Error;
 use crate::memory::Memory;
 use crate::registers::Registers;
 
+pub use code::call_before;
 use context::Context;
 use frames::Scratch;
 pub use frames::{FramesError, ModuleFrames};

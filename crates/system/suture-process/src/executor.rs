@@ -205,6 +205,7 @@ impl<'p, 'j> Executor<'p, 'j> {
         let next = budget.each * 2;
         self.budget.each = if next > STEP_OUT_EACH_MAX { STEP_OUT_EACH_FIRST } else { next };
         let (stop_all, awaited) = (self.stop_all, self.backoff.take_awaited());
+        let awaited = awaited.as_ref();
         let passage = self.stub().ok().map(|stub| (stub, RETURNING.to_owned()));
         let address_space = match self.refresh_address_space() {
             Ok(address_space) => address_space,

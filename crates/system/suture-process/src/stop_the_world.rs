@@ -30,6 +30,7 @@ use crate::{proc, sys};
 
 use barrier::Member;
 use shared::SharedStop;
+use short_pause::await_return::Arrival;
 pub(crate) use short_pause::await_return::{Awaited, BusyThread};
 use short_pause::cpu_hold;
 use short_pause::resume_order::ResumeOrder;
@@ -40,8 +41,8 @@ pub(crate) struct CriticalSection<'d> {
     pub(crate) memory: &'d RemoteMemory,
     /// Time limits for stepping out busy threads.
     pub(crate) budget: StepOutBudget,
-    /// The thread to wait for before any is stopped.
-    pub(crate) awaited: Option<Awaited>,
+    /// The threads to wait for before any is stopped.
+    pub(crate) awaited: Option<&'d Awaited>,
     /// Creates a stack checker for each tracer thread. Threads are checked as soon as they stop.
     pub(crate) checker: &'d (dyn Fn() -> Box<dyn StackCheck + 'd> + Sync),
     /// Runs when all threads are stopped and quiescent, and is idempotent. Before each step it
@@ -76,8 +77,16 @@ pub(crate) struct Stopped {
     pub(crate) result: Result<(), StopError>,
     /// The time from the stop of the first thread to the release of the last.
     pub(crate) took: Duration,
-    /// The thread that prevented the action, if its way out is known.
-    pub(crate) busy: Option<BusyThread>,
+    pub(crate) busy: Obstacles,
+}
+
+/// The threads that prevented the action, as far as their ways out are known.
+#[derive(Debug, Default)]
+pub(crate) struct Obstacles {
+    /// The one that the refusal names.
+    pub(crate) first: Option<BusyThread>,
+    /// All that were blocked in a replaced function.
+    pub(crate) blocked: Vec<BusyThread>,
 }
 
 /// Why a stop failed.
@@ -103,7 +112,7 @@ const GONE_RETRY: Duration = Duration::from_micros(10);
 pub(crate) fn stop(pid: i32, section: &CriticalSection<'_>) -> Stopped {
     let held = if section.awaited.is_some() { cpu_hold::Held::default() } else { hold(pid, section) };
     let Stopped { result, took, busy } = match held.result {
-        Some(result) => Stopped { result, took: Duration::ZERO, busy: None },
+        Some(result) => Stopped { result, took: Duration::ZERO, busy: Obstacles::default() },
         None => stop_all(pid, section),
     };
     let result = match result {
@@ -166,7 +175,8 @@ fn stop_all(pid: i32, section: &CriticalSection<'_>) -> Stopped {
         (None, true) => Err(StopError::Refused(shared.reason.take().unwrap_or(Refusal::Gone))),
         (None, false) => Err(StopError::Action(io::Error::other("a tracer thread is lost"))),
     };
-    Stopped { result, took: took.unwrap_or_default(), busy: *lock(&shared.busy) }
+    let busy = shared.busy.into_inner().unwrap_or_else(PoisonError::into_inner);
+    Stopped { result, took: took.unwrap_or_default(), busy }
 }
 
 /// Waits until the kernel has detached the tracees of exited tracer threads. That is complete when
@@ -232,10 +242,10 @@ impl<'t> TracerThread<'t> {
         let idle = IdlePriority::begin();
         let mut checker = (section.checker)();
         let awaited = section.awaited.filter(|_| self.is_leader);
-        // The awaited thread stands still at each signal, and from its return on.
+        // An awaited thread stands still at each signal, and from its arrival on.
         let realtime = awaited.map(|_| RealtimePriority::begin());
-        let stepping = awaited.and_then(|awaited| self.await_return(awaited));
-        let held_since = self.threads.iter().any(Tracee::is_stopped).then(Instant::now);
+        let Arrival { stepping, held_since } =
+            awaited.map(|awaited| self.await_return(awaited, section.memory)).unwrap_or_default();
         if let Some(realtime) = realtime.filter(|_| held_since.is_some()) {
             realtime.keep();
         }
@@ -249,12 +259,14 @@ impl<'t> TracerThread<'t> {
         self.meet();
         let begun = held_since.unwrap_or_else(Instant::now);
         self.stop_all();
-        if let Some(stepping) = stepping {
+        for stepping in stepping {
             self.end_await(stepping);
         }
+        // Each tracer checks its threads even if another is quicker to refuse, so that all blocked ones get known.
+        let count = if self.shared.reason.is_there() { 0 } else { self.threads.len() };
         // A tracer that continued would take its CPU from threads that another tracer waits for.
         self.meet();
-        let busy = self.check_stacks((0..self.threads.len()).collect(), &mut *checker);
+        let busy = self.check_stacks((0..count).collect(), &mut *checker);
         self.meet();
         self.step_out_all(busy, section.budget, &mut *checker);
         self.report_stopped(seized);
@@ -375,9 +387,6 @@ impl<'t> TracerThread<'t> {
 
     /// Checks the stacks of stopped tracees. Returns those that are busy but not blocked.
     fn check_stacks(&self, threads: Vec<usize>, checker: &mut dyn StackCheck) -> Vec<Busy> {
-        if self.shared.reason.is_there() {
-            return Vec::new();
-        }
         let is_stopped = |index: &usize| self.threads[*index].is_stopped();
         let indices: Vec<usize> = threads.into_iter().filter(is_stopped).collect();
         let stopped: Vec<&Tracee> = indices.iter().map(|index| &self.threads[*index]).collect();
@@ -386,7 +395,14 @@ impl<'t> TracerThread<'t> {
             match found {
                 None => {}
                 Some(obstacle) if self.threads[thread].is_running() => busy.push(Busy { thread, obstacle }),
-                Some(obstacle) => self.shared.reason.refuse(self.refusal(Busy { thread, obstacle }, checker)),
+                Some(obstacle) => {
+                    lock(&self.shared.busy)
+                        .blocked
+                        .extend(BusyThread::of(&self.threads[thread], obstacle.way_out));
+                    if !self.shared.reason.is_there() {
+                        self.shared.reason.refuse(self.refusal(Busy { thread, obstacle }, checker));
+                    }
+                }
             }
         }
         busy
@@ -396,7 +412,7 @@ impl<'t> TracerThread<'t> {
     fn refusal(&self, busy: Busy, checker: &dyn StackCheck) -> Refusal {
         let thread = &self.threads[busy.thread];
         if !self.shared.reason.is_there() {
-            *lock(&self.shared.busy) = BusyThread::of(thread, busy.obstacle.way_out);
+            lock(&self.shared.busy).first = BusyThread::of(thread, busy.obstacle.way_out);
         }
         checker.refusal(thread, busy.obstacle)
     }

@@ -261,6 +261,16 @@ pub(crate) fn wait(tid: i32, block: bool) -> io::Result<Option<i32>> {
     }
 }
 
+/// Blocks until a tracee of this thread has stopped or ended, or an alarm rings. [`wait`] then tells which.
+pub(crate) fn wait_for_any() {
+    let flags = libc::WEXITED | libc::WSTOPPED | libc::WNOWAIT | libc::__WALL | libc::__WNOTHREAD;
+    // SAFETY: all zeros are a valid `siginfo_t`, and it lives until the call has returned.
+    unsafe {
+        let mut info = std::mem::zeroed();
+        libc::waitid(libc::P_ALL, 0, &raw mut info, flags);
+    }
+}
+
 /// Reads memory of another process; all of it or an error.
 pub(crate) fn read_memory(pid: i32, address: u64, into: &mut [u8]) -> io::Result<()> {
     let local = libc::iovec { iov_base: into.as_mut_ptr().cast(), iov_len: into.len() };

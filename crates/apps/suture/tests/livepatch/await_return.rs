@@ -25,6 +25,40 @@ fn a_thread_that_sleeps_inside_is_caught_and_notices_nothing() {
     assert_eq!(target.ask("handled"), "0");
 }
 
+/// At no moment are two of them outside.
+#[test]
+fn the_workers_of_a_pool_are_gathered() {
+    for compiler in ["gcc -O2", "clang -O2 -fno-plt -Wno-unknown-attributes -fno-inline"] {
+        let pair = Pair::build("c/pool.c", compiler);
+        pair.diff();
+        let mut target = pair.start();
+        // The second number takes several tracer threads.
+        for workers in ["workers 4", "workers 66"] {
+            assert_eq!(target.ask(workers), "started");
+            back_and_forth(&pair, &mut target);
+        }
+    }
+}
+
+#[test]
+fn a_patcher_killed_while_it_holds_workers_leaves_a_working_pool() {
+    let pair = Pair::build("c/pool.c", "gcc -O2");
+    pair.diff();
+    let mut target = pair.start();
+    assert_eq!(target.ask("workers 3"), "started");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).outcome(), "done");
+    for number in (1..).step_by(3 * stride()) {
+        // It succeeds only if each worker still takes jobs.
+        assert_eq!(pair.operate(&["toggle", "on"], &target, &LONG).exit, Some(0));
+        let finished = pair.operate_killed(&["toggle", "off"], &target, number);
+        let is_new = target.ask("5") == NEW;
+        assert_eq!(is_new, pair.state(&target) == "on", "killed behind call {number}");
+        if finished {
+            break;
+        }
+    }
+}
+
 #[test]
 fn the_thread_may_start_threads_meanwhile() {
     let (pair, mut target) = napping();

@@ -37,6 +37,24 @@ pub(super) fn follows_call(address: u64, memory: &dyn Memory) -> Option<bool> {
     Some(code[2] == 0xe8 || ends_with_indirect_call(code))
 }
 
+/// Where the call that returns to `address` probably begins. Instructions can't be read backwards for certain.
+pub fn call_before(address: u64, memory: &dyn Memory) -> Option<u64> {
+    let code = before(address, memory)?;
+    let len = match code {
+        // Linkers pad the direct call that replaces one through the offset table.
+        [_, 0x67, 0xe8, ..] => 6,
+        [_, _, 0xe8, ..] => 5,
+        _ => {
+            let len = indirect_call_len(code)?;
+            // r8 to r15 need a prefix.
+            len + usize::from(
+                code.len().checked_sub(len + 1).is_some_and(|at| matches!(code[at], 0x41..=0x43)),
+            )
+        }
+    };
+    Some(address - len as u64)
+}
+
 fn follows_indirect_call(address: u64, memory: &dyn Memory) -> Option<bool> {
     before(address, memory).map(ends_with_indirect_call)
 }
@@ -61,9 +79,13 @@ fn before(address: u64, memory: &dyn Memory) -> Option<[u8; CALL_LEN_MAX as usiz
     Some(code)
 }
 
-/// `call *r/m64` has 2 bytes, and more for an index and for a displacement of one or four.
 fn ends_with_indirect_call(code: [u8; CALL_LEN_MAX as usize]) -> bool {
-    [2, 3, 4, 6, 7].into_iter().any(|len| {
+    indirect_call_len(code).is_some()
+}
+
+/// `call *r/m64` has 2 bytes, and more for an index and for a displacement of one or four.
+fn indirect_call_len(code: [u8; CALL_LEN_MAX as usize]) -> Option<usize> {
+    [7, 6, 4, 3, 2].into_iter().find(|&len| {
         let at = code.len() - len;
         let is_call = code[at] == 0xff && matches!(code[at + 1] >> 3 & 7, 2 | 3);
         is_call && indirect_len(code[at + 1], code.get(at + 2)) == len

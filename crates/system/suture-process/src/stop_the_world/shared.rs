@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use suture_livepatch::outcome::Refusal;
 
 use super::barrier::Barrier;
-use super::{BusyThread, StopError, lock};
+use super::{Obstacles, StopError, lock};
 use crate::proc;
 
 /// State shared by the tracer threads.
@@ -29,8 +29,7 @@ pub(super) struct SharedStop {
     pub(super) again: AtomicBool,
     /// The reason for abandoning the stop.
     pub(super) reason: Reason,
-    /// The first thread that was found to stay busy.
-    pub(super) busy: Mutex<Option<BusyThread>>,
+    pub(super) busy: Mutex<Obstacles>,
     /// The result of the action, if it ran.
     pub(super) result: Mutex<Option<Result<(), StopError>>>,
 }

@@ -194,7 +194,7 @@ impl TracerThread<'_> {
         let (threads, spent): (Vec<_>, Vec<_>) =
             stepping.into_iter().map(|stepping| (stepping.thread, stepping.breakpoint)).unzip();
         self.spent.extend(spent);
-        self.check_stacks(threads, checker)
+        if self.shared.reason.is_there() { Vec::new() } else { self.check_stacks(threads, checker) }
     }
 
     /// Runs and rechecks a busy thread until it is quiescent. On timeout, reports the last
