@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 
 use suture_delta::report::{Report, Verdict};
 
+/// The end of the note on a changed type that isn't live.
+pub(crate) const TRANSIENT: &str = "no value of it outlives a call";
+
 /// Returns the verdict for a report. A single refusal requires a full update. For a hot patch, the
 /// reasons summarise replaced functions, critical paths, and functions reached only by pointer.
 pub fn classify(report: &Report) -> (Verdict, Vec<String>) {
@@ -15,8 +18,9 @@ pub fn classify(report: &Report) -> (Verdict, Vec<String>) {
         };
         return (Verdict::FullUpdate, report.refusals.iter().map(reason).collect());
     }
+    let live = if report.notes.iter().any(|note| note.ends_with(TRANSIENT)) { "live " } else { "" };
     let mut reasons = vec![format!(
-        "{} replaced, {} new; no layout, no thread-local variable and no start code changes",
+        "{} replaced, {} new; no {live}layout, no thread-local variable and no start code changes",
         counted(report.changed.len(), "function"),
         report.new.len(),
     )];

@@ -12,6 +12,7 @@ mod layouts;
 pub(crate) mod never_returns;
 pub(crate) mod preconditions;
 mod stale_pointers;
+mod transient;
 mod type_identity;
 mod vtables;
 
@@ -32,6 +33,7 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::Report;
 
 use emission::Order;
+use transient::Transient;
 
 pub use crate::debug_pair::Debug;
 
@@ -90,13 +92,17 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     refusals.extend(ambiguities::refusals((&old_side, &new_side), &pairs, options));
     refusals.extend(start_code(&same, &work.changed));
     refusals.extend(instrumented::counters(&same, &work.changed));
-    if !work.changed.is_empty() {
-        refusals.extend(vtables::compare(&same));
-    }
     let overwritten: Vec<_> = work.overwrites.iter().map(data::Overwritten::pair).collect();
     let layouts = layouts::compare(&same, &work.changed, &overwritten, options);
+    layouts.transient.add_owners(&mut work.changed);
+    if !work.changed.is_empty() {
+        refusals.extend(vtables::compare(&same, &layouts.settled));
+    }
+    // The id of a Rust type also changes with its fields.
+    if layouts.refusals.is_empty() {
+        refusals.extend(type_identity::compare(&same, &work.changed, &overwritten));
+    }
     refusals.extend(layouts.refusals);
-    refusals.extend(type_identity::compare(&same, &work.changed, &overwritten));
     refusals.extend(pointed_to);
     refusals.extend(byte_ownership::compare(&same, &work.changed));
     report.notes.extend(layouts.notes);
@@ -106,7 +112,7 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     let base = if options.below.is_empty() || !refusals.is_empty() {
         BasePatches::default()
     } else {
-        subtract_base_patches(&same, &mut work, options).unwrap_or_else(|found| {
+        subtract_base_patches(&same, &mut work, &layouts.transient, options).unwrap_or_else(|found| {
             refusals.extend(found);
             BasePatches::default()
         })
@@ -129,7 +135,7 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     let Some(emission::Emitted { mut delta, note, .. }) = emitted else {
         instrumented::name(&same, &mut refusals);
         type_identity::advise(&same, &mut refusals);
-        describe::locate(&same, &mut refusals);
+        describe::locate(&same, &work.changed, &mut refusals);
         return refused(report, refusals);
     };
     report.notes.extend(note);
@@ -150,6 +156,7 @@ struct Work {
 fn subtract_base_patches(
     same: &Same<'_, '_, '_>,
     work: &mut Work,
+    transient: &Transient,
     options: &Options,
 ) -> Result<BasePatches, Vec<Refusal>> {
     let Work { changed, overwrites } = work;
@@ -159,6 +166,14 @@ fn subtract_base_patches(
     let full = Full { delta: &delta, carried: &carried, whole: &whole };
     let base = BasePatches::find(&full, &options.below, options)?;
     changed.retain(|(_, new, _)| base.provided(*new).is_none());
+    // A base patch may have given the type a third layout, and nothing would wait for its functions.
+    if changed.iter().any(|(_, new, _)| transient.users.contains(new))
+        && transient.owners.iter().any(|(_, new)| base.provided(*new).is_some())
+    {
+        let message = "it changes the users of a type whose layout has changed, and code of a base patch holds such values";
+        let help = "make the delta without --base, so that it contains the base patches and replaces them";
+        return Err(vec![self::whole(RefusalCode::TypeLayoutChanged, message, help)]);
+    }
     overwrites.retain(|object| !base.has_content(same.old.entity(object.pair().0).address));
     Ok(base)
 }
@@ -199,7 +214,7 @@ fn changed_functions(same: &Same<'_, '_, '_>) -> Vec<Changed> {
         }
         let whole = same.new.whole(new);
         let why = match same.pairs.old_of(new) {
-            Some(old) => same.code_difference(old, new),
+            Some(old) => same.change(old, new),
             // A fragment that the old function does not have.
             None if whole != new => Some("a part of its code split off"),
             None => None,

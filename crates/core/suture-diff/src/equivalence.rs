@@ -5,6 +5,7 @@
 mod content;
 mod extent;
 mod interposition;
+mod order;
 mod start;
 
 use std::cell::{Cell, RefCell};
@@ -42,6 +43,7 @@ pub(crate) struct Same<'a, 'b, 'd> {
 
 /// The reason reported for a function that differs only in a referenced constant.
 pub(crate) const CONTENT: &str = "a constant it refers to";
+const REFERENCES: &str = "what it refers to";
 /// Longest constant without a name that is compared as a whole, in bytes.
 const CONTENT_LEN_MAX: u64 = 1 << 20;
 
@@ -65,7 +67,9 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
             return Some("code");
         }
         let (x, y) = (self.old.code_fields(old), self.new.code_fields(new));
-        if !same_places(&x, &y) || !self.same_instructions(old, new, a, b, &x) {
+        if !same_places(&x, &y)
+            || !(self.same_instructions(old, new, a, b, &x) || order::is_reordered(a, b, &x))
+        {
             return Some("code");
         }
         let same =
@@ -76,7 +80,20 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
         let content = |side: &Side<'_, '_>, field: &Field| {
             side.build.section_at(field.address).is_some_and(|section| !section.is_code())
         };
-        Some(if content(self.new, differing.1) { CONTENT } else { "what it refers to" })
+        Some(if content(self.new, differing.1) { CONTENT } else { REFERENCES })
+    }
+
+    /// Why a function must be replaced by its partner. Codegen units have their own copies of a Rust instance,
+    /// which may call other helpers. The old one is still right if any new copy is equal to it.
+    pub(crate) fn change(&self, old: EntityId, new: EntityId) -> Option<&'static str> {
+        let (why, partner) = (self.code_difference(old, new)?, self.new.entity(new));
+        let mut copies = (0..).zip(&self.new.entities).filter(|(id, own)| {
+            own.size == partner.size && *id != new && names::same_linkage(own.name, partner.name)
+        });
+        let has_equal = why == REFERENCES
+            && names::is_rust(partner.name)
+            && copies.any(|(copy, _)| self.code_difference(old, copy).is_none());
+        (!has_equal).then_some(why)
     }
 
     /// Whether two pieces of code are unwound, and catch exceptions, in the same way.
@@ -242,7 +259,7 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
     }
 
     /// Whether two Rust functions are equivalent and the old one is unchanged. A caller may switch
-    /// between copies of an instance in different codegen units. The compiler also folds identical
+    /// between copies of an instance in different codegen units, however each was optimised. The compiler also folds identical
     /// functions and keeps an arbitrary name.
     ///
     /// Mutually recursive copies count as different.
@@ -259,11 +276,12 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
         }
         self.copies.borrow_mut().insert((a, b), false);
         let is_whole = self.old.with_fragments(a).count() == 1 && self.new.with_fragments(b).count() == 1;
-        let stays = |new| self.code_difference(a, new).is_none();
+        let stays = |new| self.change(a, new).is_none();
         let outer = self.current.take();
+        let is_instance = |new: EntityId| names::same_linkage(self.new.entity(new).name, y.name);
         let same = is_whole && self.pairs.new_of(a).is_none_or(stays) && {
             self.current.set(Some((a, b)));
-            self.code_difference(a, b).is_none()
+            self.pairs.new_of(a).is_some_and(is_instance) || self.code_difference(a, b).is_none()
         };
         self.current.set(outer);
         self.copies.borrow_mut().insert((a, b), same);

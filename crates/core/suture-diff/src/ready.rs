@@ -2,7 +2,8 @@
 
 use suture_elf::Build;
 
-use crate::compare::{never_returns, preconditions, whole};
+use crate::compare::never_returns::{Lasting, SPAWN, Stay};
+use crate::compare::{preconditions, whole};
 use crate::equivalence;
 use crate::names;
 use crate::side::{EntityKind, Side};
@@ -45,7 +46,7 @@ pub fn examine(build: &Build<'_>) -> Readiness {
         return Readiness { missing, ..Readiness::default() };
     }
     let side = Side::new(build);
-    let never_returns = never_returns::of_build(&side);
+    let lasting = Lasting::new(&side);
     let mut functions = 0;
     let mut closed = Vec::new();
     for (id, entity) in (0..).zip(&side.entities) {
@@ -57,12 +58,14 @@ pub fn examine(build: &Build<'_>) -> Readiness {
             symbol: names::demangle(entity.name),
             ..whole(code, message, help)
         };
-        let why = if never_returns.contains(&id) {
-            Some(named(
-                RefusalCode::NeverReturns,
-                "a thread that runs it never leaves it",
-                "let fixes change functions that it calls; keep what it does itself short",
-            ))
+        let why = if let Some(stay) = lasting.why(id) {
+            let help = match stay {
+                Stay::BlockOn => SPAWN,
+                Stay::First | Stay::Loop => {
+                    "let fixes change functions that it calls; keep what it does itself short"
+                }
+            };
+            Some(named(RefusalCode::NeverReturns, "a thread that runs it never leaves it", help))
         } else if equivalence::is_start_code(&side, id) {
             Some(named(
                 RefusalCode::InitChanged,

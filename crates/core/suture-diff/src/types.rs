@@ -16,6 +16,7 @@ mod describe;
 mod equivalence;
 mod functions;
 mod held;
+pub(crate) mod holders;
 mod in_place;
 mod renumbered;
 
@@ -45,6 +46,8 @@ pub struct FunctionPair {
 pub struct LayoutChange {
     /// Its name, scopes included.
     pub type_name: String,
+    /// The names that it has in the old build. Empty if it is no type of its own there.
+    pub old_names: BTreeSet<String>,
     /// Source file in the new build; empty if unknown.
     pub file: String,
     /// Line of its declaration; 0 if unknown.
@@ -354,7 +357,10 @@ impl Comparison<'_, '_, '_> {
                 self.record_layout((a, b), self.new.declared_at(b), description)?;
             } else if let Some(description) = describe::changed_constant(self.old, self.new, a, b)? {
                 let name = self.new.type_name(b)?;
-                self.record(name, self.new.declared_at(b), description, LayoutChangeKind::EnumValue);
+                let old_name = self.old.type_name(a)?;
+                let change =
+                    self.record(name, self.new.declared_at(b), description, LayoutChangeKind::EnumValue);
+                change.old_names.insert(old_name);
             }
         }
     }
@@ -389,12 +395,22 @@ impl Comparison<'_, '_, '_> {
         (file, line): (String, u32),
         description: String,
         kind: LayoutChangeKind,
-    ) {
+    ) -> &mut LayoutChange {
         let keeps_places = kind == LayoutChangeKind::EnumValue;
         let (key, holds, variant_of) = ((type_name.clone(), kind), BTreeSet::new(), None);
-        let change =
-            LayoutChange { type_name, file, line, description, kind, keeps_places, holds, variant_of };
-        self.changes.entry(key).or_insert(change);
+        let old_names = BTreeSet::new();
+        let change = LayoutChange {
+            type_name,
+            old_names,
+            file,
+            line,
+            description,
+            kind,
+            keeps_places,
+            holds,
+            variant_of,
+        };
+        self.changes.entry(key).or_insert(change)
     }
 
     /// Records another layout of a type, or of a variable's type.
@@ -410,8 +426,10 @@ impl Comparison<'_, '_, '_> {
         let keeps_places = in_place::keeps_places((self.old, Some(a)), (self.new, Some(b)), 0)?;
         // One name may stand for several types.
         let is_known = self.changes.get(&key).is_none_or(|known| known.keeps_places);
-        self.record(name, place, description, LayoutChangeKind::Layout);
-        self.changes.entry(key).and_modify(|change| change.keeps_places = is_known && keeps_places);
+        let old_name = self.old.type_name(a)?;
+        let change = self.record(name, place, description, LayoutChangeKind::Layout);
+        change.keeps_places = is_known && keeps_places;
+        change.old_names.insert(old_name);
         Ok(())
     }
 }

@@ -26,6 +26,7 @@ mod sections;
 mod shape;
 mod types;
 mod unit;
+mod usage;
 mod used_types;
 mod variables;
 
@@ -46,6 +47,7 @@ pub use sections::DebugSections;
 pub use shape::{
     Aggregate, AggregateKind, Enumeration, Member, MemberPosition, PointerKind, Shape, Variant, Variants,
 };
+pub use usage::{Role, Usage};
 pub use used_types::{Signature, Uses};
 pub use variables::{Declared, VariableInfo};
 

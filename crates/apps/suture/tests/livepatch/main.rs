@@ -20,6 +20,7 @@ mod ends;
 mod interposition;
 mod kernel;
 mod killed;
+mod lasting;
 mod libraries;
 mod models;
 mod moved;
@@ -46,6 +47,7 @@ mod surroundings;
 mod texts;
 mod tls;
 mod tools;
+mod transient;
 mod weak;
 
 use support::{Pair, Target};

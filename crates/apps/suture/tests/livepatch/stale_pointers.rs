@@ -88,13 +88,15 @@ fn a_function_that_is_gone_is_refused_if_its_address_was_kept() {
 
 #[test]
 fn an_instance_that_is_gone_is_refused_and_one_that_only_prints_is_not() {
-    let options = "--check-cfg cfg(instance) -C opt-level=2";
+    let options = "--check-cfg cfg(instance,banner) -C opt-level=2";
     for symbols in ["", "-C symbol-mangling-version=v0"] {
         let ran = Pair::build_rust("rust/partners.rs", &format!("{options} --cfg instance {symbols}"))
             .try_diff(&[]);
         let told = codes(&ran);
         assert!(told.len() == 1 && told[0].starts_with("unresolved-reference fixture::handle"), "{ran:?}");
     }
+    let ran = Pair::build_rust("rust/partners.rs", &format!("{options} --cfg banner")).try_diff(&[]);
+    assert!(codes(&ran).iter().any(|told| told.contains("Raw as core::fmt::Display>::fmt")), "{ran:?}");
     Pair::build_rust("rust/partners.rs", options).diff();
 }
 

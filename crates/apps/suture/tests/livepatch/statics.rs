@@ -168,7 +168,7 @@ fn one_cause_is_one_refusal_that_names_the_innermost_type() {
             refusals.iter().filter(|refusal| refusal["code"] == "type-layout-changed").collect();
         assert!(layouts.len() == 1 && layouts[0]["symbol"] == name, "{cause}: {refusals:?}");
         let message = layouts[0]["message"].as_str().unwrap();
-        assert!(message.contains(words) && message.contains(" hold") == (cause != "point"), "{message}");
+        assert!(message.contains(words) && message.contains(" it change") == (cause != "point"), "{message}");
     }
 }
 

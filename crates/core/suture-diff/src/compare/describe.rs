@@ -9,7 +9,7 @@ use crate::equivalence::{Changed, Same};
 use crate::names;
 use crate::referent::{self, Meaning};
 use crate::side::{EntityId, EntityKind, Side};
-use suture_delta::refusal::Refusal;
+use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::{ChangedFunction, FunctionRef, Report};
 
 /// Fills in the functions that changed, are new and are gone.
@@ -48,11 +48,13 @@ pub(super) fn without_provided(same: &Same<'_, '_, '_>, base: &BasePatches, repo
 }
 
 /// Adds a source location to each refusal that names a function or object.
-pub(super) fn locate(same: &Same<'_, '_, '_>, refusals: &mut [Refusal]) {
+pub(super) fn locate(same: &Same<'_, '_, '_>, changed: &[Changed], refusals: &mut [Refusal]) {
     for refusal in refusals.iter_mut().filter(|refusal| refusal.line == 0 && !refusal.symbol.is_empty()) {
         let sides = [(same.new, same.debug.new), (same.old, same.debug.old)];
         let place = sides.into_iter().find_map(|(side, debug)| place_of(side, debug?, &refusal.symbol));
         let place = place.or_else(|| place_of_made(same, &refusal.symbol));
+        let is_type = refusal.code == RefusalCode::TypeLayoutChanged;
+        let place = place.or_else(|| place_of_rust_type(same, changed, &refusal.symbol).filter(|_| is_type));
         if let Some((file, line)) = place {
             (refusal.file, refusal.line) = (file, line);
         }
@@ -101,6 +103,34 @@ fn place_of_made(same: &Same<'_, '_, '_>, name: &str) -> Option<(String, u32)> {
     variables.sort_by_key(|id| same.pairs.old_of(*id).is_some());
     let place = |id: EntityId| Some(debug.variable_at(side.entity(id).address).ok()??.place());
     variables.into_iter().filter_map(place).find(|(_, line)| *line != 0)
+}
+
+/// rustc gives a type no line. Its derived methods have that of the `derive`, and the body of a future that of
+/// its function. Failing these, another method stands for it, or a changed function that uses it.
+fn place_of_rust_type(same: &Same<'_, '_, '_>, changed: &[Changed], name: &str) -> Option<(String, u32)> {
+    let (side, debug) = (same.new, same.debug.new.filter(|_| same.new.has_rust)?);
+    let path = name.split('<').next()?;
+    let body = path.split_once("::{async_").map(|(function, _)| format!("{function}::{{{{closure}}}}"));
+    let rank = |id: EntityId| {
+        let function = names::demangle(side.entity(id).name);
+        let rest = function.trim_start_matches('<').strip_prefix(path);
+        match rest.filter(|rest| rest.starts_with([' ', '<', ':'])) {
+            Some(rest) => {
+                Some(u8::from(!rest.contains(" as core::fmt::Debug>") && !rest.contains(" as core::clone::")))
+            }
+            None => (body.as_ref() == Some(&function)).then_some(0),
+        }
+    };
+    let mut own: Vec<_> = own_functions(side).filter_map(|id| Some((rank(id)?, id))).collect();
+    own.sort_unstable();
+    let uses = |id: &EntityId| {
+        let types = debug.uses(side.entity(*id).address).map(|uses| uses.types).unwrap_or_default();
+        types.iter().any(|used| debug.known_type_name(*used).is_ok_and(|used| used.contains(path)))
+    };
+    let changed = || changed.iter().map(|(_, new, _)| *new);
+    let candidates = own.into_iter().map(|(_, id)| id).chain(changed().filter(uses)).chain(changed());
+    let mut places = candidates.filter_map(|id| Some(debug.function_at(side.entity(id).address)?.place()));
+    places.find(|(file, line)| *line != 0 && !file.starts_with("/rustc/"))
 }
 
 fn place_of_type(debug: &DebugInfo<'_>, name: &str) -> Option<(String, u32)> {

@@ -1,9 +1,11 @@
 //! Checks that new code can use the data that old code has left in memory.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use suture_elf::debug::DebugInfo;
+use suture_elf::debug::{DebugError, DebugInfo};
 
+use super::transient::{Life, Search, Transient};
+use crate::classify::TRANSIENT;
 use crate::debug_pair::Debug;
 use crate::equivalence::{Changed, Same};
 use crate::options::Options;
@@ -17,14 +19,17 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 #[derive(Debug, Default)]
 pub(super) struct Layouts {
     pub(super) refusals: Vec<Refusal>,
-    /// Changes that the author's hooks take care of.
+    /// Changes that are accepted, each with the reason.
     pub(super) notes: Vec<String>,
+    pub(super) transient: Transient,
+    /// The changed types that are transient, or whose cause is refused. Their tables of methods add nothing.
+    pub(super) settled: BTreeSet<String>,
 }
 
 /// Compares the layouts of all types that changed and new functions and changed objects (pairs of
 /// old and new) deal with.
-pub(super) fn compare(
-    same: &Same<'_, '_, '_>,
+pub(super) fn compare<'a>(
+    same: &'a Same<'a, '_, '_>,
     changed: &[Changed],
     objects: &[(EntityId, EntityId)],
     options: &Options,
@@ -66,17 +71,11 @@ pub(super) fn compare(
     let mut variables = live_variables(same, changed);
     variables.objects.extend(objects.iter().map(place));
     let now = |name: &str| same.pairs.renumbered(name);
-    match types::compare_in_units((old, new), &functions, &variables, &now, &same.pairs.units) {
-        // An author who decides on types has to name each.
-        Ok(layouts) if options.converted_types.is_empty() && options.compatible_types.is_empty() => {
-            for change in super::causes::innermost(&layouts) {
-                found.add(&change, same, options);
-            }
-        }
-        Ok(layouts) => layouts.iter().for_each(|change| found.add(change, same, options)),
-        Err(error) => {
-            found.refusals.push(unknown("", &format!("the debug information can't be read: {error}")));
-        }
+    let compared = types::compare_in_units((old, new), &functions, &variables, &now, &same.pairs.units);
+    if let Err(error) =
+        compared.and_then(|all| found.judge(all, Search::new(same, [old, new]), same, options))
+    {
+        found.refusals.push(unknown("", &format!("the debug information can't be read: {error}")));
     }
     found
 }
@@ -148,7 +147,52 @@ fn live_variables(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Variables {
 }
 
 impl Layouts {
-    fn add(&mut self, change: &LayoutChange, same: &Same<'_, '_, '_>, options: &Options) {
+    /// Accepts the transient types, and tells the causes among the live ones.
+    fn judge(
+        &mut self,
+        changes: Vec<LayoutChange>,
+        mut search: Search<'_, '_, '_>,
+        same: &Same<'_, '_, '_>,
+        options: &Options,
+    ) -> Result<(), DebugError> {
+        let (mut live, mut transient, mut holders) = (Vec::new(), Vec::new(), BTreeMap::new());
+        for change in changes {
+            let name = &change.type_name;
+            let is_decided =
+                options.converted_types.contains(name) || options.compatible_types.contains_key(name);
+            match if is_decided { Life::Live(None) } else { search.life_of(&change)? } {
+                Life::Transient => transient.push(change),
+                Life::Live(holder) => {
+                    holders.extend(holder.map(|holder| (name.clone(), holder)));
+                    live.push(change);
+                }
+            }
+        }
+        self.transient = search.found;
+        self.notes.extend(
+            super::causes::innermost(&transient)
+                .iter()
+                .map(|change| format!("type {}: {}; {TRANSIENT}", change.type_name, change.description)),
+        );
+        self.settled.clone_from(&self.transient.types);
+        // An author who decides on types has to name each.
+        if options.converted_types.is_empty() && options.compatible_types.is_empty() {
+            self.settled.extend(live.iter().map(|change| change.type_name.clone()));
+            live = super::causes::innermost(&live);
+        }
+        for change in &live {
+            self.add(change, holders.get(&change.type_name), same, options);
+        }
+        Ok(())
+    }
+
+    fn add(
+        &mut self,
+        change: &LayoutChange,
+        holder: Option<&String>,
+        same: &Same<'_, '_, '_>,
+        options: &Options,
+    ) {
         let name = &change.type_name;
         if options.converted_types.contains(name) && super::emission::has_apply_hook(same) {
             self.notes
@@ -184,12 +228,13 @@ impl Layouts {
         } else if reason.is_some() {
             help += "; it can't be called compatible, for its size or the place of a member changes";
         }
+        let holder = holder.map(|holder| format!(" ({holder})")).unwrap_or_default();
         self.refusals.push(Refusal {
             code: RefusalCode::TypeLayoutChanged,
             symbol: name.clone(),
             file: change.file.clone(),
             line: change.line,
-            message: format!("{}: {meaning}", change.description),
+            message: format!("{}: {meaning}{holder}", change.description),
             help,
         });
     }

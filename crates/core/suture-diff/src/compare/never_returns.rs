@@ -1,42 +1,58 @@
 //! Functions that never return. They are always busy, so they can never be patched.
 
-use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction};
+mod flow;
+mod lasting;
 
 use super::instrumented;
 use crate::equivalence::{CONTENT, Changed, Same};
-use crate::fields::{Form, is_near_branch};
+use crate::fields::Form;
 use crate::names;
 use crate::referent::{self, Meaning};
-use crate::side::{EntityId, EntityKind, Side};
+use crate::side::EntityId;
 use suture_delta::refusal::{Refusal, RefusalCode};
+
+pub(crate) use lasting::{Lasting, Stay};
+
+/// What helps against a future that is inlined into its `block_on`.
+pub(crate) const SPAWN: &str = "spawn the future as a task, and await that: a suspended task is on no stack";
 
 /// The findings about changed functions that don't return.
 #[derive(Debug, Default)]
 pub(super) struct NonReturning {
     /// Those in which a thread certainly stays.
     pub(super) refusals: Vec<Refusal>,
-    /// Those that may be left by an exception alone.
+    /// Those that a thread may leave by an exception, or by ending.
     pub(super) notes: Vec<String>,
 }
 
 /// Looks for functions among the `changed` ones that a thread never leaves.
 pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed]) -> NonReturning {
     let mut found = NonReturning::default();
-    let first = first_functions(same.old);
+    let (lasting, mut has_block_on) = (Lasting::new(same.old), false);
     for (old, new, why) in changed {
         let name = same.new.entity(*new).name;
-        let lasts = if first.contains(old) {
-            "it is the program's first function and runs as long as the program"
-        } else if !never_returns(same.old, *old) {
-            continue;
-        } else if name.starts_with("_Z") && !names::is_rust(name) {
-            found.notes.push(format!(
-                "{} has a loop without an exit: a thread that is in it keeps the patch out until an exception ends the loop",
-                names::demangle(name)
-            ));
-            continue;
-        } else {
-            "it has a loop without an exit, so a thread that runs it never leaves it"
+        let stay = lasting.why(*old);
+        let lasts = match stay {
+            Some(Stay::First) => "it is the program's first function and runs as long as the program",
+            Some(Stay::Loop) if name.starts_with("_Z") && !names::is_rust(name) => {
+                found.notes.push(format!(
+                    "{} has a loop without an exit: a thread that is in it keeps the patch out until an exception ends the loop",
+                    names::demangle(name)
+                ));
+                continue;
+            }
+            Some(Stay::Loop) => "it has a loop without an exit, so a thread that runs it never leaves it",
+            // One future is one cause, however many functions wait for it.
+            Some(Stay::BlockOn) if std::mem::replace(&mut has_block_on, true) => continue,
+            Some(Stay::BlockOn) => {
+                "a thread waits in it for the future of its `block_on`, as long as the thread lives"
+            }
+            None => {
+                found.notes.extend(lasting.is_loop_of_thread(*old).then(|| {
+                    "the loop of a thread's own closure changes: such a thread keeps the patch out until it ends".to_owned()
+                }));
+                continue;
+            }
         };
         // Sanitizer checks embed line numbers, which shift below the fix.
         let checked = instrumented::instrumentation(same.new, *new).filter(|_| *why == CONTENT);
@@ -50,9 +66,13 @@ pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed]) -> NonReturn
             file: String::new(),
             line: 0,
             message: lasts.to_owned(),
-            help: help(same, *new, changed).to_owned(),
+            help: match stay {
+                Some(Stay::BlockOn) => format!("restart with the new build; for later fixes, {SPAWN}"),
+                _ => help(same, *new, changed).to_owned(),
+            },
         });
     }
+    found.notes.dedup();
     found
 }
 
@@ -66,6 +86,9 @@ fn help(same: &Same<'_, '_, '_>, new: EntityId, changed: &[Changed]) -> &'static
     });
     if calls_changed && shares_registers(same) {
         "build both with -fno-ipa-ra: gcc fits callers to the registers that a function uses, so they change with it"
+    } else if names::is_rust(same.new.entity(new).name) {
+        "let the fix change functions that this one calls, or restart with the new build; if the fix doesn't touch it, \
+         rustc has only inlined other things: `codegen-units = 1` in both builds makes that rare"
     } else {
         "let the fix change functions that this one calls, or restart with the new build"
     }
@@ -83,60 +106,4 @@ fn shares_registers(same: &Same<'_, '_, '_>) -> bool {
             && has(producer, &["-O2", "-O3", "-Os", "-Ofast"])
             && !has(producer, &["-fno-ipa-ra", "-flive-patching"])
     })
-}
-
-/// The functions of a build that a thread never leaves, unless by an exception.
-pub(crate) fn of_build(side: &Side<'_, '_>) -> Vec<EntityId> {
-    let first = first_functions(side);
-    let is_function = |id: &EntityId| {
-        side.entity(*id).kind == EntityKind::Function && side.whole(*id) == *id && !first.contains(id)
-    };
-    let functions = (0..side.entities.len() as EntityId).filter(is_function);
-    functions.filter(|id| never_returns(side, *id)).chain(first.iter().copied()).collect()
-}
-
-/// `main`, and the Rust `main` that it refers to. Empty for a library.
-fn first_functions(side: &Side<'_, '_>) -> Vec<EntityId> {
-    let is_main = |id: &EntityId| {
-        side.entity(*id).kind == EntityKind::Function && side.entity(*id).names.contains(&"main")
-    };
-    if side.build.kind() == suture_elf::BuildKind::SharedLibrary {
-        return Vec::new();
-    }
-    let Some(main) = (0..side.entities.len() as EntityId).find(is_main) else { return Vec::new() };
-    let referent_through_got = side.code_fields(main).into_iter().filter_map(|field| side.at(field.address));
-    let is_rust_main = |id: &EntityId| {
-        let name = side.entity(*id).name;
-        names::is_rust(name) && names::demangle(name).ends_with("::main")
-    };
-    std::iter::once(main).chain(referent_through_got.filter(is_rust_main)).collect()
-}
-
-/// Whether no path leaves the function. Control flow that can't be followed counts as an exit.
-fn never_returns(side: &Side<'_, '_>, function: EntityId) -> bool {
-    let mut code: Vec<Instruction> = Vec::new();
-    for part in side.with_fragments(function) {
-        let Some(bytes) = side.bytes(part) else { return false };
-        code.extend(Decoder::with_ip(64, bytes, side.entity(part).address, DecoderOptions::NONE));
-    }
-    code.sort_by_key(Instruction::ip);
-    let index_of = |address: u64| code.binary_search_by_key(&address, Instruction::ip).ok();
-    let mut open: Vec<Option<usize>> = vec![index_of(side.entity(function).address)];
-    let mut reached = vec![false; code.len()];
-    while let Some(next) = open.pop() {
-        let Some(index) = next else { return false };
-        if std::mem::replace(&mut reached[index], true) {
-            continue;
-        }
-        let instruction = &code[index];
-        let behind = || index_of(instruction.next_ip());
-        let target = || index_of(instruction.near_branch_target());
-        match instruction.flow_control() {
-            FlowControl::Next | FlowControl::Call | FlowControl::IndirectCall => open.push(behind()),
-            FlowControl::UnconditionalBranch if is_near_branch(instruction) => open.push(target()),
-            FlowControl::ConditionalBranch => open.extend([behind(), target()]),
-            _ => return false,
-        }
-    }
-    true
 }

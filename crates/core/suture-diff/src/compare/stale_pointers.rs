@@ -14,6 +14,8 @@ use crate::equivalence::{Changed, Same};
 use crate::side::{EntityId, Side};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
+pub(super) use partners::kept_pointers;
+
 /// Refuses each change that may leave a stale pointer.
 pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed], objects: &Objects) -> Vec<Refusal> {
     let mut found = constants::compare(same, objects);

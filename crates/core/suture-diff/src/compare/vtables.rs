@@ -4,7 +4,7 @@
 //! object changes and includes the new vtable. Live objects keep the old one, so changed callers
 //! could call the wrong method. The debug information names each vtable by type and trait.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use suture_elf::debug::{DebugError, DebugInfo, Shape};
 
@@ -14,8 +14,8 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 /// Addresses of the copies of each table, by its name.
 type Tables = BTreeMap<String, Vec<u64>>;
 
-/// Refuses each vtable that differs between the builds.
-pub(super) fn compare(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
+/// Refuses each vtable that differs between the builds, unless it is that of a `settled` type.
+pub(super) fn compare(same: &Same<'_, '_, '_>, settled: &BTreeSet<String>) -> Vec<Refusal> {
     let (Some(old), Some(new)) = (same.debug.old, same.debug.new) else { return Vec::new() };
     if !same.new.has_rust {
         return Vec::new();
@@ -26,11 +26,17 @@ pub(super) fn compare(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
         (Err(error), _) | (_, Err(error)) => return vec![unknown(&error)],
     };
     let is_same = |a: u64, b: u64| matches!(is_same((old, a), (new, b), same), Ok(true));
-    let changed = afters.iter().filter(|(name, afters)| {
+    let is_settled = |name: &str| {
+        name.strip_prefix('<')
+            .and_then(|name| name.rsplit_once(" as "))
+            .is_some_and(|(own, _)| settled.contains(own))
+    };
+    let changed = afters.iter().filter(|(name, _)| !is_settled(name)).filter(|(name, afters)| {
         befores.get(*name).is_some_and(|befores| {
             // Codegen units have copies of their own.
+            // Each derive in a `const _` makes tables of one name, so there a further one is no change.
             !(befores.iter().all(|a| afters.iter().any(|b| is_same(*a, *b)))
-                && afters.iter().all(|b| befores.iter().any(|a| is_same(*a, *b))))
+                && (name.contains("::_::") || afters.iter().all(|b| befores.iter().any(|a| is_same(*a, *b)))))
         })
     });
     changed.map(|(name, _)| refusal(name)).collect()

@@ -46,6 +46,10 @@ pub(super) fn join((old, new): (&Side<'_, '_>, &Side<'_, '_>), debug: Debug<'_, 
                     read(old, old_one, None).fingerprint == read(new, new_one, None).fingerprint
                 })
             });
+        // Their names may be ambiguous, but their metadata isn't.
+        pairs.ambiguities.retain(|ambiguity| {
+            !matches!(ambiguity, Ambiguity::Numbers { news, .. } if news.iter().all(|id| after.iter().any(|one| one.id == *id)))
+        });
         if is_as_before {
             continue;
         }
@@ -65,8 +69,6 @@ pub(super) fn join((old, new): (&Side<'_, '_>, &Side<'_, '_>), debug: Debug<'_, 
             if olds.is_none() {
                 pairs.begin_anew.extend(news.iter().map(|one| one.id));
             }
-            let is_recorded = |ambiguity: &Ambiguity| matches!(ambiguity, Ambiguity::Numbers { news: recorded, .. } if recorded.contains(&news[0].id));
-            pairs.ambiguities.retain(|ambiguity| !is_recorded(ambiguity));
         }
     }
 }

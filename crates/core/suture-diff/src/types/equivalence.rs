@@ -109,8 +109,15 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
         if !self.assumed.insert((a, b)) {
             return Ok(None);
         }
+        let (a, b) = (in_full(self.old, a)?, in_full(self.new, b)?);
         let (old, new) = (self.old.shape(a)?, self.new.shape(b)?);
         let is_same = match (&*old, &*new) {
+            (was, is) if is_nothing(was) && is_nothing(is) && self.new.is_rust(b.unit())? => true,
+            (Shape::Aggregate(was), Shape::Aggregate(is))
+                if is_stub(self.old, a)? || is_stub(self.new, b)? =>
+            {
+                was.size == is.size && self.has_name_of(a, b)?
+            }
             (
                 Shape::Base { encoding: was, size: old_size, .. },
                 Shape::Base { encoding: is, size: new_size, .. },
@@ -143,6 +150,10 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
             }
             (Shape::Aggregate(was), Shape::Aggregate(is)) => {
                 let name = self.new.known_type_name(b)?;
+                // Each derive of serde has a marker with the same path, in a `const _`. It holds nothing.
+                if (was.size, is.size) == (0, 0) && name.contains("::_::") && self.has_name_of(a, b)? {
+                    return Ok(None);
+                }
                 if let Some(found) = describe::await_points(&name, was, is) {
                     return Ok(Some(found));
                 }
@@ -192,7 +203,8 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
         }
         for (a, b) in a.arguments.iter().zip(&b.arguments) {
             if let Some(inner) = self.at_use(*a, *b, depth + 1)? {
-                return Ok(Some(format!("what it is made with changes: {inner}")));
+                const MADE: &str = "what it is made with changes: ";
+                return Ok(Some(format!("{MADE}{}", inner.trim_start_matches(MADE))));
             }
         }
         if let Some(found) = self.members(&a.members, &b.members, depth)? {
@@ -273,6 +285,30 @@ impl<'a, 'o, 'n> Layouts<'a, 'o, 'n> {
             describe::kind(&*self.new.shape(b)?)
         ))
     }
+}
+
+/// `()` and an array without elements.
+fn is_nothing(shape: &Shape) -> bool {
+    matches!(shape, Shape::Base { size: 0, .. })
+        || matches!(shape, Shape::Array { counts, .. } if counts == &[Some(0)])
+}
+
+/// rustc leaves out the members of a generic type that it meets within another instance of that type.
+fn is_stub(debug: &DebugInfo<'_>, id: EntryId) -> Result<bool, DebugError> {
+    let is_hollow = matches!(&*debug.shape(id)?, Shape::Aggregate(own) if own.size > 0 && own.members.is_empty() && own.variants.is_none());
+    Ok(is_hollow && debug.is_rust(id.unit())?)
+}
+
+/// A description of the type that has its members, if the build has one.
+fn in_full(debug: &DebugInfo<'_>, id: EntryId) -> Result<EntryId, DebugError> {
+    if is_stub(debug, id)? {
+        for other in debug.types_named(&debug.known_type_name(id)?)?.iter() {
+            if !is_stub(debug, *other)? {
+                return Ok(*other);
+            }
+        }
+    }
+    Ok(id)
 }
 
 /// Whether a name has a compiler-generated part.

@@ -43,7 +43,7 @@ impl<'s> DebugInfo<'s> {
         }
     }
 
-    fn in_info(&self, offset: usize) -> Result<EntryId, DebugError> {
+    pub(super) fn in_info(&self, offset: usize) -> Result<EntryId, DebugError> {
         let begins = |unit: &super::Unit<'_>| unit.header.debug_info_offset().map_or(usize::MAX, |o| o.0);
         let next = self.units[..self.info_units].partition_point(|unit| begins(unit) <= offset);
         let found = next.checked_sub(1).and_then(|number| {

@@ -98,7 +98,7 @@ impl DebugInfo<'_> {
     }
 
     /// The entry's name, qualified with its scopes.
-    pub(super) fn qualified(&self, id: EntryId) -> Result<String, DebugError> {
+    pub fn qualified(&self, id: EntryId) -> Result<String, DebugError> {
         let mut parts = Vec::new();
         let mut at = Some(id);
         while let Some(id) = at {

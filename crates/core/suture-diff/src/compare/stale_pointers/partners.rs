@@ -18,13 +18,17 @@ use crate::xrefs::passes_on;
 
 /// Parts of the names of Rust functions that only describe or free a value. Each `format!` and each
 /// `dyn` object takes the addresses of some, and for an old value the old ones are right.
-const BOOKKEEPING: [&str; 5] = [
-    "core::fmt::",
+const BOOKKEEPING: [&str; 7] = [
+    " as core::fmt::Debug>",
+    "<&T as core::fmt::",
+    "<&mut T as core::fmt::",
     " as core::error::Error>",
     "core::error::Error::",
     " as core::any::Any>",
     "::drop_in_place",
 ];
+/// Other formatting is the program's own, and a fix may be in it. `format!` keeps no pointer to it, but a `dyn` object does.
+const FORMATS: &str = "core::fmt::";
 
 /// The argument of the closure through which `thread_local!` reaches its variable. That holds no code of the program.
 const THREAD_LOCAL_KEY: &str = "Option<&mut core::option::Option<";
@@ -36,9 +40,23 @@ pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Vec<Refus
     let gone: BTreeSet<EntityId> = gone.map(|(id, _)| id).collect();
     // Code that hasn't changed refers to an equal function in the new build.
     let holders = changed.iter().map(|(old, ..)| *old).chain(gone.iter().copied());
-    let mut kept = in_data(same.old, &gone);
-    kept.extend(holders.flat_map(|holder| in_code(same.old, holder, &gone)));
-    kept.into_iter().filter(|old| !is_harmless(same, *old)).map(|old| refuse(same, old)).collect()
+    let kept = kept_pointers(same.old, holders, &gone);
+    let in_tables = in_data(same.old, &kept);
+    kept.into_iter()
+        .filter(|old| !is_harmless(same, *old, in_tables.contains(old)))
+        .map(|old| refuse(same, old))
+        .collect()
+}
+
+/// Those of the functions whose addresses are in data, or which the `holders` store or pass on.
+pub(in crate::compare) fn kept_pointers(
+    side: &Side<'_, '_>,
+    holders: impl IntoIterator<Item = EntityId>,
+    of: &BTreeSet<EntityId>,
+) -> BTreeSet<EntityId> {
+    let mut kept = in_data(side, of);
+    kept.extend(holders.into_iter().flat_map(|holder| in_code(side, holder, of)));
+    kept
 }
 
 /// Those of the functions whose addresses `holder` stores or passes on.
@@ -70,7 +88,7 @@ fn in_data(side: &Side<'_, '_>, of: &BTreeSet<EntityId>) -> BTreeSet<EntityId> {
     pointers.filter(|target| entries.contains(target)).filter_map(|target| side.at(target)).collect()
 }
 
-fn is_harmless(same: &Same<'_, '_, '_>, old: EntityId) -> bool {
+fn is_harmless(same: &Same<'_, '_, '_>, old: EntityId, is_in_table: bool) -> bool {
     let entity = same.old.entity(old);
     let name = names::demangle(entity.name);
     // rustc keeps any one of several equal functions, under its name alone.
@@ -80,10 +98,13 @@ fn is_harmless(same: &Same<'_, '_, '_>, old: EntityId) -> bool {
         let described = same.debug.old.and_then(|debug| debug.function_at(entity.address));
         described.is_some_and(|own| own.name.starts_with("call_once<") && own.name.contains(THREAD_LOCAL_KEY))
     };
+    let is_of_std =
+        ["core::", "alloc::", "std::"].iter().any(|own| name.trim_start_matches('<').starts_with(own));
+    let only_formats = name.contains(FORMATS) && (is_of_std || !is_in_table);
     entity.names.iter().chain([&name.as_str()]).any(|name| (same.ignored)(name))
         || is_start_code(same.old, old)
         || names::is_rust(entity.name)
-            && (BOOKKEEPING.iter().any(|part| name.contains(part)) || is_key() || has_copy())
+            && (BOOKKEEPING.iter().any(|part| name.contains(part)) || only_formats || is_key() || has_copy())
 }
 
 fn refuse(same: &Same<'_, '_, '_>, old: EntityId) -> Refusal {

@@ -1,0 +1,136 @@
+//! The paths through the instructions of one function.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpKind};
+
+use crate::fields::is_near_branch;
+use crate::referent::{self, Meaning};
+use crate::side::{EntityId, EntityKind, Side};
+
+/// What a call instruction calls.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Callee<'d> {
+    Own(EntityId),
+    Imported(&'d str),
+}
+
+/// The instructions of a function and its fragments. They are named by their places in the list.
+pub(super) struct Flow<'d> {
+    code: Vec<Instruction>,
+    pub(super) entry: usize,
+    /// The calls whose targets are known.
+    pub(super) calls: BTreeMap<usize, Callee<'d>>,
+    /// The functions that it names in other instructions. Before a loop, a compiler loads those that it calls there.
+    pub(super) loaded: Vec<Callee<'d>>,
+}
+
+/// Where the paths from an instruction lead.
+#[derive(Debug, Default)]
+pub(super) struct Reach {
+    /// The instructions after it.
+    pub(super) reached: BTreeSet<usize>,
+    /// Whether one leaves the function. Control flow that can't be followed counts as leaving.
+    pub(super) leaves: bool,
+}
+
+impl<'d> Flow<'d> {
+    pub(super) fn read(side: &Side<'_, 'd>, function: EntityId) -> Option<Self> {
+        let (mut code, mut targets) = (Vec::new(), BTreeMap::new());
+        for part in side.with_fragments(function) {
+            let address = side.entity(part).address;
+            code.extend(Decoder::with_ip(64, side.bytes(part)?, address, DecoderOptions::NONE));
+            for field in side.code_fields(part) {
+                let callee = match referent::referent_through_got(side, &field) {
+                    Some(Meaning::Entity(id, 0)) if side.entity(id).kind == EntityKind::Function => {
+                        Callee::Own(id)
+                    }
+                    Some(Meaning::Import(import, _)) => Callee::Imported(import.name),
+                    _ => continue,
+                };
+                targets.insert(address + u64::from(field.offset) + u64::from(field.len), callee);
+            }
+        }
+        code.sort_by_key(Instruction::ip);
+        let entry = code.binary_search_by_key(&side.entity(function).address, Instruction::ip).ok()?;
+        let calls = code.iter().enumerate().filter(|(_, own)| own.mnemonic() == Mnemonic::Call);
+        let calls = calls.filter_map(|(index, own)| Some((index, targets.remove(&own.next_ip())?))).collect();
+        Some(Self { code, entry, calls, loaded: targets.into_values().collect() })
+    }
+
+    /// Whether any instruction returns, or jumps where it can't be followed.
+    pub(super) fn can_return(&self) -> bool {
+        (0..self.code.len())
+            .any(|index| !self.is_call(index) && self.jumps(index).is_some_and(|to| to.contains(&None)))
+    }
+
+    pub(super) fn is_call(&self, index: usize) -> bool {
+        self.code[index].mnemonic() == Mnemonic::Call
+    }
+
+    /// Follows all paths from `start`. They end at a trap, and at each call for which `ends` holds.
+    pub(super) fn reach(&self, start: usize, ends: &dyn Fn(usize) -> bool) -> Reach {
+        let (mut reach, mut open) = (Reach::default(), vec![start]);
+        while let Some(index) = open.pop() {
+            if self.is_call(index) && ends(index) || self.code[index].flow_control() == FlowControl::Exception
+            {
+                continue;
+            }
+            for next in self.jumps(index).unwrap_or_else(|| vec![self.behind(index)]) {
+                match next {
+                    Some(next) => open.extend(reach.reached.insert(next).then_some(next)),
+                    None => reach.leaves = true,
+                }
+            }
+        }
+        reach
+    }
+
+    /// Whether an instruction lies in a loop.
+    pub(super) fn repeats(&self, index: usize, ends: &dyn Fn(usize) -> bool) -> bool {
+        self.reach(index, ends).reached.contains(&index)
+    }
+
+    /// Whether one of these instructions lies in a loop.
+    pub(super) fn has_loop(&self, reached: &BTreeSet<usize>, ends: &dyn Fn(usize) -> bool) -> bool {
+        let goes_back =
+            |index: usize| self.jumps(index).is_some_and(|to| to.iter().flatten().any(|to| *to <= index));
+        reached.iter().any(|index| goes_back(*index) && self.repeats(*index, ends))
+    }
+
+    fn at(&self, address: u64) -> Option<usize> {
+        self.code.binary_search_by_key(&address, Instruction::ip).ok()
+    }
+
+    fn behind(&self, index: usize) -> Option<usize> {
+        self.at(self.code[index].next_ip())
+    }
+
+    /// Where an instruction goes, if it is a jump or a return. A target outside the function is `None`.
+    fn jumps(&self, index: usize) -> Option<Vec<Option<usize>>> {
+        let instruction = &self.code[index];
+        let target = || self.at(instruction.near_branch_target());
+        Some(match instruction.flow_control() {
+            FlowControl::UnconditionalBranch if is_near_branch(instruction) => vec![target()],
+            FlowControl::ConditionalBranch => vec![self.behind(index), target()],
+            FlowControl::IndirectBranch if self.is_switch(index) => {
+                let begins_block = |index: &usize| self.code[index - 1].flow_control() != FlowControl::Next;
+                (1..self.code.len()).filter(begins_block).map(Some).collect()
+            }
+            FlowControl::UnconditionalBranch | FlowControl::IndirectBranch | FlowControl::Return => {
+                vec![None]
+            }
+            _ => return None,
+        })
+    }
+
+    /// A jump table holds distances, so its jump follows the sum of two registers.
+    fn is_switch(&self, index: usize) -> bool {
+        let before = index.checked_sub(1).map(|index| &self.code[index]);
+        before.is_some_and(|sum| {
+            sum.mnemonic() == Mnemonic::Add
+                && sum.op1_kind() == OpKind::Register
+                && sum.op0_register() == self.code[index].op0_register()
+        })
+    }
+}
