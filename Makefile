@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-pause every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages kernels clippy style lint docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-docs test-pause every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates kernels clippy style lint docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -20,9 +20,12 @@ check: setup style ## format, lints, tidiness and the fast tests
 	@scripts/test --profile fast
 
 test: setup ## the tests of CI; after a change of the code that patches, patchers are killed after each of their system calls
+	@scripts/test-demos chain $(BESIDE_DEMOS) test-docs
 	@if scripts/every-call due; then export SUTURE_TEST_EVERY_CALL=1; fi; scripts/test
+
+test-docs:
+	$(CARGO) test --profile $(PROFILE) --workspace --no-run --quiet
 	$(CARGO) test --profile $(PROFILE) --workspace --doc --quiet
-	@scripts/test-demos $(BESIDE_DEMOS)
 
 test-pause: setup ## the tests that stop processes, with the program as it is shipped
 	@PROFILE=release scripts/test --test livepatch --test cli
@@ -138,6 +141,9 @@ packages: ## tries twenty daemons of the distribution: can they be patched as sh
 	$(CARGO) build --quiet --release --package suture --package suture-bench
 	@programs=$${CARGO_TARGET_DIR:-target}/release; $$programs/suture-bench --suture $$programs/suture packages --directory $(CACHE)/packages
 
+updates: ## tries security fixes of Rust crates in small daemons: do they go live by `cargo update` (ten minutes); ONLY="bytes h2"
+	@programs=$$(scripts/build suture suture-bench); $$programs/suture-bench --suture $$programs/suture updates --directory $(CACHE)/updates $(ONLY)
+
 kernels: ## patches services on the oldest and the newest kernel of the Debian archives, and under their restrictions (some minutes)
 	$(CARGO) build --quiet --release --package suture
 	@scripts/kernels
@@ -147,6 +153,7 @@ clippy:
 
 style: clippy
 	$(CARGO) fmt --all --check
+	rustfmt --edition 2024 --check benches/updates/services/*.rs
 	$(CARGO) xtask tidy
 
 lint: style ## format, lints, tidiness, scripts, dependencies

@@ -1,7 +1,7 @@
 //! Measures the figures in the documentation.
 //!
 //! The machine is shared, so each figure is printed beside a baseline from the same run. Only the
-//! leak check (`cycles`) and the restarts of `fleet` assert anything.
+//! leak check (`cycles`), `updates` and the restarts of `fleet` assert anything.
 #![expect(clippy::cast_precision_loss, reason = "times that people read have no 53 bits")]
 
 mod agent;
@@ -17,6 +17,7 @@ mod pauses;
 mod program;
 mod statements;
 mod stats;
+mod updates;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -76,6 +77,14 @@ enum What {
         /// Only these packages
         names: Vec<String>,
     },
+    /// Which security fixes of Rust crates go live by `cargo update`
+    Updates {
+        /// Where sources and builds stay
+        #[arg(long)]
+        directory: PathBuf,
+        /// Only these crates
+        names: Vec<String>,
+    },
     /// Apply and revert again and again on a loaded target, and see that nothing is lost
     Cycles {
         /// How often
@@ -104,6 +113,7 @@ fn main() -> ExitCode {
         What::Statements => statements::measure(),
         What::Audit { directory } => audit::measure(suture, directory),
         What::Packages { directory, names } => packages::measure(suture, directory, names),
+        What::Updates { directory, names } => updates::measure(suture, directory, names),
         What::Cycles { count, mode } => cycles::measure(suture, *count, mode.as_deref()),
     };
     match measured {
