@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-docs test-pause every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates kernels clippy style lint docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-deep test-docs test-pause every-call real demo agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates kernels clippy style lint docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -20,8 +20,12 @@ check: setup style ## format, lints, tidiness and the fast tests
 	@scripts/test --profile fast
 
 test: setup ## the tests of CI; after a change of the code that patches, patchers are killed after each of their system calls
-	@scripts/test-demos chain $(BESIDE_DEMOS) test-docs
+	@scripts/test-demos test-docs $(BESIDE_DEMOS)
 	@if scripts/every-call due; then export SUTURE_TEST_EVERY_CALL=1; fi; scripts/test
+
+test-deep: setup ## the slow tests that CI leaves out, and those of the demo chain (ten minutes)
+	@DEEP=1 scripts/test
+	@$(MAKE) --no-print-directory test-chain
 
 test-docs:
 	$(CARGO) test --profile $(PROFILE) --workspace --no-run --quiet
@@ -53,7 +57,8 @@ test-chain: chain ## runs validators, and patches them live (a minute)
 # As a wrapper of `build`, clippy uses the compiled dependencies. `cargo clippy` would check them all again.
 lint-chain: ## format and lints of the demo chain
 	cd demo/chain && $(CARGO) fmt --check
-	$(CHAIN) RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings $(CARGO) build --quiet --locked --workspace --all-targets
+	@mkdir -p target/chain
+	$(CHAIN) RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings flock $(CURDIR)/target/chain/lock $(CARGO) build --quiet --locked --workspace --all-targets
 
 drill: setup ## all drills on seven validators under load, and a plot in demo/out/drill (ten minutes); ONLY="good-patch partition"
 	@demo/run --drill $(ONLY)
