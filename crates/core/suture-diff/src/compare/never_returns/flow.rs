@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpKind};
+use petgraph::algo::kosaraju_scc;
+use petgraph::graph::{DiGraph, NodeIndex};
 
 use crate::fields::is_near_branch;
 use crate::referent::{self, Meaning};
@@ -72,11 +74,7 @@ impl<'d> Flow<'d> {
     pub(super) fn reach(&self, start: usize, ends: &dyn Fn(usize) -> bool) -> Reach {
         let (mut reach, mut open) = (Reach::default(), vec![start]);
         while let Some(index) = open.pop() {
-            if self.is_call(index) && ends(index) || self.code[index].flow_control() == FlowControl::Exception
-            {
-                continue;
-            }
-            for next in self.jumps(index).unwrap_or_else(|| vec![self.behind(index)]) {
+            for next in self.successors(index, ends) {
                 match next {
                     Some(next) => open.extend(reach.reached.insert(next).then_some(next)),
                     None => reach.leaves = true,
@@ -86,16 +84,21 @@ impl<'d> Flow<'d> {
         reach
     }
 
-    /// Whether an instruction lies in a loop.
-    pub(super) fn repeats(&self, index: usize, ends: &dyn Fn(usize) -> bool) -> bool {
-        self.reach(index, ends).reached.contains(&index)
+    /// The instructions that lie in loops.
+    pub(super) fn loops(&self, ends: &dyn Fn(usize) -> bool) -> BTreeSet<usize> {
+        let edges = (0..self.code.len())
+            .flat_map(|from| self.successors(from, ends).into_iter().flatten().map(move |to| (from, to)));
+        let graph = DiGraph::<(), (), usize>::from_edges(edges);
+        let mut cycles = kosaraju_scc(&graph);
+        cycles.retain(|cycle| cycle.len() > 1 || graph.contains_edge(cycle[0], cycle[0]));
+        cycles.into_iter().flatten().map(NodeIndex::index).collect()
     }
 
-    /// Whether one of these instructions lies in a loop.
-    pub(super) fn has_loop(&self, reached: &BTreeSet<usize>, ends: &dyn Fn(usize) -> bool) -> bool {
-        let goes_back =
-            |index: usize| self.jumps(index).is_some_and(|to| to.iter().flatten().any(|to| *to <= index));
-        reached.iter().any(|index| goes_back(*index) && self.repeats(*index, ends))
+    fn successors(&self, index: usize, ends: &dyn Fn(usize) -> bool) -> Vec<Option<usize>> {
+        if self.is_call(index) && ends(index) || self.code[index].flow_control() == FlowControl::Exception {
+            return Vec::new();
+        }
+        self.jumps(index).unwrap_or_else(|| vec![self.behind(index)])
     }
 
     fn at(&self, address: u64) -> Option<usize> {

@@ -59,10 +59,7 @@ impl<'s, 'b, 'd> Lasting<'s, 'b, 'd> {
 
     /// Whether a Rust thread begins with the function, and has a loop there.
     pub(crate) fn is_loop_of_thread(&self, function: EntityId) -> bool {
-        let has_loop = |flow: Flow<'_>| {
-            let ends = |call: usize| self.ends(&flow, call, 0);
-            flow.has_loop(&flow.reach(flow.entry, &ends).reached, &ends)
-        };
+        let has_loop = |flow: Flow<'_>| !flow.loops(&|call| self.ends(&flow, call, 0)).is_empty();
         self.name(function).ends_with(THREAD_START) && Flow::read(self.side, function).is_some_and(has_loop)
     }
 
@@ -103,10 +100,11 @@ impl<'s, 'b, 'd> Lasting<'s, 'b, 'd> {
         let calls = || reach.reached.iter().copied().filter(|at| flow.is_call(*at));
         let goes_on = |call: usize| matches!(flow.calls.get(&call), Some(Callee::Own(id)) if self.sequel(*id, depth + 1) == Sequel::Loops);
         // A function that fails in the end may first have a loop of its own, but one without calls.
+        let loops = flow.loops(&ends);
         let has_loop = if calls().any(ends) {
-            calls().any(|call| goes_on(call) || flow.repeats(call, &ends))
+            calls().any(|call| goes_on(call) || loops.contains(&call))
         } else {
-            flow.has_loop(&reach.reached, &ends)
+            !loops.is_disjoint(&reach.reached)
         };
         match (has_loop, is_rust) {
             (true, _) => Sequel::Loops,
@@ -162,7 +160,7 @@ impl BlockOn<'_, '_, '_, '_> {
         let is_park = |name: &str| name.ends_with("::park") && (is_within || name.contains("::runtime::"));
         let mut parks =
             flow.loaded.iter().any(|own| matches!(own, Callee::Own(id) if is_park(&lasting.name(*id))));
-        let mut waiting = Vec::new();
+        let (loops, mut waiting) = (flow.loops(&ends), Vec::new());
         for (call, callee) in &flow.calls {
             let Callee::Own(callee) = *callee else { continue };
             let name = lasting.name(callee);
@@ -170,10 +168,8 @@ impl BlockOn<'_, '_, '_, '_> {
             let is_own = self.own.is_some_and(|own| name.starts_with(own))
                 || depth == 0 && name.ends_with("{{closure}}");
             if is_park(&name) {
-                parks |= flow.repeats(*call, &ends);
-            } else if (is_within || is_block_on || is_own)
-                && !name.contains("drop")
-                && !flow.repeats(*call, &ends)
+                parks |= loops.contains(call);
+            } else if (is_within || is_block_on || is_own) && !name.contains("drop") && !loops.contains(call)
             {
                 waiting.push((*call, self.below(callee, is_within || is_block_on, depth + 1)));
             }
