@@ -36,6 +36,9 @@ struct Update {
     /// More dependencies.
     #[serde(default)]
     others: Vec<String>,
+    /// Whether both builds are known to crash without a patch.
+    #[serde(default)]
+    crashes: bool,
 }
 
 /// Prints a row for each of the `chosen` crates, or for all. Builds stay in `directory`, and are made only once.
@@ -139,8 +142,9 @@ impl Trial<'_> {
     }
 
     fn try_live(&self) -> Result<String, Failure> {
-        let Ok((mut daemon, [before, after])) = self.start() else {
-            return Ok("not tried: it crashes without a patch".to_owned());
+        let (mut daemon, [before, after]) = match self.start() {
+            Err(_) if self.update.crashes => return Ok("not tried: it crashes without a patch".to_owned()),
+            started => started?,
         };
         for (verb, expected) in [("apply", &after), ("revert", &before), ("apply", &after)] {
             let mut command = self.suture();

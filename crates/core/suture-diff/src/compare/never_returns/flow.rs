@@ -84,6 +84,13 @@ impl<'d> Flow<'d> {
         reach
     }
 
+    /// Whether no path ends at all, not even at a trap.
+    pub(super) fn is_endless(&self) -> bool {
+        let reach = self.reach(self.entry, &|_| false);
+        let goes_on = |index: &usize| self.code[*index].flow_control() != FlowControl::Exception;
+        !reach.leaves && !reach.reached.is_empty() && reach.reached.iter().all(goes_on)
+    }
+
     /// The instructions that lie in loops.
     pub(super) fn loops(&self, ends: &dyn Fn(usize) -> bool) -> BTreeSet<usize> {
         let edges = (0..self.code.len())

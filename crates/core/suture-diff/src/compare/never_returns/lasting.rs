@@ -85,6 +85,8 @@ impl<'s, 'b, 'd> Lasting<'s, 'b, 'd> {
         if is_of_std && !name.ends_with(THREAD_START) {
             return if flow.can_return() || name.ends_with("::process::exit") {
                 Sequel::Returns
+            } else if flow.is_endless() {
+                Sequel::Loops
             } else {
                 Sequel::Fails
             };
