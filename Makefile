@@ -115,7 +115,7 @@ bench: setup ## the figures that the documents quote (about forty minutes; the f
 	  $$bench fleet --directory $${CARGO_TARGET_DIR:-target}; \
 	  $$bench audit --directory $${CARGO_TARGET_DIR:-target}
 	$(CARGO) bench --quiet --package suture-policy --bench decision
-	$(CARGO) bench --quiet --package suture-gates --bench judge
+	$(CARGO) bench --quiet --package suture-fleet --bench judge
 	$(CARGO) bench --quiet --package suture-sim --bench figures
 	@$(MAKE) --no-print-directory bench-chain
 	@PROFILE=release demo/run --drill slow-patch stalling-patch

@@ -3,7 +3,7 @@
 mod agent;
 mod bad_patches;
 #[expect(dead_code, reason = "the tests of the store use the rest")]
-#[path = "../../crates/system/suture-fleet-store/tests/store/cluster.rs"]
+#[path = "../../crates/apps/suture-server/tests/store/cluster.rs"]
 mod cluster;
 mod exposure;
 mod history;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use suture_gates::{Arms, Gates, History, PlanFile};
+use suture_fleet::gates::{Arms, Gates, History, PlanFile};
 use suture_signals::exposition::Selector;
 use suture_signals::resp::Reply;
 

@@ -24,14 +24,14 @@ use suture_case::table::{Table, built_in};
 use suture_case::timeline::Timeline;
 use suture_case::{Case, CaseError, classify, epss, kev};
 
+use suture_bundle::dossier::{Dossier, Format, Paper, Rendering};
 use suture_bundle::{Bundle, Contents};
 use suture_channel::name::Kind;
 use suture_channel::{Lifetime, PublicKey, Recipients, padded_archive, show_root};
 use suture_delta::format;
-use suture_delta::inspect;
 use suture_diff::Options;
 use suture_diff::compare::{Debug, compare};
-use suture_dossier::{Dossier, Format, Paper, Rendering};
+use suture_diff::inspect;
 use suture_elf::Build;
 use suture_elf::debug::{DebugInfo, DebugSections};
 use suture_policy::{Pack, Source, example};
@@ -215,15 +215,16 @@ pub fn dossier_read(text: &[u8]) {
             return check_sentence(&error.to_string());
         }
     };
-    for finding in suture_dossier::lint(&dossier, Some(&[])) {
+    for finding in suture_bundle::dossier::lint(&dossier, Some(&[])) {
         check_sentence(&finding.asks);
     }
     let rendering = Rendering { dossier: &dossier, source: "", bundle: "" };
     for paper in [Paper::Dossier, Paper::Runbook] {
-        suture_dossier::render(&rendering, paper, Format::Html).expect("the templates fit every dossier");
+        suture_bundle::dossier::render(&rendering, paper, Format::Html)
+            .expect("the templates fit every dossier");
     }
-    let draft = suture_dossier::Draft { earlier: Some(&dossier.answers), ..Default::default() };
-    Dossier::parse(&suture_dossier::draft(&draft)).expect("a draft is a dossier");
+    let draft = suture_bundle::dossier::Draft { earlier: Some(&dossier.answers), ..Default::default() };
+    Dossier::parse(&suture_bundle::dossier::draft(&draft)).expect("a draft is a dossier");
 }
 
 /// Parses the bytes as each channel format: TUF root, padded archive, names, keys and recipients.

@@ -1,7 +1,7 @@
 //! What the server reads about its database and its load balancer.
 
-use suture_traffic::haproxy::tables;
-use suture_traffic::nginx::upstreams::Upstreams;
+use suture_server::traffic::haproxy::tables;
+use suture_server::traffic::nginx::upstreams::Upstreams;
 
 /// Reads the bytes as a database URL, an answer of HAProxy and a file of nginx.
 ///
@@ -9,7 +9,7 @@ use suture_traffic::nginx::upstreams::Upstreams;
 /// If draining a server of nginx has no effect, or can't be undone exactly.
 pub fn server_texts(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
-    let _ = (suture_fleet_store::Url::parse(&text), tables::servers(&text), tables::activities(&text));
+    let _ = (suture_server::database::Url::parse(&text), tables::servers(&text), tables::activities(&text));
     let _ = tables::stick_tables(&text);
     let before = Upstreams::parse(&text);
     let drained = before.drained("a");

@@ -6,6 +6,10 @@
 @says("A patch that no rule below forbids may run.")
 permit (principal is Node, action in [Action::"run", Action::"activate"], resource);
 
+@id("updates-install")
+@says("A full update that no rule below forbids may be installed.")
+permit (principal is Node, action == Action::"install", resource);
+
 @id("commanders-publish")
 @says("Commanders and authors put patches into the channel.")
 permit (principal, action == Action::"publish", resource)
@@ -96,7 +100,7 @@ when { context.patch.class == Class::"replicated" && context.switch != Switch::"
 @id("replicated-at-agreed-point")
 @says("A patch that changes replicated behaviour takes effect at one point that the whole group has agreed on.")
 @needs("a point of activation that the group has agreed on")
-forbid (principal, action == Action::"activate", resource)
+forbid (principal, action in [Action::"activate", Action::"install"], resource)
 when { context.patch.class == Class::"replicated" }
 unless { context.agreed_point };
 
@@ -105,7 +109,7 @@ unless { context.agreed_point };
 @id("full-update-is-not-hot")
 @says("A change that the analysis refuses may not go into a running process.")
 @needs("a delta that the analysis calls hot, or the full update")
-forbid (principal, action in Action::"use", resource)
+forbid (principal, action in [Action::"run", Action::"activate", Action::"publish"], resource)
 when { context.patch.verdict == Verdict::"full-update" };
 
 @id("layouts-need-hooks")

@@ -8,6 +8,7 @@
 mod commands;
 mod cycles;
 mod documents;
+mod seam;
 mod source;
 mod tidy;
 mod withdrawn;

@@ -23,6 +23,18 @@ impl Source {
     }
 }
 
+/// One finding for each of `words` in the code of a file.
+pub(crate) fn find(file: &Source, words: &[&str], rule: &str) -> Vec<String> {
+    let is_code = |line: &str| !line.trim_start().starts_with("//");
+    let lines = file.code_lines().filter(|(_, line)| is_code(line));
+    lines
+        .flat_map(|(number, line)| {
+            let hits = words.iter().filter(move |word| line.contains(**word));
+            hits.map(move |word| format!("{}:{number}: `{word}`: {rule}", file.path))
+        })
+        .collect()
+}
+
 /// All files below the folders of the workspace whose name ends like this.
 pub(crate) fn files(root: &Path, ending: &str) -> Result<Vec<Source>, String> {
     let mut found = Vec::new();

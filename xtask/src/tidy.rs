@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::source::{self, Source};
-use crate::{cycles, documents};
+use crate::source::{self, Source, find};
+use crate::{cycles, documents, seam};
 
 /// Most lines of code in a file, tests at its end not counted.
 const FILE_LINES_MAX: usize = 500;
@@ -34,10 +34,11 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
     let manifests = source::files(root, "Cargo.toml")?;
     findings.extend(directions(&manifests));
     findings.extend(manifests.iter().flat_map(versions));
+    findings.extend(manifests.iter().flat_map(seam::dependencies));
     let files = source::files(root, ".rs")?;
     findings.extend(cycles::check(&files));
     for file in files {
-        for rule in [purity, unsafe_place, unfinished, documents::words_of_code] {
+        for rule in [purity, seam::names, unsafe_place, unfinished, documents::words_of_code] {
             findings.extend(rule(&file));
         }
         for rule in [length, module_docs, names] {
@@ -53,7 +54,7 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
 
 /// Checks dependency directions: all crates may use core, and only apps may use the simulator and
 /// system crates. A crate's folder is its layer. `suture-host` is above the other system crates, and
-/// `suture-fs` below them.
+/// `suture-os` below them.
 fn directions(manifests: &[Source]) -> Vec<String> {
     let layers: BTreeMap<&str, Layer> =
         manifests.iter().filter_map(|manifest| Some((name(manifest)?, Layer::of(&manifest.path)?))).collect();
@@ -72,7 +73,7 @@ fn directions(manifests: &[Source]) -> Vec<String> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Layer {
     Core,
-    Files,
+    Os,
     System,
     Host,
     Sim,
@@ -84,7 +85,7 @@ impl Layer {
         let mut folders = manifest.strip_prefix("crates/")?.split('/');
         match (folders.next()?, folders.next()?) {
             ("core", _) => Some(Self::Core),
-            ("system", "suture-fs") => Some(Self::Files),
+            ("system", "suture-os") => Some(Self::Os),
             ("system", "suture-host") => Some(Self::Host),
             ("system", _) => Some(Self::System),
             ("sim", _) => Some(Self::Sim),
@@ -137,17 +138,6 @@ fn unsafe_place(file: &Source) -> Vec<String> {
         return Vec::new();
     }
     find(file, &["unsafe {", "unsafe fn", "unsafe impl"], "`unsafe` belongs in suture-process")
-}
-
-fn find(file: &Source, words: &[&str], rule: &str) -> Vec<String> {
-    let is_code = |line: &str| !line.trim_start().starts_with("//");
-    let lines = file.code_lines().filter(|(_, line)| is_code(line));
-    lines
-        .flat_map(|(number, line)| {
-            let hits = words.iter().filter(move |word| line.contains(**word));
-            hits.map(move |word| format!("{}:{number}: `{word}`: {rule}", file.path))
-        })
-        .collect()
 }
 
 fn length(file: &Source) -> Option<String> {

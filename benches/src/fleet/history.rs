@@ -5,13 +5,13 @@ use std::time::Duration;
 use clap::Args;
 use jiff::Timestamp;
 use suture_audit_log::{Checkpoint, Frontier, Hash, Signer as _, Time};
+use suture_fleet::gates::PlanFile;
 use suture_fleet_api::act::{Act, Command, digest};
 use suture_fleet_api::node::MemoryAudit;
 use suture_fleet_api::record::{Record, RolloutRecord};
-use suture_fleet_store::{Lease, Store};
-use suture_gates::PlanFile;
 use suture_host::audit::log_key::LogKey;
 use suture_rollout::{Desired, Event, Generation, Node, Order, Term};
+use suture_server::database::{Lease, Store};
 
 use crate::Failure;
 

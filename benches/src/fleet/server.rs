@@ -8,8 +8,8 @@ use std::process::Command;
 use clap::ValueEnum;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use suture_fleet_store::Store;
 use suture_host::audit::log_key::LogKey;
+use suture_server::database::Store;
 use suture_transport::Endpoint;
 use tempfile::TempDir;
 

@@ -146,7 +146,7 @@ impl Setup<'_> {
         fcntl(&program, FcntlArg::F_SETFD(FdFlag::empty()))?;
         let mut bwrap = Command::new("bwrap");
         bwrap.env_clear().envs([("PATH", PATH), ("HOME", DIRECTORY)]).current_dir("/");
-        if suture_process::effective_uid() == 0 {
+        if suture_os::process::effective_uid() == 0 {
             bwrap.uid(NOBODY).gid(NOBODY);
         }
         bwrap.args(["--unshare-all", "--unshare-user", "--die-with-parent", "--new-session"]);
@@ -188,8 +188,8 @@ fn visible(path: &Path) -> Option<PathBuf> {
     let path = fs::canonicalize(path).ok().filter(|path| SYSTEM.iter().any(|top| path.starts_with(top)))?;
     let is_open =
         |found: fs::Metadata| found.mode() & 1 != 0 || found.uid() == NOBODY || found.gid() == NOBODY;
-    let is_reached =
-        suture_process::effective_uid() != 0 || path.ancestors().skip(1).flat_map(fs::metadata).all(is_open);
+    let is_reached = suture_os::process::effective_uid() != 0
+        || path.ancestors().skip(1).flat_map(fs::metadata).all(is_open);
     is_reached.then_some(path)
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::web::{Backend, Parts, Reply, Route};
 use jiff::Timestamp;
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{BadInput, Unavailable};
@@ -11,7 +12,6 @@ use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Peer, Receipt, RenewRequest};
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_transport::{Ca, csr_key_digest};
-use suture_web::{Backend, Parts, Reply, Route};
 use tokio::sync::{mpsc, watch};
 
 use crate::bundles;

@@ -4,17 +4,17 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::database::Store;
 use jiff::Timestamp;
 use suture_activation::NEGOTIATION_SYMBOL;
-use suture_authorization::{Authority, Patch, Use, authorize, refers_to};
-use suture_fleet::{Assessment, Bundle, Inquiry, Mixed, Mixing};
+use suture_authorization::{Authority, Patch, admit, authorize};
+use suture_fleet::{Assessment, Bundle, BundleSource, Mixed, Mixing};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{BadInput, NotFound, Unavailable};
 use suture_fleet_api::act::digest;
 use suture_fleet_api::view::Approvals;
-use suture_fleet_store::Store;
 use suture_host::trust::permission;
-use suture_rollout::{Class, Term};
+use suture_rollout::Term;
 use suture_trust::{Envelope, Predicate};
 
 const CACHE_BYTES_MAX: usize = 256 << 20;
@@ -30,7 +30,7 @@ pub(crate) struct Bundles {
     decisions: BTreeMap<String, (Instant, Assessment)>,
 }
 
-pub(crate) fn database_failed(error: &suture_fleet_store::Error) -> ApiError {
+pub(crate) fn database_failed(error: &crate::database::Error) -> ApiError {
     Unavailable.because(error.to_string())
 }
 
@@ -82,29 +82,19 @@ pub(crate) fn decide(
         |why: &dyn std::fmt::Display| BadInput.because(format!("the policy can't judge the bundle: {why}"));
     let lines =
         suture_trust::read_lines_for(statements, &authority.root).map_err(|error| undecided(&error))?;
-    let ask = |dark| {
-        authorize(authority, patch, &lines, &Use::Run { dark }, None, Timestamp::now())
-            .map_err(|error| undecided(&error))
-    };
-    let live = ask(false)?;
-    let (class, outcome) = match live.decision.class {
-        suture_policy::Class::Local => (Class::Local, live),
-        suture_policy::Class::Wire => (Class::Wire, live),
-        // Its plan installs it dark. Each node asks again when it has a point.
-        suture_policy::Class::Replicated => (Class::Replicated, ask(true)?),
-    };
+    let outcome = admit(patch, |wanted| authorize(authority, patch, &lines, wanted, None, Timestamp::now()));
+    let outcome = outcome.map_err(|error| undecided(&error))?;
     let present = outcome.verified.accepted.iter().filter(|accepted| !accepted.is_withdrawn);
     let present = present
         .map(|signed| format!("{} by {} ({})", signed.statement.kind(), signed.principal, signed.team));
-    let missing = if outcome.decision.allowed { Vec::new() } else { permission::missing(&outcome) };
-    let missing = missing.iter().map(|line| line.trim_start_matches("missing: ").to_owned());
+    let missing = if outcome.decision.allowed { Vec::new() } else { permission::reasons(&outcome, "") };
     let pauses = outcome.verified.accepted.iter().filter_map(|signed| match &signed.statement.predicate {
         Predicate::Rehearsed(result) => result.pause(),
         _ => None,
     });
     Ok(Assessment {
-        approvals: Approvals { present: present.collect(), missing: missing.collect() },
-        class,
+        approvals: Approvals { present: present.collect(), missing },
+        class: outcome.decision.class,
         pause: pauses.max(),
         mixing: mixing(patch),
         fix: patch.fix(),
@@ -121,7 +111,7 @@ fn mixing(patch: &Patch) -> Mixing {
             _ => Mixed::Always,
         },
         protocols: (before != after).then(|| (before.to_owned(), after.to_owned())),
-        negotiates: patch.deltas.iter().any(|(delta, _)| refers_to(delta, NEGOTIATION_SYMBOL)),
+        negotiates: patch.refers_to(NEGOTIATION_SYMBOL),
     }
 }
 
@@ -156,11 +146,7 @@ impl Bundles {
     }
 
     /// Writes the recent files again, after the database has lost entries.
-    pub(crate) fn store_again(
-        &self,
-        store: &mut Store,
-        lease: Term,
-    ) -> Result<(), suture_fleet_store::Error> {
+    pub(crate) fn store_again(&self, store: &mut Store, lease: Term) -> Result<(), crate::database::Error> {
         self.cache.iter().try_for_each(|(digest, bytes)| store.put(lease, &key(digest), bytes))
     }
 
@@ -170,13 +156,13 @@ impl Bundles {
 }
 
 /// Answers the questions of the fleet.
-pub(crate) struct Archive<'a> {
+pub(crate) struct StoredBundles<'a> {
     pub(crate) bundles: &'a mut Bundles,
     pub(crate) store: &'a mut Store,
     pub(crate) authority: &'a Authority,
 }
 
-impl Inquiry for Archive<'_> {
+impl BundleSource for StoredBundles<'_> {
     fn assess(&mut self, digest: &str, bundle: &Bundle) -> Result<Assessment, ApiError> {
         let Self { bundles, store, authority } = self;
         if let Some((_, known)) = bundles.decisions.get(digest).filter(|(at, _)| at.elapsed() < DECISION_LIFE)

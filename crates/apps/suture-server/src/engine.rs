@@ -5,13 +5,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
+use crate::database::Lease;
+use crate::web::Route;
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::Unavailable;
 use suture_fleet_api::exposure::ExposureView;
-use suture_fleet_store::Lease;
 use suture_host::Failure;
 use suture_rollout::Term;
-use suture_web::Route;
 use tokio::sync::{oneshot, watch};
 
 use crate::leader::{Interruption, Leader, Replica};

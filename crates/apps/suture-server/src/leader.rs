@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::database::{Error as StoreError, Lease, Store};
 use jiff::Timestamp;
 use suture_audit_log::Hash;
 use suture_fleet::{Facilities, Fleet};
 use suture_fleet_api::node::{DesiredState, Peer};
-use suture_fleet_store::{Error as StoreError, Lease, Store};
 use suture_host::audit::log_key::LogKey;
 use suture_rollout::Term;
 use tokio::sync::watch;

@@ -1,10 +1,10 @@
 //! The server of a fleet: runs its state machine against the database and the network.
 //!
 //! ```text
-//!  suture-web ─► backend ─┐           engine: one thread that holds the lease
+//!  web ────────► backend ─┐           engine: one thread that holds the lease
 //!                         ├─► jobs ─►   leader: Fleet ─► journal ─► database
 //!  workers ───────────────┘                └─► after the commit: answers and desired states
-//!   load balancer, Prometheus, notifications, snapshots
+//!   traffic, Prometheus, notify, snapshots
 //! ```
 //!
 //! The jobs that wait are committed together. Nothing leaves the server before its records are stored.
@@ -12,18 +12,22 @@
 
 mod backend;
 mod bundles;
+pub mod database;
 mod engine;
 mod init;
 mod journal;
 mod keys;
 mod leader;
 mod metrics;
+pub mod notify;
 mod old_entries;
 mod run;
 mod settings;
 mod snapshot;
+pub mod traffic;
 mod trust;
 mod upkeep;
+pub mod web;
 mod workers;
 
 pub use init::{Created, init};

@@ -7,10 +7,10 @@ use std::sync::atomic::Ordering;
 use std::thread::{self, JoinHandle};
 use std::{fs, io};
 
+use crate::database::Store;
 use jiff::Timestamp;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use suture_fleet::Facilities;
-use suture_fleet_store::Store;
 use suture_host::Failure;
 use suture_signals::Monitoring;
 use suture_transport::Ca;
@@ -87,12 +87,12 @@ pub fn run(path: &Path) -> Result<(), Failure> {
     let server =
         Arc::new(Server { engine: engine.handle.clone(), ca, certificate_life: settings.certificate_life });
     if let Some(listener) = metrics {
-        runtime.spawn(suture_web::serve_metrics(listener, server.clone()));
+        runtime.spawn(crate::web::serve_metrics(listener, server.clone()));
     }
     // The first random key takes as long as reading a snapshot, so both happen at once.
     threads.push(start(&engine.handle, move |_| {
         match server.ca.server_config(&settings.names, Timestamp::now()) {
-            Ok(tls) => runtime.block_on(suture_web::serve(listener, tls, server)),
+            Ok(tls) => runtime.block_on(crate::web::serve(listener, tls, server)),
             Err(error) => tracing::error!(%error, "the server has no certificate"),
         }
     }));
@@ -121,17 +121,17 @@ fn start(engine: &Arc<Handle>, work: impl FnOnce(&Arc<Handle>) + Send + 'static)
 /// The clients of other services. None has connected yet.
 struct Services {
     monitoring: Arc<Monitoring>,
-    balancer: Option<Box<dyn suture_traffic::Balancer>>,
-    notifiers: Vec<suture_notify::Notifier>,
+    balancer: Option<Box<dyn crate::traffic::Balancer>>,
+    notifiers: Vec<crate::notify::Notifier>,
 }
 
 impl Services {
     fn of(settings: &Settings) -> Result<Self, Box<dyn std::error::Error>> {
         let monitoring =
             Arc::new(Monitoring::new(settings.prometheus.as_deref(), settings.alertmanager.as_deref())?);
-        let balancer = settings.traffic.as_ref().map(suture_traffic::Settings::open).transpose()?;
+        let balancer = settings.traffic.as_ref().map(crate::traffic::Settings::open).transpose()?;
         let notifiers: Vec<_> =
-            settings.notify.iter().map(suture_notify::Settings::open).collect::<Result<_, _>>()?;
+            settings.notify.iter().map(crate::notify::Settings::open).collect::<Result<_, _>>()?;
         let mut receivers = std::collections::BTreeSet::new();
         if !notifiers.iter().all(|notifier| receivers.insert(notifier.id())) {
             return Err("two [[notify]] tables have the same receiver; merge them".into());

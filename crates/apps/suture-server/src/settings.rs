@@ -26,9 +26,9 @@ pub(crate) struct Settings {
     pub(crate) certificate_life: Duration,
     pub(crate) prometheus: Option<String>,
     pub(crate) alertmanager: Option<String>,
-    pub(crate) traffic: Option<suture_traffic::Settings>,
+    pub(crate) traffic: Option<crate::traffic::Settings>,
     #[serde(default)]
-    pub(crate) notify: Vec<suture_notify::Settings>,
+    pub(crate) notify: Vec<crate::notify::Settings>,
     #[serde(default)]
     pub(crate) roles: Roles,
 }

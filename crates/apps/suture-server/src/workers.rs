@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use crate::notify::Notifier;
+use crate::traffic::Balancer;
 use suture_fleet::{Fleet, Question, TrafficTask};
-use suture_notify::Notifier;
 use suture_signals::Monitoring;
-use suture_traffic::Balancer;
 
 use crate::engine::Handle;
 use crate::old_entries;
@@ -63,7 +63,7 @@ pub(crate) fn steer_traffic(engine: &Handle, balancer: &dyn Balancer) -> ! {
 /// Returns whether the task has worked, or `None` if this replica doesn't lead.
 fn report<T: Send + 'static>(
     engine: &Handle,
-    outcome: Result<T, suture_traffic::Error>,
+    outcome: Result<T, crate::traffic::Error>,
     node: &str,
     done: fn(&mut Fleet, &str, T),
 ) -> Option<bool> {
@@ -111,7 +111,7 @@ pub(crate) fn notify(engine: &Handle, fleet: &str, notifier: &Notifier) -> ! {
 }
 
 /// Returns `None` if this replica doesn't lead.
-fn deliver(engine: &Handle, fleet: &str, notifier: &Notifier) -> Option<Result<(), suture_notify::Error>> {
+fn deliver(engine: &Handle, fleet: &str, notifier: &Notifier) -> Option<Result<(), crate::notify::Error>> {
     let receiver = notifier.id();
     let begun = engine.ask(move |leader| {
         leader.cursor(&receiver).map(|from| (from, leader.journal.page(None, Some(from))))

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use suture_audit_log::Outcome;
 use suture_host::Failure;
+use suture_host::engine::native::row::Row;
 use suture_host::failure::Kind;
-use suture_host::operation::row::Row;
 use suture_livepatch::outcome::End;
 
 /// The exit code of `suture`.

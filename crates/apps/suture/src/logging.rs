@@ -13,7 +13,7 @@ const VARIABLE: &str = "SUTURE_LOG";
 pub(crate) fn start(arguments: &Arguments) {
     let (verbose, is_server) = (arguments.verbose, matches!(arguments.command, Command::Server(_)));
     let level = match verbose {
-        0 if is_server => "warn,suture_server=info,suture_web=info",
+        0 if is_server => "warn,suture_server=info",
         0 => "warn",
         1 => "info",
         2 => "debug",

@@ -9,7 +9,6 @@
 //! Data goes to stdout and diagnostics to stderr. The decision logic is in the library crates.
 #![forbid(unsafe_code)]
 
-mod agent;
 mod args;
 mod audit;
 mod commands;

@@ -88,7 +88,7 @@ impl Kind {
                 "<h2>Which versions",
             ]),
             Self::Paper => has(&["content=\"suture\"", "# Runbook: ", "| Consensus class |"]),
-            Self::Report => has(&[suture_report::MARK, "\"time_to_protect\":["]),
+            Self::Report => has(&[suture_fleet::report::MARK, "\"time_to_protect\":["]),
         }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+pub use suture_patch::PatchState;
 use suture_patch::{Part, Relation, relate};
 
 /// A bundle, or a single delta, that could be applied.
@@ -22,13 +23,13 @@ pub struct Bundle {
     pub data: DataBoundary,
     /// How a server may switch it on. Only agents in a fleet read it.
     #[serde(default)]
-    pub road: Road,
+    pub road: SwitchOn,
 }
 
 /// How a server may switch a patch on. Its consensus class decides that.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Road {
+pub enum SwitchOn {
     /// On any node at any time: it is `local` or `wire`.
     #[default]
     Stages,
@@ -133,32 +134,6 @@ pub struct Origin {
     pub age: Duration,
     /// A hash of its arguments, unless it has overwritten them.
     pub arguments: Option<u64>,
-}
-
-/// Which code runs where a patch is applied.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum PatchState {
-    /// It is not applied.
-    Absent,
-    /// The new code.
-    On,
-    /// The old code.
-    Off,
-    /// Mixed: an operation was interrupted, or some of the deltas are missing.
-    Partly,
-}
-
-impl PatchState {
-    /// In one word, for people.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Absent => "not patched",
-            Self::On => "on",
-            Self::Off => "off",
-            Self::Partly => "partly on",
-        }
-    }
 }
 
 impl Bundle {
@@ -340,7 +315,7 @@ mod tests {
             deltas: Vec::new(),
             verdict: Verdict::Allowed,
             data: DataBoundary::default(),
-            road: Road::Stages,
+            road: SwitchOn::Stages,
         };
         let names =
             ["fix-2.bundle", "fix-02a.bundle", "fix-10.bundle", "fix-2026-9.bundle", "fix-2026-12.bundle"];

@@ -27,13 +27,13 @@ mod signals;
 mod signers;
 mod status;
 
-pub use catalog::{Bundle, DataBoundary, Delta, Origin, PatchState, Process, Road, Verdict};
+pub use catalog::{Bundle, DataBoundary, Delta, Origin, PatchState, Process, SwitchOn, Verdict};
 pub use health::{Check, Probe};
 pub use link::{
     FIRST_REPORT_WAIT, Sequence, calls_for_report, is_news, reconnect_delay, renewal_delay, report_interval,
 };
 pub use machine::Agent;
-pub use messages::{Child, Effect, End, Goal, Input, Order, Outcome, ProcessRefusal, Report};
+pub use messages::{Child, Effect, End, Goal, Input, Order, Outcome, Refusal, Report};
 pub use saved_state::{Memory, MemoryError};
 pub use settings::{
     CheckpointMethod, CheckpointSettings, EtcdLogin, GroupMetrics, GroupPreset, GroupSettings, HandOver,

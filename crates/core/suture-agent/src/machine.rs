@@ -16,7 +16,7 @@ use self::ends::Counted;
 pub(crate) use self::ends::Harm;
 use self::roles::{Life, Place};
 use crate::catalog::{Bundle, Process, Verdict, relate_all};
-use crate::messages::{Effect, Goal, Input, Order, Outcome, ProcessRefusal, Report};
+use crate::messages::{Effect, Goal, Input, Order, Outcome, Refusal, Report};
 use crate::probation::{Blame, Trial};
 use crate::saved_state::Memory;
 use crate::settings::{GroupSettings, Settings, Wanted};
@@ -26,8 +26,6 @@ const RETRY_FIRST: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_mins(10);
 /// A fleet waits for each node that rolls back.
 const RETRY_ROLLBACK_MAX: Duration = Duration::from_secs(10);
-/// The refusal code for a process that has exited in the meantime.
-const GONE: &str = "gone";
 
 /// The agent's record of one process.
 #[derive(Debug, Clone)]
@@ -45,7 +43,7 @@ pub(crate) struct TrackedProcess {
 /// A refusal and the time of the next retry.
 #[derive(Debug, Clone)]
 pub(crate) struct Refused {
-    pub(crate) refusal: ProcessRefusal,
+    pub(crate) refusal: Refusal,
     attempts: u32,
     until: Duration,
 }
@@ -246,7 +244,7 @@ impl Agent {
         let is_awaited = self.in_fleet() && !matches!(order.goal, Goal::Apply { .. });
         let pause_max = if is_awaited { RETRY_ROLLBACK_MAX } else { RETRY_MAX };
         let mut is_done = false;
-        for Outcome { pid, refusal } in outcomes {
+        for Outcome { pid, refusal, .. } in outcomes {
             let Some(known) = self.processes.get_mut(&pid) else { continue };
             let Some(refusal) = refusal else {
                 known.refusals.remove(&order.bundle);
@@ -257,7 +255,7 @@ impl Agent {
                 continue;
             };
             // The exit is reported by a separate input.
-            if refusal.code == GONE {
+            if refusal.is_gone() {
                 continue;
             }
             let before = known.refusals.get(&order.bundle);

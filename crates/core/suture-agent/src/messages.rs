@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+pub use suture_patch::{Goal, Outcome, Refusal};
+
 use crate::catalog::{Bundle, Process};
 use crate::health::Check;
 use crate::settings::Settings;
@@ -83,26 +85,6 @@ pub struct Child {
     pub end: End,
 }
 
-/// The result of an order for one process.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Outcome {
-    /// Its id.
-    pub pid: i32,
-    /// The refusal, if the operation was not carried out.
-    pub refusal: Option<ProcessRefusal>,
-}
-
-/// Why a process was not operated on.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ProcessRefusal {
-    /// A stable error code.
-    pub code: String,
-    /// The reason.
-    pub why: String,
-    /// Advice for the user.
-    pub help: Option<String>,
-}
-
 /// An action for the caller to execute.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {
@@ -141,22 +123,6 @@ pub struct Order {
     pub goal: Goal,
     /// In which processes.
     pub pids: Vec<i32>,
-}
-
-/// The state that an order should reach.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Goal {
-    /// The old code runs. It comes first: it is how a bad patch is stopped.
-    Off,
-    /// The patch is reverted.
-    Revert,
-    /// The patch is applied, and runs unless it is `dark`.
-    Apply {
-        /// Whether the old code goes on running.
-        dark: bool,
-        /// Whether it takes the place of older patches in the same stop.
-        replace: bool,
-    },
 }
 
 /// A message for the operator.

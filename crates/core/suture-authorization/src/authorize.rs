@@ -1,6 +1,7 @@
 //! Builds the policy request for a patch and evaluates it.
 
 use jiff::Timestamp;
+use suture_patch::Method;
 use suture_policy::{
     CaseFacts, Class, Decision, Facts, PatchFacts, PolicyRequest, RequestError, RequestKind, Switch, decide,
 };
@@ -14,7 +15,7 @@ use crate::{Authority, Gaps, Patch, facts, statements};
 /// The intended use of a patch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Use {
-    /// It is put into processes of this node; its code runs at once unless it stays dark.
+    /// It is put into processes of this node; its code runs at once unless it stays dark. A full update is installed.
     Run {
         /// Whether its code stays off.
         dark: bool,
@@ -101,7 +102,7 @@ pub fn authorize(
         authors: Vec::new(),
     };
     let statements = statements::statements(&verified, patch, now);
-    let ask = ask(authority, wanted);
+    let ask = ask(authority, patch.method, wanted);
     let principals = authority.principals(now);
     let request =
         PolicyRequest { ask: &ask, facts: &facts, statements: &statements, principals: &principals };
@@ -132,9 +133,12 @@ pub fn authorize(
     })
 }
 
-fn ask(authority: &Authority, wanted: &Use) -> RequestKind {
+fn ask(authority: &Authority, method: Method, wanted: &Use) -> RequestKind {
     let node = authority.node.clone();
     match wanted {
+        Use::Run { .. } if method.is_update() => {
+            RequestKind::Install { node, agreed_point: method == Method::UpdateAtPoint }
+        }
         Use::Run { dark } => RequestKind::Run { node, switch: if *dark { Switch::Dark } else { Switch::On } },
         // A single machine cannot establish a group-wide activation point.
         Use::Activate => RequestKind::Activate { node, agreed_point: false },

@@ -13,7 +13,6 @@ use suture_policy::{
     RouteDecision, Score, Severity, Verdict, route,
 };
 
-use crate::patch::policy_class;
 use crate::statements::moment;
 
 /// The team of a case that no team has taken.
@@ -169,9 +168,9 @@ fn of_delta(delta: &DeltaSummary, found: &Classification) -> PatchFacts {
 /// A patch of which only the consensus class is known.
 fn class_only_facts(found: &Classification) -> PatchFacts {
     // Without a delta it is what the author declares, or else the strictest.
-    let declared = found.class.declared.map(policy_class);
+    let declared = found.class.declared;
     let unseen = declared.unwrap_or(Class::Replicated);
-    let computed = found.class.computed.as_ref().map_or(unseen, |computed| policy_class(computed.class));
+    let computed = found.class.computed.as_ref().map_or(unseen, |computed| computed.class);
     PatchFacts {
         digest: NO_DELTA.to_owned(),
         verdict: Verdict::Hot,

@@ -11,27 +11,28 @@
 //! depends on the other. This crate combines a patch, its statements and the trust directory into
 //! one request. It is the same for the command line, the agent and an auditor who replays the log.
 //!
-//! All patch facts are computed from the deltas, never taken from the bundle's claims. Only the
+//! All patch facts are computed from the payloads, never taken from the bundle's claims. Only the
 //! declared consensus class comes from the author. It can only tighten the rules, unless someone
 //! else accepts a laxer class.
 //!
 //! The crate does no I/O: callers supply bytes and the time.
 #![forbid(unsafe_code)]
 
+mod admission;
 mod authority;
 mod authorize;
 mod case;
 mod facts;
-mod footprint;
 mod patch;
 mod refusal;
 mod statements;
 mod unverifiable;
 
+pub use admission::{admit, undecided};
 pub use authority::{Authority, AuthorityError, AuthorityFiles, NODE_BYTES_MAX, rules_digest};
 pub use authorize::{Authorization, AuthorizeError, Use, authorize};
 pub use case::{CaseView, Routed, Rules, route_of, view};
-pub use facts::{because, class, refers_to, touches, unseen};
+pub use facts::{because, class, touches, unseen};
 pub use patch::{Gaps, Patch, PatchError};
 pub use refusal::ActiveRefusal;
 pub use unverifiable::UnverifiableLines;

@@ -1,23 +1,18 @@
-//! Parses a patch file: a bundle or a bare delta.
+//! Parses a patch file: a bundle or a bare payload.
 
 use std::collections::BTreeMap;
 use std::str::FromStr as _;
 
+use suture_bundle::dossier::{Compatibility, Dossier, lint};
 use suture_bundle::{
-    Bundle, BundleError, BundledDelta, Contents, ContentsError, Facts, begins_like_a_bundle,
+    Bundle, BundleError, Contents, ContentsError, Facts, Payload, PayloadError, begins_like_a_bundle,
 };
 use suture_case::names::VulnerabilityId;
-use suture_delta::Delta;
-use suture_delta::format::{self, FormatError};
-use suture_delta::model::BuildKind;
-use suture_dossier::{Compatibility, Dossier, lint};
-use suture_patch::{Fix, Part};
+use suture_patch::{Fix, Method};
 use suture_policy::Class;
 use suture_text::page::counted;
 use suture_trust::Digest;
 use thiserror::Error;
-
-use crate::footprint;
 
 /// A patch that has been read.
 #[derive(Debug)]
@@ -26,8 +21,10 @@ pub struct Patch {
     pub digest: Digest,
     /// Length of its file, in bytes.
     pub bytes: usize,
-    /// Its deltas with their facts. A bare delta gives one element.
-    pub deltas: Vec<(Delta, Facts)>,
+    /// Its payloads with their facts.
+    pub payloads: Vec<(Payload, Facts)>,
+    /// How it gets into a service.
+    pub method: Method,
     /// Consensus class that its author declares.
     pub declared: Option<Class>,
     /// The case that it is for.
@@ -67,9 +64,9 @@ impl Gaps {
 /// Why a file is not a valid patch.
 #[derive(Debug, Error)]
 pub enum PatchError {
-    /// A delta that can't be used.
+    /// A bare payload that can't be used.
     #[error("{0}")]
-    Delta(FormatError),
+    Payload(PayloadError),
     /// A bundle that can't be used.
     #[error("{0}")]
     Bundle(BundleError),
@@ -93,27 +90,31 @@ impl Patch {
 
     /// What it changes and closes.
     pub fn fix(&self) -> Fix {
-        let parts = self.deltas.iter().map(|(delta, facts)| Part {
-            id: facts.id.clone(),
-            old: facts.old_build_id.clone(),
-            new: facts.new_build_id.clone(),
-            program: (delta.meta.old.kind != BuildKind::SharedLibrary)
-                .then(|| delta.meta.old.name.split('.').next().unwrap_or_default().to_owned()),
-            bases: facts.on.clone(),
-            footprint: footprint::of(delta, &self.vulnerabilities),
-        });
-        Fix { case: self.case.clone(), parts: parts.collect() }
+        let parts =
+            self.payloads.iter().flat_map(|(payload, facts)| payload.parts(facts, &self.vulnerabilities));
+        Fix { case: self.case.clone(), method: self.method, parts: parts.collect() }
+    }
+
+    /// The summary of each payload.
+    pub fn facts(&self) -> impl Iterator<Item = &Facts> + Clone {
+        self.payloads.iter().map(|(_, facts)| facts)
+    }
+
+    /// Whether new code is known to refer to a symbol whose name contains `text`.
+    pub fn refers_to(&self, text: &str) -> bool {
+        self.payloads.iter().any(|(payload, _)| payload.refers_to(text))
     }
 }
 
 fn bare(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
-    let delta = format::read(bytes).map_err(PatchError::Delta)?;
-    let facts = Facts::of(&delta, &format::id(bytes), bytes.len());
-    let deltas = vec![(delta, facts)];
+    let (payload, facts) = Payload::read(bytes).map_err(PatchError::Payload)?;
+    let method = if facts.is_update() { Method::Update } else { Method::Live };
+    let payloads = vec![(payload, facts)];
     Ok(Patch {
         digest,
         bytes: bytes.len(),
-        deltas,
+        payloads,
+        method,
         declared: None,
         case: None,
         vulnerabilities: Vec::new(),
@@ -139,15 +140,14 @@ fn bundle(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
     let updates = dossier.answers.delta.iter().filter(|stated| !stated.origin.update.is_empty());
     let updates = updates.map(|stated| (stated.id.clone(), stated.origin.update.clone())).collect();
     let case = Some(case.id.trim().to_owned()).filter(|id| !id.is_empty());
-    let facts: Vec<Facts> = contents.deltas.iter().map(|delta| delta.facts.clone()).collect();
-    let gaps = Gaps::of(&dossier, &facts);
-    let deltas =
-        contents.deltas.into_iter().map(|BundledDelta { delta, facts, .. }| (delta, facts)).collect();
+    let gaps = Gaps::of(&dossier, &contents.facts());
+    let (payloads, method) = (contents.into_payloads(), dossier.answers.method());
     let compatibility = dossier.answers.compatibility.clone();
     Ok(Patch {
         digest,
         bytes: bytes.len(),
-        deltas,
+        payloads,
+        method,
         declared,
         case,
         vulnerabilities,
@@ -160,19 +160,9 @@ fn bundle(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
 }
 
 fn declared(class: &str) -> Result<Class, PatchError> {
-    let known = suture_case::consensus::Class::from_str(class);
-    known.map(policy_class).map_err(|_| {
+    Class::from_str(class).map_err(|_| {
         PatchError::Dossier(format!(
             "`{class}` is not a consensus class; it is one of `local`, `wire` and `replicated`"
         ))
     })
-}
-
-/// Converts a consensus class to the policy's type.
-pub(crate) fn policy_class(class: suture_case::consensus::Class) -> Class {
-    match class {
-        suture_case::consensus::Class::Local => Class::Local,
-        suture_case::consensus::Class::Wire => Class::Wire,
-        suture_case::consensus::Class::Replicated => Class::Replicated,
-    }
 }

@@ -35,7 +35,7 @@ fn has_built_all(verified: &Verified, principal: &str, patch: &Patch) -> bool {
         .flatten()
         .map(|product| product.digest.sha256.to_string())
         .collect();
-    patch.deltas.iter().all(|(_, facts)| products.contains(&facts.id))
+    patch.facts().all(|facts| products.contains(&facts.id))
 }
 
 /// Returns the earliest declared emergency. A later declaration does not extend it.

@@ -1,4 +1,4 @@
-//! Checks that a bundle is a patch: valid deltas under their canonical names, and one dossier.
+//! Checks that a bundle is a patch: valid payloads of one kind under their canonical names, and one dossier.
 
 use std::str;
 
@@ -6,7 +6,8 @@ use suture_delta::format::{self, DeltaId, FormatError};
 use suture_text::page::clean;
 use thiserror::Error;
 
-use crate::{Bundle, DELTAS_MAX, Facts, MemberName, NameRule, Role};
+use crate::update::{Update, UpdateError, Versions};
+use crate::{Bundle, DELTAS_MAX, Facts, MemberName, NameRule, Payload, Role};
 
 /// Name of the member with the dossier.
 pub const DOSSIER: &str = "dossier.toml";
@@ -20,6 +21,8 @@ const PROGRAM_BYTES_MAX: usize = 64;
 pub struct Contents<'a> {
     /// Its deltas, ascending by name.
     pub deltas: Vec<BundledDelta>,
+    /// Its full update. A bundle with one has no deltas.
+    pub update: Option<BundledUpdate<'a>>,
     /// Text of the dossier.
     pub dossier: &'a str,
 }
@@ -33,6 +36,17 @@ pub struct BundledDelta {
     pub id: DeltaId,
     /// The parsed delta.
     pub delta: suture_delta::Delta,
+    /// Its summary.
+    pub facts: Facts,
+}
+
+/// The full update of a bundle.
+#[derive(Debug, Clone)]
+pub struct BundledUpdate<'a> {
+    /// Its description.
+    pub update: Update,
+    /// The old and the new content of each of its files.
+    pub contents: Vec<Versions<'a>>,
     /// Its summary.
     pub facts: Facts,
 }
@@ -64,7 +78,18 @@ pub enum ContentsError {
         /// The parse error.
         error: FormatError,
     },
-    /// A delta that is not stored under its canonical name.
+    /// A full update that can't be used.
+    #[error("{name}: {error}")]
+    Update {
+        /// Its member.
+        name: MemberName,
+        /// The parse error.
+        error: UpdateError,
+    },
+    /// A full update beside another payload. They share no switch, so neither could be taken back alone.
+    #[error("a full update must be the only payload of its bundle")]
+    Mixed,
+    /// A payload that is not stored under its canonical name.
     #[error("{name} should be called {expected}")]
     Misnamed {
         /// Its member.
@@ -110,8 +135,10 @@ impl ContentsError {
             Self::TooManyDeltas => "make a bundle for each platform",
             Self::DossierNotText { .. } => "write it as UTF-8",
             Self::Delta { error, .. } => error.help(),
+            Self::Update { .. } => UpdateError::HELP,
+            Self::Mixed => "make a bundle for each; `suture rollout create --update` takes the second",
             Self::Unreported { .. } => "do not apply it; make the delta again from the two builds",
-            Self::SameBuild { .. } => "keep the one that is meant, or make the later one with `--on`",
+            Self::SameBuild { .. } => "keep the one that is meant, or make the later one with `--base`",
         }
     }
 }
@@ -129,14 +156,42 @@ impl<'a> Contents<'a> {
         let deltas: Vec<_> = of_role(Role::Delta)
             .map(|member| BundledDelta::read(&member.name, member.content))
             .collect::<Result<_, _>>()?;
-        if deltas.is_empty() {
-            return Err(ContentsError::NoDelta);
-        }
+        let update = match (of_role(Role::Update).collect::<Vec<_>>().as_slice(), deltas.len()) {
+            ([], 0) => return Err(ContentsError::NoDelta),
+            ([], _) => None,
+            ([member], 0) => Some(BundledUpdate::read(&member.name, member.content)?),
+            _ => return Err(ContentsError::Mixed),
+        };
         check_builds(&deltas)?;
         let dossier = bundle.content(DOSSIER).ok_or(ContentsError::NoDossier)?;
         let dossier = str::from_utf8(dossier)
             .map_err(|error| ContentsError::DossierNotText { offset: error.valid_up_to() })?;
-        Ok(Self { deltas, dossier })
+        Ok(Self { deltas, update, dossier })
+    }
+
+    /// The summary of each payload.
+    pub fn facts(&self) -> Vec<Facts> {
+        let deltas = self.deltas.iter().map(|delta| &delta.facts);
+        deltas.chain(self.update.iter().map(|update| &update.facts)).cloned().collect()
+    }
+
+    /// Each payload with its summary.
+    pub fn into_payloads(self) -> Vec<(Payload, Facts)> {
+        let deltas = self.deltas.into_iter().map(|own| (Payload::Native(Box::new(own.delta)), own.facts));
+        deltas.chain(self.update.map(|own| (Payload::Update(own.update), own.facts))).collect()
+    }
+}
+
+impl<'a> BundledUpdate<'a> {
+    fn read(name: &MemberName, file: &'a [u8]) -> Result<Self, ContentsError> {
+        let (update, contents) =
+            Update::unpack(file).map_err(|error| ContentsError::Update { name: name.clone(), error })?;
+        let facts = Facts::of_update(&update, file);
+        let expected = canonical_name(Role::Update, &facts.program, &facts.id);
+        if name.as_str() != expected {
+            return Err(ContentsError::Misnamed { name: name.clone(), expected });
+        }
+        Ok(Self { update, contents, facts })
     }
 }
 
@@ -145,7 +200,7 @@ impl BundledDelta {
         let delta =
             format::read(content).map_err(|error| ContentsError::Delta { name: name.clone(), error })?;
         let id = format::id(content);
-        let expected = canonical_name(&delta.meta.old.name, &id.to_string());
+        let expected = canonical_name(Role::Delta, &delta.meta.old.name, &id.to_string());
         if name.as_str() != expected {
             return Err(ContentsError::Misnamed { name: name.clone(), expected });
         }
@@ -164,18 +219,25 @@ impl BundledDelta {
 /// # Errors
 /// Never in practice: generated names satisfy all rules.
 pub fn delta_name(delta: &suture_delta::Delta, id: &DeltaId) -> Result<MemberName, NameRule> {
-    MemberName::new(&canonical_name(&delta.meta.old.name, &id.to_string()))
+    MemberName::new(&canonical_name(Role::Delta, &delta.meta.old.name, &id.to_string()))
 }
 
-/// The same name as text, of a delta with this id for a build with this file name.
-fn canonical_name(program: &str, id: &str) -> String {
+/// The same for a payload of any kind.
+pub fn payload_name(facts: &Facts) -> Result<MemberName, NameRule> {
+    let role = if facts.is_update() { Role::Update } else { Role::Delta };
+    MemberName::new(&canonical_name(role, &facts.program, &facts.id))
+}
+
+/// The same name as text, of a payload with this id for a build with this file name.
+fn canonical_name(role: Role, program: &str, id: &str) -> String {
     let allowed = |c: char| c.is_ascii_alphanumeric() || "._+-".contains(c);
     let mut file: String =
         program.chars().take(PROGRAM_BYTES_MAX).map(|c| if allowed(c) { c } else { '_' }).collect();
     if !file.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_') {
         file.insert(0, '_');
     }
-    format!("deltas/{file}-{}.delta", id.get(..ID_DIGITS).unwrap_or(id))
+    let kind = role.word();
+    format!("{kind}s/{file}-{}.{kind}", id.get(..ID_DIGITS).unwrap_or(id))
 }
 
 /// Refuses two deltas for one build unless one is a base patch of the other.

@@ -1,4 +1,4 @@
-//! A summary of a delta, derived from its structure.
+//! A summary of a payload, derived from its structure.
 //!
 //! Replaced functions, overwrites and hooks come from the same data that the patcher uses. The
 //! embedded report supplies only the rest: source locations, why a function differs, and call paths
@@ -9,8 +9,12 @@ use suture_delta::Delta;
 use suture_delta::format::DeltaId;
 use suture_delta::model::{BuildKind, Hooks, SectionKind};
 use suture_delta::report::{CriticalPath, DataChange, FunctionRef, Verdict};
+use suture_patch::Marks;
 
-/// The summary of one delta.
+use crate::Digest;
+use crate::update::{File, Update};
+
+/// The summary of one payload. That of a full update has its main program, and no functions or data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Facts {
     /// SHA-256 of its file.
@@ -29,7 +33,7 @@ pub struct Facts {
     pub new_build_id: String,
     /// Ids of the deltas that have to be applied before, oldest first.
     pub on: Vec<String>,
-    /// Always hot: deltas with another verdict can't be read.
+    /// Hot for a delta.
     pub verdict: Verdict,
     /// Why, according to its report.
     pub reasons: Vec<String>,
@@ -55,6 +59,12 @@ pub struct Facts {
     pub memory_bytes: u64,
     /// Notes for reviewers, from its report.
     pub notes: Vec<String>,
+    /// What the search for `critical` went by.
+    #[serde(skip)]
+    pub marks: Marks,
+    /// What a full update installs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<File>,
 }
 
 /// A function that is replaced.
@@ -124,13 +134,61 @@ impl Facts {
             removed: report.removed.clone(),
             data: report.data.clone(),
             overwrites: overwrites(delta),
-            types: report.notes.iter().filter_map(|note| converted_type(note)).collect(),
+            types: delta.converted_types(),
             critical: report.critical.clone(),
             hooks: hooks(delta),
             code_bytes: size_of(&|kind| kind == SectionKind::Text),
             memory_bytes: size_of(&|kind| kind != SectionKind::Template),
             notes: report.notes.clone(),
+            marks: Marks {
+                groups: report.marked.clone(),
+                unmatched: report.unmatched.iter().map(|lost| lost.pattern.clone()).collect(),
+                none_critical: report.none_critical.clone(),
+                unseen: delta.unseen(),
+            },
+            files: Vec::new(),
         }
+    }
+
+    /// Summarizes the update that was read from `file`.
+    pub(crate) fn of_update(update: &Update, file: &[u8]) -> Self {
+        let main = &update.builds[0];
+        let unseen =
+            update.none_critical.is_none().then(|| "the code of a full update is not analysed".to_owned());
+        Self {
+            id: Digest::of(file).to_string(),
+            bytes: file.len(),
+            tool: String::new(),
+            program: main.name.clone(),
+            kind: if main.is_library { BuildKind::SharedLibrary } else { BuildKind::Executable },
+            old_build_id: main.old.clone(),
+            new_build_id: main.new.clone(),
+            on: Vec::new(),
+            verdict: Verdict::FullUpdate,
+            reasons: Vec::new(),
+            functions: Vec::new(),
+            new: Vec::new(),
+            removed: Vec::new(),
+            data: Vec::new(),
+            overwrites: Vec::new(),
+            types: Vec::new(),
+            critical: Vec::new(),
+            hooks: Vec::new(),
+            code_bytes: 0,
+            memory_bytes: 0,
+            notes: Vec::new(),
+            marks: Marks {
+                none_critical: update.none_critical.clone(),
+                unseen: Vec::from_iter(unseen),
+                ..Marks::default()
+            },
+            files: update.files.clone(),
+        }
+    }
+
+    /// Whether it is of a full update.
+    pub fn is_update(&self) -> bool {
+        self.verdict == Verdict::FullUpdate
     }
 }
 
@@ -173,11 +231,4 @@ fn hooks(delta: &Delta) -> Vec<HookFact> {
         Some(HookFact { when, bytes: symbol.size })
     };
     named.into_iter().filter_map(fact).collect()
-}
-
-/// The comparison's note about a layout that changed:
-/// `type NAME: WHAT; the patch's hooks convert what lives`.
-fn converted_type(note: &str) -> Option<String> {
-    let reported = note.strip_prefix("type ")?.strip_suffix("; the patch's hooks convert what lives")?;
-    reported.split_once(": ").map(|(name, _)| name.to_owned())
 }

@@ -1,8 +1,8 @@
 //! The bundle: what is signed and shipped, as one file.
 //!
 //! ```text
-//!  deltas, dossier, documents ─► Bundle ─► write ─► bytes ─► read ─► Bundle ─► Contents ─► facts, differences
-//!                                           │                                     └ each delta read by `suture_delta`
+//!  payloads, dossier, papers ──► Bundle ─► write ─► bytes ─► read ─► Bundle ─► Contents ─► facts, differences
+//!                                           │                                     └ each `Payload`
 //!                                           └ SHA-256 of all of it: the bundle's id
 //! ```
 //!
@@ -25,16 +25,19 @@
 
 mod contents;
 mod difference;
+pub mod dossier;
 mod error;
 mod facts;
 mod header;
 mod manifest;
 mod name;
 mod name_rule;
+mod payload;
 mod read;
+pub mod update;
 mod write;
 
-pub use contents::{BundledDelta, Contents, ContentsError, DOSSIER, delta_name};
+pub use contents::{BundledDelta, BundledUpdate, Contents, ContentsError, DOSSIER, delta_name, payload_name};
 pub use difference::{
     Change, DeltaDifference, Difference, MemberDifference, PartDifference, PartKind, difference, parts,
 };
@@ -42,11 +45,14 @@ pub use error::{BundleError, EntryKind, HeaderField};
 pub use facts::{Facts, FunctionFact, HookFact, OverwriteFact};
 pub use name::{MemberName, Role};
 pub use name_rule::NameRule;
+pub use payload::{Payload, PayloadError};
 pub use read::begins_like_a_bundle;
 pub use suture_trust::Digest;
 
 /// Version of the manifest and of the file format.
 pub const SCHEMA: u32 = 1;
+/// The version of a bundle with a full update.
+pub const SCHEMA_UPDATE: u32 = 2;
 /// Longest bundle file, in bytes.
 pub const FILE_BYTES_MAX: u64 = 1 << 30;
 /// Maximum number of members beside the manifest.

@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Bundle, BundleError, Digest, SCHEMA};
+use crate::{Bundle, BundleError, Digest, Role, SCHEMA, SCHEMA_UPDATE};
 
 /// Name of the first member.
 pub(crate) const NAME: &str = "manifest.json";
@@ -48,7 +48,12 @@ fn manifest(bundle: &Bundle<'_>) -> Manifest {
         role: member.name.role().word().to_owned(),
         sha256: Digest::of(member.content).to_string(),
     };
-    Manifest { members: bundle.members().iter().map(line).collect(), schema: SCHEMA, kind: KIND.to_owned() }
+    let has_update = bundle.members().iter().any(|member| member.name.role() == Role::Update);
+    Manifest {
+        members: bundle.members().iter().map(line).collect(),
+        schema: if has_update { SCHEMA_UPDATE } else { SCHEMA },
+        kind: KIND.to_owned(),
+    }
 }
 
 /// Checks the manifest's version. This runs before the rest of the file is read.
@@ -58,7 +63,11 @@ pub(crate) fn check_schema(text: &[u8]) -> Result<(), BundleError> {
         schema: u64,
     }
     let Version { schema } = serde_json::from_slice(text).map_err(|error| fault(&error))?;
-    if schema == u64::from(SCHEMA) { Ok(()) } else { Err(BundleError::UnknownSchema { found: schema }) }
+    if (u64::from(SCHEMA)..=u64::from(SCHEMA_UPDATE)).contains(&schema) {
+        Ok(())
+    } else {
+        Err(BundleError::UnknownSchema { found: schema })
+    }
 }
 
 /// Whether `text` is the manifest of `bundle`.

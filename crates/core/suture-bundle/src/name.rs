@@ -19,6 +19,8 @@ pub struct MemberName(String);
 pub enum Role {
     /// `deltas/NAME.delta`: the delta for one build.
     Delta,
+    /// `updates/NAME.update`: a full update.
+    Update,
     /// `documents/…`: supporting documents.
     Document,
     /// `dossier.toml`: the dossier of the patch.
@@ -55,6 +57,7 @@ impl MemberName {
     pub fn media_type(&self) -> &'static str {
         match self.0.rsplit_once('.').map_or("", |(_, extension)| extension) {
             "delta" => "application/vnd.suture.delta",
+            "update" if self.role() == Role::Update => "application/vnd.suture.update",
             "html" => "text/html",
             "json" => "application/json",
             "md" => "text/markdown",
@@ -84,6 +87,7 @@ impl Role {
     pub fn bytes_max(self) -> usize {
         match self {
             Self::Delta => suture_delta::format::FILE_BYTES_MAX,
+            Self::Update => crate::FILE_BYTES_MAX as usize,
             Self::Document => DOCUMENT_BYTES_MAX,
             Self::Dossier => DOSSIER_BYTES_MAX,
         }
@@ -93,6 +97,7 @@ impl Role {
     pub fn word(self) -> &'static str {
         match self {
             Self::Delta => "delta",
+            Self::Update => "update",
             Self::Document => "document",
             Self::Dossier => "dossier",
         }
@@ -107,6 +112,9 @@ fn role(name: &str) -> Option<Role> {
     match folder {
         "deltas" if !rest.contains('/') => {
             rest.strip_suffix(".delta").filter(|stem| !stem.is_empty()).map(|_| Role::Delta)
+        }
+        "updates" if !rest.contains('/') => {
+            rest.strip_suffix(".update").filter(|stem| !stem.is_empty()).map(|_| Role::Update)
         }
         "documents" => Some(Role::Document),
         _ => None,

@@ -24,52 +24,12 @@
 
 use serde::{Deserialize, Serialize};
 
+pub use suture_patch::Class;
+
 use crate::values::Line;
 
 /// Groups of marks whose code makes messages and nothing that is replicated.
 const WIRE_GROUPS: [&str; 3] = ["protocol", "network", "wire"];
-
-/// The effect of a patch on consensus, from least to most strict.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", try_from = "String")]
-pub enum Class {
-    /// Output-neutral on one node: ordinary stages.
-    Local,
-    /// Messages or their timing change, compatibly: negotiated, leaders last.
-    Wire,
-    /// Validity, replicated output or the format of the log changes: installed dark, activated at
-    /// one agreed point.
-    Replicated,
-}
-
-impl Class {
-    /// The words, from least to most strict.
-    pub const NAMES: [&'static str; 3] = ["local", "wire", "replicated"];
-
-    /// The name used in files and output.
-    pub fn name(self) -> &'static str {
-        Self::NAMES[self as usize]
-    }
-}
-
-impl TryFrom<String> for Class {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, String> {
-        text.parse()
-    }
-}
-
-impl std::str::FromStr for Class {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let found =
-            [Self::Local, Self::Wire, Self::Replicated].into_iter().find(|class| class.name() == text);
-        found
-            .ok_or_else(|| format!("{text:?} is not a consensus class; these are {}", Self::NAMES.join(", ")))
-    }
-}
 
 /// The relation between a changed function and a marked one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

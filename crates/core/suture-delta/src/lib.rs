@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  model     the delta as a value              report, refusal   what the comparison of two builds has found
-//!  format    its file: write, read, validate   inspect           both as pages for people
+//!  format    its file: write, read, validate
 //! ```
 //!
 //! The crate does no I/O.
@@ -10,7 +10,6 @@
 
 mod analysis_gaps;
 pub mod format;
-pub mod inspect;
 pub mod model;
 pub mod probes;
 pub mod refusal;

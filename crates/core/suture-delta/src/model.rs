@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::report::Report;
 pub use crate::schema::{
-    SCHEMA, SCHEMA_ENTERED, SCHEMA_EXPECTED, SCHEMA_EXPORTS, SCHEMA_FOLLOWED, SCHEMA_MARKED,
-    SCHEMA_MARKS_TOLD, SCHEMA_NEWEST, SCHEMA_OWN_UNWINDER,
+    SCHEMA, SCHEMA_CONVERTED, SCHEMA_ENTERED, SCHEMA_EXPECTED, SCHEMA_EXPORTS, SCHEMA_FOLLOWED,
+    SCHEMA_MARKED, SCHEMA_MARKS_TOLD, SCHEMA_NEWEST, SCHEMA_OWN_UNWINDER,
 };
 
 /// The changes to one build.
@@ -82,6 +82,21 @@ pub const INSTRUCTION_LEN_MAX: u64 = 15;
 pub const OFFSET_TABLE: &str = "_GLOBAL_OFFSET_TABLE_";
 
 impl Delta {
+    /// The types whose values in the process its hooks convert.
+    pub fn converted_types(&self) -> Vec<String> {
+        let report = &self.meta.report;
+        if self.meta.schema >= SCHEMA_CONVERTED {
+            return report.converted.clone();
+        }
+        // Earlier versions have them only in notes. Their wording is part of those versions.
+        let name = |note: &String| {
+            let change =
+                note.strip_prefix("type ")?.strip_suffix("; the patch's hooks convert what lives")?;
+            change.split_once(": ").map(|(name, _)| name.to_owned())
+        };
+        report.notes.iter().filter_map(name).collect()
+    }
+
     /// The lowest version that can express this delta. Using it lets older releases read the delta
     /// and keeps the encoding canonical.
     pub fn lowest_schema(&self) -> u32 {
@@ -89,7 +104,9 @@ impl Delta {
             matches!(reference.resolution, Resolution::Absent { .. } | Resolution::Chosen { .. })
         };
         let mut relocations = self.sections.iter().flat_map(|section| &section.relocations);
-        if !self.meta.exports.is_empty() {
+        if !self.meta.report.converted.is_empty() {
+            SCHEMA_CONVERTED
+        } else if !self.meta.exports.is_empty() {
             SCHEMA_EXPORTS
         } else if self.meta.sites.iter().any(|site| site.entered.is_some())
             || relocations.any(|relocation| relocation.kind == RelocationKind::OffsetTable64)

@@ -3,6 +3,7 @@
 //! Keys may be added, but existing keys stay.
 
 use serde::{Deserialize, Serialize};
+pub use suture_patch::CriticalPath;
 
 use crate::refusal::Refusal;
 use crate::schema::{SCHEMA, SCHEMA_FOLLOWED, SCHEMA_MARKED, SCHEMA_MARKS_TOLD};
@@ -43,6 +44,9 @@ pub struct Report {
     /// Why nothing of the program is critical, where `suture.toml` says so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub none_critical: Option<String>,
+    /// The types whose layout changes, and whose live values the hooks convert.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub converted: Vec<String>,
     /// Why it can't be hot; empty if it can.
     pub refusals: Vec<Refusal>,
     /// The callers of the changed functions, up to the roots.
@@ -157,43 +161,6 @@ pub enum EdgeKind {
     Data,
     /// Copies of inlined functions, which only debug information shows.
     Inlined,
-}
-
-/// A marked symbol that a changed function is, calls or is called by.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CriticalPath {
-    /// The changed function, demangled.
-    pub function: String,
-    /// The marked function, demangled.
-    pub marked: String,
-    /// Which mark: `consensus`, `serialisation`, `protocol`, or the pattern's own group name.
-    pub mark: String,
-    /// The pattern in `suture.toml` that marks it.
-    pub pattern: String,
-    /// Call path between the two, caller first.
-    pub path: Vec<String>,
-    /// The object that changes, demangled, where `function` counts as changed because it refers to
-    /// that.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub reads: Option<String>,
-    /// Whether the marked function is inlined into `function`, so that its code is part of what
-    /// changes.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub inlined: bool,
-}
-
-impl CriticalPath {
-    /// The path for display, with `arrow` between a caller and what it calls.
-    pub fn told(&self, arrow: &str) -> String {
-        let mut told = self.path.join(arrow);
-        if self.inlined {
-            told.push_str(" (inlined)");
-        }
-        if let Some(object) = &self.reads {
-            told = format!("{told} ({} refers to {object}, which changes)", self.function);
-        }
-        told
-    }
 }
 
 /// A pattern of `suture.toml` that matches nothing in either build.

@@ -18,5 +18,7 @@ pub const SCHEMA_EXPECTED: u32 = 6;
 pub const SCHEMA_ENTERED: u32 = 7;
 /// The version of a delta that adds exports to a library.
 pub const SCHEMA_EXPORTS: u32 = 8;
+/// The version of a delta whose report lists the types that its hooks convert.
+pub const SCHEMA_CONVERTED: u32 = 9;
 /// The newest version.
-pub const SCHEMA_NEWEST: u32 = SCHEMA_EXPORTS;
+pub const SCHEMA_NEWEST: u32 = SCHEMA_CONVERTED;

@@ -106,6 +106,7 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     refusals.extend(pointed_to);
     refusals.extend(byte_ownership::compare(&same, &work.changed));
     report.notes.extend(layouts.notes);
+    report.converted = layouts.converted;
     let never_returns = never_returns::compare(&same, &work.changed);
     refusals.extend(never_returns.refusals);
     report.notes.extend(never_returns.notes);

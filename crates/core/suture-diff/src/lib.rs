@@ -19,6 +19,7 @@ pub mod compare;
 pub mod critical;
 pub mod frames;
 pub mod impact;
+pub mod inspect;
 pub mod options;
 pub mod ready;
 pub mod types;

@@ -28,7 +28,7 @@ pub use built_in::BUILT_IN;
 pub use calendar::{Appointment, Calendar, next_time};
 pub use chain::Chain;
 pub use file::{FILE_BYTES_MAX, FileError, check_name};
-pub use run::{Person, Site, Trouble, run};
+pub use run::{Person, Site, SiteError, run};
 pub use scenario::Scenario;
 pub use score::check_report;
 pub use target::Target;

@@ -34,7 +34,7 @@ pub enum Person {
 
 /// Why a request had no success.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum Trouble {
+pub enum SiteError {
     /// No server answered.
     #[error("{0}")]
     Unavailable(String),
@@ -58,15 +58,15 @@ pub trait Site {
     /// Whether somebody has asked the drill to stop.
     fn is_interrupted(&self) -> bool;
     /// Uploads the bundle at this path. Returns its digest and the text of the plan at that path.
-    fn upload(&mut self, bundle: &str, plan: &str) -> Result<(String, String), Trouble>;
+    fn upload(&mut self, bundle: &str, plan: &str) -> Result<(String, String), SiteError>;
     /// Has the server carry out a command once.
-    fn act(&mut self, by: Person, command: Command, reason: &str) -> Result<(), Trouble>;
+    fn act(&mut self, by: Person, command: Command, reason: &str) -> Result<(), SiteError>;
     /// Asks once for the rollout with this name.
-    fn rollout(&mut self, name: &str) -> Result<RolloutView, Trouble>;
+    fn rollout(&mut self, name: &str) -> Result<RolloutView, SiteError>;
     /// The fleet's log.
-    fn log(&mut self) -> Result<Vec<(Timestamp, Record)>, Trouble>;
+    fn log(&mut self) -> Result<Vec<(Timestamp, Record)>, SiteError>;
     /// Runs a command. Returns its output for exit code 0, and `Refused` for exit code 1.
-    fn run(&mut self, command: &[String], timeout: Duration) -> Result<String, Trouble>;
+    fn run(&mut self, command: &[String], timeout: Duration) -> Result<String, SiteError>;
     /// Shows a line as soon as it is known.
     fn tell(&mut self, line: &Line);
 }

@@ -13,6 +13,7 @@ pub mod frames;
 pub mod functions;
 pub mod imports;
 pub mod linkage_name;
+pub mod notes;
 pub mod relocations;
 pub mod runtime;
 mod section;

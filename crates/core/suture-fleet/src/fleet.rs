@@ -19,13 +19,13 @@ mod views;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::gates::{History, PlanFile};
 use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
 use serde::{Deserialize, Serialize};
 use suture_drill::Calendar;
 use suture_fleet_api::act::{Act, Command, Steering};
 use suture_fleet_api::record::{Record, RolloutRecord, cloned};
-use suture_gates::{History, PlanFile};
 use suture_rollout::{Desired, Event, Input, Refusal, Rollout, Term};
 
 use crate::access::Token;
@@ -35,7 +35,7 @@ use crate::limits::line;
 use crate::nodes::{Nodes, SILENCE, Standing};
 use crate::pools::Pools;
 use crate::terms::Terms;
-pub use consensus::{Assessment, Inquiry};
+pub use consensus::{Assessment, BundleSource};
 pub use tick::Question;
 pub use traffic::TrafficTask;
 

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::gates::{Arms, Gates, History, PlanFile};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use suture_fleet_api::act::Act;
 use suture_fleet_api::node::Directive;
 use suture_fleet_api::signal::Query;
-use suture_gates::{Arms, Gates, History, PlanFile};
 use suture_rollout::judge::Verdict;
 use suture_rollout::{
     Action, Desired, Event, Input, Lapse, Member, Node, Order, Phase, Request, Rollout, Signed, State,

@@ -15,13 +15,15 @@ mod access;
 mod done_acts;
 mod fleet;
 mod gated;
+pub mod gates;
 mod limits;
 mod mixing;
 mod nodes;
 mod pools;
+pub mod report;
 mod terms;
 mod turns;
 
 pub use access::{Access, Roles};
-pub use fleet::{Assessment, Bundle, Facilities, Fleet, Inquiry, Question, TrafficTask};
+pub use fleet::{Assessment, Bundle, BundleSource, Facilities, Fleet, Question, TrafficTask};
 pub use mixing::{Mixed, Mixing};

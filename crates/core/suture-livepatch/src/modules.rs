@@ -14,7 +14,7 @@ use suture_delta::model::Range;
 use crate::maps::Mapping;
 use crate::memory::Memory;
 
-use headers::{ET_EXEC, Headers, PF_X, PT_DYNAMIC, PT_GNU_EH_FRAME, PT_LOAD, PT_NOTE, PT_TLS, Segment, word};
+use headers::{ET_EXEC, Headers, PF_X, PT_DYNAMIC, PT_GNU_EH_FRAME, PT_LOAD, PT_NOTE, PT_TLS, Segment};
 pub use runtime::foreign_runtime;
 
 /// One loaded ELF file; all addresses are those of the process.
@@ -39,7 +39,7 @@ pub struct Module {
     pub entry: u64,
     /// The mark of this loaded copy ([`MARK_OFFSET`]); zeros in a module that was never patched.
     pub mark: Mark,
-    /// GNU build-id, lower-case hex.
+    /// Its build-id, lower-case hex.
     pub build_id: Option<String>,
     /// Its dynamic section.
     pub dynamic: Option<u64>,
@@ -88,9 +88,6 @@ const USER_SPACE_END: u64 = 1 << 47;
 const PAGE_LEN: u64 = 4096;
 /// Longest note segment that is searched for the build-id, in bytes.
 const NOTES_LEN_MAX: u64 = 64 << 10;
-/// Longest build-id; they have 8, 16 or 20 bytes.
-const BUILD_ID_LEN_MAX: usize = 64;
-const NOTE_BUILD_ID: u32 = 3;
 /// The name of the vDSO in the list of mappings.
 const VDSO: &str = "[vdso]";
 
@@ -221,27 +218,14 @@ fn path_of(first: &Mapping, maps: &[Mapping], range: Range) -> String {
 }
 
 fn build_id(headers: &Headers, bias: u64, memory: &dyn Memory) -> Option<String> {
-    headers.segments.iter().filter(|s| s.kind == PT_NOTE && s.size <= NOTES_LEN_MAX).find_map(|segment| {
+    let segments = headers.segments.iter().filter(|s| s.kind == PT_NOTE && s.size <= NOTES_LEN_MAX);
+    let read = |segment: &Segment| {
         let mut notes = vec![0; segment.size as usize];
         memory.read(segment.address.wrapping_add(bias), &mut notes).ok()?;
-        build_id_of_notes(&notes, if segment.align == 8 { 8 } else { 4 })
-    })
-}
-
-/// Walks `Elf64_Nhdr` records: three words (name length, content length, kind), the name and the
-/// content, each padded to `align`.
-fn build_id_of_notes(mut notes: &[u8], align: usize) -> Option<String> {
-    loop {
-        let name_len = word(notes, 0)? as usize;
-        let content_len = word(notes, 4)? as usize;
-        let content_at = 12_usize.checked_add(name_len)?.checked_next_multiple_of(align)?;
-        let content_end = content_at.checked_add(content_len)?;
-        let is_build_id = word(notes, 8)? == NOTE_BUILD_ID && notes.get(12..)?.starts_with(b"GNU\0");
-        if is_build_id && name_len == 4 && (1..=BUILD_ID_LEN_MAX).contains(&content_len) {
-            return notes.get(content_at..content_end).map(hex::encode);
-        }
-        notes = notes.get(content_end.checked_next_multiple_of(align)?..)?;
-    }
+        Some((notes, segment.align))
+    };
+    let segments: Vec<_> = segments.filter_map(read).collect();
+    suture_elf::notes::build_id(&segments)
 }
 
 /// The value of one entry of an auxiliary vector: pairs of words, ended by a pair of zeros.

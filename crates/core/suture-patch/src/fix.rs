@@ -1,15 +1,19 @@
-//! A bundle as the fix of vulnerabilities, with one part for each delta.
+//! A bundle as the fix of vulnerabilities, with one part for each build.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+
+use crate::method::Method;
 
 /// What a bundle fixes, and in which builds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Fix {
     /// The id of its case.
     pub case: Option<String>,
-    /// Its deltas.
+    /// How it gets into a service.
+    pub method: Method,
+    /// What it does to each build.
     pub parts: Vec<Part>,
 }
 
@@ -23,7 +27,7 @@ impl Fix {
 /// The patch for one build.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
-    /// SHA-256 of its delta.
+    /// SHA-256 of its payload.
     pub id: String,
     /// The build-id that it patches.
     pub old: String,

@@ -1,4 +1,4 @@
-//! What a patch changes and closes, in words that need no knowledge of machine code.
+//! The words that all engines share: what a patch changes and closes, and what becomes of it in a process.
 //!
 //! ```text
 //!  delta ─► Footprint ─┐
@@ -8,8 +8,16 @@
 //! The agent and the server use the same function, so both agree on what a second fix does to the first.
 #![forbid(unsafe_code)]
 
+mod class;
 mod fix;
+mod marks;
+mod method;
+mod operation;
 mod relation;
 
+pub use class::Class;
 pub use fix::{Change, Fix, Footprint, Part};
+pub use marks::{CriticalPath, Marks};
+pub use method::Method;
+pub use operation::{Goal, Outcome, PatchState, Refusal};
 pub use relation::{Relation, relate};

@@ -182,9 +182,9 @@ fn case_record(case: &CaseFacts) -> Value {
 fn patch_record(patch: &PatchFacts, class: Class) -> Value {
     record(vec![
         ("verdict", entity("Verdict", patch.verdict.word())),
-        ("class", entity("Class", class.word())),
-        ("computed", entity("Class", patch.computed.word())),
-        ("declared", entity("Class", patch.declared.word())),
+        ("class", entity("Class", class.name())),
+        ("computed", entity("Class", patch.computed.name())),
+        ("declared", entity("Class", patch.declared.name())),
         ("laxer", Value::new_bool(patch.is_laxer())),
         ("bytes", long(patch.bytes)),
         ("functions", long(patch.functions)),

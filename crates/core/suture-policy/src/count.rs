@@ -134,7 +134,10 @@ pub(crate) fn check(query: &PolicyRequest<'_>) -> Result<(), RequestError> {
     for statement in query.statements {
         name("the signer of a statement", &statement.by)?;
     }
-    if let RequestKind::Run { node, .. } | RequestKind::Activate { node, .. } = query.ask {
+    if let RequestKind::Run { node, .. }
+    | RequestKind::Activate { node, .. }
+    | RequestKind::Install { node, .. } = query.ask
+    {
         name("the name of the node", &node.name)?;
         limit("labels of the node", node.labels.len(), NAMES_MAX)?;
         node.labels.iter().try_for_each(|label| name("a label of the node", label))?;

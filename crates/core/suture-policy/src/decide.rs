@@ -338,7 +338,9 @@ impl Use<'_> {
 fn usage<'a>(query: &PolicyRequest<'a>) -> Result<Use<'a>, RequestError> {
     let (requester, switch, agreed_point) = match query.ask {
         RequestKind::Run { node, switch } => (Requester::Node(node), *switch, false),
-        RequestKind::Activate { node, agreed_point } => (Requester::Node(node), Switch::On, *agreed_point),
+        RequestKind::Activate { node, agreed_point } | RequestKind::Install { node, agreed_point } => {
+            (Requester::Node(node), Switch::On, *agreed_point)
+        }
         RequestKind::Publish { by } => {
             let publisher = query.principals.iter().find(|person| person.name == *by);
             let publisher = publisher.ok_or_else(|| RequestError::Unknown(by.clone()))?;

@@ -6,6 +6,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+pub use suture_patch::Class;
 
 use crate::timestamp::Moment;
 
@@ -42,6 +43,13 @@ pub enum RequestKind {
         /// At one point that the whole group has agreed on.
         agreed_point: bool,
     },
+    /// A full update is installed, and its service restarted.
+    Install {
+        /// The target node.
+        node: Node,
+        /// Whether the new version keeps the old rule until a point that is built into it.
+        agreed_point: bool,
+    },
     /// It is put into the channel.
     Publish {
         /// By whom, a name in the trust root.
@@ -55,6 +63,7 @@ impl RequestKind {
         match self {
             Self::Run { .. } => "run",
             Self::Activate { .. } => "activate",
+            Self::Install { .. } => "install",
             Self::Publish { .. } => "publish",
         }
     }
@@ -297,18 +306,6 @@ words! {
         High = "high",
         /// From 9.0.
         Critical = "critical",
-    }
-}
-
-words! {
-    /// The effect of a patch on a replicated state machine, laxest first.
-    Class {
-        /// Output-neutral on one node.
-        Local = "local",
-        /// Messages or timing change, compatibly.
-        Wire = "wire",
-        /// Validity, replicated output or log format change.
-        Replicated = "replicated",
     }
 }
 

@@ -226,7 +226,8 @@ pub(crate) fn is_conditional(policy: &Policy) -> bool {
 /// Whether the rule may stop a patch from being used, as far as its head tells.
 fn concerns_use(policy: &Policy) -> bool {
     let actions = actions(policy);
-    let is_use = |action: &String| matches!(action.as_str(), "use" | "run" | "activate" | "publish");
+    let is_use =
+        |action: &String| matches!(action.as_str(), "use" | "run" | "activate" | "install" | "publish");
     actions.is_empty() || actions.iter().any(is_use)
 }
 
@@ -238,7 +239,7 @@ fn mentions_disclosure(policy: &Policy) -> bool {
 /// The actions of the schema, each with its group.
 pub(crate) fn schema_actions() -> impl Iterator<Item = (&'static str, &'static str)> {
     let signing = Kind::ALL.iter().map(|kind| (kind.action(), "sign"));
-    let using = ["run", "activate", "publish"].map(|action| (action, "use"));
+    let using = ["run", "activate", "install", "publish"].map(|action| (action, "use"));
     signing.chain(using).chain(Route::ALL.map(|route| (route.word(), "route"))).chain([(DISCLOSE, DISCLOSE)])
 }
 

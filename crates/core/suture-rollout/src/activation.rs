@@ -1,24 +1,10 @@
 //! The point at which a new rule takes effect in a whole group, and how far the nodes are with it.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
+pub use suture_patch::Class;
 use utoipa::ToSchema;
 
 use crate::generation::Generation;
-
-/// What other nodes can see of a patch. It chooses the road of a rollout.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Class {
-    /// Nothing.
-    #[default]
-    Local,
-    /// Messages or timing, in a compatible way.
-    Wire,
-    /// Validity rules, replicated output or the stored log.
-    Replicated,
-}
 
 /// How a plan activates its patch. An operator names the point later.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -127,14 +113,4 @@ pub enum Readiness {
     Active,
     /// It has stopped taking part, because its code lacks the rule.
     Stopped,
-}
-
-impl fmt::Display for Class {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Local => "local",
-            Self::Wire => "wire",
-            Self::Replicated => "replicated",
-        })
-    }
 }

@@ -1,4 +1,4 @@
-//! The judge at its edges. `suture-gates` tries it on generated traffic.
+//! The judge at its edges. `suture-fleet` tries it on generated traffic.
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;

@@ -144,7 +144,7 @@ pub(crate) enum Milestone {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    Node(usize, Trouble),
+    Node(usize, SiteError),
     /// Messages are lost, doubled and late.
     Network,
     /// The server reaches no node.
@@ -163,7 +163,7 @@ pub(crate) enum Kind {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub(crate) enum SiteError {
     Down,
     ProcessDown,
     AgentDown,

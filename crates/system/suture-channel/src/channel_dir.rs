@@ -47,7 +47,7 @@ pub(crate) struct Lock(#[expect(dead_code, reason = "the lock is the open file")
 
 /// Version of `channel.toml`.
 const SCHEMA: u32 = 1;
-pub(crate) use suture_fs::UNFINISHED;
+pub(crate) use suture_os::files::UNFINISHED;
 
 impl ChannelDir {
     /// The channel in `directory`.
@@ -175,7 +175,7 @@ pub(crate) fn read(path: &Path, limit: u64) -> Result<Option<Vec<u8>>, ChannelEr
 
 /// Writes a file atomically, readable by everyone as far as the umask allows.
 pub(crate) fn replace(path: &Path, content: &[u8]) -> Result<(), ChannelError> {
-    suture_fs::replace(path, |file| file.write_all(content)).map_err(ChannelError::at(path))
+    suture_os::files::replace(path, |file| file.write_all(content)).map_err(ChannelError::at(path))
 }
 
 /// Removes a file, if it is there.

@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+use suture_audit_log::Outcome;
+use suture_patch::Refusal;
+
 /// The kind of a failure. It determines the exit code and the outcome in the audit log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Kind {
@@ -91,6 +94,19 @@ impl Failure {
     #[must_use]
     pub fn with_code(self, code: &'static str) -> Self {
         Self { code, ..self }
+    }
+
+    /// Its outcome in the audit log.
+    pub fn outcome(&self) -> Outcome {
+        match self.kind {
+            Kind::Unexpected | Kind::Input => Outcome::failed(self.code),
+            Kind::Analysis | Kind::Target | Kind::Policy => Outcome::refused(self.code),
+        }
+    }
+
+    /// The same failure as the refusal of a process.
+    pub fn refusal(&self) -> Refusal {
+        Refusal { code: self.code.to_owned(), why: self.in_one_line(), help: self.help.clone() }
     }
 
     /// Formats the problem and its cause on one line.

@@ -10,7 +10,7 @@ use std::path::Path;
 use suture_delta::Delta;
 use suture_delta::format::{self, DeltaId};
 use suture_elf::skippable;
-use suture_fs::{directory_of, replace};
+use suture_os::files::{directory_of, replace};
 
 use crate::Failure;
 

@@ -1,7 +1,7 @@
 //! Authorizes, records and carries out operations on the processes of this machine.
 //!
 //! ```text
-//! FILE ─► trust::permission ─► audit::Act ─► operation::operate ─► a row for each process
+//! FILE ─► trust::permission ─► audit::Act ─► engine::Engine ─────► an outcome for each process
 //!          trust root, rules,   the log        every process that is
 //!          statements, age      before it      chosen, in parallel
 //! ```
@@ -11,10 +11,10 @@
 #![forbid(unsafe_code)]
 
 pub mod audit;
-pub mod drift;
+pub mod engine;
 pub mod failure;
 pub mod files;
-pub mod operation;
+pub mod processes;
 pub mod signer;
 pub mod trust;
 

@@ -101,30 +101,10 @@ pub use operation::operate;
 pub use patchability::Patchability;
 pub use request::{Patch, Request};
 pub use sys::{
-    Readiness, StopSignals, calls_made, effective_uid, leave_out_name_services, use_idle_priority,
-    use_normal_priority, use_realtime_priority, user_name,
+    Readiness, StopSignals, calls_made, leave_out_name_services, use_idle_priority, use_normal_priority,
+    use_realtime_priority, user_name,
 };
 pub use target::TargetProcess;
-
-/// Ids of all processes of this PID namespace, ascending.
-pub fn processes() -> std::io::Result<Vec<i32>> {
-    proc::processes()
-}
-
-/// Whether a process is alive and not a kernel thread. One that cannot be inspected counts as such.
-pub fn runs_a_program(pid: i32) -> bool {
-    proc::runs_a_program(pid)
-}
-
-/// The path of the program that a process runs, as it was when it was started.
-pub fn program(pid: i32) -> std::io::Result<std::path::PathBuf> {
-    std::fs::read_link(proc::path(pid, "exe"))
-}
-
-/// How long ago a process was started; `None` if it is gone.
-pub fn age(pid: i32) -> Option<std::time::Duration> {
-    proc::age(pid).ok()
-}
 
 /// Begins to record which processes are asked to stop or to reload.
 ///
@@ -133,24 +113,4 @@ pub fn age(pid: i32) -> Option<std::time::Duration> {
 pub fn watch_stop_signals() -> std::io::Result<StopSignals> {
     let cpus = cpus::Cpus::online().ok_or_else(|| std::io::Error::other("the CPUs can't be listed"))?;
     StopSignals::watch(&cpus.numbers)
-}
-
-/// The parent of a process that has not called `exec` since it was forked.
-pub fn forked_from(pid: i32) -> Option<i32> {
-    proc::forked_from(pid)
-}
-
-/// CPU time that a process has used; `None` if it is gone.
-pub fn cpu_time(pid: i32) -> Option<std::time::Duration> {
-    proc::cpu_time(pid).ok()
-}
-
-/// Memory of a process that is not swapped out, in bytes; `None` if it is gone.
-pub fn memory_in_use(pid: i32) -> Option<u64> {
-    proc::resident_bytes(pid).ok()
-}
-
-/// Name of a process.
-pub fn process_name(pid: i32) -> String {
-    proc::name(pid)
 }

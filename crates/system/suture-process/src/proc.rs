@@ -8,6 +8,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use suture_os::process::Stat;
+
 use crate::sys;
 
 /// Length of a user-visible clock tick (`USER_HZ` is 100 on every x86-64 machine).
@@ -56,7 +58,7 @@ pub(crate) fn read_text(pid: i32, file: &str) -> io::Result<String> {
 /// A live thread: the main thread, or another one after `pthread_exit` in `main`. Memory, mappings
 /// and files are accessible only through live threads.
 pub(crate) fn living_thread(pid: i32) -> i32 {
-    let has_ended = |tid: i32| Stat::read_thread(pid, tid).is_ok_and(|stat| matches!(stat.state, 'Z' | 'X'));
+    let has_ended = |tid: i32| thread_stat(pid, tid).is_ok_and(|stat| matches!(stat.state, 'Z' | 'X'));
     if !has_ended(pid) {
         return pid;
     }
@@ -114,8 +116,7 @@ pub(crate) fn has_thread(pid: i32, tid: i32) -> bool {
 
 /// Whether a thread of `pid` is a zombie or gone.
 pub(crate) fn has_thread_ended(pid: i32, tid: i32) -> bool {
-    Stat::read_thread(pid, tid)
-        .map_or_else(|error| means_gone(&error), |stat| matches!(stat.state, 'Z' | 'X'))
+    thread_stat(pid, tid).map_or_else(|error| means_gone(&error), |stat| matches!(stat.state, 'Z' | 'X'))
 }
 
 /// The tracer of any thread of `pid`, other than this process.
@@ -145,39 +146,19 @@ pub(crate) fn memory_sharer(pid: i32) -> Option<i32> {
     let thread = living_thread(pid);
     let own = program(thread)?;
     let same_program = |other: &i32| *other != pid && program(*other).as_ref() == Some(&own);
-    let others = processes().ok()?.into_iter().filter(same_program);
+    let others = suture_os::process::all().ok()?.into_iter().filter(same_program);
     others.into_iter().find(|other| sys::share_memory(thread, *other).unwrap_or(false))
-}
-
-/// All processes now, ascending.
-pub(crate) fn processes() -> io::Result<Vec<i32>> {
-    let entries = std::fs::read_dir("/proc")?;
-    let mut processes: Vec<i32> =
-        entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect();
-    processes.sort_unstable();
-    Ok(processes)
 }
 
 /// State letter of a thread (`R`, `S`, `D`, `T`, `t`, `Z`, `X`), and when it was started, in ticks
 /// since boot.
 pub(crate) fn state_and_start(tid: i32) -> io::Result<(char, u64)> {
-    Stat::read(tid).map(|stat| (stat.state, stat.start))
+    stat(tid).map(|stat| (stat.state, stat.start))
 }
 
 /// The initial stack pointer, or 0 without permission to read it.
 pub(crate) fn start_stack(pid: i32) -> io::Result<u64> {
-    Stat::read(living_thread(pid)).map(|stat| stat.start_stack)
-}
-
-/// CPU time that all threads of a process have used.
-pub(crate) fn cpu_time(pid: i32) -> io::Result<Duration> {
-    Ok(Duration::from_millis(Stat::read(pid)?.cpu_ticks.saturating_mul(TICK_MS)))
-}
-
-/// Memory of a process that is not swapped out, in bytes.
-pub(crate) fn resident_bytes(pid: i32) -> io::Result<u64> {
-    const PAGE_LEN: u64 = 4096;
-    Ok(Stat::read(pid)?.resident_pages.saturating_mul(PAGE_LEN))
+    stat(living_thread(pid)).map(|stat| stat.start_stack)
 }
 
 /// How long ago a process was started.
@@ -185,23 +166,8 @@ pub(crate) fn age(pid: i32) -> io::Result<Duration> {
     let odd = || io::Error::new(io::ErrorKind::InvalidData, "/proc/uptime has another form");
     let text = String::from_utf8_lossy(&sys::read_file("/proc/uptime")?).into_owned();
     let uptime: f64 = text.split_whitespace().next().and_then(|word| word.parse().ok()).ok_or_else(odd)?;
-    let start = Duration::from_millis(Stat::read(pid)?.start.saturating_mul(TICK_MS));
+    let start = Duration::from_millis(stat(pid)?.start.saturating_mul(TICK_MS));
     Ok(Duration::try_from_secs_f64(uptime).map_err(|_| odd())?.saturating_sub(start))
-}
-
-/// The parent of a process that has not called `exec` since it was forked.
-pub(crate) fn forked_from(pid: i32) -> Option<i32> {
-    /// From `include/linux/sched.h`.
-    const PF_FORKNOEXEC: u64 = 0x40;
-    Stat::read_thread(pid, pid).ok().filter(|stat| stat.flags & PF_FORKNOEXEC != 0).map(|stat| stat.parent)
-}
-
-/// Whether a process has memory, or may have.
-pub(crate) fn runs_a_program(pid: i32) -> bool {
-    match status(living_thread(pid)) {
-        Ok(status) => !status.no_memory,
-        Err(error) => !means_gone(&error),
-    }
 }
 
 /// Whether a process is gone or all its threads are exiting.
@@ -220,7 +186,7 @@ fn is_ending(pid: i32, tid: i32) -> bool {
         Err(error) => return means_gone(&error),
     };
     is_killed
-        || match Stat::read_thread(pid, tid) {
+        || match thread_stat(pid, tid) {
             Ok(stat) => matches!(stat.state, 'Z' | 'X') || stat.flags & PF_EXITING != 0,
             Err(error) => means_gone(&error),
         }
@@ -238,7 +204,7 @@ fn means_gone(error: &io::Error) -> bool {
 /// name must match too. A renamed worker counts as an ordinary thread and blocks every operation.
 pub(crate) fn is_kernel_worker(pid: i32, tid: i32) -> bool {
     const NAMES: [&str; 3] = ["iou-wrk-", "iou-sqp-", "vhost-"];
-    Stat::read_thread(pid, tid).is_ok_and(|stat| {
+    thread_stat(pid, tid).is_ok_and(|stat| {
         stat.flags & (PF_IO_WORKER | PF_USER_WORKER) != 0
             && NAMES.iter().any(|name| stat.name.starts_with(name))
     })
@@ -252,64 +218,14 @@ const PF_EXITING: u64 = 0x4;
 const PF_IO_WORKER: u64 = 0x10;
 const PF_USER_WORKER: u64 = 0x4000;
 
-/// Fields of a thread's `stat` file.
-struct Stat {
-    name: String,
-    state: char,
-    parent: i32,
-    flags: u64,
-    /// CPU time that it has used.
-    cpu_ticks: u64,
-    /// When it was started, in ticks since boot.
-    start: u64,
-    /// Its memory that is not swapped out.
-    resident_pages: u64,
-    /// The initial stack pointer, or 0 without permission to read it.
-    start_stack: u64,
+fn stat(tid: i32) -> io::Result<Stat> {
+    Stat::parse(&read_text(tid, "stat")?)
 }
 
-impl Stat {
-    fn read(tid: i32) -> io::Result<Self> {
-        Self::read_file(tid, "stat")
-    }
-
-    /// The same for a thread of `pid`. In a process of many threads much cheaper: for
-    /// `/proc/TID/stat` the kernel adds up the times of all.
-    fn read_thread(pid: i32, tid: i32) -> io::Result<Self> {
-        Self::read_file(pid, &format!("task/{tid}/stat"))
-    }
-
-    fn read_file(pid: i32, file: &str) -> io::Result<Self> {
-        let text = read_text(pid, file)?;
-        Self::parse(&text)
-            .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "/proc/PID/stat has another form"))
-    }
-
-    fn parse(text: &str) -> Option<Self> {
-        // The name, in parentheses, may hold anything.
-        let (before, rest) = text.rsplit_once(')')?;
-        let (_, name) = before.split_once('(')?;
-        let mut fields = rest.split_whitespace();
-        let state = fields.next()?.chars().next()?;
-        let parent = fields.next()?.parse().ok()?;
-        let flags = fields.nth(4)?.parse().ok()?;
-        let user_ticks: u64 = fields.nth(4)?.parse().ok()?;
-        let system_ticks: u64 = fields.next()?.parse().ok()?;
-        let start = fields.nth(6)?.parse().ok()?;
-        let resident_pages = fields.nth(1)?.parse().ok()?;
-        let start_stack = fields.nth(3)?.parse().ok()?;
-        let cpu_ticks = user_ticks.saturating_add(system_ticks);
-        Some(Self {
-            name: name.to_owned(),
-            state,
-            parent,
-            flags,
-            cpu_ticks,
-            start,
-            resident_pages,
-            start_stack,
-        })
-    }
+/// The same for a thread of `pid`. In a process of many threads much cheaper: for
+/// `/proc/TID/stat` the kernel adds up the times of all.
+fn thread_stat(pid: i32, tid: i32) -> io::Result<Stat> {
+    Stat::parse(&read_text(pid, &format!("task/{tid}/stat"))?)
 }
 
 /// Whether the thread waits in a system call now, and in which.

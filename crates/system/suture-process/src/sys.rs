@@ -352,7 +352,7 @@ pub(crate) fn thread_id() -> i32 {
 }
 
 /// Effective user id of this process.
-pub fn effective_uid() -> u32 {
+pub(crate) fn effective_uid() -> u32 {
     // SAFETY: takes nothing, can't fail.
     unsafe { libc::geteuid() }
 }

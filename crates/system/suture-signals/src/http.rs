@@ -100,6 +100,15 @@ pub(crate) fn fetch(request: RequestBuilder) -> Result<String, String> {
     if status.is_success() { Ok(body) } else { Err(format!("the answer is {status}; check the URL")) }
 }
 
+/// Whether a page answers without an error, after any redirections.
+pub(crate) fn visit(text: &str, timeout: Duration) -> Result<(), String> {
+    let client = Client::builder().no_proxy().timeout(timeout);
+    let client = if url(text)?.scheme() == "http" { client.tls_certs_only([]) } else { client };
+    let answer = client.build().and_then(|client| client.get(text).send());
+    let status = answer.map_err(|error| cause(&error.without_url()))?.status();
+    if status.as_u16() < 400 { Ok(()) } else { Err(format!("the answer is {status}")) }
+}
+
 fn cause(error: &dyn Error) -> String {
     error.source().map_or_else(|| error.to_string(), cause)
 }

@@ -28,6 +28,7 @@ mod sampler;
 mod source;
 
 pub use monitoring::Monitoring;
+pub use probes::check;
 pub use sampler::Sampler;
 
 /// A setting with which nothing can be measured.

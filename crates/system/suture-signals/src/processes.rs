@@ -5,6 +5,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use suture_fleet_api::signal::Reading;
+use suture_os::process::Stat;
 
 use crate::source::{self, Last};
 
@@ -26,18 +27,16 @@ struct Usage {
 
 /// `None` if the process has ended.
 fn usage(pid: i32) -> Option<(Identity, Usage)> {
-    let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
-    let stat = String::from_utf8_lossy(&stat);
-    let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-    // Numbered as in proc(5).
-    let field = |number: usize| fields.get(number - 3)?.parse::<f64>().ok();
+    let stat = Stat::of(pid).ok()?;
+    #[expect(clippy::cast_precision_loss, reason = "both counts stay far below 2^52")]
+    let number = |count: u64| count as f64;
     let usage = Usage {
-        parent: field(4)? as i32,
-        ticks: field(14)? + field(15)?,
-        pages: field(24)?,
-        threads: field(20)?,
+        parent: stat.parent,
+        ticks: number(stat.cpu_ticks),
+        pages: number(stat.resident_pages),
+        threads: stat.threads.into(),
     };
-    (fields[0] != "Z" || usage.threads > 1.0).then_some(((pid, field(22)? as u64), usage))
+    (stat.state != 'Z' || stat.threads > 1).then_some(((pid, stat.start), usage))
 }
 
 fn descriptors(pid: i32) -> Option<f64> {

@@ -84,8 +84,9 @@ impl Operation {
     /// a process with one busy thread stands still while they run.
     pub(super) fn finish(mut self) -> Result<u64, Fault> {
         let status = self.child.wait()?;
-        let Document { mut results } = serde_json::from_str(&self.child.output(ANSWER_BYTES_MAX))
-            .map_err(|_| self.child.ended(status))?;
+        let Document { mut results } =
+            serde_json::from_str(&self.child.run.stdout.beginning(ANSWER_BYTES_MAX))
+                .map_err(|_| self.child.ended(status))?;
         results.retain(|row| !self.may_go || row.code.as_deref() != Some("gone"));
         if let Some((row, reason)) = results.iter().find_map(|row| Some((row, row.reason.as_ref()?))) {
             let why = format!("`suture {}` fails: {reason}", self.verb);

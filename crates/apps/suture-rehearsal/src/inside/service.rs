@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use suture_process::TargetProcess;
+use suture_host::engine::{Examined, engine};
 
 use super::child::Child;
 use crate::messages::Phase;
@@ -24,9 +24,9 @@ pub(super) struct Service<'s> {
 }
 
 /// The processes that the commands of the rehearsal file have started.
-pub(super) fn processes() -> impl Iterator<Item = TargetProcess> {
-    let pids = suture_process::processes().unwrap_or_default();
-    pids.into_iter().filter(|pid| *pid > std::process::id() as i32).flat_map(TargetProcess::examine)
+pub(super) fn processes() -> impl Iterator<Item = Examined> {
+    let pids = suture_os::process::all().unwrap_or_default();
+    pids.into_iter().filter(|pid| *pid > std::process::id() as i32).flat_map(|pid| engine().examine(pid))
 }
 
 /// A value that changes when a thread of these processes has run.
@@ -37,7 +37,7 @@ pub(super) fn activity(pids: &[i32]) -> (u64, Duration) {
         let counts = status.lines().filter_map(|line| line.split_once("_ctxt_switches:"));
         counts.flat_map(|(_, count)| count.trim().parse::<u64>()).sum::<u64>()
     });
-    (switches.sum(), pids.iter().copied().filter_map(suture_process::cpu_time).sum())
+    (switches.sum(), pids.iter().copied().filter_map(suture_os::process::cpu_time).sum())
 }
 
 impl<'s> Service<'s> {
@@ -58,18 +58,19 @@ impl<'s> Service<'s> {
 
     /// The processes that the bundle concerns, oldest first.
     pub(super) fn pids(&self) -> Vec<i32> {
-        let is_concerned =
-            |target: &TargetProcess| self.builds.iter().any(|id| target.copies(id).next().is_some());
-        processes().filter(is_concerned).map(|target| target.pid).collect()
+        let is_concerned = |process: &Examined| process.builds().any(|build| self.builds.contains(&build));
+        processes().filter(is_concerned).map(|process| process.pid).collect()
     }
 
     /// Fails if the service has crashed. `start` may end well, and leave a daemon.
     fn alive(&mut self) -> Result<(), String> {
-        if let Some(status) = self.start.status().filter(|status| !status.success()) {
+        if let Some(status) = self.start.run.status().filter(|status| !status.success()) {
             return Err(format!("the service died: {}", self.start.ended(status)));
         }
-        match self.watched.iter().find(|pid| !suture_process::runs_a_program(**pid)) {
-            Some(pid) => Err(format!("the service died: its process {pid} ended{}", self.start.last_words())),
+        match self.watched.iter().find(|pid| !suture_os::process::runs_a_program(**pid)) {
+            Some(pid) => {
+                Err(format!("the service died: its process {pid} ended{}", self.start.run.last_words()))
+            }
             None => Ok(()),
         }
     }
@@ -112,11 +113,11 @@ impl<'s> Service<'s> {
         phase.runs += 1;
         let mut load = Child::shell("load", &self.settings.load, self.settings)?;
         let result = meanwhile(self, &mut load);
-        let mut load = self.finish(load)?;
-        let time = load.begun.elapsed();
+        let load = self.finish(load)?;
+        let time = load.run.begun.elapsed();
         phase.fastest = if phase.runs == 1 { time } else { phase.fastest.min(time) };
-        phase.output = load.output(OUTPUT_MAX);
-        phase.digest = load.digest(&phase.digest)?;
+        phase.output = load.run.stdout.beginning(OUTPUT_MAX);
+        phase.digest = load.digest(&phase.digest);
         Ok(result)
     }
 

@@ -45,6 +45,9 @@ pub(super) fn restore(
 }
 
 fn fingerprint(service: &mut Service<'_>, commands: &Snapshot) -> Result<Fingerprint, String> {
-    let mut command = service.run("snapshot.fingerprint", &commands.fingerprint)?;
-    Ok(Fingerprint { digest: command.digest(&[])?, beginning: command.output(QUOTED_MAX).trim().to_owned() })
+    let command = service.run("snapshot.fingerprint", &commands.fingerprint)?;
+    Ok(Fingerprint {
+        digest: command.digest(&[]),
+        beginning: command.run.stdout.beginning(QUOTED_MAX).trim().to_owned(),
+    })
 }

@@ -1,6 +1,8 @@
 //! The steps of each trial.
 
+use suture_host::engine::engine;
 use suture_host::trust::permission;
+use suture_patch::PatchState;
 use suture_text::page::{counted, listed};
 
 use super::patching::{Fault, Operation};
@@ -52,20 +54,20 @@ impl<'j> Run<'j> {
     fn start(job: &'j Job) -> Result<Self, Broken> {
         let bundle =
             permission::read_patch(&patch_path(job.bases)).map_err(|why| Broken::Setup(why.in_one_line()))?;
-        let builds = || bundle.deltas.iter().map(|(delta, facts)| (&delta.meta.old, &facts.id));
-        let ids = builds().map(|(build, _)| build.build_id.clone()).collect();
+        let builds = || bundle.facts();
+        let ids = builds().map(|facts| facts.old_build_id.clone()).collect();
         let service = Service::start(&job.settings, ids).map_err(Broken::Setup)?;
         let running: Vec<_> = service::processes()
             .flat_map(|target| target.modules)
-            .filter_map(|module| module.build_id)
+            .filter_map(|module| module.build)
             .collect();
         let deltas: Vec<_> = builds()
-            .filter(|(build, _)| running.contains(&build.build_id))
-            .map(|(_, id)| id.clone())
+            .filter(|facts| running.contains(&facts.old_build_id))
+            .map(|facts| facts.id.clone())
             .collect();
         if deltas.is_empty() {
             let wanted: Vec<_> =
-                builds().map(|(build, _)| format!("{} ({})", build.name, build.build_id)).collect();
+                builds().map(|facts| format!("{} ({})", facts.program, facts.old_build_id)).collect();
             return Err(Broken::OtherBuild(format!("no process in the sandbox has {}", listed(&wanted, 4))));
         }
         for base in (0..job.bases).map(patch_path) {
@@ -86,12 +88,12 @@ impl<'j> Run<'j> {
     /// Checks that the service runs the code of its files and base patches, and no other.
     fn code(&mut self) -> Result<String, Fault> {
         self.service.await_ready()?;
-        let mut records = service::processes().flat_map(|target| target.images);
-        if records.any(|image| image.head.switch && self.observed.deltas.contains(&image.record.id)) {
+        let mut present = service::processes().flat_map(|process| process.patches);
+        if present.any(|(id, state)| state != PatchState::Off && self.observed.deltas.contains(&id)) {
             return Err("a process has the patch".to_owned().into());
         }
         let patches: Vec<_> = (0..=self.job.bases).map(patch_path).collect();
-        let audit = suture_host::drift::audit(&patches, &[], &self.service.pids());
+        let audit = engine().audit(&patches, &[], &self.service.pids());
         if !audit.drift.is_empty() {
             return Err(listed(&audit.drift, 2).into());
         }
@@ -138,14 +140,14 @@ impl<'j> Run<'j> {
                     return Err(Fault::Setup("`load` sends the service no requests".to_owned()));
                 }
                 let begun = service.load(phase, |service, load| {
-                    let is_loaded = has_shown || load.wait_while(is_idle);
+                    let is_loaded = has_shown || load.run.wait_while(is_idle);
                     is_loaded.then(|| Operation::begin_on(&pids, verb, &patch, service))
                 })?;
                 if let Some(operation) = begun {
                     break operation?;
                 }
             };
-            while operation.child.is_at_work() {
+            while operation.child.run.is_at_work() {
                 service.load(phase, |_, _| ())?;
             }
             operation.finish()
@@ -173,7 +175,7 @@ impl<'j> Run<'j> {
     fn timed_load(&mut self) -> Result<String, Fault> {
         let detail = self.load(self.job.settings.compare.runs)?;
         self.observed.memory =
-            self.service.pids().into_iter().filter_map(suture_process::memory_in_use).sum();
+            self.service.pids().into_iter().filter_map(suture_os::process::memory_in_use).sum();
         Ok(detail)
     }
 

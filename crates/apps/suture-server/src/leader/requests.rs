@@ -13,7 +13,7 @@ use suture_fleet_api::view::{Approvals, Identity, RolloutView};
 use tokio::sync::watch;
 
 use super::{Leader, Replica};
-use crate::bundles::{Archive, database_failed, decide, merge, parse};
+use crate::bundles::{StoredBundles, database_failed, decide, merge, parse};
 
 fn may_create(identity: &Identity) -> bool {
     identity.may.iter().any(|command| command == "create")
@@ -54,7 +54,7 @@ impl Leader<'_> {
             &trust.access(),
             token,
             act,
-            &mut Archive { bundles, store, authority: &trust.authority },
+            &mut StoredBundles { bundles, store, authority: &trust.authority },
         )?;
         if matches!(act.command, Command::Steer { request: Steering::Start | Steering::Replace { .. }, .. }) {
             // A baseline can't be measured again once nodes are patched.
@@ -65,12 +65,12 @@ impl Leader<'_> {
 
     pub(crate) fn rollout(&mut self, name: &str) -> Result<RolloutView, ApiError> {
         let Replica { store, trust, bundles, .. } = &mut *self.replica;
-        self.fleet.rollout_view(name, &mut Archive { bundles, store, authority: &trust.authority })
+        self.fleet.rollout_view(name, &mut StoredBundles { bundles, store, authority: &trust.authority })
     }
 
     pub(crate) fn exposure(&mut self, name: Option<&str>) -> Result<ExposureView, ApiError> {
         let Replica { store, trust, bundles, .. } = &mut *self.replica;
-        self.fleet.read_bundles(&mut Archive { bundles, store, authority: &trust.authority });
+        self.fleet.read_bundles(&mut StoredBundles { bundles, store, authority: &trust.authority });
         self.fleet.exposure(name)
     }
 

@@ -3,10 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueHint};
-
-pub(crate) const DEFAULT_SETTINGS: &str = "/etc/suture/agent.toml";
-/// Where the agent keeps its state, unless `--state` says otherwise.
-pub(crate) const DEFAULT_STATE: &str = "/var/lib/suture/agent";
+use suture_node::{DEFAULT_SETTINGS, DEFAULT_STATE};
 
 /// Keep the patches of this machine as its settings say
 ///

@@ -1,9 +1,9 @@
 //! `--pid`, `--name` and `--unit`: the options that select processes.
 
 use clap::Args;
-use suture_host::operation::processes::Selection;
+use suture_host::processes::Selection;
 
-/// Processes by their ids, names or systemd units. [`suture_host::operation::processes`] looks them up.
+/// Processes by their ids, names or systemd units. [`suture_host::processes`] looks them up.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct ProcessArgs {
     /// The process with this id. Repeat it, or separate several ids by commas

@@ -38,7 +38,7 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
 use location::AdvisoryLocation;
-use suture_host::operation::entries::subject;
+use suture_host::engine::native::entries::subject;
 
 pub(super) fn run(args: &AdvisoryArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     match &args.command {

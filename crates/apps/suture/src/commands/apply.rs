@@ -4,9 +4,9 @@ use suture_authorization::Use;
 use suture_delta::probes;
 use suture_host::Failure;
 use suture_host::audit::Act;
-use suture_host::operation::entries::subject;
-use suture_host::operation::operate::OperationRequest;
-use suture_host::operation::patch_name::{Part, PatchName};
+use suture_host::engine::native::entries::subject;
+use suture_host::engine::native::operate::OperationRequest;
+use suture_host::engine::native::patch_name::{Part, PatchName};
 use suture_host::trust::permission;
 use suture_livepatch::operation::Goal;
 
@@ -22,8 +22,9 @@ pub(super) fn run(args: &ApplyArgs, act: &Act, console: &Console) -> Result<Exit
     let wanted = Use::Run { dark: args.dark };
     permission::require(&patch, &args.file, terms(&args.trust), &wanted, &|text| console.note(text))?;
     let patch = PatchName::File(Box::new(patch));
-    let wish = OperationRequest { goal: Goal::Apply { dark: args.dark }, replace: args.replace, beside: &[] };
-    let exit = operate::run(wish, &patch, &args.target, &args.patience, act, console)?;
+    let request =
+        OperationRequest { goal: Goal::Apply { dark: args.dark }, replace: args.replace, beside: &[] };
+    let exit = operate::run(request, &patch, &args.target, &args.patience, act, console)?;
     if exit == Exit::Done {
         warn_of_probes(&patch, console);
     }

@@ -8,8 +8,8 @@ use suture_builder::{BuildError, Order, Pair};
 use suture_elf::runtime::Runtime;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
+use suture_host::engine::native::explanation;
 use suture_host::files;
-use suture_host::operation::explanation;
 use suture_process::TargetProcess;
 
 use super::comparison::{self, BuildFile};

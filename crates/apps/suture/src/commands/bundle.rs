@@ -15,7 +15,7 @@ use crate::args::{BundleArgs, BundleCommand};
 use crate::console::Console;
 use crate::exit::Exit;
 
-pub(super) use create::{DeltaFile, read_deltas};
+pub(super) use create::{PayloadFile, read_payloads};
 pub(super) use show::inspect;
 
 pub(super) fn run(args: &BundleArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {

@@ -223,7 +223,7 @@ pub(super) fn who(named: Option<&Line>) -> Result<Line, Failure> {
     if let Some(name) = named {
         return Ok(name.clone());
     }
-    let user = suture_process::user_name(suture_process::effective_uid());
+    let user = suture_process::user_name(suture_os::process::effective_uid());
     let user = user.and_then(|name| name.parse().ok());
     user.ok_or_else(|| Failure::usage("your user name is unknown").help("give your name with --by NAME"))
 }

@@ -9,8 +9,9 @@ use suture_diff::ready::{self, Readiness};
 use suture_elf::Build;
 use suture_elf::runtime::Runtime;
 use suture_host::Failure;
+use suture_host::engine::native::explanation;
 use suture_host::files;
-use suture_host::operation::{explanation, processes};
+use suture_host::processes;
 use suture_process::{Patchability, TargetProcess};
 use suture_text::page::{Look, Page, Tone, grouped, listed};
 
@@ -121,7 +122,7 @@ fn examined(pid: i32) -> Result<(Process, PathBuf), Failure> {
     let path = program.map(|module| module.path.trim_end_matches(" (deleted)")).unwrap_or_default();
     let is_foreign = target.foreign_runtime().is_some();
     Ok((
-        Process { pid, name: suture_process::process_name(pid), patchable, why, is_foreign },
+        Process { pid, name: suture_os::process::name(pid), patchable, why, is_foreign },
         PathBuf::from(path),
     ))
 }

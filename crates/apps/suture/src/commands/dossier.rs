@@ -10,8 +10,8 @@ use std::path::Path;
 pub(super) use provenance::Record;
 
 use serde::Serialize;
+use suture_bundle::dossier::{Dossier, Finding, ParseError, lint};
 use suture_bundle::{Digest, Facts, begins_like_a_bundle};
-use suture_dossier::{Dossier, Finding, ParseError, lint};
 use suture_host::Failure;
 use suture_host::audit::Act;
 use suture_host::files;
@@ -44,7 +44,7 @@ fn lint_file(args: &DossierLintArgs, console: &Console) -> Result<Exit, Failure>
         }
         Some(facts) => Some(facts),
         None if args.deltas.is_empty() => None,
-        None => Some(bundle::read_deltas(&args.deltas)?.iter().map(bundle::DeltaFile::facts).collect()),
+        None => Some(bundle::read_payloads(&args.deltas)?.iter().map(bundle::PayloadFile::facts).collect()),
     };
     let document = Gaps { schema: 1, gaps: lint(&dossier, facts.as_deref()) };
     console.answer(&document, |look| {
@@ -76,7 +76,7 @@ fn read(path: &Path) -> Result<Source, Failure> {
     let parse = |text: &str| Dossier::parse(text).map_err(|error| unusable(path, &error));
     if begins_like_a_bundle(&bytes) {
         let (_, contents) = bundle::open(path, &bytes)?;
-        let facts = contents.deltas.iter().map(|delta| delta.facts.clone()).collect();
+        let facts = contents.facts();
         return Ok(Source { dossier: parse(contents.dossier)?, digest, facts: Some(facts) });
     }
     let text = files::text(path, "the dossier", &bytes)?;

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::json;
+use suture_fleet::report::words;
 use suture_fleet_api::act::{Command, digest};
 use suture_fleet_api::view::{FleetView, LogLine, NodeState, NodeView, PoolView};
 use suture_host::Failure;
-use suture_report::words;
 use suture_rollout::Node;
 use suture_text::page::{Cell, Column, Look, Page, Tone, clean, counted};
 use suture_transport::{OperatorClient, secret};

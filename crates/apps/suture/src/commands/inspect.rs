@@ -3,7 +3,7 @@
 use serde::Serialize;
 use suture_delta::Delta;
 use suture_delta::format::DeltaId;
-use suture_delta::inspect::{self, DisassemblyError, FunctionCode};
+use suture_diff::inspect::{self, DisassemblyError, FunctionCode};
 use suture_elf::Build;
 use suture_host::Failure;
 use suture_host::files;

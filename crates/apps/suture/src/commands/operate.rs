@@ -2,8 +2,8 @@
 
 use suture_host::Failure;
 use suture_host::audit::Act;
-use suture_host::operation::operate::{OperationRequest, StopOptions, Targets, ordered, run as operate};
-use suture_host::operation::patch_name::PatchName;
+use suture_host::engine::native::operate::{OperationRequest, StopOptions, Targets, ordered, run as operate};
+use suture_host::engine::native::patch_name::PatchName;
 
 use super::outcomes;
 use crate::args::{StopArgs, TargetArgs};
@@ -12,18 +12,18 @@ use crate::exit::Exit;
 
 /// Runs the operation on every selected process, and prints a row for each.
 pub(super) fn run(
-    wish: impl Into<OperationRequest<'static>>,
+    request: impl Into<OperationRequest<'static>>,
     patch: &PatchName,
     target: &TargetArgs,
     patience: &StopArgs,
     act: &Act,
     console: &Console,
 ) -> Result<Exit, Failure> {
-    let wish = wish.into();
+    let request = request.into();
     let targets = if target.all { Targets::All } else { Targets::Chosen(target.processes.selection()) };
     let patience = StopOptions { deadline: patience.deadline, stop_all: patience.stop_all };
     let progress = Progress::start("waiting for a moment in which no thread is in the way");
-    let operated = operate(wish, patch, &targets, patience, act);
+    let operated = operate(request, patch, &targets, patience, act);
     drop(progress);
-    outcomes::answer(&operated?, &ordered(patch, wish.goal), console)
+    outcomes::answer(&operated?, &ordered(patch, request.goal), console)
 }

@@ -5,9 +5,9 @@ mod outdated;
 
 use serde::Serialize;
 use suture_host::Failure;
-use suture_host::operation::applied::{Applied, PatchState, applied};
-use suture_host::operation::explanation::explain;
-use suture_host::operation::processes;
+use suture_host::engine::native::applied::{Applied, PatchState, applied};
+use suture_host::engine::native::explanation::explain;
+use suture_host::processes;
 use suture_livepatch::outcome::Refusal;
 use suture_process::{Patchability, TargetProcess};
 use suture_text::page::{Column, Look, Page, Tone};
@@ -107,7 +107,7 @@ fn process(target: &TargetProcess) -> Process {
     };
     Process {
         pid: target.pid,
-        name: suture_process::process_name(target.pid),
+        name: suture_os::process::name(target.pid),
         builds: builds.collect(),
         patches: applied(target),
         patchable,
@@ -120,7 +120,7 @@ fn process(target: &TargetProcess) -> Process {
 }
 
 fn unreadable(pid: i32, why: String) -> Process {
-    let name = suture_process::process_name(pid);
+    let name = suture_os::process::name(pid);
     Process {
         pid,
         name,

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use suture_agent::DataBoundary;
-use suture_dossier::Dossier;
+use suture_bundle::dossier::Dossier;
 use suture_host::audit::act::{Act, content};
 use suture_host::trust::statement_file;
 use suture_host::{Failure, files, signer};

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use suture_audit_log::{Entry, ExportReader, ExportRecord};
+use suture_fleet::report::{Logged, Report};
 use suture_fleet_api::record::{Record, RolloutRecord};
 use suture_host::{Failure, files};
-use suture_report::{Logged, Report};
 use suture_text::page::{clean, listed};
 use suture_transport::OperatorClient;
 
@@ -41,8 +41,8 @@ pub(super) fn run(args: &ReportArgs, console: &Console) -> Result<Exit, Failure>
         _ => None,
     };
     let mut text = match format {
-        ReportFormat::Markdown => suture_report::markdown(&report, stem.as_deref()),
-        ReportFormat::Html => suture_report::html(&report),
+        ReportFormat::Markdown => suture_fleet::report::markdown(&report, stem.as_deref()),
+        ReportFormat::Html => suture_fleet::report::html(&report),
         ReportFormat::Json => in_one_line(&document(&report))?,
     };
     if let Some(output) = output {
@@ -73,7 +73,8 @@ fn read(args: &ReportArgs, console: &Console) -> Result<Report, Failure> {
             "make it with `suture fleet export`, and read it with a version at least as new as the server",
         )
     })?;
-    suture_report::report(&args.rollout, &log, policy.is_some()).ok_or_else(|| unknown(&args.rollout, &log))
+    suture_fleet::report::report(&args.rollout, &log, policy.is_some())
+        .ok_or_else(|| unknown(&args.rollout, &log))
 }
 
 pub(super) fn records(export: &[u8]) -> Result<Vec<Logged>, Box<dyn Error>> {
@@ -106,7 +107,7 @@ fn write_plots(report: &Report, path: &Path) -> Result<Option<String>, Failure> 
         return Ok(None);
     }
     let (stem, plots) =
-        (path.file_stem().unwrap_or_default().to_string_lossy(), suture_report::plots(report));
+        (path.file_stem().unwrap_or_default().to_string_lossy(), suture_fleet::report::plots(report));
     let outputs =
         plots.iter().map(|plot| Output::new(&path.with_file_name(plot.file(&stem)), Kind::Report, []));
     for (output, plot) in outputs.collect::<Result<Vec<_>, _>>()?.iter().zip(&plots) {

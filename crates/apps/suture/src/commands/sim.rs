@@ -3,8 +3,8 @@
 mod plan;
 
 use serde_json::{Value, json};
+use suture_fleet::report::words;
 use suture_host::Failure;
-use suture_report::words;
 use suture_sim::{End, Run, Scenario, Sweep, Violation};
 use suture_text::page::{INDENT, Look, Page, Tone, counted, grouped};
 

@@ -5,7 +5,7 @@ mod agents;
 mod api;
 mod audits;
 mod checkpoints;
-#[path = "../../../../system/suture-fleet-store/tests/store/cluster.rs"]
+#[path = "../../../../apps/suture-server/tests/store/cluster.rs"]
 mod cluster;
 mod commands;
 mod databases;
@@ -31,9 +31,9 @@ mod other_clock;
 mod patch;
 mod plans;
 mod protection;
-#[path = "../../../../system/suture-traffic/tests/traffic/real_haproxy.rs"]
+#[path = "../../../../apps/suture-server/tests/traffic/real_haproxy.rs"]
 mod real_haproxy;
-#[path = "../../../../system/suture-notify/tests/notify/receiver.rs"]
+#[path = "../../../../apps/suture-server/tests/notify/receiver.rs"]
 mod receiver;
 mod released;
 mod rollouts;

@@ -64,7 +64,7 @@ fn fixed() -> String {
 
 fn audit(here: &Path, server: &Server, patches: &[&str]) -> MemoryAudit {
     let paths: Vec<_> = patches.iter().map(|name| here.join(name)).collect();
-    suture_host::drift::audit(&paths, &[], &[server.pid().parse().unwrap()])
+    suture_host::engine::native::drift::audit(&paths, &[], &[server.pid().parse().unwrap()])
 }
 
 fn clean() -> MemoryAudit {
@@ -103,8 +103,13 @@ fn a_patch_needs_its_bundle_and_a_replaced_file_is_no_drift() {
     fs::rename(here.join("new"), here.join("server")).unwrap();
     assert_eq!(audit(&here, &server, &["fix.bundle"]), clean());
     assert_lines(&audit(&here, &server, &[]).drift, &["which is on and replaces check"]);
-    let withdrawn =
-        || suture_host::drift::audit(&[], &[here.join("fix.bundle")], &[server.pid().parse().unwrap()]);
+    let withdrawn = || {
+        suture_host::engine::native::drift::audit(
+            &[],
+            &[here.join("fix.bundle")],
+            &[server.pid().parse().unwrap()],
+        )
+    };
     assert_lines(&withdrawn().drift, &["which is on and replaces check"]);
     server.operate(&here, 0, &["revert", "fix.bundle"]);
     assert_eq!(withdrawn(), clean());
@@ -130,7 +135,7 @@ fn foreign_bytes_are_named() {
     // The record still says that the patch is on.
     memory.write_all_at(&site.before, site.jump_address).unwrap();
     // Only root can open a deleted library.
-    if suture_process::effective_uid() == 0 {
+    if suture_os::process::effective_uid() == 0 {
         fs::rename(here.join("one.so"), here.join("libcheck.so")).unwrap();
     }
     let process = format!("process {} (server)", target.pid);
@@ -150,8 +155,11 @@ fn foreign_bytes_are_named() {
 fn what_can_not_be_compared_is_listed() {
     let here = project("drift-unchecked", "mmap(0, 4096, PROT_EXEC, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);");
     let server = Server::start(&here, "server");
-    let found =
-        suture_host::drift::audit(&[here.join("missing")], &[], &[server.pid().parse().unwrap(), i32::MAX]);
+    let found = suture_host::engine::native::drift::audit(
+        &[here.join("missing")],
+        &[],
+        &[server.pid().parse().unwrap(), i32::MAX],
+    );
     assert_eq!((found.processes, found.drift.len()), (1, 0));
     assert_lines(&found.unchecked, &["missing", "anonymous memory"]);
 }

@@ -203,10 +203,10 @@ fn a_killed_rehearsal_leaves_no_process() {
     let name = format!("copy{}", std::process::id());
     settings(&here, &[&format!("start = 'cp service {name}; setsid ./{name} &'"), "warm_up = 'sleep 600'"]);
     let becomes = |wanted: bool| {
-        let runs = |pid| suture_process::process_name(pid) == name && suture_process::runs_a_program(pid);
+        let runs = |pid| suture_os::process::name(pid) == name && suture_os::process::runs_a_program(pid);
         let begun = Instant::now();
         while begun.elapsed() < Duration::from_mins(2) {
-            if suture_process::processes().unwrap().into_iter().any(runs) == wanted {
+            if suture_os::process::all().unwrap().into_iter().any(runs) == wanted {
                 return true;
             }
             std::thread::sleep(Duration::from_millis(20));

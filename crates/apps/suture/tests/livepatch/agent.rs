@@ -444,7 +444,7 @@ fn bundles_that_are_too_large_or_writable_by_others_are_refused_by_name() {
     set_mode(0o644);
     says("belongs to the user with the id 65534");
     assert_old(&mut target);
-    std::os::unix::fs::chown(agent.bundle(), Some(suture_process::effective_uid()), None).unwrap();
+    std::os::unix::fs::chown(agent.bundle(), Some(suture_os::process::effective_uid()), None).unwrap();
     set_mode(0o644);
     agent.until_patch_is(&target, "on");
 }

@@ -19,7 +19,7 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
-        assert_eq!(suture_process::effective_uid(), 0, "only root can build a package");
+        assert_eq!(suture_os::process::effective_uid(), 0, "only root can build a package");
         let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("packages");
         let lock = fs::File::create(cache.with_extension("lock")).unwrap();
         lock.lock().unwrap();

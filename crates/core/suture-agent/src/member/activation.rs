@@ -12,7 +12,7 @@ use super::duty::{HandOverState, Phase};
 use super::messages::{Answers, Questions, Task};
 use super::view::View;
 use super::{Member, warning};
-use crate::catalog::Road;
+use crate::catalog::SwitchOn;
 use crate::machine::Agent;
 use crate::messages::Effect;
 use crate::settings::{GroupSettings, Wanted};
@@ -42,7 +42,7 @@ impl<'a> View<'a> {
 
     /// Why the patch may only be dark.
     pub(super) fn obstacle_on_road(self) -> Option<String> {
-        let Road::Activation { refusal } = &self.bundle()?.road else { return None };
+        let SwitchOn::Activation { refusal } = &self.bundle()?.road else { return None };
         refusal.clone().or_else(|| {
             let why = self.duty.arming.point().err()?;
             Some(format!("a patch of the class `replicated` goes on only for a signed point, but {why}"))

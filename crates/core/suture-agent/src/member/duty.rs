@@ -9,7 +9,7 @@ use suture_rollout::{Desired, Generation};
 
 use super::arming::Arming;
 use super::messages::{Baseline, Files};
-use crate::catalog::{Bundle, DataBoundary, Road, Verdict, relate_all};
+use crate::catalog::{Bundle, DataBoundary, SwitchOn, Verdict, relate_all};
 
 const SCHEMA: u32 = 1;
 const DUTIES_MAX: usize = 1024;
@@ -271,7 +271,7 @@ impl Duties {
                     deltas: Vec::new(),
                     verdict,
                     data: DataBoundary::default(),
-                    road: Road::default(),
+                    road: SwitchOn::default(),
                 },
             });
         }

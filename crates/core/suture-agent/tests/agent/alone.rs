@@ -8,7 +8,7 @@ use std::time::Duration;
 use proptest::prelude::*;
 use suture_agent::{
     Agent, Bundle, DataBoundary, Effect, End, Goal, Input, Memory, Outcome, PatchState, Probation, Process,
-    ProcessRefusal, Settings, Verdict,
+    Refusal, Settings, Verdict,
 };
 
 use crate::deltas::delta;
@@ -44,7 +44,7 @@ fn bundle() -> Bundle {
         deltas: vec![delta],
         verdict: Verdict::Allowed,
         data: DataBoundary::default(),
-        road: suture_agent::Road::Stages,
+        road: suture_agent::SwitchOn::Stages,
     }
 }
 
@@ -117,12 +117,12 @@ impl Simulation {
                             Goal::Revert => Vec::new(),
                         };
                     }
-                    let refusal = refusal.map(|code| ProcessRefusal {
+                    let refusal = refusal.map(|code| Refusal {
                         code: code.to_owned(),
                         why: "a thread is in the way".to_owned(),
                         help: None,
                     });
-                    outcomes.push(Outcome { pid, refusal });
+                    outcomes.push(Outcome { pid, refusal, pause_us: 0 });
                 }
                 Some(Input::Operated { order: order.id, outcomes })
             }
@@ -283,7 +283,10 @@ fn a_patch_that_crashes_before_anybody_has_seen_it_causes_no_crash_loop() {
             let [Effect::Operate(order)] = &effects[..] else { break };
             let mut inputs = [
                 Input::Ended { pid, end: End::Crashed("signal 11".to_owned()) },
-                Input::Operated { order: order.id, outcomes: vec![Outcome { pid, refusal: None }] },
+                Input::Operated {
+                    order: order.id,
+                    outcomes: vec![Outcome { pid, refusal: None, pause_us: 0 }],
+                },
             ];
             inputs.rotate_left(answer_comes_first.into());
             for input in inputs {

@@ -7,8 +7,8 @@ use suture_agent::member::{
     Baseline, Checkpoint, DataJob, DataResult, Duties, Event, Member, Questions, Task, bundle_file,
 };
 use suture_agent::{
-    Agent, Bundle, DataBoundary, Effect, End, Goal, Input, Memory, Outcome, PatchState, Process,
-    ProcessRefusal, Road, Settings, Verdict,
+    Agent, Bundle, DataBoundary, Effect, End, Goal, Input, Memory, Outcome, PatchState, Process, Refusal,
+    Settings, SwitchOn, Verdict,
 };
 use suture_fleet_api::exposure::ProcessGroup;
 use suture_fleet_api::node::{Assignment, PatchReport};
@@ -74,7 +74,7 @@ fn bundle(name: &str) -> Bundle {
         deltas: vec![delta],
         verdict: Verdict::Allowed,
         data: DataBoundary::default(),
-        road: Road::Stages,
+        road: SwitchOn::Stages,
     }
 }
 
@@ -279,10 +279,7 @@ impl Node {
             Task::Local(Effect::Operate(order)) => {
                 let outcome = |pid: &i32| {
                     let why = self.operate(*pid, &order.bundle[..1], order.goal).err();
-                    Outcome {
-                        pid: *pid,
-                        refusal: why.map(|why| ProcessRefusal { code: why.clone(), why, help: None }),
-                    }
+                    Outcome::new(*pid, why.map(|why| Refusal { code: why.clone(), why, help: None }))
                 };
                 let outcomes = order.pids.iter().map(outcome).collect();
                 self.give(Event::Paused { order: order.id, micros: 7 });

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use ed25519_dalek::{Signer as _, SigningKey};
 use jiff::Timestamp;
 use suture_authorization::{Authority, AuthorityFiles, Authorization, Patch, Use, authorize};
+use suture_bundle::dossier::{Draft, Origin, draft};
 use suture_bundle::{Facts, MemberName, delta_name};
 use suture_delta::report::{CriticalPath, EdgeKind, Readers, Report};
 use suture_delta::{Delta, format};
-use suture_dossier::{Draft, Origin, draft};
 use suture_policy::{CaseFacts, RequirementState, Source};
 use suture_trust::{
     Acceptance, BasicPredicate, Emergency, Envelope, IN_TOTO, Kind, Lines, Predicate, PublicKey, Refusal,

@@ -38,7 +38,7 @@ fn facts_are_those_of_the_deltas_and_never_of_the_dossier() {
 
     // A patch with a wrong dossier still parses, but only so that it can be rolled back.
     let understated = Patch::read(&bundle_with(UNDERSTATED, delta(&[marked]))).unwrap();
-    assert_eq!(understated.deltas.len(), 2);
+    assert_eq!(understated.payloads.len(), 2);
     let told = understated.gaps.as_ref().unwrap().to_string();
     assert!(told.starts_with("its dossier has ") && told.contains(" gaps, first "), "{told}");
     let wanted = Use::Publish { by: "cora".to_owned(), encrypted: false, leaks: 0 };
@@ -70,22 +70,26 @@ fn the_class_follows_from_the_call_paths() {
     ];
     for (critical, expected) in rows {
         let patch = Patch::read(&delta(&critical)).unwrap();
-        assert_eq!(class(&patch.deltas[0].0), expected, "{critical:?}");
+        assert_eq!(class(&patch.payloads[0].1), expected, "{critical:?}");
     }
     // The strictest touch comes first, without duplicates.
     let patch = Patch::read(&delta(&[calls.clone(), is, calls])).unwrap();
-    let marked: Vec<_> = touches(&patch.deltas[0].0).iter().map(|touch| touch.marked.to_string()).collect();
+    let marked: Vec<_> = touches(&patch.payloads[0].1).iter().map(|touch| touch.marked.to_string()).collect();
     assert_eq!(marked, ["parse", "hash"]);
 }
 
 /// A modification of a report.
+fn facts(delta: &suture_delta::Delta) -> suture_bundle::Facts {
+    suture_bundle::Facts::of(delta, &format::id(b""), 0)
+}
+
 type Change = fn(&mut Report);
 
 /// Analysis gaps give the strictest class, even if the report omits them.
 #[test]
 fn analysis_gaps_give_the_strictest_class() {
     let whole = format::read(&delta(&[])).unwrap();
-    assert_eq!((class(&whole), unseen(&whole).len()), (Class::Local, 0));
+    assert_eq!((class(&facts(&whole)), unseen(&facts(&whole)).len()), (Class::Local, 0));
     let rows: [(&str, Change); 5] = [
         ("an earlier suture", |report| report.followed.clear()),
         ("an earlier suture", |report| report.followed.retain(|way| *way != EdgeKind::New)),
@@ -97,7 +101,7 @@ fn analysis_gaps_give_the_strictest_class() {
         let mut delta = whole.clone();
         change(&mut delta.meta.report);
         let patch = Patch::read(&with_report(delta)).unwrap();
-        let delta = &patch.deltas[0].0;
+        let delta = &patch.payloads[0].1;
         assert_eq!(class(delta), Class::Replicated, "{why}");
         assert!(unseen(delta)[0].as_str().contains(why), "{:?}", unseen(delta));
     }
@@ -106,7 +110,7 @@ fn analysis_gaps_give_the_strictest_class() {
     none.meta.report.marked.clear();
     none.meta.report.none_critical = Some("a single server".to_owned());
     assert_eq!(
-        (class(&none), unseen(&none).len()),
+        (class(&facts(&none)), unseen(&facts(&none)).len()),
         (Class::Local, 0),
         "there is nothing to follow anything to"
     );
@@ -129,7 +133,7 @@ fn a_bare_delta_has_its_computed_class() {
 #[test]
 fn what_was_not_marked_is_not_taken_for_harmless() {
     let mut delta = format::read(&marked_delta(&[], &["consensus"])).unwrap();
-    assert_eq!(class(&delta), Class::Local);
+    assert_eq!(class(&facts(&delta)), Class::Local);
     delta.meta.report.unmatched =
         vec![Unmatched { mark: "consensus".to_owned(), pattern: "no_such_function".to_owned(), line: 2 }];
     let decoy = with_report(delta.clone());
@@ -138,13 +142,13 @@ fn what_was_not_marked_is_not_taken_for_harmless() {
     let unmarked = with_report(delta.clone());
     for (content, unmatched) in [(decoy, 1), (unmarked, 0)] {
         let bare = Patch::read(&content).unwrap();
-        assert_eq!(class(&bare.deltas[0].0), Class::Replicated);
+        assert_eq!(class(&bare.payloads[0].1), Class::Replicated);
         for word in ["local", "wire", "replicated"] {
             let patch = Patch::read(&bundle_of(word, content.clone())).unwrap();
             let authorization = ask(&authority(&[]), &patch, &everything(&patch), &RUN, SIGNED);
             let facts = &authorization.facts;
             assert_eq!(
-                (facts.computed, facts.declared.word(), facts.unmatched),
+                (facts.computed, facts.declared.name(), facts.unmatched),
                 (Class::Replicated, word, unmatched)
             );
             assert_eq!(authorization.decision.class, Class::Replicated);
@@ -155,7 +159,7 @@ fn what_was_not_marked_is_not_taken_for_harmless() {
     }
     // A project that says so has nothing that is critical.
     delta.meta.report.none_critical = Some("a single server".to_owned());
-    assert_eq!(class(&delta), Class::Local);
+    assert_eq!(class(&facts(&delta)), Class::Local);
 }
 
 #[test]
@@ -167,7 +171,7 @@ fn invalid_patch_files_are_rejected() {
         "{class}"
     );
     assert!(read("schema = 9\n").contains("format 9"));
-    assert!(matches!(Patch::read(b"a letter"), Err(PatchError::Delta(_))));
+    assert!(matches!(Patch::read(b"a letter"), Err(PatchError::Payload(_))));
     let mut bytes = bundle_with(UNDERSTATED, delta(&[]));
     bytes.push(0);
     assert!(matches!(Patch::read(&bytes), Err(PatchError::Bundle(_))));

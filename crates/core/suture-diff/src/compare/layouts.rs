@@ -21,6 +21,8 @@ pub(super) struct Layouts {
     pub(super) refusals: Vec<Refusal>,
     /// Changes that are accepted, each with the reason.
     pub(super) notes: Vec<String>,
+    /// The types whose live values the hooks convert.
+    pub(super) converted: Vec<String>,
     pub(super) transient: Transient,
     /// The changed types that are transient, or whose cause is refused. Their tables of methods add nothing.
     pub(super) settled: BTreeSet<String>,
@@ -195,6 +197,7 @@ impl Layouts {
     ) {
         let name = &change.type_name;
         if options.converted_types.contains(name) && super::emission::has_apply_hook(same) {
+            self.converted.push(name.clone());
             self.notes
                 .push(format!("type {name}: {}; the patch's hooks convert what lives", change.description));
             return;

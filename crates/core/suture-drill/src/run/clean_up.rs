@@ -5,7 +5,7 @@ use suture_fleet_api::drill::Part;
 use suture_fleet_api::view::RolloutState;
 use suture_rollout::Progress;
 
-use super::{Drill, Look, Person, Trouble};
+use super::{Drill, Look, Person, SiteError};
 use crate::command::Values;
 use crate::condition::describe;
 use crate::score::judged;
@@ -51,7 +51,7 @@ impl Drill<'_> {
         self.until(self.target.timeout, |drill| {
             let view = match drill.site.rollout(name) {
                 Ok(view) => view,
-                Err(Trouble::NotFound(_)) => return Look::Done(String::new()),
+                Err(SiteError::NotFound(_)) => return Look::Done(String::new()),
                 Err(trouble) => return Look::NotYet(trouble.to_string()),
             };
             let is_active =
@@ -65,7 +65,7 @@ impl Drill<'_> {
                 match drill.act(Person::Commander, command) {
                     Ok(()) => is_ordered = true,
                     // The rule may have become active since the look.
-                    Err(Trouble::Refused(why)) if std::mem::replace(&mut was_refused, true) => {
+                    Err(SiteError::Refused(why)) if std::mem::replace(&mut was_refused, true) => {
                         return Look::Never(why);
                     }
                     Err(trouble) => return Look::NotYet(trouble.to_string()),

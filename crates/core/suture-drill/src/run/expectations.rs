@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use suture_fleet_api::drill::{Mark, Part};
 
-use super::{Drill, Look, Trouble};
+use super::{Drill, Look, SiteError};
 use crate::chain::Chain;
 use crate::facts::Facts;
 use crate::file::Span;
@@ -46,7 +46,7 @@ impl Drill<'_> {
     fn facts(&mut self) -> Result<Facts, String> {
         self.until(self.target.timeout, |drill| match drill.site.log() {
             Ok(log) => Look::Done(Facts::of(&log, &drill.rollouts)),
-            Err(Trouble::Unavailable(why)) => Look::NotYet(why),
+            Err(SiteError::Unavailable(why)) => Look::NotYet(why),
             Err(trouble) => Look::Never(trouble.to_string()),
         })
     }

@@ -5,19 +5,19 @@ use std::time::Duration;
 use suture_fleet_api::act::{Command, Steering, Terms};
 use suture_fleet_api::view::RolloutView;
 
-use super::{Drill, Look, Person, Trouble};
+use super::{Drill, Look, Person, SiteError};
 use crate::command::{Template, Values, value};
 use crate::condition::{Condition, describe};
 use crate::file::Name;
 use crate::scenario::{Action, Order, Step};
 
 /// Compares the server's answer with the refusal that the step expects, if any.
-fn as_expected(answer: Result<String, Trouble>, refused: Option<&str>) -> Result<String, String> {
+fn as_expected(answer: Result<String, SiteError>, refused: Option<&str>) -> Result<String, String> {
     match (answer, refused) {
         (Ok(detail), None) => Ok(detail),
         (Ok(_), Some(_)) => Err("the server has accepted it".to_owned()),
-        (Err(Trouble::Refused(why)), Some(wanted)) if why.contains(wanted) => Ok(format!("refused: {why}")),
-        (Err(Trouble::Refused(why)), Some(_)) => Err(format!("refused for another reason: {why}")),
+        (Err(SiteError::Refused(why)), Some(wanted)) if why.contains(wanted) => Ok(format!("refused: {why}")),
+        (Err(SiteError::Refused(why)), Some(_)) => Err(format!("refused for another reason: {why}")),
         (Err(trouble), _) => Err(trouble.to_string()),
     }
 }
@@ -63,17 +63,17 @@ impl Drill<'_> {
         }
     }
 
-    pub(super) fn act(&mut self, by: Person, command: Command) -> Result<(), Trouble> {
+    pub(super) fn act(&mut self, by: Person, command: Command) -> Result<(), SiteError> {
         self.site.act(by, command, &format!("drill {}", self.scenario.name))
     }
 
-    fn roll_out(&mut self, bundle: &Name, plan: &Name, start: bool) -> Result<String, Trouble> {
+    fn roll_out(&mut self, bundle: &Name, plan: &Name, start: bool) -> Result<String, SiteError> {
         let (bundle, plan) = self.site.upload(&self.target.bundles[bundle], &self.target.plans[plan])?;
         let rollout = format!("drill-{}-{}-{}", self.scenario.name, self.id, self.rollouts.len() + 1);
         // A request without an answer may have arrived.
         self.rollouts.push(rollout.clone());
         let created = self.act(Person::Commander, Command::Create { rollout: rollout.clone(), bundle, plan });
-        if matches!(created, Err(Trouble::Refused(_))) {
+        if matches!(created, Err(SiteError::Refused(_))) {
             self.rollouts.pop();
         }
         created?;
@@ -89,12 +89,12 @@ impl Drill<'_> {
 
     fn wait(&mut self, condition: &Condition, timeout: Duration) -> Result<String, String> {
         self.until(timeout, |drill| match (drill.site.rollout(&drill.current), condition.server_lost) {
-            (Err(Trouble::Unavailable(_)), Some(true)) => Look::Done(String::new()),
+            (Err(SiteError::Unavailable(_)), Some(true)) => Look::Done(String::new()),
             (Ok(_), Some(true)) => Look::NotYet("the server still answers".to_owned()),
             (Ok(view), _) if condition.holds(&view) => Look::Done(describe(&view)),
             (Ok(view), _) if condition.is_hopeless(&view) => Look::Never(describe(&view)),
             (Ok(view), _) => Look::NotYet(describe(&view)),
-            (Err(Trouble::Unavailable(why)), _) => Look::NotYet(why),
+            (Err(SiteError::Unavailable(why)), _) => Look::NotYet(why),
             (Err(trouble), _) => Look::Never(trouble.to_string()),
         })
     }
@@ -107,7 +107,7 @@ impl Drill<'_> {
     ) -> Result<T, String> {
         self.until(timeout, |drill| match drill.site.rollout(&drill.current) {
             Ok(view) => read(&view).map_or_else(Look::NotYet, Look::Done),
-            Err(Trouble::Unavailable(why)) => Look::NotYet(why),
+            Err(SiteError::Unavailable(why)) => Look::NotYet(why),
             Err(trouble) => Look::Never(trouble.to_string()),
         })
     }
@@ -170,7 +170,7 @@ impl Drill<'_> {
         let command = probe.fill(&self.values(&[probe], timeout)?);
         self.until(timeout, |drill| match (drill.site.run(&command, timeout), wanted) {
             (Ok(output), true) => Look::Done(output),
-            (Err(Trouble::Refused(_)), false) => Look::Done(String::new()),
+            (Err(SiteError::Refused(_)), false) => Look::Done(String::new()),
             (Ok(output), false) => Look::NotYet(format!("the probe says yes {output}")),
             (Err(trouble), _) => Look::NotYet(trouble.to_string()),
         })

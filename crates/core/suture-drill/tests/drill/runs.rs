@@ -1,7 +1,7 @@
 //! Steps, expectations, scores and the clean-up.
 
 use serde_json::json;
-use suture_drill::{BUILT_IN, Trouble, check_report};
+use suture_drill::{BUILT_IN, SiteError, check_report};
 use suture_fleet_api::drill::Mark::{Failed, Late, Passed, Skipped};
 use suture_fleet_api::drill::{Mark, Outcome, Report};
 use suture_fleet_api::record::RolloutRecord;
@@ -16,8 +16,8 @@ fn marks(report: &Report) -> Vec<Mark> {
     report.lines.iter().map(|line| line.mark).collect()
 }
 
-fn refusal(why: &str) -> Trouble {
-    Trouble::Refused(why.to_owned())
+fn refusal(why: &str) -> SiteError {
+    SiteError::Refused(why.to_owned())
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn placeholders_stay_single_arguments_and_the_clean_up_undoes_all_in_reverse() {
 fn a_failure_or_a_signal_at_any_point_leaves_nothing_behind() {
     for (index, failing) in ["create", "start", "load", "cut", "pause"].into_iter().enumerate() {
         let failed = Invented {
-            troubles: vec![(failing, Trouble::Unavailable(String::new()))],
+            troubles: vec![(failing, SiteError::Unavailable(String::new()))],
             ..Invented::default()
         };
         let interrupted = Invented { interrupt_after: Some(index), ..Invented::default() };
@@ -90,7 +90,7 @@ fn only_the_expected_refusal_passes() {
     for (trouble, mark) in [
         (Some(refusal("it is replicated")), Passed),
         (Some(refusal("the name is taken")), Failed),
-        (Some(Trouble::Other("replicated.bundle can't be read".to_owned())), Failed),
+        (Some(SiteError::Other("replicated.bundle can't be read".to_owned())), Failed),
         (None, Failed),
     ] {
         let mut site =
@@ -102,7 +102,7 @@ fn only_the_expected_refusal_passes() {
 
 #[test]
 fn a_probe_that_breaks_says_neither_yes_nor_no() {
-    for (trouble, mark) in [(refusal(""), Passed), (Trouble::Other(String::new()), Failed)] {
+    for (trouble, mark) in [(refusal(""), Passed), (SiteError::Other(String::new()), Failed)] {
         let mut site = Invented { troubles: vec![("writes", trouble)], ..Invented::default() };
         let report = site.drill(&["check = 'writes', answer = false"], "expect = { nothing_lost = true }");
         assert_eq!(marks(&report), [mark, Failed]);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use suture_drill::{Person, Scenario, Site, Target, Trouble, check_report};
+use suture_drill::{Person, Scenario, Site, SiteError, Target, check_report};
 use suture_fleet_api::act::{Command, Steering};
 use suture_fleet_api::drill::{Line, Report};
 use suture_fleet_api::record::{Record, RolloutRecord};
@@ -37,7 +37,7 @@ pub(crate) struct Invented {
     /// Each with its millisecond.
     pub(crate) log: Vec<(i64, RolloutRecord)>,
     /// The acts and commands that begin so have this trouble.
-    pub(crate) troubles: Vec<(&'static str, Trouble)>,
+    pub(crate) troubles: Vec<(&'static str, SiteError)>,
     /// A signal comes as soon as so much is done.
     pub(crate) interrupt_after: Option<usize>,
     pub(crate) halts_at: Option<u64>,
@@ -59,7 +59,7 @@ impl Invented {
         report
     }
 
-    fn attempt(&mut self, what: String) -> Result<(), Trouble> {
+    fn attempt(&mut self, what: String) -> Result<(), SiteError> {
         let trouble = self.troubles.iter().find(|(start, _)| what.starts_with(start));
         self.done.push(what);
         trouble.map_or(Ok(()), |(_, trouble)| Err(trouble.clone()))
@@ -85,11 +85,11 @@ impl Site for Invented {
         self.interrupt_after.is_some_and(|count| self.done.len() >= count)
     }
 
-    fn upload(&mut self, bundle: &str, plan: &str) -> Result<(String, String), Trouble> {
+    fn upload(&mut self, bundle: &str, plan: &str) -> Result<(String, String), SiteError> {
         Ok((bundle.to_owned(), plan.to_owned()))
     }
 
-    fn act(&mut self, by: Person, command: Command, _: &str) -> Result<(), Trouble> {
+    fn act(&mut self, by: Person, command: Command, _: &str) -> Result<(), SiteError> {
         self.attempt(match &command {
             Command::Steer { request: Steering::Arm(terms) | Steering::Activate(terms), .. } => {
                 format!("{} {} by {by:?}", command.name(), terms.at)
@@ -104,9 +104,9 @@ impl Site for Invented {
         Ok(())
     }
 
-    fn rollout(&mut self, name: &str) -> Result<RolloutView, Trouble> {
+    fn rollout(&mut self, name: &str) -> Result<RolloutView, SiteError> {
         if !self.rollouts.iter().any(|own| own == name) {
-            return Err(Trouble::NotFound(name.to_owned()));
+            return Err(SiteError::NotFound(name.to_owned()));
         }
         let voters = ["$(b)", "b"].map(|name| json!({ "name": name, "power": 1, "leads": true }));
         let mut view = json!({
@@ -124,7 +124,7 @@ impl Site for Invented {
         Ok(serde_json::from_value(view).unwrap())
     }
 
-    fn log(&mut self) -> Result<Vec<(Timestamp, Record)>, Trouble> {
+    fn log(&mut self) -> Result<Vec<(Timestamp, Record)>, SiteError> {
         let of = |name: &str, (millis, record): &(i64, RolloutRecord), shift: i64| {
             (
                 Timestamp::from_millisecond(millis - shift).unwrap(),
@@ -135,7 +135,7 @@ impl Site for Invented {
         Ok(others.chain(self.log.iter().map(|entry| of(&self.rollouts[0], entry, 0))).collect())
     }
 
-    fn run(&mut self, command: &[String], _: Duration) -> Result<String, Trouble> {
+    fn run(&mut self, command: &[String], _: Duration) -> Result<String, SiteError> {
         if command[0] != "chain" {
             return self.attempt(command.join("|")).map(|()| String::new());
         }

@@ -7,7 +7,7 @@ use suture_fleet_api::act::{Act, Command, Credentials, digest};
 use suture_fleet_api::record::Record;
 use suture_fleet_api::view::Identity;
 
-use super::{Fleet, Inquiry};
+use super::{BundleSource, Fleet};
 use crate::access::{Access, Sender};
 use crate::limits::{check_digest, check_name, check_node, check_reason, check_size, require};
 
@@ -37,7 +37,7 @@ impl Fleet {
         access: &Access<'_>,
         token: Option<&str>,
         act: &Act,
-        inquiry: &mut dyn Inquiry,
+        source: &mut dyn BundleSource,
     ) -> Result<(), ApiError> {
         let sender = match token {
             Some(secret) if act.signature.is_none() => self.bearer(access, secret),
@@ -45,7 +45,7 @@ impl Fleet {
         };
         let command = act.command.name();
         let sender = sender.inspect_err(|error| self.refuse_unknown(command, error))?;
-        self.carry_out(access, &sender, act, inquiry)
+        self.carry_out(access, &sender, act, source)
             .inspect_err(|error| self.refuse(&sender.name, command, act.command.rollout(), error))
     }
 
@@ -54,7 +54,7 @@ impl Fleet {
         access: &Access<'_>,
         sender: &Sender,
         act: &Act,
-        inquiry: &mut dyn Inquiry,
+        source: &mut dyn BundleSource,
     ) -> Result<(), ApiError> {
         // Who may make tokens may revoke their own.
         let is_own = matches!(&act.command, Command::RevokeTokens(principal) if *principal == sender.name);
@@ -65,16 +65,16 @@ impl Fleet {
         if let Some(is_same) = self.acts.repeats(&sender.name, act) {
             return require(is_same, || Conflict.because("another act had this id; make a new one"));
         }
-        self.read_bundles(inquiry);
+        self.read_bundles(source);
         let acted = Record::Acted { by: sender.name.clone(), role: role.to_string(), act: act.clone() };
         match &act.command {
             Command::Login => {}
             Command::Create { rollout, bundle, plan } => {
-                self.create(acted, rollout, bundle, plan, inquiry)?;
+                self.create(acted, rollout, bundle, plan, source)?;
             }
             Command::Steer { rollout, request } => {
                 let rollout = self.find(rollout)?;
-                let request = self.check_request(rollout, act, request, inquiry)?;
+                let request = self.check_request(rollout, act, request, source)?;
                 let signed =
                     suture_rollout::Signed { by: sender.name.clone(), reason: act.reason.clone(), request };
                 self.steer(acted, rollout, signed)?;

@@ -30,7 +30,7 @@ pub struct Assessment {
 }
 
 /// Answers the questions that need files or the database.
-pub trait Inquiry {
+pub trait BundleSource {
     /// Reads the bundle with this SHA-256 and its statements, and asks the policy.
     fn assess(&mut self, digest: &str, bundle: &Bundle) -> Result<Assessment, ApiError>;
 
@@ -44,11 +44,11 @@ impl Fleet {
         &self,
         new: &Assessment,
         nodes: &[&str],
-        inquiry: &mut dyn Inquiry,
+        source: &mut dyn BundleSource,
     ) -> Result<(), ApiError> {
         let completed = self.rollouts.iter().filter(|other| other.state().phase() == Phase::Completed);
         for other in completed.filter(|other| nodes.iter().any(|node| other.assigned(node).is_some())) {
-            let fixed = inquiry.assess(other.bundle(), &self.bundles[other.bundle()])?.fix.parts;
+            let fixed = source.assess(other.bundle(), &self.bundles[other.bundle()])?.fix.parts;
             let mut builds = new.fix.parts.iter().map(|part| &part.new);
             if let Some(build) = builds.find(|new| fixed.iter().any(|part| part.old == **new)) {
                 return Err(Conflict.because(format!(
@@ -67,7 +67,7 @@ impl Fleet {
         rollout: usize,
         act: &Act,
         terms: &Terms,
-        inquiry: &mut dyn Inquiry,
+        source: &mut dyn BundleSource,
     ) -> Result<(), ApiError> {
         let own = &self.rollouts[rollout];
         require(act.signature.is_some(), || {
@@ -92,7 +92,7 @@ impl Fleet {
                 ))
             })?;
         }
-        require(inquiry.is_durable()?, || {
+        require(source.is_durable()?, || {
             Conflict.because(
                 "a fail-over of the database could lose the activation; \
                  give PostgreSQL a standby in `synchronous_standby_names`, with `synchronous_commit = on`",

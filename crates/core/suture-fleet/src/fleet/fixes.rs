@@ -7,7 +7,7 @@ use suture_fleet_api::ErrorKind::{Conflict, Unavailable};
 use suture_patch::{Fix, Part, Relation, relate};
 use suture_rollout::{Input, Member, Phase};
 
-use super::{Fleet, Inquiry};
+use super::{BundleSource, Fleet};
 use crate::gated::GatedRollout;
 use crate::limits::line;
 
@@ -67,10 +67,10 @@ pub(super) struct Entangled {
 
 impl Fleet {
     /// Reads the bundles that it hasn't read yet. Call it now and then: a file may have been missing.
-    pub fn read_bundles(&mut self, inquiry: &mut dyn Inquiry) {
+    pub fn read_bundles(&mut self, source: &mut dyn BundleSource) {
         for (digest, bundle) in &self.bundles {
             if self.fixes.get(digest).is_none()
-                && let Ok(assessment) = inquiry.assess(digest, bundle)
+                && let Ok(assessment) = source.assess(digest, bundle)
             {
                 self.fixes.0.insert(digest.clone(), assessment.fix);
             }

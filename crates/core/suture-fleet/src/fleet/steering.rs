@@ -1,14 +1,14 @@
 //! Creates rollouts, and passes on the requests of operators that fit the whole fleet.
 
+use crate::gates::{Arms, Gates, PlanFile};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{BadInput, Conflict, Forbidden, NotFound};
 use suture_fleet_api::act::{Act, Steering};
 use suture_fleet_api::record::{Record, RolloutRecord};
 use suture_fleet_api::signal::Query;
-use suture_gates::{Arms, Gates, PlanFile};
 use suture_rollout::{Input, Phase, Plan, Refusal, Request, Rollout, Signed};
 
-use super::{Assessment, Fleet, Inquiry};
+use super::{Assessment, BundleSource, Fleet};
 use crate::limits::{check_name, check_size, require};
 
 fn refused(refusal: &Refusal) -> ApiError {
@@ -38,7 +38,7 @@ impl Fleet {
         name: &str,
         bundle: &str,
         plan: &str,
-        inquiry: &mut dyn Inquiry,
+        source: &mut dyn BundleSource,
     ) -> Result<(), ApiError> {
         check_name("the name of a rollout", name)?;
         require(self.find(name).is_err(), || {
@@ -47,7 +47,7 @@ impl Fleet {
         require(self.bundles.contains_key(bundle), || {
             NotFound.because("the server doesn't have the bundle; upload it")
         })?;
-        let assessment = inquiry.assess(bundle, &self.bundles[bundle])?;
+        let assessment = source.assess(bundle, &self.bundles[bundle])?;
         let plan = self.read_plan(plan, bundle, &assessment, None)?;
         Rollout::new(plan.clone(), self.facilities.zones.clone()).map_err(|refusal| refused(&refusal))?;
         let machines = self.nodes.by_name.values().filter(|machine| machine.exists());
@@ -63,7 +63,7 @@ impl Fleet {
                 )));
             }
         }
-        self.check_floor(&assessment, &nodes, inquiry)?;
+        self.check_floor(&assessment, &nodes, source)?;
         self.check_overlap(bundle, &nodes)?;
         let rollout = self.rollouts.len();
         self.record(acted);
@@ -110,7 +110,7 @@ impl Fleet {
         rollout: usize,
         act: &Act,
         steering: &Steering,
-        inquiry: &mut dyn Inquiry,
+        source: &mut dyn BundleSource,
     ) -> Result<Request, ApiError> {
         let (bundle, phase) = (self.rollouts[rollout].bundle(), self.rollouts[rollout].state().phase());
         let class = self.rollouts[rollout].state().plan().class;
@@ -118,7 +118,7 @@ impl Fleet {
             |stage: usize| stage.checked_sub(1).ok_or_else(|| BadInput.because("stages count from 1"));
         Ok(match steering {
             Steering::Start if phase == Phase::Planned => {
-                let assessment = inquiry.assess(bundle, &self.bundles[bundle])?;
+                let assessment = source.assess(bundle, &self.bundles[bundle])?;
                 let missing = assessment.approvals.missing;
                 require(missing.is_empty(), || {
                     Forbidden.because(format!(
@@ -144,10 +144,10 @@ impl Fleet {
             Steering::RollBack(stage) => Request::RollBack(index(*stage)?),
             Steering::RollBackNow => Request::RollBackNow,
             Steering::Arm(terms) => {
-                self.check_terms(rollout, act, terms, inquiry).map(|()| Request::Arm(terms.at))?
+                self.check_terms(rollout, act, terms, source).map(|()| Request::Arm(terms.at))?
             }
             Steering::Activate(terms) => {
-                self.check_terms(rollout, act, terms, inquiry).map(|()| Request::Activate(terms.at))?
+                self.check_terms(rollout, act, terms, source).map(|()| Request::Activate(terms.at))?
             }
             Steering::CallOff => Request::CallOff,
             Steering::Waive(gate) => Request::Waive(gate.clone()),
@@ -158,7 +158,7 @@ impl Fleet {
             }
             Steering::Rescue(nodes) => Request::Rescue(nodes.iter().cloned().collect()),
             Steering::Replace { parent, plan } => {
-                let assessment = Assessment { class, ..inquiry.assess(bundle, &self.bundles[bundle])? };
+                let assessment = Assessment { class, ..source.assess(bundle, &self.bundles[bundle])? };
                 Request::Replace(Box::new(self.read_plan(plan, bundle, &assessment, Some(parent.clone()))?))
             }
         })

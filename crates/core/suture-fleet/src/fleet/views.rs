@@ -12,7 +12,7 @@ use suture_fleet_api::view::{
 };
 use suture_rollout::{Blocker, Member, Observed, Phase, Scope, Status, Summary};
 
-use super::{Assessment, Fleet, Inquiry};
+use super::{Assessment, BundleSource, Fleet};
 use crate::gated::GatedRollout;
 use crate::nodes::{HEARTBEAT, patch_of};
 
@@ -37,12 +37,12 @@ impl Fleet {
     }
 
     /// One rollout.
-    pub fn rollout_view(&self, name: &str, inquiry: &mut dyn Inquiry) -> Result<RolloutView, ApiError> {
+    pub fn rollout_view(&self, name: &str, source: &mut dyn BundleSource) -> Result<RolloutView, ApiError> {
         let rollout = &self.rollouts[self.find(name)?];
         let (state, status) = (rollout.state(), rollout.machine.status());
         let plan = state.plan();
         let assessment =
-            inquiry.assess(&plan.bundle, &self.bundles[&plan.bundle]).unwrap_or_else(|error| Assessment {
+            source.assess(&plan.bundle, &self.bundles[&plan.bundle]).unwrap_or_else(|error| Assessment {
                 approvals: Approvals { present: Vec::new(), missing: vec![error.message] },
                 ..Assessment::default()
             });

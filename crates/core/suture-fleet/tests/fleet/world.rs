@@ -6,7 +6,7 @@ use std::time::Duration;
 use ed25519_dalek::{Signer as _, SigningKey};
 use jiff::Timestamp;
 use suture_audit_log::{Entry, Time};
-use suture_fleet::{Access, Assessment, Bundle, Facilities, Fleet, Inquiry, Roles};
+use suture_fleet::{Access, Assessment, Bundle, BundleSource, Facilities, Fleet, Roles};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::act::{Act, Command, Credentials, Steering, digest};
 use suture_fleet_api::node::{Assignment, NodeReport, PatchReport, Peer, Receipt};
@@ -59,7 +59,7 @@ pub(crate) struct World {
 
 struct Answers(Assessment, BTreeMap<String, Fix>, bool);
 
-impl Inquiry for Answers {
+impl BundleSource for Answers {
     fn assess(&mut self, digest: &str, _: &Bundle) -> Result<Assessment, ApiError> {
         Ok(Assessment { fix: self.1.get(digest).cloned().unwrap_or_default(), ..self.0.clone() })
     }
@@ -166,7 +166,14 @@ impl World {
                 None => _ = part.footprint.closes.insert(word.into()),
             }
         }
-        self.fixes.insert(bundle.into(), Fix { case: Some(format!("case-{bundle}")), parts: vec![part] });
+        self.fixes.insert(
+            bundle.into(),
+            Fix {
+                method: suture_patch::Method::Live,
+                case: Some(format!("case-{bundle}")),
+                parts: vec![part],
+            },
+        );
     }
 
     pub(crate) fn log(&mut self) -> &[Record] {

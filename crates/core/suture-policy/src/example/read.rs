@@ -88,6 +88,7 @@ struct Written {
 enum AskWord {
     Run,
     Activate,
+    Install,
     Publish,
     Route,
     Disclose,
@@ -233,7 +234,7 @@ impl Written {
     fn ask(&self) -> Result<Option<RequestKind>, String> {
         let node = || self.node.clone().ok_or_else(|| "the question needs a table `node`".to_owned());
         let word = self.ask.ok_or_else(|| {
-            "the question needs `ask`: run, activate, publish, route or disclose".to_owned()
+            "the question needs `ask`: run, activate, install, publish, route or disclose".to_owned()
         })?;
         Ok(match word {
             AskWord::Run => {
@@ -242,6 +243,7 @@ impl Written {
             AskWord::Activate => {
                 Some(RequestKind::Activate { node: node()?, agreed_point: self.agreed_point })
             }
+            AskWord::Install => Some(RequestKind::Install { node: node()?, agreed_point: self.agreed_point }),
             AskWord::Publish => {
                 let by = self.by.clone().ok_or_else(|| "`publish` needs `by`, who does it".to_owned())?;
                 Some(RequestKind::Publish { by })

@@ -8,8 +8,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use suture_agent::member::{Baseline, Checkpoint, DataJob, DataResult, Event, Inspected, Task, bundle_file};
 use suture_agent::{
-    Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Outcome, PatchState, Process, ProcessRefusal,
-    Road, Settings, Verdict,
+    Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Outcome, PatchState, Process, Refusal, Settings,
+    SwitchOn, Verdict,
 };
 use suture_fleet_api::act::{Act, Command, Steering, Terms};
 use suture_fleet_api::exposure::{Finding, Protection};
@@ -21,7 +21,7 @@ use super::{Agent, Assignment};
 use crate::host::{Code, Host};
 use crate::people;
 use crate::running::{self, Disk, Running, TASKS_MAX};
-use crate::scenario::{Build, Millis, Patch, Scenario, Trouble};
+use crate::scenario::{Build, Millis, Patch, Scenario, SiteError};
 
 const ROLLOUT: &str = "fix";
 const VOTES: &str = "/votes";
@@ -107,7 +107,11 @@ impl<'a> Real<'a> {
             deltas: vec![delta],
             verdict: if is_refused { refused } else { Verdict::Allowed },
             data: DataBoundary { modifies: true, untouched: Vec::new() },
-            road: if plan.activation.is_some() { Road::Activation { refusal: None } } else { Road::Stages },
+            road: if plan.activation.is_some() {
+                SwitchOn::Activation { refusal: None }
+            } else {
+                SwitchOn::Stages
+            },
         }
     }
 
@@ -196,8 +200,8 @@ impl<'a> Real<'a> {
     }
 
     fn end_operation(&mut self, order: u64, pid: i32, has_succeeded: bool) {
-        let refusal = ProcessRefusal { code: "busy".to_owned(), why: "it is busy".to_owned(), help: None };
-        let outcomes = vec![Outcome { pid, refusal: (!has_succeeded).then_some(refusal) }];
+        let refusal = Refusal { code: "busy".to_owned(), why: "it is busy".to_owned(), help: None };
+        let outcomes = vec![Outcome { pid, refusal: (!has_succeeded).then_some(refusal), pause_us: 0 }];
         self.input(Input::Operated { order, outcomes });
     }
 
@@ -304,7 +308,7 @@ impl Agent for Real<'_> {
         Some(Report {
             generation: patch.generation,
             observed: patch.observed,
-            can_roll_back: patch.ready && !host.has(Trouble::NoWayBack),
+            can_roll_back: patch.ready && !host.has(SiteError::NoWayBack),
             error: patch.error,
             harm: patch.harm,
             has_process: patch.processes > 0,

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use suture_agent::member::{Baseline, DataJob, DataResult, Event, Inspected, Task, bundle_file};
 use suture_agent::{
-    Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Origin, Outcome, PatchState, Process,
-    ProcessRefusal, Road, Sequence, Settings, Verdict, report_interval,
+    Bundle, DataBoundary, Delta, Effect, End, Goal, Input, Origin, Outcome, PatchState, Process, Refusal,
+    Sequence, Settings, SwitchOn, Verdict, report_interval,
 };
 use suture_fleet_api::exposure::{Finding, Protection};
 use suture_fleet_api::node::{DesiredState, NodeReport, Peer};
@@ -259,8 +259,9 @@ impl Machine {
                     Ok(())
                 };
                 let refusal =
-                    |code: &str| ProcessRefusal { code: code.to_owned(), why: code.to_owned(), help: None };
-                let outcome = |&pid: &i32| Outcome { pid, refusal: operate(pid).err().map(refusal) };
+                    |code: &str| Refusal { code: code.to_owned(), why: code.to_owned(), help: None };
+                let outcome =
+                    |&pid: &i32| Outcome { pid, refusal: operate(pid).err().map(refusal), pause_us: 0 };
                 let outcomes = order.pids.iter().map(outcome).collect();
                 logic.input(Input::Operated { order: order.id, outcomes });
             }
@@ -305,6 +306,6 @@ fn described((fix, is_revoked): (Fix, bool)) -> Bundle {
         deltas: vec![Delta::new(part(fix), false)],
         verdict: if is_revoked { refused } else { Verdict::Allowed },
         data: DataBoundary::default(),
-        road: Road::Stages,
+        road: SwitchOn::Stages,
     }
 }

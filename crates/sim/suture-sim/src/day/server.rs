@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
-use suture_fleet::{Access, Assessment, Bundle, Facilities, Fleet, Inquiry, Roles};
+use suture_fleet::{Access, Assessment, Bundle, BundleSource, Facilities, Fleet, Roles};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::act::{Command, Steering, digest};
 use suture_fleet_api::node::Peer;
@@ -50,9 +50,13 @@ pub(super) fn part(fix: Fix) -> Part {
 /// Stands in for the files of the bundles.
 struct Files;
 
-impl Inquiry for Files {
+impl BundleSource for Files {
     fn assess(&mut self, digest: &str, _: &Bundle) -> Result<Assessment, ApiError> {
-        let fix = suture_patch::Fix { case: None, parts: vec![part(fix_of(digest))] };
+        let fix = suture_patch::Fix {
+            method: suture_patch::Method::Live,
+            case: None,
+            parts: vec![part(fix_of(digest))],
+        };
         Ok(Assessment { fix, ..Assessment::default() })
     }
 

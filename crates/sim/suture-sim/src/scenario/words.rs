@@ -4,7 +4,7 @@ use std::fmt;
 
 use suture_rollout::{Quorum, Scope};
 
-use super::{Build, Kind, Lie, Patch, Role, SECOND, Scenario, Sight, Symptom, Trouble};
+use super::{Build, Kind, Lie, Patch, Role, SECOND, Scenario, Sight, SiteError, Symptom};
 
 const GROUPS_SHOWN: usize = 3;
 
@@ -97,7 +97,7 @@ impl fmt::Display for Patch {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for SiteError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Down => "is down",

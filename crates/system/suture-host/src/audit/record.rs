@@ -155,7 +155,7 @@ pub fn signing_key(directory: &Path) -> Result<LogKey, Failure> {
 
 /// The user who runs this process.
 pub fn actor() -> Actor {
-    let uid = suture_process::effective_uid();
+    let uid = suture_os::process::effective_uid();
     let name = suture_process::user_name(uid);
     Actor { key: None, name: name.unwrap_or_else(|| format!("uid {uid}")) }
 }

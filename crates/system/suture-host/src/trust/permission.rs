@@ -46,8 +46,8 @@ pub fn unusable(path: &Path, error: &PatchError) -> Failure {
     let no_bundle = || Failure::usage(format!("`{}` is not a bundle that can be used", path.display()));
     let refused = || Failure::refused(format!("the bundle `{}` is refused", path.display()));
     match error {
-        PatchError::Delta(why) => {
-            Failure::usage(format!("`{}` is not a delta that can be used", path.display()))
+        PatchError::Payload(why) => {
+            Failure::usage(format!("`{}` is not a {} that can be used", path.display(), why.kind()))
                 .why(why)
                 .help(why.help())
         }
@@ -75,6 +75,18 @@ pub fn ask(
 /// Refuses a bundle whose dossier has gaps, whoever has signed it.
 pub fn require_complete(patch: &Patch, file: &Path) -> Result<(), Failure> {
     patch.gaps.as_ref().map_or(Ok(()), |gaps| Err(incomplete(file, gaps)))
+}
+
+/// Refuses a full update where running processes are to be patched.
+pub fn require_live(patch: &Patch, file: &Path) -> Result<(), Failure> {
+    if patch.method.is_live() {
+        return Ok(());
+    }
+    Err(Failure::not_live_patchable(format!(
+        "`{}` is a full update, and restarts its service",
+        file.display()
+    ))
+    .help("send it with `suture rollout create`, which keeps to the margins of a fleet"))
 }
 
 fn incomplete(file: &Path, gaps: &Gaps) -> Failure {
@@ -128,6 +140,7 @@ pub fn require(
     wanted: &Use,
     note: Note<'_>,
 ) -> Result<(), Failure> {
+    require_live(patch, file)?;
     require_complete(patch, file)?;
     let Some(directory) = trust_dir::find(terms.trust) else {
         note("nothing was verified: this machine has no trust root (--trust, SUTURE_TRUST_DIR)");
@@ -173,11 +186,16 @@ pub fn owed(authorization: &Authorization) -> Vec<String> {
 
 /// The reasons for a denial, one line each.
 pub fn missing(authorization: &Authorization) -> Vec<String> {
+    reasons(authorization, "missing: ")
+}
+
+/// The same, with `mark` before each requirement that isn't met.
+pub fn reasons(authorization: &Authorization, mark: &str) -> Vec<String> {
     let decision = &authorization.decision;
     let lacking = decision.requirements.iter().filter(|requirement| {
         matches!(requirement.state, RequirementState::Missing | RequirementState::Overdue)
     });
-    let lines = lacking.map(|requirement| format!("missing: {} ({})", requirement.needs, requirement.rule));
+    let lines = lacking.map(|requirement| format!("{mark}{} ({})", requirement.needs, requirement.rule));
     let failed =
         decision.failed.iter().map(|rule| format!("the rule {rule} can't be evaluated, and so denies"));
     let mut lines: Vec<String> = lines.chain(failed).collect();

@@ -236,7 +236,9 @@ fn rewrite(
         _ => files::read_lines_up_to(&path, "the statements file", limit)?,
     };
     let content = change(before)?;
-    suture_fs::replace(&path, |file| file.write_all(&content)).and_then(|()| lock.sync_all()).map_err(failed)
+    suture_os::files::replace(&path, |file| file.write_all(&content))
+        .and_then(|()| lock.sync_all())
+        .map_err(failed)
 }
 
 fn busy(path: &Path, directory: &Path) -> Failure {

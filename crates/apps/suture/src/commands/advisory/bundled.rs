@@ -85,8 +85,7 @@ pub(super) fn complete(
     let id = |text: &str| -> Result<Digest, Failure> { text.parse().map_err(odd) };
     let delta =
         |facts: &Facts| Ok((BuildId::try_from(facts.old_build_id.clone()).map_err(odd)?, id(&facts.id)?));
-    let deltas: Vec<(BuildId, Digest)> =
-        patch.deltas.iter().map(|(_, facts)| delta(facts)).collect::<Result<_, Failure>>()?;
+    let deltas: Vec<(BuildId, Digest)> = patch.facts().map(delta).collect::<Result<_, Failure>>()?;
     advisory.offer_bundle(&id(&patch.digest.to_string())?, deltas).map_err(|error| too_many(&error))?;
     if !args.bundle.no_credits {
         add_credit(advisory, patch, bundle, args.bundle.trust.as_deref(), console)?;

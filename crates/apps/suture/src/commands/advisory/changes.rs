@@ -74,7 +74,7 @@ fn offer_bundle(choice: &PatchChoice, args: &ChangeArgs, advisory: &mut Advisory
     if args.bundle.is_some() && args.bundle != bundle {
         return Err(odd("its SHA-256 is not that of --bundle".to_owned()).help("leave --bundle out"));
     }
-    for (_, facts) in &patch.deltas {
+    for facts in patch.facts() {
         let offered = HotPatch {
             version: choice.version.clone(),
             build_id: BuildId::try_from(facts.old_build_id.clone()).map_err(odd)?,

@@ -7,7 +7,7 @@ use suture_builder::{Fix, Origins, PackageOrder, Program, Shipped, Stage};
 use suture_elf::Build;
 use suture_host::Failure;
 use suture_host::files;
-use suture_host::operation::processes;
+use suture_host::processes;
 use suture_livepatch::modules::Module;
 
 use super::{Kept, examined, failure};
@@ -131,7 +131,7 @@ fn of_process(pid: i32, library: Option<&Path>) -> Result<Program, Failure> {
             .why(&drift)
             .help("remove probes and detach debuggers; to make the delta anyway, name the file alone with --installed"));
     }
-    let started = SystemTime::now() - suture_process::age(pid).unwrap_or_default();
+    let started = SystemTime::now() - suture_os::process::age(pid).unwrap_or_default();
     Ok(Program::running(place(module), content, started))
 }
 

@@ -4,10 +4,12 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use suture_audit_log::Subject;
-use suture_bundle::{Bundle, BundleError, Contents, DOSSIER, Digest, Facts, Member, MemberName, delta_name};
-use suture_delta::Delta;
-use suture_delta::format::{self, DeltaId, FormatError, Invalid, Rule};
-use suture_dossier::{Dossier, Finding, lint};
+use suture_bundle::dossier::{Dossier, Finding, lint};
+use suture_bundle::{
+    Bundle, BundleError, Contents, DOSSIER, Digest, Facts, Member, MemberName, Payload, PayloadError,
+    payload_name,
+};
+use suture_delta::format::{FormatError, Invalid, Rule};
 use suture_host::Failure;
 use suture_host::audit::act::{Act, content};
 use suture_host::files;
@@ -34,31 +36,29 @@ struct Document {
     gaps: Vec<Finding>,
 }
 
-/// A delta's file.
-pub(in crate::commands) struct DeltaFile {
-    pub(in crate::commands) delta: Delta,
-    pub(in crate::commands) id: DeltaId,
-    pub(in crate::commands) bytes: Vec<u8>,
+/// The file of a delta or of a full update.
+pub(in crate::commands) struct PayloadFile {
+    facts: Facts,
+    bytes: Vec<u8>,
 }
 
-impl DeltaFile {
-    /// Summarizes the delta.
+impl PayloadFile {
     pub(in crate::commands) fn facts(&self) -> Facts {
-        Facts::of(&self.delta, &self.id, self.bytes.len())
+        self.facts.clone()
     }
 
-    /// The delta as a subject for the audit log.
+    /// The payload as a subject for the audit log.
     pub(in crate::commands) fn subject(&self) -> Subject {
-        Subject::digest("delta", &self.id.to_string())
+        Subject::digest("delta", &self.facts.id)
     }
 }
 
 pub(super) fn run(args: &BundleCreateArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let inputs = args.deltas.iter().chain([&args.dossier]).chain(&args.documents);
     let output = Output::new(&args.output, Kind::Bundle, inputs.map(PathBuf::as_path))?;
-    let deltas = read_deltas(&args.deltas)?;
+    let deltas = read_payloads(&args.deltas)?;
     let written = files::read_bytes_up_to(&args.dossier, "the dossier", files::TEXT_BYTES_MAX)?;
-    act.on_each(deltas.iter().map(DeltaFile::subject));
+    act.on_each(deltas.iter().map(PayloadFile::subject));
     act.on(content("dossier", &written));
     let dossier = files::text(&args.dossier, "the dossier", &written)?;
     let gaps = gaps(&args.dossier, &dossier, &deltas)?;
@@ -122,32 +122,31 @@ fn protect_signed_output(output: &Path, bytes: &[u8]) -> Result<(), Failure> {
 }
 
 /// The deltas of these files, each once.
-pub(in crate::commands) fn read_deltas(paths: &[PathBuf]) -> Result<Vec<DeltaFile>, Failure> {
-    let mut deltas: Vec<DeltaFile> = Vec::with_capacity(paths.len());
+pub(in crate::commands) fn read_payloads(paths: &[PathBuf]) -> Result<Vec<PayloadFile>, Failure> {
+    let mut deltas: Vec<PayloadFile> = Vec::with_capacity(paths.len());
     for path in paths {
-        let bytes = files::read_delta_bytes(path)?;
-        let delta = format::read(&bytes).map_err(|error| unusable(path, &error))?;
-        let id = format::id(&bytes);
-        if deltas.iter().all(|known| known.id != id) {
-            deltas.push(DeltaFile { delta, id, bytes });
+        let bytes = files::read_perhaps_bundle(path, "the delta")?;
+        let (_, facts) = Payload::read(&bytes).map_err(|error| unusable(path, &error))?;
+        if deltas.iter().all(|known| known.facts.id != facts.id) {
+            deltas.push(PayloadFile { facts, bytes });
         }
     }
     Ok(deltas)
 }
 
-fn unusable(path: &Path, error: &FormatError) -> Failure {
+fn unusable(path: &Path, error: &PayloadError) -> Failure {
     let failure = match error {
-        FormatError::Invalid(Invalid { rule: Rule::NotHot, .. }) => {
+        PayloadError::Delta(FormatError::Invalid(Invalid { rule: Rule::NotHot, .. })) => {
             Failure::not_live_patchable(format!("`{}` is not a hot patch", path.display()))
         }
-        _ => Failure::usage(format!("`{}` is not a delta that can be used", path.display())),
+        _ => Failure::usage(format!("`{}` is not a {} that can be used", path.display(), error.kind())),
     };
     failure.why(error).help(error.help())
 }
 
-fn gaps(path: &Path, text: &str, deltas: &[DeltaFile]) -> Result<Vec<Finding>, Failure> {
+fn gaps(path: &Path, text: &str, deltas: &[PayloadFile]) -> Result<Vec<Finding>, Failure> {
     let dossier = Dossier::parse(text).map_err(|error| dossier::unusable(path, &error))?;
-    let facts: Vec<Facts> = deltas.iter().map(DeltaFile::facts).collect();
+    let facts: Vec<Facts> = deltas.iter().map(PayloadFile::facts).collect();
     Ok(lint(&dossier, Some(&facts)))
 }
 
@@ -166,7 +165,7 @@ fn read_documents(paths: &[PathBuf]) -> Result<Vec<(MemberName, Vec<u8>)>, Failu
 }
 
 fn bundle(
-    deltas: &[DeltaFile],
+    deltas: &[PayloadFile],
     dossier: &str,
     documents: &[(MemberName, Vec<u8>)],
 ) -> Result<Vec<u8>, Failure> {
@@ -178,7 +177,7 @@ fn bundle(
     };
     let mut members = vec![Member { name: name(MemberName::new(DOSSIER))?, content: dossier.as_bytes() }];
     for file in deltas {
-        members.push(Member { name: name(delta_name(&file.delta, &file.id))?, content: &file.bytes });
+        members.push(Member { name: name(payload_name(&file.facts))?, content: &file.bytes });
     }
     members.extend(documents.iter().map(|(name, content)| Member { name: name.clone(), content }));
     let bundle = Bundle::new(members).map_err(|error| failure(&error, error.help()))?;

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use serde::Serialize;
+use suture_bundle::dossier::{Dossier, lint};
 use suture_bundle::{Bundle, Contents, Digest, Facts, MemberName, Role};
 use suture_delta::report::Verdict;
-use suture_dossier::{Dossier, lint};
 use suture_host::Failure;
 use suture_host::files;
 use suture_text::page::{Cell, Column, INDENT, Look, Page, Tone, counted, grouped};
@@ -27,7 +27,7 @@ struct Document<'a> {
     dossier: DossierLine,
     /// The output of `suture inspect` for each delta.
     #[serde(skip_serializing_if = "Option::is_none")]
-    inspected: Option<Vec<suture_delta::inspect::Document<'a>>>,
+    inspected: Option<Vec<suture_diff::inspect::Document<'a>>>,
 }
 
 #[derive(Serialize)]
@@ -70,13 +70,13 @@ pub(in crate::commands) fn inspect(path: &Path, bytes: &[u8], console: &Console)
     let of_deltas = contents
         .deltas
         .iter()
-        .map(|delta| suture_delta::inspect::document(&delta.delta, &delta.id, delta.facts.bytes));
+        .map(|delta| suture_diff::inspect::document(&delta.delta, &delta.id, delta.facts.bytes));
     let document = Document { inspected: Some(of_deltas.collect()), ..document(bytes, &bundle, &contents) };
     console.answer(&document, |look| {
         let deltas = contents
             .deltas
             .iter()
-            .map(|delta| suture_delta::inspect::delta(&delta.delta, &delta.id, delta.facts.bytes, look));
+            .map(|delta| suture_diff::inspect::delta(&delta.delta, &delta.id, delta.facts.bytes, look));
         std::iter::once(text(&document, look)).chain(deltas).collect::<Vec<_>>().join("\n")
     })?;
     Ok(Exit::Done)
@@ -105,7 +105,7 @@ fn document<'a>(bytes: &[u8], bundle: &'a Bundle<'_>, contents: &'a Contents<'_>
 fn dossier(contents: &Contents<'_>) -> DossierLine {
     match Dossier::parse(contents.dossier) {
         Ok(dossier) => {
-            let facts: Vec<Facts> = contents.deltas.iter().map(|delta| delta.facts.clone()).collect();
+            let facts: Vec<Facts> = contents.facts();
             let gaps = Some(lint(&dossier, Some(&facts)).len());
             let answers = dossier.answers;
             DossierLine { title: answers.title, case: answers.case.id, gaps, error: None }

@@ -8,8 +8,8 @@ mod trust_checks;
 
 use serde::Serialize;
 use suture_authorization::Gaps;
+use suture_bundle::dossier::Dossier;
 use suture_bundle::{Contents, Digest, Facts};
-use suture_dossier::Dossier;
 use suture_host::Failure;
 use suture_host::files;
 use suture_text::page::{Column, INDENT, Look, Page, Tone, counted};
@@ -86,7 +86,7 @@ pub(super) fn dossier_fault(contents: &Contents<'_>) -> Option<String> {
         Ok(dossier) => dossier,
         Err(error) => return Some(error.to_string()),
     };
-    let facts: Vec<Facts> = contents.deltas.iter().map(|delta| delta.facts.clone()).collect();
+    let facts: Vec<Facts> = contents.facts();
     Gaps::of(&dossier, &facts).map(|gaps| gaps.to_string())
 }
 

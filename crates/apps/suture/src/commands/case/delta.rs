@@ -41,14 +41,14 @@ pub(super) fn refusal(path: &Path) -> Result<FullUpdate, Failure> {
 /// deciding one.
 pub(super) fn summary(delta: &Delta, id: &DeltaId, bytes: usize) -> Result<DeltaSummary, Failure> {
     let report = &delta.meta.report;
-    let touches = suture_authorization::touches(delta);
+    let facts = suture_bundle::Facts::of(delta, id, bytes);
+    let touches = suture_authorization::touches(&facts);
     let mut groups: Vec<Line> = report.marked.iter().map(|group| Line::fitting(group)).collect();
     // Deltas of earlier versions name their groups in the paths alone.
     groups.extend(touches.iter().map(|touch| touch.group.clone()));
     groups.sort_unstable();
     groups.dedup();
     let by_pointer = report.impact.iter().filter(|impact| impact.address_taken);
-    let facts = suture_bundle::Facts::of(delta, id, bytes);
     let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
     let odd = |why: String| Failure::unexpected("the delta's id can't be written down").why(&why);
     Ok(DeltaSummary {
@@ -64,7 +64,7 @@ pub(super) fn summary(delta: &Delta, id: &DeltaId, bytes: usize) -> Result<Delta
         groups: List::first_of(groups),
         unmatched: List::first_of(report.unmatched.iter().map(|lost| Line::fitting(&lost.pattern))),
         none_critical: report.none_critical.as_deref().map(Line::fitting),
-        unseen: List::first_of(suture_authorization::unseen(delta)),
+        unseen: List::first_of(suture_authorization::unseen(&facts)),
         by_pointer: List::first_of(by_pointer.map(|impact| Line::fitting(&impact.function))),
         touches: List::first_of(touches),
     })

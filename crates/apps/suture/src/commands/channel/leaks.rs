@@ -62,7 +62,7 @@ impl PublishChecks<'_> {
     fn secrets_of(&self, patch: &Patch, bundle: &Bundle, secrets: &mut Secrets) -> Result<(), Failure> {
         secrets.more.push(bundle.name.clone());
         secrets.titles.extend(patch.title.clone());
-        for (delta, _) in &patch.deltas {
+        for delta in patch.payloads.iter().filter_map(|(payload, _)| payload.delta()) {
             secrets::of_delta(delta, secrets);
         }
         match self.case_of(patch, bundle)? {

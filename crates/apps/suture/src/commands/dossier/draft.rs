@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use suture_bundle::Facts;
-use suture_dossier::{Dossier, Draft, lint};
+use suture_bundle::dossier::{Dossier, Draft, lint};
 use suture_host::Failure;
 use suture_host::audit::act::{Act, content};
 use suture_host::files;
@@ -30,14 +30,14 @@ pub(super) fn run(args: &DossierNewArgs, act: &Act, console: &Console) -> Result
             .why("the answers in it would be lost")
             .help("name another file with -o, or take its answers over with --from"));
     }
-    let deltas = bundle::read_deltas(&args.deltas)?;
+    let deltas = bundle::read_payloads(&args.deltas)?;
     for delta in &deltas {
         act.on(delta.subject());
     }
     if let Some(id) = &args.case {
         act.on(case::subject(&args.place.cases, id)?);
     }
-    let facts: Vec<Facts> = deltas.iter().map(bundle::DeltaFile::facts).collect();
+    let facts: Vec<Facts> = deltas.iter().map(bundle::PayloadFile::facts).collect();
     let mut origins = provenance::read(&args.provenance)?;
     let earlier = args.from.as_deref().map(super::read).transpose()?;
     let known = args.case.as_ref().map(|id| super::record::of_case(&args.place.cases, id)).transpose()?;
@@ -46,7 +46,7 @@ pub(super) fn run(args: &DossierNewArgs, act: &Act, console: &Console) -> Result
         case: known.as_ref(),
         earlier: earlier.as_ref().map(|source| &source.dossier.answers),
     };
-    let text = suture_dossier::draft(&draft);
+    let text = suture_bundle::dossier::draft(&draft);
     if let Some(id) = origins.keys().next() {
         return Err(Failure::usage("a record of a build is not about these deltas")
             .why(&format!("it is about delta {id}"))

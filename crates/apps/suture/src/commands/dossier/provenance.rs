@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use suture_builder::Provenance;
-use suture_dossier::Origin;
+use suture_bundle::dossier::Origin;
 use suture_host::Failure;
 use suture_host::files;
 

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use jiff::Timestamp;
+use suture_bundle::dossier::CaseFacts;
 use suture_case::names::CaseId;
 use suture_case::plan::StepKind;
 use suture_case::severity::Severity;
-use suture_dossier::CaseFacts;
 use suture_host::Failure;
 
 use crate::commands::case;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde::Serialize;
-use suture_dossier::{Dossier, Format, Paper, Rendering, render};
+use suture_bundle::dossier::{Dossier, Format, Paper, Rendering, render};
 use suture_host::Failure;
 
 use super::Source;

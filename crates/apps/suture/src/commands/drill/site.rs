@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
-use suture_drill::{Calendar, Person, Site, Trouble};
+use suture_drill::{Calendar, Person, Site, SiteError};
 use suture_fleet_api::act::Command;
 use suture_fleet_api::drill::Line;
 use suture_fleet_api::record::Record;
@@ -54,12 +54,12 @@ pub(super) fn calendar(server: &Connection<'_>) -> Result<(Calendar, Timestamp),
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is for `map_err`")]
-fn trouble(failure: Failure) -> Trouble {
+fn trouble(failure: Failure) -> SiteError {
     match failure.code {
-        UNAVAILABLE => Trouble::Unavailable(failure.in_one_line()),
-        "not-found" => Trouble::NotFound(failure.what.clone()),
-        "conflict" | "forbidden" | "bad-input" => Trouble::Refused(failure.what.clone()),
-        _ => Trouble::Other(failure.in_one_line()),
+        UNAVAILABLE => SiteError::Unavailable(failure.in_one_line()),
+        "not-found" => SiteError::NotFound(failure.what.clone()),
+        "conflict" | "forbidden" | "bad-input" => SiteError::Refused(failure.what.clone()),
+        _ => SiteError::Other(failure.in_one_line()),
     }
 }
 
@@ -82,7 +82,7 @@ impl<'a> RealSite<'a> {
     }
 
     /// Asks without repeating, because the drill does its own waiting.
-    fn once<T>(&mut self, ask: impl FnOnce(&Connection<'_>) -> Result<T, Failure>) -> Result<T, Trouble> {
+    fn once<T>(&mut self, ask: impl FnOnce(&Connection<'_>) -> Result<T, Failure>) -> Result<T, SiteError> {
         let timeout = std::mem::take(&mut self.commander.timeout);
         let answer = ask(&self.commander);
         self.commander.timeout = timeout;
@@ -103,7 +103,7 @@ impl Site for RealSite<'_> {
         self.is_interrupted.load(Ordering::Relaxed)
     }
 
-    fn upload(&mut self, bundle: &str, plan: &str) -> Result<(String, String), Trouble> {
+    fn upload(&mut self, bundle: &str, plan: &str) -> Result<(String, String), SiteError> {
         let upload = || {
             let (plan, _) = plan::read(&self.file.directory.join(plan))?;
             let (bundle, _) =
@@ -111,23 +111,23 @@ impl Site for RealSite<'_> {
             Ok((bundle, plan))
         };
         // A file that can't be used must not pass for the refusal that a step expects.
-        upload().map_err(|failure: Failure| Trouble::Other(failure.in_one_line()))
+        upload().map_err(|failure: Failure| SiteError::Other(failure.in_one_line()))
     }
 
-    fn act(&mut self, by: Person, command: Command, reason: &str) -> Result<(), Trouble> {
+    fn act(&mut self, by: Person, command: Command, reason: &str) -> Result<(), SiteError> {
         let server = self.approver.as_ref().filter(|_| by == Person::Approver).unwrap_or(&self.commander);
         server.act(command, &Reason { text: reason.to_owned() }).map(drop).map_err(trouble)
     }
 
-    fn rollout(&mut self, name: &str) -> Result<RolloutView, Trouble> {
+    fn rollout(&mut self, name: &str) -> Result<RolloutView, SiteError> {
         self.once(|server| server.ask(|client, login| client.rollout(login, name)))
     }
 
-    fn log(&mut self) -> Result<Vec<(Timestamp, Record)>, Trouble> {
+    fn log(&mut self) -> Result<Vec<(Timestamp, Record)>, SiteError> {
         self.once(log)
     }
 
-    fn run(&mut self, command: &[String], timeout: Duration) -> Result<String, Trouble> {
+    fn run(&mut self, command: &[String], timeout: Duration) -> Result<String, SiteError> {
         program::run(command, &self.file.directory, timeout)
     }
 

@@ -118,6 +118,7 @@ impl<'a> About<'a> {
                 format!("be put in place dark on {}", node.name)
             }
             RequestKind::Activate { node, .. } => format!("be switched on on {}", node.name),
+            RequestKind::Install { node, .. } => format!("be installed on {}", node.name),
             RequestKind::Publish { by } => format!("be published by {by}"),
         };
         Self {

@@ -5,12 +5,11 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use suture_host::Failure;
-use suture_host::operation::applied::PatchState;
+use suture_host::engine::native::applied::PatchState;
 use suture_host::trust::permission;
 use suture_text::page::{counted, listed};
 
 use super::Process;
-use crate::agent;
 use crate::commands::case;
 
 /// What the patches of one file do about its update.
@@ -33,7 +32,7 @@ pub(super) struct Fix {
 
 /// Reads the bundles in `named` files and directories, or else those of the agent.
 pub(super) fn fixes(named: &[PathBuf], cases: &Path) -> Result<Vec<Fix>, Failure> {
-    let own = named.is_empty().then(agent::bundles_of_machine);
+    let own = named.is_empty().then(suture_node::bundles_of_machine);
     let mut patches = Vec::new();
     for path in named.iter().chain(&own) {
         if let Ok(entries) = path.read_dir() {
@@ -55,7 +54,7 @@ fn fix(file: &Path, cases: &Path) -> Result<Fix, Failure> {
     let case = patch.case.as_ref().and_then(|id| case::classified(cases, &id.parse().ok()?).ok());
     let of_case = case.iter().flat_map(|(case, _)| case.ids.iter().map(ToString::to_string));
     let of_name = patch.case.iter().map(|id| id.to_ascii_uppercase()).filter(|id| id.starts_with("CVE-"));
-    let deltas = patch.deltas.iter().map(|(_, facts)| (facts.id.clone(), facts.old_build_id.clone()));
+    let deltas = patch.facts().map(|facts| (facts.id.clone(), facts.old_build_id.clone()));
     // The signed dossier says what the patch closes. The case may have got more ids since.
     let signed = patch.vulnerabilities.iter().cloned().collect::<BTreeSet<_>>();
     let vulnerabilities = if signed.is_empty() { of_case.chain(of_name).collect() } else { signed };

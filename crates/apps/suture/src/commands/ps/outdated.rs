@@ -8,7 +8,7 @@ use std::time::SystemTime;
 
 use serde::Serialize;
 use suture_host::Failure;
-use suture_host::operation::applied::PatchState;
+use suture_host::engine::native::applied::PatchState;
 
 use super::Process;
 use super::cves::{Cves, Fix};
@@ -100,7 +100,7 @@ pub(super) fn mark(processes: &mut [Process], fixes: &[Fix]) -> Result<(), Failu
             let patches: Vec<String> = patches.collect();
             let cves = (!patches.is_empty()).then(|| {
                 let update = updates.entry(build.build_id.clone()).or_insert_with(|| {
-                    let age = suture_process::age(process.pid).unwrap_or_default();
+                    let age = suture_os::process::age(process.pid).unwrap_or_default();
                     suture_builder::update_cves(&file, known, replaced.then(|| SystemTime::now() - age))
                 });
                 Cves::of(update.clone(), &patches, process, fixes)
@@ -133,7 +133,7 @@ fn is_of_system(pid: i32) -> bool {
         let program = on_disk(&program.to_string_lossy());
         root.join(program.strip_prefix("/").unwrap_or(&program)).symlink_metadata().is_err()
     };
-    identity(&root) == identity(Path::new("/")) || suture_process::program(pid).is_ok_and(is_outside)
+    identity(&root) == identity(Path::new("/")) || suture_os::process::program(pid).is_ok_and(is_outside)
 }
 
 fn on_disk(path: &str) -> PathBuf {

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use suture_bundle::dossier::{Dossier, Origin};
 use suture_bundle::{Bundle, BundledDelta, Contents, Digest, Role};
-use suture_dossier::{Dossier, Origin};
 use suture_host::Failure;
 use suture_host::files;
 use suture_text::page::clean;

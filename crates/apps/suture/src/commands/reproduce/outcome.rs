@@ -1,10 +1,10 @@
 //! Compares a rebuilt delta with the bundled one, and lists the differences for a reviewer.
 
 use serde::Serialize;
+use suture_bundle::dossier::Origin;
 use suture_bundle::{BundledDelta, PartDifference, parts};
 use suture_delta::report::{Readers, Report};
 use suture_diff::compare::Comparison;
-use suture_dossier::Origin;
 
 /// The result for one delta.
 #[derive(Debug, Clone, Serialize)]

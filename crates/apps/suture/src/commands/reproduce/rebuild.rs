@@ -5,10 +5,10 @@ use std::path::Path;
 
 use suture_builder::{Order as BuildOrder, Pair};
 use suture_bundle::BundledDelta;
+use suture_bundle::dossier::Origin;
 use suture_delta::format::{self, DeltaId};
 use suture_diff::critical::Marks;
 use suture_diff::{Earlier, Options};
-use suture_dossier::Origin;
 use suture_elf::Build;
 use suture_host::Failure;
 use suture_host::files;

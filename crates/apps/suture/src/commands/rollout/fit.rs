@@ -4,10 +4,10 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use suture_fleet::gates::{Fit, PlanFile};
+use suture_fleet::report::words;
 use suture_fleet_api::view::FleetView;
-use suture_gates::{Fit, PlanFile};
 use suture_host::Failure;
-use suture_report::words;
 use suture_rollout::Action;
 use suture_text::page::{INDENT, Page, Tone};
 

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use serde_json::json;
+use suture_fleet::gates::{Fit, PlanFile};
+use suture_fleet::report::words;
 use suture_fleet_api::view::{FleetView, SignalKind};
-use suture_gates::{Fit, PlanFile};
 use suture_host::{Failure, files};
-use suture_report::words;
 use suture_rollout::{Plan, Rollout};
 use suture_text::page::{INDENT, Look, Page, Tone, clean, counted};
 use suture_transport::OperatorClient;

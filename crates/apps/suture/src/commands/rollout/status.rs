@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use suture_fleet::report::words;
 use suture_fleet_api::view::{
     Approvals, GroupView, MemberView, RolloutState, RolloutSummary, RolloutView, StageView,
 };
-use suture_report::words;
 use suture_rollout::Observed;
 use suture_text::page::{Cell, Column, INDENT, Look, Page, Tone, clean, counted, grouped, listed, paint};
 

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use serde_json::{Map, Value, json};
+use suture_bundle::dossier::{Dossier, Origin};
 use suture_bundle::{BundledDelta, begins_like_a_bundle};
-use suture_dossier::{Dossier, Origin};
 use suture_host::Failure;
 
 use crate::commands::{bundle, dossier};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use serde_json::json;
+use suture_fleet::report::words;
 use suture_host::Failure;
-use suture_report::words;
 use suture_sim::{Assumptions, Forecast, ForecastError, Policy, Risk};
 use suture_text::page::{Column, INDENT, Look, Page, Tone, clean, counted, grouped};
 

@@ -1,0 +1,114 @@
+//! Follows the settings, the bundles and the channel.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use suture_agent::{Bundle, Input, Source};
+use suture_os::command::{Leftovers, succeed};
+
+use super::Driver;
+use crate::catalog;
+use crate::inputs::Fingerprint;
+use crate::messages::Message;
+use crate::settings::read_settings;
+use crate::worker::Request;
+
+/// How often the policy is evaluated again for unchanged files: rules may depend on the time.
+const RULES_EVERY: Duration = Duration::from_mins(5);
+/// The time after which a failed worker is replaced.
+const RULES_RETRY: Duration = Duration::from_secs(2);
+/// A fetch that takes longer is killed, so that the next one can start.
+const FETCH_TIMEOUT: Duration = Duration::from_hours(1);
+
+impl Driver {
+    pub(super) fn look_at_files(&mut self, now: Duration) {
+        let seen = Fingerprint::of([self.settings_file.path.as_path()]);
+        if seen != self.settings_seen {
+            self.settings_seen = seen;
+            let server = |source: &Source| matches!(source, Source::Server(_)).then(|| source.clone());
+            match read_settings(&self.settings_file) {
+                Ok(settings) if server(&settings.source) != server(&self.settings.source) => {
+                    let text = "[server] has changed: restart the agent to use the new settings";
+                    self.problems.set("settings", Some(text.to_owned()));
+                }
+                Ok(settings) => {
+                    self.problems.set("settings", None);
+                    self.settings = settings.clone();
+                    self.due.fetch = Duration::ZERO;
+                    self.step(Input::Settings(settings));
+                    tracing::info!("the settings were read again");
+                }
+                // The previous settings stay in force.
+                Err(failure) => self.problems.set("settings", Some(failure.in_one_line())),
+            }
+        }
+        self.fetch(now);
+        let directory = self.directory();
+        let seen = catalog::fingerprint(&directory, &self.settings);
+        if !self.is_cataloging && (seen != self.catalog_seen || self.due.rules <= now) {
+            match catalog::files(&directory, &self.settings) {
+                Ok(files) => {
+                    self.problems.set("bundles", None);
+                    self.catalog_seen = seen;
+                    self.due.rules = now + RULES_EVERY;
+                    self.catalog(files);
+                }
+                Err(failure) => self.problems.set("bundles", Some(failure.in_one_line())),
+            }
+        }
+    }
+
+    /// Has a worker read and authorize the bundles.
+    fn catalog(&mut self, files: Vec<PathBuf>) {
+        let request = Request::Catalog(self.prepare(files));
+        self.is_cataloging = true;
+        self.read_signers();
+        self.begin_check_of_fetched();
+        self.work_on(&request, Message::Cataloged);
+    }
+
+    fn fetch(&mut self, now: Duration) {
+        let Source::Channel { url, root, every, identities } = &self.settings.source else { return };
+        if self.is_fetching || self.due.fetch > now {
+            return;
+        }
+        self.due.fetch = now + *every;
+        self.is_fetching = true;
+        let mut command = std::process::Command::new("/proc/self/exe");
+        command.arg("fetch").arg(url).arg("--root").arg(root);
+        command.arg("--datastore").arg(self.state.datastore()).arg("--out").arg(self.state.fetched());
+        for identity in identities {
+            command.arg("--identity").arg(identity);
+        }
+        let agent = self.sender.clone();
+        std::thread::spawn(move || {
+            let fetched = succeed(&mut command, FETCH_TIMEOUT, Leftovers::Kill);
+            let _ = agent
+                .send(Message::Fetched(fetched.map(drop).map_err(|why| format!("`suture fetch` {why}"))));
+        });
+    }
+
+    pub(super) fn take_catalog(&mut self, bundles: Result<Vec<Bundle>, String>) {
+        self.is_cataloging = false;
+        match bundles {
+            Ok(bundles) => {
+                self.problems.set("catalog", None);
+                let before: Vec<String> = self.agent.builds().into_iter().map(str::to_owned).collect();
+                self.step(Input::Catalog(bundles));
+                self.end_check_of_fetched();
+                // Processes may have loaded libraries since they were examined.
+                if self.agent.watches_libraries()
+                    || !self.agent.builds().into_iter().eq(before.iter().map(String::as_str))
+                {
+                    self.observer.forget_processes();
+                }
+                self.due.processes = Duration::ZERO;
+                self.due.ready = Duration::ZERO;
+            }
+            Err(why) => {
+                self.due.rules = self.now() + RULES_RETRY;
+                self.problems.set("catalog", Some(format!("the bundles can't be verified: {why}")));
+            }
+        }
+    }
+}

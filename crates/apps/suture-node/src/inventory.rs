@@ -1,0 +1,162 @@
+//! Lists the processes that the settings cover, whatever their builds. It has a thread of its own, so
+//! that no patch waits for it.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::path::PathBuf;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::time::{Duration, Instant};
+
+use suture_agent::PatchRule;
+use suture_agent::member::Inspected;
+use suture_fleet_api::exposure::Finding;
+use suture_host::engine::engine;
+
+use crate::observe;
+use crate::releases::{Candidate, Searched};
+use crate::worker::Request;
+use crate::workers::Workers;
+
+/// The time between two rounds, and the least one when processes come and go.
+const EVERY: Duration = Duration::from_secs(5);
+const GAP: Duration = Duration::from_secs(1);
+/// A process may load libraries at any time, so its list of builds is made again after this time.
+const BUILDS_LIFE: Duration = Duration::from_mins(1);
+
+/// What the inventory depends on.
+#[derive(Clone)]
+pub(crate) struct Question {
+    pub(crate) rules: Vec<PatchRule>,
+    pub(crate) bundles: Vec<PathBuf>,
+    /// Under a rule for all processes, only those with these builds or with a finding are listed.
+    pub(crate) builds: BTreeSet<String>,
+    /// The processes that the agent looks after. If they change, others may have changed too.
+    pub(crate) pids: Vec<i32>,
+    pub(crate) timeout: Duration,
+}
+
+pub(crate) struct Inventory(Sender<Question>);
+
+impl Inventory {
+    /// Starts the thread, which calls `tell` whenever the list has changed.
+    pub(crate) fn start(tell: impl Fn(Vec<Inspected>) + Send + 'static) -> Self {
+        let (sender, receiver) = channel();
+        std::thread::spawn(move || Clerk::default().run(&receiver, &tell));
+        Self(sender)
+    }
+
+    pub(crate) fn ask(&self, question: Question) {
+        // The thread ends only with the agent.
+        let _ = self.0.send(question);
+    }
+}
+
+/// The builds of a process, none if it can't be examined.
+struct Examined {
+    stamp: Vec<u8>,
+    builds: Vec<String>,
+    until: Instant,
+}
+
+#[derive(Default)]
+struct Clerk {
+    examined: HashMap<i32, Examined>,
+    /// What was found in each set of builds, with a thorough search or by names alone.
+    findings: HashMap<(Vec<String>, bool), BTreeMap<String, Finding>>,
+}
+
+impl Clerk {
+    fn run(&mut self, questions: &Receiver<Question>, tell: &dyn Fn(Vec<Inspected>)) {
+        let Ok(mut question) = questions.recv() else { return };
+        let mut told = Vec::new();
+        loop {
+            let found = self.round(&question);
+            if found != told {
+                told.clone_from(&found);
+                tell(found);
+            }
+            let ended = Instant::now();
+            let mut due = ended + EVERY;
+            while let Some(left) = due.checked_duration_since(Instant::now()) {
+                let next = match questions.recv_timeout(left) {
+                    Ok(next) => next,
+                    Err(RecvTimeoutError::Timeout) => break,
+                    Err(RecvTimeoutError::Disconnected) => return,
+                };
+                if next.bundles != question.bundles {
+                    (self.findings, due) = (HashMap::new(), ended);
+                } else if next.pids != question.pids {
+                    // What takes the place of a process that has ended needs a moment to start.
+                    due = due.min(Instant::now() + GAP);
+                }
+                question = next;
+            }
+        }
+    }
+
+    fn round(&mut self, question: &Question) -> Vec<Inspected> {
+        let is_of_interest = |rule: &&PatchRule| rule.names_processes() || !question.builds.is_empty();
+        let rules: Vec<_> = question.rules.iter().filter(is_of_interest).cloned().collect();
+        let pids = if rules.is_empty() { Vec::new() } else { observe::covered(&rules).unwrap_or_default() };
+        let mut earlier = std::mem::take(&mut self.examined);
+        self.examined =
+            pids.iter().filter_map(|pid| Some((*pid, examine(*pid, earlier.remove(pid))?))).collect();
+        let processes = pids.iter().filter_map(|pid| {
+            let process = observe::process(*pid, self.examined.get(pid)?.builds.clone(), Vec::new());
+            let is_named = rules.iter().any(|rule| rule.names_processes() && rule.may_be_for(&process));
+            Some(((process.builds.clone(), is_named), process))
+        });
+        let processes: Vec<_> = processes.collect();
+        let unsearched =
+            processes.iter().filter(|(key, _)| !key.0.is_empty() && !self.findings.contains_key(key));
+        let unsearched: BTreeMap<_, _> = unsearched.map(|(key, process)| (key, process.pid)).collect();
+        self.search(
+            question,
+            unsearched.into_iter().map(|(key, pid)| Candidate { pid, is_named: key.1 }).collect(),
+        );
+        let listed = processes.into_iter().filter_map(|(key, process)| {
+            let findings = self.findings.get(&key).cloned().unwrap_or_default();
+            let is_known = process.builds.iter().any(|build| question.builds.contains(build));
+            (key.1 || is_known || !findings.is_empty()).then_some(Inspected { process, findings })
+        });
+        listed.collect()
+    }
+
+    /// A worker reads the files of the processes. After a failure, the next round asks again.
+    fn search(&mut self, question: &Question, processes: Vec<Candidate>) {
+        if processes.is_empty() || question.bundles.is_empty() {
+            return;
+        }
+        let request = Request::Search { bundles: question.bundles.clone(), processes };
+        let mut answer: Result<Vec<Searched>, String> = Ok(Vec::new());
+        match Workers::default().begin(&request) {
+            Ok(job) => job.answer(question.timeout, |given| answer = given),
+            Err(error) => answer = Err(error.to_string()),
+        }
+        for Searched { candidate, builds, findings } in answer
+            .inspect_err(|why| tracing::warn!("other builds can't be compared: {why}"))
+            .unwrap_or_default()
+        {
+            if let Some(examined) = self.examined.get_mut(&candidate.pid) {
+                examined.builds.clone_from(&builds);
+            }
+            self.findings.insert((builds, candidate.is_named), findings);
+        }
+    }
+}
+
+/// `None` if the process has ended.
+fn examine(pid: i32, earlier: Option<Examined>) -> Option<Examined> {
+    let (stamp, now) = (observe::exec_stamp(pid), Instant::now());
+    let same = earlier.filter(|earlier| earlier.stamp == stamp);
+    // A program that has just started may have yet to load its libraries.
+    let until = if same.is_some() { now + BUILDS_LIFE } else { now };
+    if let Some(same) = same.filter(|same| now < same.until && !same.builds.is_empty()) {
+        return Some(same);
+    }
+    let builds = match engine().examine(pid) {
+        Ok(target) => target.builds().collect(),
+        Err(why) if why.is_gone() => return None,
+        Err(_) => suture_os::process::runs_a_program(pid).then(Vec::new)?,
+    };
+    Some(Examined { stamp, builds, until })
+}

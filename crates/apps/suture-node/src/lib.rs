@@ -1,0 +1,117 @@
+//! The daemon of `suture agent`: keeps the patches of this machine as its settings say.
+//!
+//! ```text
+//!  kernel, files, socket ─► driver: one thread that feeds the step machine of `suture-agent`
+//!                             │  ▲
+//!                 orders ─────┘  └───── outcomes
+//!                   ▼
+//!                 worker: a short-lived process for each operation, started in advance
+//! ```
+//!
+//! The agent itself only examines processes. Workers change them and parse untrusted files, so that
+//! a crash there does not take the agent down. In a fleet, the threads of `link` talk to the server.
+#![forbid(unsafe_code)]
+
+mod catalog;
+mod control;
+mod data;
+mod driver;
+mod duties;
+mod exits;
+mod inputs;
+mod inventory;
+mod link;
+mod messages;
+mod metrics;
+mod observe;
+mod permit;
+mod problems;
+mod releases;
+mod run;
+mod settings;
+mod worker;
+mod workers;
+
+pub use control::{retry, status};
+pub use link::LinkStatus;
+pub use messages::Running;
+pub use run::run;
+pub use settings::{SettingsFile, bundles_of_machine, check_settings};
+pub use worker::run as work;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Where the settings are, unless an option says otherwise.
+pub const DEFAULT_SETTINGS: &str = "/etc/suture/agent.toml";
+/// The same for the [`StateDirectory`].
+pub const DEFAULT_STATE: &str = "/var/lib/suture/agent";
+
+/// The directory with the agent's persistent state, its socket and the fetched files.
+#[derive(Debug, Clone)]
+pub struct StateDirectory(pub PathBuf);
+
+impl StateDirectory {
+    /// The lock file, which allows one agent per directory.
+    fn lock(&self) -> PathBuf {
+        self.0.join("lock")
+    }
+
+    /// The persistent record of how each bundle has fared on this machine.
+    fn memory(&self) -> PathBuf {
+        self.0.join("memory.json")
+    }
+
+    /// The control socket.
+    fn socket(&self) -> PathBuf {
+        self.0.join("socket")
+    }
+
+    /// The files fetched from the channel.
+    fn fetched(&self) -> PathBuf {
+        self.0.join("channel")
+    }
+
+    /// All that belongs to the membership in a fleet. Only the agent's user can enter it.
+    fn fleet(&self) -> PathBuf {
+        self.0.join("fleet")
+    }
+
+    /// The bundles and statements from the server.
+    fn assigned(&self) -> PathBuf {
+        self.fleet().join("bundles")
+    }
+
+    /// Bundles that the server no longer lists. Audits compare the code of reverted patches with them.
+    fn withdrawn(&self) -> PathBuf {
+        self.fleet().join("withdrawn")
+    }
+
+    /// The checkpoints made before the bundle with this digest.
+    fn checkpoints(&self, bundle: &str) -> PathBuf {
+        self.fleet().join("checkpoints").join(bundle)
+    }
+
+    /// The datastore of the TUF client.
+    fn datastore(&self) -> PathBuf {
+        self.0.join("channel-state")
+    }
+}
+
+/// Returns the reason if a user other than root or the agent's own can change `path`. That user
+/// could make the agent run any code.
+fn others_may_write(path: &Path) -> Option<String> {
+    use std::os::unix::fs::MetadataExt as _;
+    const OTHERS_WRITE: u32 = 0o022;
+    const STICKY: u32 = 0o1000;
+    let metadata = path.metadata().ok()?;
+    let (owner, mode) = (metadata.uid(), metadata.mode());
+    if owner != 0 && owner != suture_os::process::effective_uid() {
+        return Some(format!("`{}` belongs to the user with the id {owner}", path.display()));
+    }
+    let is_open = mode & OTHERS_WRITE != 0 && !(metadata.is_dir() && mode & STICKY != 0);
+    is_open.then(|| format!("others may write to `{}` (mode {:04o})", path.display(), mode & 0o7777))
+}
+
+/// The timeout of one operation on a busy process. The step machine retries later.
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(5);

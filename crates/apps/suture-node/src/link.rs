@@ -1,0 +1,208 @@
+//! The link to the server of a fleet. Each job has a thread, so that none waits for another:
+//! certificates, the desired state, downloads, reports and samples.
+
+mod download;
+mod identity;
+mod report;
+mod status;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread::{sleep, spawn};
+use std::time::{Duration, Instant};
+
+use suture_agent::member::Files;
+use suture_agent::{
+    FIRST_REPORT_WAIT, ServerSettings, SignalSettings, calls_for_report, is_news, reconnect_delay,
+};
+use suture_fleet_api::exposure::ProcessGroup;
+use suture_fleet_api::node::{DesiredState, MemoryAudit, PatchReport};
+use suture_fleet_api::signal::Reading;
+use suture_host::{Failure, files};
+use suture_rollout::Membership;
+use suture_transport::{Endpoint, NodeClient};
+use suture_trust::Digest;
+
+use self::identity::Identity;
+pub use self::status::LinkStatus;
+use crate::StateDirectory;
+use crate::problems::Problems;
+
+/// The least time from one request to the next of its kind, whatever the server answers.
+const REQUEST_GAP: Duration = Duration::from_millis(20);
+
+/// What the link tells the event loop.
+pub(crate) enum News {
+    Desired(DesiredState),
+    Fetched(Files, Result<(), String>),
+}
+
+/// What the event loop tells the link.
+#[derive(Default, PartialEq)]
+pub(crate) struct Outbox {
+    /// Nothing is reported until these are known.
+    pub(crate) patches: Option<Vec<PatchReport>>,
+    pub(crate) groups: Vec<Membership>,
+    pub(crate) processes: Vec<ProcessGroup>,
+    pub(crate) audit: Option<MemoryAudit>,
+    pub(crate) files: Vec<Files>,
+    pub(crate) pids: Vec<i32>,
+    pub(crate) signals: Vec<SignalSettings>,
+}
+
+#[derive(Default)]
+struct Shared {
+    client: Option<NodeClient>,
+    node: Option<String>,
+    certificate_until: Option<jiff::Timestamp>,
+    outbox: Outbox,
+    samples: VecDeque<(Instant, BTreeMap<String, Reading>)>,
+    is_report_due: bool,
+    report_every_ms: u32,
+    last_report: Option<Instant>,
+    /// Whether the server has told this machine to join its pool again, because it is a clone.
+    must_rejoin: bool,
+    problems: Problems,
+}
+
+impl Shared {
+    fn is_failing(&self) -> bool {
+        self.problems.has("desired") || self.problems.has("report") || self.problems.has("cloned")
+    }
+}
+
+/// What the threads share.
+pub(crate) struct Link {
+    /// Identifies the fleet by its authority.
+    pub(crate) fleet: String,
+    /// The id that the signatures of acts cover.
+    pub(crate) fleet_id: String,
+    shared: Mutex<Shared>,
+    changed: Condvar,
+    tell: Box<dyn Fn(News) + Send + Sync>,
+}
+
+impl Link {
+    /// Starts the threads. The server need not be there.
+    pub(crate) fn start(
+        server: &ServerSettings,
+        state: &StateDirectory,
+        tell: impl Fn(News) + Send + Sync + 'static,
+    ) -> Result<Arc<Self>, Failure> {
+        let ca = files::read_text(&server.ca, "the server's certificate")?;
+        let fleet = Digest::of(ca.split_whitespace().collect::<String>().as_bytes()).to_string();
+        let endpoint = Endpoint { urls: server.urls.clone(), ca };
+        let identity = Identity::read(endpoint.clone(), server, state)?;
+        let fleet_id = endpoint.fleet_id().map_err(|why| {
+            Failure::usage(format!("the server's certificate `{}` can't be used", server.ca.display()))
+                .why(&why)
+        })?;
+        let link = Arc::new(Self {
+            fleet,
+            fleet_id,
+            shared: Mutex::default(),
+            changed: Condvar::new(),
+            tell: Box::new(tell),
+        });
+        let (bundles, counters) = (state.assigned(), state.fleet().join("link.json"));
+        link.spawn(|link| identity.keep(link));
+        link.spawn(Self::follow);
+        link.spawn(move |link| download::keep(link, &bundles));
+        link.spawn(move |link| report::keep(link, &counters));
+        link.spawn(report::sample);
+        Ok(link)
+    }
+
+    pub(crate) fn publish(&self, outbox: Outbox) {
+        let mut shared = self.lock();
+        if shared.outbox != outbox {
+            shared.is_report_due |= is_news(shared.outbox.patches.as_deref(), outbox.patches.as_deref())
+                || shared.outbox.groups != outbox.groups
+                || shared.outbox.audit != outbox.audit;
+            shared.outbox = outbox;
+            self.changed.notify_all();
+        }
+    }
+
+    pub(crate) fn problems(&self) -> Vec<String> {
+        self.lock().problems.texts().collect()
+    }
+
+    fn spawn(self: &Arc<Self>, job: impl FnOnce(&Self) + Send + 'static) {
+        let link = Arc::clone(self);
+        spawn(move || job(&link));
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Shared)) {
+        change(&mut self.lock());
+        self.changed.notify_all();
+    }
+
+    fn wait(&self, timeout: Duration, until: impl Fn(&Shared) -> bool) -> MutexGuard<'_, Shared> {
+        let waited = self.changed.wait_timeout_while(self.lock(), timeout, |shared| !until(shared));
+        waited.unwrap_or_else(PoisonError::into_inner).0
+    }
+
+    /// The client with the newest certificate, as soon as the node has one.
+    fn client(&self) -> NodeClient {
+        loop {
+            if let Some(client) = &self.wait(Duration::from_hours(1), |shared| shared.client.is_some()).client
+            {
+                return client.clone();
+            }
+        }
+    }
+
+    fn problem(&self, subject: &'static str, problem: Option<String>) {
+        self.lock().problems.set(subject, problem.map(|text| suture_text::page::clean(&text)));
+    }
+
+    /// Asks for the desired state again and again.
+    fn follow(&self) {
+        let (mut known, mut retry) = (DesiredState::default(), Retry::default());
+        loop {
+            let asked = Instant::now();
+            let answer = self.client().desired(&known.version);
+            self.problem(
+                "desired",
+                answer.as_ref().err().map(|why| format!("no orders can be received: {why}")),
+            );
+            let Ok(desired) = answer else {
+                // Without a version, the server answers as soon as it is back, and then gets a report.
+                known.version.clear();
+                sleep(retry.delay());
+                continue;
+            };
+            retry = Retry::default();
+            if known.version.is_empty() || known.version != desired.version {
+                let (is_due, arrived) = (calls_for_report(&known, &desired), Instant::now());
+                known.clone_from(&desired);
+                self.change(|shared| {
+                    shared.is_report_due |= is_due;
+                    shared.report_every_ms = desired.report_every_ms;
+                });
+                (self.tell)(News::Desired(desired));
+                drop(self.wait(FIRST_REPORT_WAIT, |shared| !is_due || shared.last_report >= Some(arrived)));
+            }
+            sleep(REQUEST_GAP.saturating_sub(asked.elapsed()));
+        }
+    }
+}
+
+/// Counts the failures in a row.
+#[derive(Default)]
+struct Retry(u32);
+
+impl Retry {
+    fn delay(&mut self) -> Duration {
+        self.0 = self.0.saturating_add(1);
+        let mut chance = [u8::MAX];
+        // Without randomness, the longest delay is used.
+        let _ = getrandom::getrandom(&mut chance);
+        reconnect_delay(self.0, chance[0])
+    }
+}

@@ -1,0 +1,118 @@
+//! Posts messages as JSON, signed as the Standard Webhooks specification says.
+
+use std::error::Error;
+use std::path::PathBuf;
+use std::{fmt, iter};
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use hmac::{Hmac, Mac as _};
+use reqwest::blocking::{Client, ClientBuilder};
+use reqwest::{Certificate, Url, redirect};
+use serde::Deserialize;
+use sha2::Sha256;
+
+use crate::notify::channel::{Channel, Message, TIMEOUT, read, read_roots};
+
+type Key = Hmac<Sha256>;
+
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Webhook {
+    url: String,
+    secret_file: PathBuf,
+    ca_file: Option<PathBuf>,
+}
+
+impl fmt::Debug for Webhook {
+    fn fmt(&self, formatter: &mut fmt::Formatter) -> fmt::Result {
+        formatter.write_str(&self.host())
+    }
+}
+
+impl Webhook {
+    fn url(&self) -> Result<Url, String> {
+        let url = Url::parse(&self.url).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+        url.ok_or_else(|| "`url` must look like `https://HOST/PATH`".into())
+    }
+
+    fn keys(&self) -> Result<Vec<Key>, String> {
+        read("secret_file", &self.secret_file, |text| {
+            let keys: Option<Vec<_>> = text.split_whitespace().map(key).collect();
+            keys.filter(|keys| !keys.is_empty())
+                .ok_or("a secret is at least 24 bytes in base64; make one with `openssl rand -base64 32`")
+        })
+    }
+
+    fn client(&self) -> Result<ClientBuilder, String> {
+        let mut client =
+            Client::builder().timeout(TIMEOUT).redirect(redirect::Policy::none()).user_agent("suture");
+        if matches!(self.host().as_str(), "localhost" | "127.0.0.1" | "[::1]") {
+            client = client.no_proxy();
+        }
+        Ok(match (self.url()?.scheme(), &self.ca_file) {
+            ("http", Some(_)) => return Err("`ca_file` needs a `url` with `https://`".into()),
+            // This also works on a machine without certificates.
+            ("http", None) => client.tls_certs_only([]),
+            (_, Some(path)) => client.tls_certs_only(read_roots(path, Certificate::from_pem_bundle)?),
+            (_, None) => client,
+        })
+    }
+}
+
+impl Channel for Webhook {
+    fn check(&self) -> Result<(), String> {
+        self.client().and(self.keys()).map(drop)
+    }
+
+    fn host(&self) -> String {
+        self.url().ok().and_then(|url| url.host_str().map(str::to_owned)).unwrap_or_default()
+    }
+
+    fn destination(&self) -> String {
+        self.url.clone()
+    }
+
+    fn send(&self, message: &Message) -> Result<(), String> {
+        let Message { fleet, line } = message;
+        let data = serde_json::json!({ "fleet": fleet, "index": line.index, "rollout": line.rollout, "text": message.text() });
+        let body = serde_json::json!({ "type": line.kind, "timestamp": line.at, "data": data }).to_string();
+        let (id, now) = (message.id(), jiff::Timestamp::now().as_second());
+        let signed = format!("{id}.{now}.{body}");
+        let signatures: Vec<_> = self.keys()?.into_iter().map(|key| signature(key, &signed)).collect();
+        let client = self.client()?.build().map_err(cause)?;
+        let request = client
+            .post(self.url()?)
+            .header("content-type", "application/json")
+            .header("webhook-id", id)
+            .header("webhook-timestamp", now)
+            .header("webhook-signature", signatures.join(" "));
+        let status = request.body(body).send().map_err(cause)?.status();
+        if status.is_success() { Ok(()) } else { Err(format!("it answered {status}")) }
+    }
+}
+
+fn key(secret: &str) -> Option<Key> {
+    let bytes = BASE64_STANDARD.decode(secret.strip_prefix("whsec_").unwrap_or(secret)).ok()?;
+    Key::new_from_slice(&bytes).ok().filter(|_| bytes.len() >= 24)
+}
+
+fn signature(key: Key, content: &str) -> String {
+    format!("v1,{}", BASE64_STANDARD.encode(key.chain_update(content).finalize().into_bytes()))
+}
+
+fn cause(error: reqwest::Error) -> String {
+    let error: &dyn Error = &error.without_url();
+    iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_signature_matches_the_published_test_vector() {
+        let key = key("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
+        let content = r#"msg_p5jXN8AQM9LWM0D4loKWxJek.1614265330.{"test": 2432232314}"#;
+        assert_eq!(signature(key, content), "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+    }
+}

@@ -1,0 +1,6 @@
+//! What all system crates need of the operating system.
+#![forbid(unsafe_code)]
+
+pub mod command;
+pub mod files;
+pub mod process;

@@ -1,0 +1,60 @@
+//! Keeps the engines out of the crates that decide, so that those work for every engine.
+
+use crate::source::{Source, find};
+
+/// The crates that know how a process is patched.
+const ENGINES: [&str; 5] =
+    ["suture-delta", "suture-diff", "suture-elf", "suture-livepatch", "suture-process"];
+/// The crates that may use them: those that read a payload, make one or carry one out, and the command line.
+const AT_THE_SEAM: [&str; 4] = ["suture-bundle", "suture-builder", "suture-host", "suture"];
+/// The ways to an engine through those crates.
+const NAMES: [&str; 5] = ["engine::native", "Payload::Native", ".delta()", "Relocation", "PatchImage"];
+
+/// Whether a path is in a crate above the seam.
+fn is_above(path: &str) -> bool {
+    let name = path.strip_prefix("crates/").and_then(|rest| rest.split('/').nth(1));
+    name.is_some_and(|name| !ENGINES.contains(&name) && !AT_THE_SEAM.contains(&name))
+}
+
+pub(crate) fn dependencies(manifest: &Source) -> Vec<String> {
+    let dependencies = manifest.text.split("[dev-dependencies]").next().unwrap_or_default();
+    let names = dependencies.lines().filter_map(|line| line.split(['.', ' ', '=']).next());
+    let engines = names.filter(|name| ENGINES.contains(name) && is_above(&manifest.path));
+    engines
+        .map(|name| format!("{}: depends on {name}; use `Engine` and `suture-patch`", manifest.path))
+        .collect()
+}
+
+pub(crate) fn names(file: &Source) -> Vec<String> {
+    if is_above(&file.path) && !file.is_test() {
+        find(file, &NAMES, "only engines know machine code")
+    } else {
+        Vec::new()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn source(path: &str, text: &str) -> Source {
+        Source { path: path.to_owned(), text: text.to_owned() }
+    }
+
+    #[test]
+    fn a_crate_that_decides_may_use_an_engine_only_in_its_tests() {
+        let node = |text| dependencies(&source("crates/apps/suture-node/Cargo.toml", text)).len();
+        assert_eq!(node("[dependencies]\nsuture-delta.workspace = true\n"), 1);
+        assert_eq!(node("[dev-dependencies]\nsuture-delta.workspace = true\n"), 0);
+        let host =
+            source("crates/system/suture-host/Cargo.toml", "[dependencies]\nsuture-delta.workspace = true\n");
+        assert_eq!(dependencies(&host).len(), 0);
+    }
+
+    #[test]
+    fn it_may_not_reach_one_through_the_host() {
+        let text = "use suture_host::engine::native::drift;\n";
+        assert_eq!(names(&source("crates/apps/suture-node/src/worker.rs", text)).len(), 1);
+        assert_eq!(names(&source("crates/apps/suture/src/main.rs", text)).len(), 0);
+    }
+}
