@@ -119,6 +119,7 @@ impl Trial<'_> {
 
     /// Compares the daemon, and each library and module of its package that the update changes.
     fn verdict(&self, daemon: &PackageFile, undo: &Path) -> Result<String, Failure> {
+        let undo = &fs::read(undo)?;
         let pair = |file: &PackageFile| {
             self.build(file, |order| suture_builder::build_package(order, Fix::Patch(undo), &mut |_| {}))
         };

@@ -61,7 +61,8 @@ fn roll_out(name: &str, nodes: &[Node], file: &PlanFile) -> Vec<Record> {
     records.push(RolloutRecord::Event(Event::Completed));
     let (by, title) = ("cora".to_owned(), "a fix".to_owned());
     let upload = Record::Uploaded { by, bundle: bundle.clone(), statements: digest(b""), title };
-    let create = acted(rollout.clone(), Command::Create { rollout, bundle, plan: PLAN.to_owned() });
+    let create =
+        acted(rollout.clone(), Command::Create { after: None, rollout, bundle, plan: PLAN.to_owned() });
     [upload, create]
         .into_iter()
         .chain(records.into_iter().map(|record| Record::Rollout(name.to_owned(), record)))

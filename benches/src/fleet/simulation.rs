@@ -92,7 +92,7 @@ impl<'a> Simulation<'a> {
     /// Creates and starts a rollout.
     pub(super) fn roll_out(&self, rollout: &str, plan: &str) -> Result<(), Failure> {
         let (bundle, plan) = (self.bundle.clone(), format!("version = 1\n{plan}"));
-        self.act(Command::Create { rollout: rollout.to_owned(), bundle, plan })?;
+        self.act(Command::Create { after: None, rollout: rollout.to_owned(), bundle, plan })?;
         self.steer(rollout, Steering::Start)
     }
 

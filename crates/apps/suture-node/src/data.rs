@@ -203,9 +203,10 @@ mod tests {
     #[test]
     fn a_failed_checkpoint_leaves_nothing() {
         let directory = tempfile::tempdir().unwrap();
-        for (script, why) in
-            [("true", "has written nothing"), ("mkdir $SUTURE_CHECKPOINT; exit 3", "`sh`: exit status: 3")]
-        {
+        for (script, why) in [
+            ("true", "has written nothing"),
+            ("mkdir $SUTURE_CHECKPOINT; exit 3", "`sh` ended with exit status 3"),
+        ] {
             assert!(save(directory.path(), &saving(script), &[]).unwrap_err().to_string().contains(why));
             assert_eq!(directory.path().read_dir().unwrap().count(), 0);
         }

@@ -428,9 +428,8 @@ impl Driver {
         request: &Request,
         message: impl FnOnce(Result<T, String>) -> Message + Send + 'static,
     ) {
-        let more =
-            if let Request::Data(_, job) = request { super::data::time_limit(job) } else { Duration::ZERO };
-        let (job, timeout) = (self.workers.begin(request), self.settings.worker_timeout + more);
+        let (job, timeout) =
+            (self.workers.begin(request), self.settings.worker_timeout + request.time_limit());
         let agent = self.sender.clone();
         // Sending fails only if the event loop has ended.
         let deliver = move |answer| drop(agent.send(message(answer)));

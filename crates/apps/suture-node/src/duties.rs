@@ -61,10 +61,11 @@ pub(crate) fn write(state: &StateDirectory, duties: &Duties) -> Result<(), Failu
     marks(true).filter(|mark| !mark.exists()).try_for_each(|mark| files::write(&mark, b""))
 }
 
-/// Sets a bundle aside for audits, and deletes its checkpoints. What is left after a failure only
+/// Sets a bundle aside for audits, and deletes its checkpoints and staged files. What is left after a failure only
 /// takes space.
 pub(crate) fn discard(state: &StateDirectory, bundle: &str) {
     let _ = fs::remove_dir_all(state.checkpoints(bundle));
+    let _ = fs::remove_dir_all(state.update(bundle));
     let [from, to] = [state.assigned(), state.withdrawn()].map(|place| place.join(bundle_file(bundle)));
     if fs::create_dir_all(state.withdrawn()).and_then(|()| fs::rename(&from, to)).is_err() {
         let _ = fs::remove_file(from);

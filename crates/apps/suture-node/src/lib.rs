@@ -29,6 +29,7 @@ mod problems;
 mod releases;
 mod run;
 mod settings;
+mod update;
 mod worker;
 mod workers;
 
@@ -90,6 +91,11 @@ impl StateDirectory {
     /// The checkpoints made before the bundle with this digest.
     fn checkpoints(&self, bundle: &str) -> PathBuf {
         self.fleet().join("checkpoints").join(bundle)
+    }
+
+    /// Both versions of the full update in the bundle with this digest.
+    fn update(&self, bundle: &str) -> PathBuf {
+        self.fleet().join("updates").join(bundle)
     }
 
     /// The datastore of the TUF client.

@@ -48,6 +48,8 @@ pub(crate) struct Outbox {
     pub(crate) files: Vec<Files>,
     pub(crate) pids: Vec<i32>,
     pub(crate) signals: Vec<SignalSettings>,
+    /// How many restarts were ordered, and whether one is under way.
+    pub(crate) restarts: (u64, bool),
 }
 
 #[derive(Default)]

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde::{Deserialize, Serialize};
 use suture_authorization::Patch;
 use suture_fleet_api::exposure::{Finding, Protection};
-use suture_host::engine::{OtherBuild, engine};
+use suture_host::engine::{Examined, OtherBuild, engine};
 use suture_host::trust::permission;
 
 /// A process whose builds are to be searched.
@@ -39,9 +39,28 @@ pub(crate) fn search(bundles: &[PathBuf], processes: &[Candidate]) -> Vec<Search
             let worst = findings.entry(patch.digest.to_string()).or_insert_with(|| finding.clone());
             *worst = finding.min(worst.clone());
         }
+        findings.extend(
+            patches
+                .iter()
+                .filter_map(|patch| Some((patch.digest.to_string(), third_version(patch, &process)?))),
+        );
         Some(Searched { candidate: *candidate, builds: process.builds().collect(), findings })
     });
     searched.collect()
+}
+
+/// The program of a process, if a full update replaces it and knows neither that build nor its code.
+fn third_version(patch: &Patch, process: &Examined) -> Option<Finding> {
+    let program = process.modules.iter().find(|module| module.is_program && patch.method.is_update())?;
+    let (name, build, parts) = (
+        program.path.rsplit('/').next()?.split(['.', ' ']).next()?,
+        program.build.clone()?,
+        patch.fix().parts,
+    );
+    let is_other = parts.iter().any(|part| part.program.as_deref() == Some(name))
+        && parts.iter().all(|part| part.old != build && part.new != build);
+    let why = Some(format!("{name} is neither of the two versions of the update"));
+    is_other.then_some(Finding { state: Protection::Unknown, build, why })
 }
 
 /// Where the code doesn't tell, the version does if the patch was made from an update of the package.

@@ -16,6 +16,7 @@ use suture_patch::{Goal, Outcome, Refusal};
 
 use crate::permit::{Point, Trust, permit, require_unchanged, switch_on};
 use crate::releases::{self, Candidate};
+use crate::update::{self, UpdateRequest};
 use crate::{OPERATION_TIMEOUT, data, inputs};
 
 /// How long an authorization stays valid while its files are unchanged. Rules may depend on the
@@ -34,10 +35,23 @@ pub(crate) enum Request {
     Operate(Operation),
     /// Work on the data of services, with the checkpoints in this directory.
     Data(PathBuf, DataJob),
+    /// Carry out a step of a full update.
+    Update(UpdateRequest),
     /// Look for the fixes of these bundles in other builds that these processes run.
     Search { bundles: Vec<PathBuf>, processes: Vec<Candidate> },
     /// Compare the code of these processes with their builds and these bundles.
     Audit { bundles: Vec<PathBuf>, withdrawn: Vec<PathBuf>, pids: Vec<i32> },
+}
+
+impl Request {
+    /// How long the commands of the node's settings may take for it.
+    pub(crate) fn time_limit(&self) -> Duration {
+        match self {
+            Self::Data(_, job) => data::time_limit(job),
+            Self::Update(request) => request.time_limit(),
+            _ => Duration::ZERO,
+        }
+    }
 }
 
 /// Bundle files, and the trust settings for authorizing them.
@@ -82,6 +96,7 @@ pub fn run(print: impl FnOnce(&str) -> Result<(), Failure>) -> Result<(), Failur
                 line(&request.files.iter().map(|file| bundle(file, &request)).collect::<Vec<_>>())
             }
             Request::Data(directory, job) => line(&data::work(&directory, &job)),
+            Request::Update(request) => line(&update::work(&request)),
             Request::Audit { bundles, withdrawn, pids } => line(&engine().audit(&bundles, &withdrawn, &pids)),
             Request::Search { bundles, processes } => line(&releases::search(&bundles, &processes)),
             Request::Operate(operation) => line(&operate(&operation, ready)),
@@ -147,6 +162,7 @@ fn bundle(file: &Path, request: &Prepare) -> Bundle {
                 deltas: Vec::new(),
                 verdict: refused(&failure),
                 data: DataBoundary::default(),
+                method: suture_patch::Method::Live,
                 road: SwitchOn::default(),
             };
         }
@@ -159,7 +175,15 @@ fn bundle(file: &Path, request: &Prepare) -> Bundle {
         let is_for_library = part.program.is_none();
         Delta::new(part, is_for_library)
     });
-    Bundle { file: name, digest: patch.digest.to_string(), deltas: deltas.collect(), data, verdict, road }
+    Bundle {
+        file: name,
+        digest: patch.digest.to_string(),
+        deltas: deltas.collect(),
+        data,
+        verdict,
+        road,
+        method: patch.method,
+    }
 }
 
 /// Runs the operation, and returns a result for each process. A failure of the whole operation is

@@ -1,6 +1,7 @@
 //! Starts workers, and keeps one ready for the operation that is likely to come next.
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde::de::DeserializeOwned;
+use suture_agent::member::UpdateStep;
 
 use crate::worker::{Prepare, Request};
 
@@ -47,8 +49,13 @@ impl Workers {
 
     /// Sends `request` to the standby worker, or else to a new one.
     pub(crate) fn begin(&mut self, request: &Request) -> io::Result<Job> {
+        if matches!(request, Request::Update(update) if update.job.step != UpdateStep::Prepare)
+            && is_systemd_service()
+        {
+            return send(start_as_unit()?, request).map(Job);
+        }
         // Work that is not urgent leaves the standby worker for a program that may start.
-        let is_urgent = !matches!(request, Request::Data(..) | Request::Audit { .. });
+        let is_urgent = !matches!(request, Request::Data(..) | Request::Update(_) | Request::Audit { .. });
         match self.ready.take_if(|_| is_urgent).map(|worker| send(worker.child, request)) {
             Some(Ok(child)) => Ok(Job(child)),
             _ => send(start()?, request).map(Job),
@@ -116,6 +123,35 @@ fn start() -> io::Result<Child> {
     let mut command = Command::new("/proc/self/exe");
     command.args(["agent", "worker"]).stdin(Stdio::piped()).stdout(Stdio::piped());
     command.spawn()
+}
+
+fn is_systemd_service() -> bool {
+    std::os::unix::process::parent_id() == 1
+        && std::env::var_os("NOTIFY_SOCKET").is_some()
+        && Path::new("/run/systemd/system").exists()
+}
+
+/// The agent's unit may not write to `/usr`, and systemd kills all its processes with it. So a worker that
+/// installs gets a unit of its own, and what that starts stays.
+fn start_as_unit() -> io::Result<Child> {
+    let mut command = Command::new("systemd-run");
+    command.args([
+        "--pipe",
+        "--quiet",
+        "--collect",
+        "--same-dir",
+        "--property=KillMode=process",
+        "--description=Suture installs an update",
+    ]);
+    let variables = std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
+    command.args(
+        variables
+            .filter(|(name, _)| name.starts_with("SUTURE_"))
+            .map(|(name, value)| format!("--setenv={name}={value}")),
+    );
+    command.arg(format!("/proc/{}/exe", std::process::id()));
+    command.args(["agent", "worker"]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()
 }
 
 /// A worker that can't take the request is ended, so that it leaves no zombie.

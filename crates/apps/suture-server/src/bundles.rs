@@ -26,6 +26,8 @@ const DECISION_LIFE: Duration = Duration::from_secs(30);
 pub(crate) struct Bundles {
     /// The files that were read last, by SHA-256.
     cache: VecDeque<(String, Arc<[u8]>)>,
+    /// The full updates that have been read. Their files are large, and what is kept of them is small.
+    updates: BTreeMap<String, Arc<Patch>>,
     /// By the SHA-256 of the bundle.
     decisions: BTreeMap<String, (Instant, Assessment)>,
 }
@@ -169,7 +171,11 @@ impl BundleSource for StoredBundles<'_> {
         {
             return Ok(known.clone());
         }
-        let patch = parse(&bundles.get(store, digest)?)?;
+        let patch = match bundles.updates.get(digest) {
+            Some(known) => known.clone(),
+            None => Arc::new(parse(&bundles.get(store, digest)?)?),
+        };
+        bundles.updates.extend(patch.method.is_update().then(|| (digest.to_owned(), patch.clone())));
         let assessment = decide(authority, &patch, &bundles.get(store, &bundle.statements)?)?;
         bundles.decisions.insert(digest.to_owned(), (Instant::now(), assessment.clone()));
         Ok(assessment)

@@ -191,6 +191,7 @@ impl Engine {
             let answers: Vec<_> = first.into_iter().chain(more).map(|job| job(leader)).collect();
             if tick.is_due() {
                 leader.fleet.tick();
+                leader.start_followers()?;
             }
             leader.commit()?;
             for answer in answers {

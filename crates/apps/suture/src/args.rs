@@ -176,6 +176,13 @@ pub(crate) struct DiffArgs {
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) output: Option<PathBuf>,
 
+    /// Make a full update instead, which a rollout installs with a restart
+    ///
+    /// Old and new are each a program in any language, a Debian package, or a directory of packages.
+    /// The file holds both versions, and goes into a dossier and a bundle as a delta does.
+    #[arg(long, conflicts_with_all = ["data", "types", "on", "ignore_symbol"])]
+    pub(crate) full_update: bool,
+
     #[command(flatten)]
     pub(crate) comparison: ComparisonArgs,
 }

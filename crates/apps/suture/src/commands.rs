@@ -40,6 +40,7 @@ mod sim;
 mod statements;
 mod symbols;
 mod toggle;
+mod update;
 
 use suture_host::Failure;
 use suture_host::audit::Act;

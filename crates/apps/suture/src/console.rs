@@ -160,6 +160,15 @@ impl Progress {
         }
         Self(bar)
     }
+
+    /// The same for a step that takes long. In a pipe or a file, it is one plain line.
+    pub(crate) fn step(what: &str) -> Self {
+        if !io::stderr().is_terminal() {
+            // Nobody may read it.
+            let _ = writeln!(io::stderr(), "{what}");
+        }
+        Self::start(what)
+    }
 }
 
 impl Drop for Progress {

@@ -23,6 +23,10 @@ pub(crate) enum Kind {
     Delta,
     /// Deltas with their documents.
     Bundle,
+    /// The diff of the patches that a delta has.
+    Fix,
+    /// The file of a full update.
+    Update,
     /// A linked program or library.
     Build,
     /// All entries of an audit log.
@@ -53,6 +57,8 @@ impl Kind {
             Self::EntryProof | Self::ConsistencyProof => "a proof from an audit log",
             Self::Advisory => "a rendered advisory",
             Self::Paper => "a rendered dossier",
+            Self::Fix => "a diff that Suture has written",
+            Self::Update => "a full update",
             Self::Report => "a report on a rollout",
         }
     }
@@ -74,6 +80,8 @@ impl Kind {
         match self {
             Self::Delta => format::is_one(content),
             Self::Bundle => suture_bundle::begins_like_a_bundle(content),
+            Self::Fix => content.starts_with(b"--- a/") || content.starts_with(b"--- /dev/null"),
+            Self::Update => suture_bundle::update::Update::is_one(content),
             Self::Build => is_linked(content),
             Self::LogExport => content.starts_with(EXPORT_HEADER.as_bytes()),
             // Three lines, an empty one, and signatures (C2SP tlog-checkpoint, signed-note).

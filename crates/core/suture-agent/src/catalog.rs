@@ -1,11 +1,11 @@
 //! The agent's view of the available bundles and the running processes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 pub use suture_patch::PatchState;
-use suture_patch::{Part, Relation, relate};
+use suture_patch::{Method, Part, Relation, relate};
 
 /// A bundle, or a single delta, that could be applied.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +24,9 @@ pub struct Bundle {
     /// How a server may switch it on. Only agents in a fleet read it.
     #[serde(default)]
     pub road: SwitchOn,
+    /// How it gets into a service. Each delta of a full update stands for a file that it replaces.
+    #[serde(default, skip_serializing_if = "Method::is_live")]
+    pub method: Method,
 }
 
 /// How a server may switch a patch on. Its consensus class decides that.
@@ -71,12 +74,15 @@ pub struct Delta {
     /// What it means for each delta of the same build in the catalog, by id.
     #[serde(skip)]
     relations: BTreeMap<String, Relation>,
+    /// The builds of full updates that have its fix.
+    #[serde(skip)]
+    pub(crate) later: BTreeSet<String>,
 }
 
 /// Computes what each delta means for the others. It is done once, because each step asks.
 pub(crate) fn relate_all<'a>(bundles: impl Iterator<Item = &'a mut Bundle>) {
     let mut builds: BTreeMap<String, Vec<&mut Delta>> = BTreeMap::new();
-    for delta in bundles.flat_map(|bundle| &mut bundle.deltas) {
+    for delta in bundles.filter(|bundle| bundle.method.is_live()).flat_map(|bundle| &mut bundle.deltas) {
         builds.entry(delta.part.old.clone()).or_default().push(delta);
     }
     for deltas in builds.into_values() {
@@ -125,6 +131,15 @@ pub struct Process {
     pub origin: Origin,
 }
 
+impl Process {
+    /// Whether it has one of these names, or belongs to one of these units.
+    pub fn is_among(&self, names: &[String], units: &[String]) -> bool {
+        let program = self.program.rsplit('/').next().unwrap_or_default();
+        names.iter().any(|name| *name == self.name || name == program)
+            || units.iter().any(|unit| self.units.contains(unit))
+    }
+}
+
 /// How a process began.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Origin {
@@ -147,25 +162,33 @@ impl Bundle {
         matches!(&self.verdict, Verdict::Refused { code, .. } if code == "gone")
     }
 
-    /// Whether a process runs a build that it patches, or has one of its patches.
+    /// Whether a process runs a build that it patches, or has one of its patches. For a full update, the new
+    /// build is the patch.
     pub(crate) fn concerns(&self, process: &Process) -> bool {
-        self.deltas.iter().any(|delta| delta.concerns(process))
+        self.deltas.iter().any(|delta| delta.concerns(process)) || self.is_installed_in(process)
+    }
+
+    /// Whether it is a full update, and a process runs its new builds and none of its old ones.
+    fn is_installed_in(&self, process: &Process) -> bool {
+        self.method.is_update()
+            && self.concerned_deltas(process).next().is_none()
+            && self.deltas.iter().any(|delta| process.builds.contains(&delta.part.new))
     }
 
     /// Whether a process runs the build with the fix, and none that needs it.
     pub(crate) fn is_fixed_in(&self, process: &Process) -> bool {
-        !self.concerns(process) && self.deltas.iter().any(|delta| process.builds.contains(&delta.part.new))
+        !self.concerns(process) && self.fixed_build_in(process).is_some()
+    }
+
+    fn fixed_build_in(&self, process: &Process) -> Option<&str> {
+        let mut fixed = self.deltas.iter().flat_map(|delta| delta.later.iter().chain([&delta.part.new]));
+        fixed.find(|build| process.builds.contains(build)).map(String::as_str)
     }
 
     /// The build of a process that it patches, or else the one with its fix.
     pub(crate) fn build_in<'a>(&'a self, process: &Process) -> Option<&'a str> {
         let old = self.concerned_deltas(process).next().map(|delta| delta.part.old.as_str());
-        old.or_else(|| {
-            self.deltas
-                .iter()
-                .map(|delta| delta.part.new.as_str())
-                .find(|new| process.builds.iter().any(|own| own == new))
-        })
+        old.or_else(|| self.fixed_build_in(process))
     }
 
     /// The build-ids whose code a process runs once this bundle is on.
@@ -181,6 +204,9 @@ impl Bundle {
 
     /// Which code of this bundle runs in a process that it concerns.
     pub(crate) fn state_in(&self, process: &Process) -> PatchState {
+        if self.is_installed_in(process) {
+            return PatchState::On;
+        }
         let states = self.deltas.iter().filter(|delta| delta.concerns(process)).map(|delta| {
             let patch = process.patches.iter().find(|(id, _)| *id == delta.part.id);
             patch.map_or(PatchState::Absent, |(_, state)| *state)
@@ -283,7 +309,8 @@ impl Bundle {
 
     /// Whether any new code of it runs in a process.
     pub(crate) fn runs_in(&self, process: &Process) -> bool {
-        self.patches_in(process).any(|(_, state)| matches!(state, PatchState::On | PatchState::Partly))
+        self.is_installed_in(process)
+            || self.patches_in(process).any(|(_, state)| matches!(state, PatchState::On | PatchState::Partly))
     }
 
     /// The largest number of base patches that one of its deltas needs.
@@ -295,7 +322,7 @@ impl Bundle {
 impl Delta {
     /// A delta that is in no catalog yet.
     pub fn new(part: Part, is_for_library: bool) -> Self {
-        Self { part, is_for_library, relations: BTreeMap::new() }
+        Self { part, is_for_library, relations: BTreeMap::new(), later: BTreeSet::new() }
     }
 
     fn concerns(&self, process: &Process) -> bool {
@@ -315,6 +342,7 @@ mod tests {
             deltas: Vec::new(),
             verdict: Verdict::Allowed,
             data: DataBoundary::default(),
+            method: Method::Live,
             road: SwitchOn::Stages,
         };
         let names =

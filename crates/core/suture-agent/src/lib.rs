@@ -16,6 +16,7 @@
 
 mod catalog;
 mod health;
+mod later_builds;
 mod link;
 mod machine;
 pub mod member;
@@ -38,7 +39,7 @@ pub use saved_state::{Memory, MemoryError};
 pub use settings::{
     CheckpointMethod, CheckpointSettings, EtcdLogin, GroupMetrics, GroupPreset, GroupSettings, HandOver,
     PatchRule, RedisLogin, SETTINGS_BYTES_MAX, ServerOptions, ServerSettings, Settings, SettingsError,
-    Source, Wanted, Website,
+    Source, UpdateSettings, Wanted, Website,
 };
 pub use signals::{Metric, SignalSettings, SignalSource};
 pub use signers::{SignedPoint, Signers};

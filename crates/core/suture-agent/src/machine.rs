@@ -114,6 +114,7 @@ impl Agent {
         let settings = self.settings.as_ref()?;
         let candidates = self.catalog.iter().filter(|bundle| {
             bundle.verdict == Verdict::Allowed
+                && bundle.method.is_live()
                 && settings.any_rule(bundle).is_some_and(|rule| match self.wanted(bundle, rule) {
                     None | Some(Wanted::On) => true,
                     Some(Wanted::Off) => !self.in_fleet(),

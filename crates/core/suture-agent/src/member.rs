@@ -18,6 +18,7 @@ mod hand_over;
 mod inventory;
 mod messages;
 mod progress;
+mod update;
 mod view;
 
 use std::time::Duration;
@@ -29,7 +30,10 @@ pub use self::duty::{Duties, bundle_file};
 use self::duty::{HandOverState, Phase, Rescue};
 use self::groups::Groups;
 pub use self::inventory::Inspected;
-pub use self::messages::{Answers, Baseline, Checkpoint, DataJob, DataResult, Event, Files, Questions, Task};
+pub use self::messages::{
+    Answers, Baseline, Checkpoint, DataJob, DataResult, Event, Files, Questions, Service, Task, UpdateJob,
+    UpdateResult, UpdateStep,
+};
 use self::view::View;
 use crate::machine::{Agent, Harm};
 use crate::messages::{Effect, Goal, Input, Report};
@@ -51,6 +55,8 @@ pub struct Member {
     inventory: Vec<Inspected>,
     /// The bundle and the order for which a hand-over runs.
     handing_over: Option<(String, Generation)>,
+    /// How many restarts it has begun for updates.
+    restarts: u64,
 }
 
 impl Member {
@@ -65,6 +71,7 @@ impl Member {
             groups: Groups::default(),
             inventory: Vec::new(),
             handing_over: None,
+            restarts: 0,
         };
         agent.catalog = member.duties.catalog();
         member.direct(agent);
@@ -86,6 +93,7 @@ impl Member {
         let mut tasks = Vec::new();
         let is_survey = matches!(event, Event::Surveyed);
         let input = self.take(agent, event, now, &mut tasks);
+        let input = self.excuse_restart(agent, input, now);
         self.keep_active_patches(agent, &mut tasks);
         self.watch_rescues(agent);
         self.direct(agent);
@@ -205,6 +213,7 @@ impl Member {
             }
             Event::Paused { order, micros } => self.take_pause(agent, order, micros),
             Event::Data { bundle, result } => self.take_data(agent, &bundle, result, now, tasks),
+            Event::Updated(bundle, result) => self.take_update(agent, &bundle, result, now, tasks),
             Event::Inventory(processes) => self.inventory = processes,
             Event::Surveyed => self.has_surveyed = true,
         }

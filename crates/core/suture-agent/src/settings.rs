@@ -2,6 +2,7 @@
 
 mod fleet;
 mod group;
+mod update;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use thiserror::Error;
 
 pub use self::fleet::{CheckpointMethod, CheckpointSettings, ServerOptions, ServerSettings};
 pub use self::group::{EtcdLogin, GroupMetrics, GroupPreset, GroupSettings, HandOver, RedisLogin, Website};
+pub use self::update::UpdateSettings;
 use crate::catalog::{Bundle, Process};
 use crate::health::{Check, Probe};
 use crate::signals::SignalSettings;
@@ -80,8 +82,8 @@ pub struct PatchRule {
     bundle: GlobMatcher,
     /// Which code is to run.
     pub state: Wanted,
-    names: Vec<String>,
-    units: Vec<String>,
+    pub(crate) names: Vec<String>,
+    pub(crate) units: Vec<String>,
     /// How long a patch that is new here is watched before it is trusted.
     pub probation: Duration,
     /// How long checks may fail after the service has stopped, started or reloaded.
@@ -92,6 +94,8 @@ pub struct PatchRule {
     pub checks: Vec<Check>,
     /// How the data of these processes is saved before a patch, in a fleet.
     pub checkpoint: Option<CheckpointSettings>,
+    /// How they get a full update, in a fleet.
+    pub update: Option<UpdateSettings>,
 }
 
 /// The wanted state of a patch.
@@ -136,10 +140,7 @@ impl PatchRule {
 
     /// Whether the rule matches this process. A rule without names and units matches all.
     pub(crate) fn is_for(&self, process: &Process) -> bool {
-        let everybody = !self.names_processes();
-        let program = process.program.rsplit('/').next().unwrap_or_default();
-        let named = || self.names.iter().any(|name| *name == process.name || name == program);
-        everybody || named() || self.units.iter().any(|unit| process.units.contains(unit))
+        !self.names_processes() || process.is_among(&self.names, &self.units)
     }
 
     /// Whether it is for a process, or may be: without its program, only a shortened name is known.
@@ -196,6 +197,7 @@ struct Patch {
     #[serde(default)]
     check: Vec<toml::Spanned<CheckTable>>,
     checkpoint: Option<toml::Spanned<fleet::CheckpointTable>>,
+    update: Option<toml::Spanned<update::UpdateTable>>,
 }
 
 impl Patch {
@@ -211,6 +213,7 @@ impl Patch {
             rescue: false,
             check: Vec::new(),
             checkpoint: None,
+            update: None,
         }
     }
 }
@@ -301,12 +304,17 @@ impl Settings {
                 let start = table.span().start;
                 table.into_inner().settings().map_err(|what| at(start, what))
             });
+            let update = patch.update.map(|table| {
+                let start = table.span().start;
+                table.into_inner().settings(&patch.names, &patch.units).map_err(|what| at(start, what))
+            });
             let bundle = Glob::new(patch.bundle.as_ref())
                 .map_err(|error| at(patch.bundle.span().start, error.kind().to_string()))?;
             Ok(PatchRule {
                 bundle: bundle.compile_matcher(),
                 state: patch.state,
                 checkpoint: checkpoint.transpose()?,
+                update: update.transpose()?,
                 names: patch.names,
                 units: patch.units.iter().map(|unit| unit.trim_end_matches(".service").to_owned()).collect(),
                 probation: span(patch.probation.as_ref(), PROBATION)?,

@@ -1,6 +1,6 @@
 //! Parses a patch file: a bundle or a bare payload.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr as _;
 
 use suture_bundle::dossier::{Compatibility, Dossier, lint};
@@ -31,6 +31,8 @@ pub struct Patch {
     pub case: Option<String>,
     /// The ids of the vulnerabilities that its dossier says it closes.
     pub vulnerabilities: Vec<String>,
+    /// Those of the same update that it leaves open.
+    pub left_open: BTreeSet<String>,
     /// For each delta that is made from an update of a package: that version, by the delta's id.
     pub updates: BTreeMap<String, String>,
     /// The title from its dossier.
@@ -92,7 +94,12 @@ impl Patch {
     pub fn fix(&self) -> Fix {
         let parts =
             self.payloads.iter().flat_map(|(payload, facts)| payload.parts(facts, &self.vulnerabilities));
-        Fix { case: self.case.clone(), method: self.method, parts: parts.collect() }
+        Fix {
+            case: self.case.clone(),
+            method: self.method,
+            left_open: self.left_open.clone(),
+            parts: parts.collect(),
+        }
     }
 
     /// The summary of each payload.
@@ -118,6 +125,7 @@ fn bare(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
         declared: None,
         case: None,
         vulnerabilities: Vec::new(),
+        left_open: BTreeSet::new(),
         updates: BTreeMap::new(),
         title: None,
         compatibility: Compatibility::default(),
@@ -151,6 +159,7 @@ fn bundle(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
         declared,
         case,
         vulnerabilities,
+        left_open: dossier.answers.left_open(),
         updates,
         title,
         compatibility,

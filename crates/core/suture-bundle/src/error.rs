@@ -5,7 +5,7 @@ use std::fmt;
 use suture_text::page::clean;
 use thiserror::Error;
 
-use crate::{FILE_BYTES_MAX, NameRule, SCHEMA};
+use crate::{FILE_BYTES_MAX, NameRule, SCHEMA_UPDATE};
 
 /// Why a bundle can't be read or written.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -105,7 +105,7 @@ pub enum BundleError {
         offset: usize,
     },
     /// Written by another version.
-    #[error("the bundle has format {found}, this suture reads format {SCHEMA}")]
+    #[error("the bundle has format {found}, this suture reads formats up to {SCHEMA_UPDATE}")]
     UnknownSchema {
         /// The format of the file.
         found: u64,

@@ -53,6 +53,9 @@ pub enum Command {
         bundle: String,
         /// The text of the plan file.
         plan: String,
+        /// The rollout whose completion starts this one. It takes the right to `start` too.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        after: Option<String>,
     },
     /// Steers a rollout.
     Steer {

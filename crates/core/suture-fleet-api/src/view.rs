@@ -134,6 +134,9 @@ pub struct RolloutSummary {
     /// Whether the patch is no longer needed, because all nodes run builds that have the fix.
     #[serde(default)]
     pub retired: bool,
+    /// Whether it patches live or carries a full update.
+    #[serde(default)]
+    pub method: suture_rollout::Method,
 }
 
 /// Where a rollout stands.

@@ -6,6 +6,7 @@ mod consensus;
 mod desired;
 mod exposure;
 mod fixes;
+mod followers;
 mod joining;
 mod refusals;
 mod reports;
@@ -256,7 +257,7 @@ impl Fleet {
             Record::Restored(node) => self.traffic.end(node),
             Record::Rollout(name, RolloutRecord::Created(plan)) => {
                 let machine = Rollout::replay((**plan).clone(), self.facilities.zones.clone(), &[]).ok()?;
-                let file = PlanFile::parse(&self.new_plan.take()?).ok()?;
+                let file = PlanFile::parse(&self.new_plan.take()?).ok()?.for_method(plan.method);
                 self.rollouts.push(GatedRollout::new(name, self.now, machine, &file));
             }
             Record::Rollout(name, RolloutRecord::Event(event)) => {
@@ -304,7 +305,8 @@ impl Fleet {
         match &act.command {
             Command::Create { plan, .. } => self.new_plan = Some(plan.clone()),
             Command::Steer { rollout, request: Steering::Replace { plan, .. } } => {
-                self.rollout_mut(rollout)?.replace_file(&PlanFile::parse(plan).ok()?);
+                let rollout = self.rollout_mut(rollout)?;
+                rollout.replace_file(&PlanFile::parse(plan).ok()?.for_method(rollout.state().plan().method));
             }
             Command::Steer { rollout, request: Steering::Arm(_) } => {
                 self.rollout_mut(rollout)?.acts = vec![act.clone()];

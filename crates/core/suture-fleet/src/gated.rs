@@ -206,9 +206,15 @@ impl GatedRollout {
         (!member.is_unpatched() || !self.is_over() && self.state().covers(member)).then_some(member)
     }
 
-    /// Whether a node gets its order only without traffic. A rollback never waits for that.
+    /// Whether a node is to have no traffic while it works on its order.
     pub(crate) fn needs_drain(&self, member: &Member) -> bool {
-        self.drains && member.is_ordered_in() && member.in_flight
+        let may_restart = self.state().plan().method.is_update() && member.order.desired == Desired::Off;
+        self.drains && member.in_flight && (member.is_ordered_in() || may_restart)
+    }
+
+    /// Whether it gets its order only then. A rollback waits only to restart a service that runs an update.
+    pub(crate) fn awaits_drain(&self, member: &Member) -> bool {
+        self.needs_drain(member) && (member.is_ordered_in() || member.returns && !self.state().is_hurried())
     }
 
     /// A node or a group that both rollouts work on.

@@ -13,6 +13,8 @@ pub struct Fix {
     pub case: Option<String>,
     /// How it gets into a service.
     pub method: Method,
+    /// The ids of the other vulnerabilities of its update, which it leaves open.
+    pub left_open: BTreeSet<String>,
     /// What it does to each build.
     pub parts: Vec<Part>,
 }

@@ -18,6 +18,6 @@ mod relation;
 pub use class::Class;
 pub use fix::{Change, Fix, Footprint, Part};
 pub use marks::{CriticalPath, Marks};
-pub use method::Method;
+pub use method::{Installer, Method};
 pub use operation::{Goal, Outcome, PatchState, Refusal};
 pub use relation::{Relation, relate};

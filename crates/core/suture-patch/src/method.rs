@@ -1,5 +1,7 @@
 //! How a fix gets into a service.
 
+use std::path::PathBuf;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -47,4 +49,15 @@ impl Method {
     pub fn is_one_way(self) -> bool {
         self.why_one_way().is_some()
     }
+}
+
+/// How a node installs a full update. Only its own settings say that.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Installer {
+    /// With the package manager of Debian.
+    Apt,
+    /// By replacing the file at this path.
+    File(PathBuf),
+    /// With this command.
+    Command(Vec<String>),
 }

@@ -58,6 +58,8 @@ guards! {
     CallOffFirst: "A rollback waits until an approved point is called off.",
     StandingOrder: "A failed attempt isn't taken back while the point is approved.",
     NoWayBack: "A rollback is refused once the rule is active.",
+    RestartTurns: "The rollback of an update restarts no more nodes at once than the plan allows.",
+    Migration: "An update that can't be taken back is held instead.",
 }
 
 #[cfg(feature = "mutants")]

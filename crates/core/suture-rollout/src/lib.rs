@@ -38,4 +38,5 @@ pub use plan::{Action, Gate, Plan, PlanError, Scope, Stage};
 pub use planner::{Band, GroupReview, Review};
 pub use state::{Member, Phase, State};
 pub use status::{Arming, Blocker, Status, Summary};
+pub use suture_patch::Method;
 pub use window::Window;

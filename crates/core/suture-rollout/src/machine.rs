@@ -9,6 +9,7 @@ mod protection;
 mod replacement;
 mod reports;
 mod requests;
+mod restarts;
 mod rollback;
 mod selection;
 mod suspicion;

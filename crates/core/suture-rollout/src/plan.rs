@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use suture_patch::Method;
 use thiserror::Error;
 
 use crate::activation::{Activation, Class};
@@ -22,6 +23,12 @@ pub struct Plan {
     /// The consensus class of the bundle.
     #[serde(default, skip_serializing_if = "is_default")]
     pub class: Class,
+    /// How the bundle gets into a service.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub method: Method,
+    /// The rollout whose completion starts this one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub after: Option<String>,
     /// How the patch is activated, if the group must change its rule at one point.
     #[serde(default, skip_serializing_if = "is_default")]
     pub activation: Option<Activation>,
@@ -184,7 +191,7 @@ impl Plan {
 
     /// Whether the patch may be switched on only for a point of activation.
     pub(crate) fn needs_point(&self) -> bool {
-        self.class == Class::Replicated || self.activation.is_some()
+        self.class == Class::Replicated && self.method.is_live() || self.activation.is_some()
     }
 
     /// Finds the first mistake, apart from those in windows.
@@ -244,6 +251,17 @@ impl Plan {
 
     fn check_activation(&self) -> Result<(), PlanError> {
         const PLACE: &str = "activation";
+        if self.method.is_update() {
+            let what = "a `replicated` change can't restart member by member; ship a version that changes its rule \
+                at a point, and name that in the dossier's `activates_at`";
+            require(self.class != Class::Replicated || self.method.may_be_replicated(), "the update", what)?;
+            let is_plain = self.activation.is_none() && !self.stages[0].is_dark;
+            return require(
+                is_plain,
+                PLACE,
+                "leave it and the dark stages out, because an update has no switch",
+            );
+        }
         let Some(activation) = &self.activation else {
             let what = "the patch is `replicated`, so give dark stages and an [activation]";
             return require(self.class != Class::Replicated, PLACE, what);
@@ -284,6 +302,7 @@ impl Plan {
         require(self.bundle == parent.bundle, "bundle", SAME)?;
         require(self.labels == parent.labels, "labels", SAME)?;
         require(self.class == parent.class, "the consensus class", SAME)?;
+        require((self.method, &self.after) == (parent.method, &parent.after), "the kind of rollout", SAME)?;
         require(self.activation == parent.activation, "activation", SAME)?;
         require(self.stages.starts_with(&parent.stages[..passed]), "stages", "keep those that have passed")?;
         let is_dark = |plan: &Self| plan.stages.get(passed).is_some_and(|stage| stage.is_dark);

@@ -126,7 +126,7 @@ pub(crate) fn review<'a>(
 impl Review {
     fn check_road<'a>(&mut self, plan: &Plan, targets: impl Iterator<Item = &'a str>, groups: &[GroupFacts]) {
         let activated = plan.activation.as_ref().map(|activation| &activation.group);
-        if plan.class == Class::Replicated && activated.is_none() {
+        if plan.class == Class::Replicated && activated.is_none() && plan.method.is_live() {
             self.refusals.push("a `replicated` patch needs dark stages and an [activation]".to_owned());
         }
         if plan.class == Class::Local && activated.is_none() {

@@ -124,6 +124,9 @@ pub struct Member {
     /// Whether it is to lose the patch, and waits for its turn.
     #[serde(skip_serializing_if = "is_default")]
     pub recalled: bool,
+    /// Whether its order restarts a service that runs an update, to take that back.
+    #[serde(skip_serializing_if = "is_default")]
+    pub returns: bool,
     /// Its members of discovered groups.
     #[serde(skip_serializing_if = "is_default")]
     pub seats: BTreeSet<Seat>,
@@ -219,6 +222,11 @@ impl State {
     /// Whether it has been paused.
     pub fn is_paused(&self) -> bool {
         self.pause.is_some()
+    }
+
+    /// Whether an operator has told the rollback to wait for nothing.
+    pub fn is_hurried(&self) -> bool {
+        self.is_hurried
     }
 
     /// Whether the patch is no longer needed, because all nodes run builds that have the fix.
@@ -355,6 +363,8 @@ impl State {
             Event::Accepted(signed) => self.accept(signed)?,
             Event::Ordered(node, order) => {
                 let member = self.members.get_mut(node)?;
+                member.returns =
+                    self.plan.method.is_update() && order.desired == Desired::Off && member.is_patched();
                 (member.order, member.in_flight, member.recalled) = (*order, true, false);
                 if member.is_ordered_in() {
                     (member.stage, member.acknowledged) = (Some(self.stage), None);

@@ -27,6 +27,8 @@ fn plan(nodes: usize, soak: Duration) -> Plan {
     let stage = |scope, soak| Stage { scope, soak, needs_approval: false, is_dark: false };
     let watched = [Scope::Count(1), Scope::Percent(1), Scope::Percent(10)].map(|scope| stage(scope, soak));
     Plan {
+        method: suture_rollout::Method::Live,
+        after: None,
         bundle: String::new(),
         class: Class::Local,
         activation: None,

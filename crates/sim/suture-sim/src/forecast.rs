@@ -164,6 +164,7 @@ impl Scenario {
             has_real_agents: false,
             horizon: None,
             day: None,
+            update: None,
         };
         let seconds = scenario.estimate()?;
         Ok((Self { horizon: Some(horizon(seconds)), ..scenario }, remarks))

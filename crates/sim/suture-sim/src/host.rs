@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use suture_activation::{ChainId, Feature, Ledger, MemberId, Node, Reply, Request, Support, Terms, Unit};
 use suture_rollout::{Activation, Generation};
 
-use crate::scenario::{Build, FEATURE, Lie, MEMBERS_MAX, Millis, SiteError};
+use crate::scenario::{Build, FEATURE, Lie, MEMBERS_MAX, Millis, Trouble};
 
 static OLD: Support = Support::new();
 static NEW: LazyLock<Support> =
@@ -59,7 +59,7 @@ pub(crate) struct Host {
     pub(crate) behind_until: Millis,
     /// Whether a bad patch shows its symptom.
     pub(crate) is_sick: bool,
-    pub(crate) troubles: Vec<SiteError>,
+    pub(crate) troubles: Vec<Trouble>,
     /// The last order that its agent has finished.
     pub(crate) finished: Generation,
     /// The last height that it has voted at. This is its voting state.
@@ -69,21 +69,21 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    pub(crate) fn has(&self, trouble: SiteError) -> bool {
+    pub(crate) fn has(&self, trouble: Trouble) -> bool {
         self.troubles.contains(&trouble)
     }
 
-    fn has_any(&self, troubles: &[SiteError]) -> bool {
+    fn has_any(&self, troubles: &[Trouble]) -> bool {
         self.troubles.iter().any(|trouble| troubles.contains(trouble))
     }
 
     pub(crate) fn has_process(&self) -> bool {
-        !self.has_any(&[SiteError::Down, SiteError::Retired, SiteError::ProcessDown])
+        !self.has_any(&[Trouble::Down, Trouble::Retired, Trouble::ProcessDown])
     }
 
     pub(crate) fn build(&self) -> Build {
         let upgrade =
-            |trouble: &SiteError| if let SiteError::Upgraded(build) = trouble { Some(*build) } else { None };
+            |trouble: &Trouble| if let Trouble::Upgraded(build) = trouble { Some(*build) } else { None };
         self.troubles.iter().rev().find_map(upgrade).unwrap_or(Build::Old)
     }
 
@@ -94,24 +94,24 @@ impl Host {
 
     /// Whether its agent would refuse to apply the patch now.
     pub(crate) fn refuses_patch(&self) -> bool {
-        self.has_any(&[SiteError::SecondFix, SiteError::Leaver])
+        self.has_any(&[Trouble::SecondFix, Trouble::Leaver])
     }
 
     pub(crate) fn has_agent(&self) -> bool {
-        !self.has_any(&[SiteError::Down, SiteError::Retired, SiteError::AgentDown])
+        !self.has_any(&[Trouble::Down, Trouble::Retired, Trouble::AgentDown])
     }
 
     pub(crate) fn lie(&self) -> Option<Lie> {
         self.troubles
             .iter()
-            .find_map(|trouble| if let SiteError::Lies(lie) = trouble { Some(*lie) } else { None })
+            .find_map(|trouble| if let Trouble::Lies(lie) = trouble { Some(*lie) } else { None })
     }
 
     /// Whether the process runs and reaches its peers.
     pub(crate) fn is_connected(&self) -> bool {
         self.has_process()
             && self.operation.is_none()
-            && !self.has_any(&[SiteError::Isolated, SiteError::OtherWork, SiteError::Hung])
+            && !self.has_any(&[Trouble::Isolated, Trouble::OtherWork, Trouble::Hung])
     }
 
     /// Whether the library lets it work on the next block.

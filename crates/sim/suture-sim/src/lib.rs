@@ -7,7 +7,8 @@
 //!                        suture-rollout ───┴──────────────► invariants
 //! ```
 //!
-//! Some seeds then live through a `day`: the real server and real agents, with several fixes.
+//! Some seeds then live through a `day`: the real server and real agents, with several fixes. Others
+//! then carry out a full `update`.
 //! A scenario decides its run completely, so a seed is a test case. `docs/internals/simulation.md` says
 //! which parts are real.
 #![forbid(unsafe_code)]
@@ -27,6 +28,7 @@ mod signals;
 mod sweep;
 mod trace;
 mod truth;
+mod update;
 mod violation;
 mod world;
 

@@ -17,6 +17,7 @@ pub(crate) enum Stream {
     Signals,
     Operator,
     Day,
+    Update,
 }
 
 impl Random {

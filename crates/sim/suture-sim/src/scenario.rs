@@ -2,11 +2,13 @@
 
 mod day;
 mod generate;
+mod update;
 mod words;
 
 use suture_rollout::{Labels, Node, Plan, Quorum, Readiness};
 
 pub(crate) use self::day::{Day, Fix, Occurrence, Release};
+pub(crate) use self::update::{Mishap, Update};
 
 /// Virtual time since the start of a run.
 pub(crate) type Millis = u64;
@@ -40,6 +42,8 @@ pub struct Scenario {
     pub(crate) horizon: Option<Millis>,
     /// What follows the rollout, on a fleet of its own.
     pub(crate) day: Option<Day>,
+    /// The full update that follows.
+    pub(crate) update: Option<Update>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -144,7 +148,7 @@ pub(crate) enum Milestone {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    Node(usize, SiteError),
+    Node(usize, Trouble),
     /// Messages are lost, doubled and late.
     Network,
     /// The server reaches no node.
@@ -163,7 +167,7 @@ pub(crate) enum Kind {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SiteError {
+pub(crate) enum Trouble {
     Down,
     ProcessDown,
     AgentDown,

@@ -28,6 +28,10 @@ impl Scenario {
         };
         add(&|other| other.faults.clear());
         add(&|other| other.day = None);
+        add(&|other| other.update = None);
+        for place in 0..self.update.as_ref().map_or(0, |update| update.mishaps.len()) {
+            add(&|other| other.update.iter_mut().for_each(|update| _ = update.mishaps.remove(place)));
+        }
         for place in 0..self.day.as_ref().map_or(0, |day| day.occurrences.len()) {
             add(&|other| other.day.iter_mut().for_each(|day| _ = day.occurrences.remove(place)));
         }

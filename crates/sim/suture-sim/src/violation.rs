@@ -56,6 +56,7 @@ invariants! {
     SecondFix, "second-fix", "Applying a patch opens no hole that another rollout has closed, unless an operator has stopped that one.";
     GoodPatch, "good-patch", "On an ordinary day, only an operator takes a rollout back.";
     Alarm, "alarm", "A node that reports the loss of its patch gets an alarm within 15 seconds.";
+    Migration, "migration", "An update that migrates data is never rolled back, and no node that has run it runs the old version again.";
     Liveness, "liveness", "Once the faults are over, all nodes of the plan get the patch or all lose it.";
     Determinism, "determinism", "Two runs of one seed have the same trace.";
 }

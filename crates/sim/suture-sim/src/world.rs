@@ -144,7 +144,7 @@ impl<'a> World<'a> {
     }
 
     fn run(mut self) -> Run {
-        let end = self.live().and_then(|end| self.live_day().map(|()| end)).unwrap_or_else(End::Broken);
+        let end = self.live().and_then(|end| self.live_on().map(|()| end)).unwrap_or_else(End::Broken);
         Run {
             end,
             time: Duration::from_millis(self.truth.now),
@@ -156,7 +156,10 @@ impl<'a> World<'a> {
         }
     }
 
-    fn live_day(&mut self) -> Checked {
+    fn live_on(&mut self) -> Checked {
+        if let Some(update) = &self.scenario.update {
+            crate::update::run(update, &mut self.truth.now, &mut self.trace)?;
+        }
         let Some(day) = &self.scenario.day else { return Ok(()) };
         day::live(day, &mut self.truth.now, &mut self.trace)
     }

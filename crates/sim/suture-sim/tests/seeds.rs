@@ -67,6 +67,8 @@ fn stage(scope: Scope, soak: u64, is_dark: bool) -> Stage {
 
 fn plan() -> Plan {
     Plan {
+        method: suture_rollout::Method::Live,
+        after: None,
         bundle: String::new(),
         class: Class::Local,
         activation: None,

@@ -139,7 +139,8 @@ pub enum BuildError {
 }
 
 impl BuildError {
-    pub(crate) fn input(role: &'static str, path: &Path, error: io::Error) -> Self {
+    /// A file that the user names can't be read.
+    pub fn input(role: &'static str, path: &Path, error: io::Error) -> Self {
         Self::Input { role, path: path.to_owned(), error }
     }
 

@@ -23,6 +23,8 @@ const TERMINATION_SIGNALS: [i32; 3] = [SIGHUP, SIGINT, SIGTERM];
 pub(crate) struct Watch {
     state: Arc<Mutex<SignalState>>,
     default: Arc<AtomicBool>,
+    /// It is false inside another watch.
+    was_default: bool,
     handle: Handle,
     thread: Option<JoinHandle<()>>,
 }
@@ -39,7 +41,7 @@ impl Watch {
         let default = default_action()?;
         let mut signals = Signals::new(TERMINATION_SIGNALS)?;
         let handle = signals.handle();
-        default.store(false, Ordering::SeqCst);
+        let was_default = default.swap(false, Ordering::SeqCst);
         let state = Arc::<Mutex<SignalState>>::default();
         let shared = Arc::clone(&state);
         let thread = std::thread::spawn(move || {
@@ -52,7 +54,7 @@ impl Watch {
                 }
             }
         });
-        Ok(Self { state, default, handle, thread: Some(thread) })
+        Ok(Self { state, default, was_default, handle, thread: Some(thread) })
     }
 
     /// The first signal that has come.
@@ -88,7 +90,7 @@ impl Watch {
 
 impl Drop for Watch {
     fn drop(&mut self) {
-        self.default.store(true, Ordering::SeqCst);
+        self.default.store(self.was_default, Ordering::SeqCst);
         self.handle.close();
         if let Some(thread) = self.thread.take() {
             // The thread doesn't panic.

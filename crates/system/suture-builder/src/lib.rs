@@ -32,13 +32,15 @@ mod provenance;
 mod revision;
 mod running;
 mod scratch;
+pub mod series;
 mod tree;
+pub mod update;
 mod wrappers;
 
 pub use error::{BuildError, PackageError, TwinDifference};
 pub use package::{
-    Fix, Installed, Origins, PackageOrder, Program, Waiting, build_package, installed, prepare_package,
-    program_of, update_cves,
+    Fix, Installed, Origins, PackageOrder, Program, Waiting, build_package, installed, package_series,
+    prepare_package, program_of, update_cves,
 };
 pub use package_file::PackageFile;
 pub use provenance::{Provenance, Shipped, Tool};
@@ -87,6 +89,8 @@ pub struct Pair {
 /// The current stage, for progress output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
+    /// Finding out whether the sources of a package can be had.
+    FindingSources,
     /// Getting the source of a package and a root directory in which it can be built.
     Preparing,
     /// Building a package as it was shipped.
@@ -102,6 +106,7 @@ pub enum Stage {
 impl std::fmt::Display for Stage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
+            Self::FindingSources => "looking for the sources of the package",
             Self::Preparing => "getting the source of the package and what its build needs",
             Self::BuildingTwin => "building the package as it was shipped",
             Self::Copying => "copying the source tree",
@@ -117,49 +122,73 @@ impl std::fmt::Display for Stage {
 /// what the comparison needs. The source tree is never changed. A termination signal stops the
 /// builds and is returned as an error.
 pub fn build(order: Order<'_>, on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {
-    let watch = Watch::begin().map_err(BuildError::doing("watching for signals"))?;
-    let mut current = Stage::Copying;
-    let pair = make(&watch, order, &mut |stage| {
-        current = stage;
-        on_stage(stage);
-    });
-    match watch.caught() {
-        Some(signal) => Err(BuildError::Interrupted { signal: signal.as_str(), stage: current }),
-        None => pair,
-    }
+    let fix = std::fs::read(order.patch).map_err(|error| BuildError::input("patch", order.patch, error))?;
+    Builds::start(order, &fix, on_stage)?.with(&fix, on_stage)
 }
 
-fn make(watch: &Watch, order: Order<'_>, on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {
-    let artifact = checked_artifact(order.artifact)?;
-    order.running.map_or(Ok(()), |running| artifact::check_runtime(&artifact, running))?;
-    let source =
-        order.source.canonicalize().map_err(|error| BuildError::input("source tree", order.source, error))?;
-    let patch = std::fs::read(order.patch).map_err(|error| BuildError::input("patch", order.patch, error))?;
-    let directory = order.directory.map_or_else(|| Ok(source.clone()), build_path::checked)?;
-    let environment = order.environment.map_or_else(environment::of_process, Clone::clone);
-    environment::check(&environment)?;
-    on_stage(Stage::Copying);
-    let flag_mode = FlagMode::recorded(order.flags);
-    let scratch = Scratch::new(watch, &source, directory, environment, flag_mode)?;
-    let earlier = artifact::made_at(&scratch, &artifact);
-    patch::check(watch, &scratch.tree(), &scratch.temporary(), &patch)?;
-    let mut provenance = Provenance::capture(&scratch, revision::of(&source), order.run, &artifact, &patch);
-    on_stage(Stage::BuildingOld);
-    command::run(watch, &scratch, order.run, "without the fix")?;
-    let old = artifact::take(&scratch, &artifact, earlier)?;
-    if let Some(why) = order.running.and_then(|running| running::difference(&old, running)) {
-        return Err(BuildError::NotTheRunningBuild { artifact, why });
+/// A copy of a source tree that has been built without a fix, and can be built with one after another.
+pub struct Builds {
+    scratch: Scratch,
+    watch: Watch,
+    run: String,
+    artifact: PathBuf,
+    old: Vec<u8>,
+    provenance: Provenance,
+    /// The fix that the copy has now.
+    applied: Option<Vec<u8>>,
+}
+
+impl Builds {
+    /// Builds without a fix. One that doesn't apply, as `fix` may not, is refused before that.
+    pub fn start(order: Order<'_>, fix: &[u8], on_stage: &mut dyn FnMut(Stage)) -> Result<Self, BuildError> {
+        let watch = Watch::begin().map_err(BuildError::doing("watching for signals"))?;
+        let artifact = checked_artifact(order.artifact)?;
+        order.running.map_or(Ok(()), |running| artifact::check_runtime(&artifact, running))?;
+        let source = order
+            .source
+            .canonicalize()
+            .map_err(|error| BuildError::input("source tree", order.source, error))?;
+        let directory = order.directory.map_or_else(|| Ok(source.clone()), build_path::checked)?;
+        let environment = order.environment.map_or_else(environment::of_process, Clone::clone);
+        environment::check(&environment)?;
+
+        let (scratch, old, provenance) = watch.staged(on_stage, |on_stage| {
+            on_stage(Stage::Copying);
+            let scratch =
+                Scratch::new(&watch, &source, directory, environment, FlagMode::recorded(order.flags))?;
+            let earlier = artifact::made_at(&scratch, &artifact);
+            patch::check(&watch, &scratch.tree(), &scratch.temporary(), fix)?;
+            let provenance = Provenance::capture(&scratch, revision::of(&source), order.run, &artifact);
+            on_stage(Stage::BuildingOld);
+            command::run(&watch, &scratch, order.run, "without the fix")?;
+            let old = artifact::take(&scratch, &artifact, earlier)?;
+            Ok((scratch, old, provenance))
+        })?;
+        if let Some(why) = order.running.and_then(|running| running::difference(&old, running)) {
+            return Err(BuildError::NotTheRunningBuild { artifact, why });
+        }
+        Ok(Self { scratch, watch, run: order.run.to_owned(), artifact, old, provenance, applied: None })
     }
-    patch::apply(watch, &scratch.tree(), &scratch.temporary(), &patch)?;
-    scratch.wrap(flag_mode.with_fix(&patch), Pass::New)?;
-    on_stage(Stage::BuildingNew);
-    command::run(watch, &scratch, order.run, "with the fix")?;
-    let new = artifact::take(&scratch, &artifact, None)?;
-    if old == new {
-        return Err(BuildError::SameArtifact { artifact });
+
+    /// Takes the last fix out, and builds with this one.
+    pub fn with(&mut self, fix: &[u8], on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {
+        let Self { scratch, watch, run, artifact, old, provenance, applied } = self;
+        let new = watch.staged(on_stage, |on_stage| {
+            on_stage(Stage::BuildingNew);
+            applied
+                .take()
+                .map_or(Ok(()), |last| patch::undo(watch, &scratch.tree(), &scratch.temporary(), &last))?;
+            patch::apply(watch, &scratch.tree(), &scratch.temporary(), fix)?;
+            *applied = Some(fix.to_vec());
+            scratch.wrap(scratch.flag_mode().with_fix(fix), Pass::New)?;
+            command::run(watch, scratch, run, "with the fix")?;
+            artifact::take(scratch, artifact, None)
+        })?;
+        if *old == new {
+            return Err(BuildError::SameArtifact { artifact: artifact.clone() });
+        }
+        Ok(Pair { provenance: provenance.with_builds(fix, old, &new), old: old.clone(), new })
     }
-    provenance.add_builds(&old, &new);
-    Ok(Pair { old, new, provenance })
 }
 
 /// Checks that the artifact's path stays inside the tree.
@@ -170,5 +199,22 @@ fn checked_artifact(path: &Path) -> Result<PathBuf, BuildError> {
         Ok(path.to_owned())
     } else {
         Err(BuildError::ArtifactOutside { artifact: path.to_owned() })
+    }
+}
+
+impl Watch {
+    /// Runs `work`. If a signal ends it, the error names the signal and the stage.
+    fn staged<T>(
+        &self,
+        on_stage: &mut dyn FnMut(Stage),
+        work: impl FnOnce(&mut dyn FnMut(Stage)) -> Result<T, BuildError>,
+    ) -> Result<T, BuildError> {
+        let mut current = Stage::Copying;
+        let result = work(&mut |stage| {
+            current = stage;
+            on_stage(stage);
+        });
+        self.caught()
+            .map_or(result, |signal| Err(BuildError::Interrupted { signal: signal.as_str(), stage: current }))
     }
 }

@@ -18,7 +18,7 @@ mod proof;
 mod root;
 mod tool;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use sha2::{Digest as _, Sha256};
@@ -27,6 +27,7 @@ use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::package_file::PackageFile;
 use crate::provenance::{Provenance, Shipped};
+use crate::series::{self, Series};
 use crate::{Pair, Stage, artifact, patch};
 use built::Built;
 use debian::Debian;
@@ -55,7 +56,7 @@ pub struct PackageOrder<'a> {
 #[derive(Debug, Clone, Copy)]
 pub enum Fix<'a> {
     /// A unified diff against the source as the package builds it.
-    Patch(&'a Path),
+    Patch(&'a [u8]),
     /// The source of another version of the package.
     Version(&'a str),
 }
@@ -72,7 +73,7 @@ pub fn prepare_package(
     on_stage: &mut dyn FnMut(Stage),
 ) -> Result<Shipped, BuildError> {
     watched(on_stage, |watch, on_stage| {
-        let job = Job::start(watch, order, &Debian, on_stage)?;
+        let job = Job::start(watch, order, None, &Debian, on_stage)?;
         job.twin(on_stage)?;
         Ok(job.shipped(Vec::new()))
     })
@@ -88,12 +89,11 @@ pub fn build_package(
 ) -> Result<Pair, BuildError> {
     watched(on_stage, |watch, on_stage| {
         let (job, change) = match fix {
-            Fix::Patch(path) => {
-                let diff = std::fs::read(path).map_err(|error| BuildError::input("patch", path, error))?;
-                (Job::start(watch, order, &Debian, on_stage)?, Change::Patch(diff))
+            Fix::Patch(diff) => {
+                (Job::start(watch, order, None, &Debian, on_stage)?, Change::Patch(diff.to_vec()))
             }
             Fix::Version(version) => {
-                let job = Job::start(watch, order, &Debian, on_stage)?;
+                let job = Job::start(watch, order, Some(version), &Debian, on_stage)?;
                 let other =
                     job.distribution.other_version(watch, &job.root, &job.package, version, order.origins)?;
                 (job, Change::Version(other))
@@ -103,21 +103,34 @@ pub fn build_package(
     })
 }
 
-/// Runs `work`. If a signal ends it, the error names the signal and the stage.
+/// The patches of another `version` of the package, or else those in `files`.
+pub fn package_series(
+    order: PackageOrder<'_>,
+    version: Option<&str>,
+    files: &[PathBuf],
+    on_stage: &mut dyn FnMut(Stage),
+) -> Result<Series, BuildError> {
+    watched(on_stage, |watch, on_stage| {
+        let patches = if version.is_some() { Vec::new() } else { series::read_all(files)? };
+        let Job { distribution, package, root, .. } = Job::start(watch, order, version, &Debian, on_stage)?;
+        let Some(version) = version else {
+            return Series::new(&distribution.unpack(watch, &root, &package)?, patches);
+        };
+        distribution.series(
+            watch,
+            &root,
+            &package,
+            &distribution.other_version(watch, &root, &package, version, order.origins)?,
+        )
+    })
+}
+
 fn watched<T>(
     on_stage: &mut dyn FnMut(Stage),
     work: impl FnOnce(&Watch, &mut dyn FnMut(Stage)) -> Result<T, BuildError>,
 ) -> Result<T, BuildError> {
     let watch = Watch::begin().map_err(BuildError::doing("watching for signals"))?;
-    let mut current = Stage::Preparing;
-    let result = work(&watch, &mut |stage| {
-        current = stage;
-        on_stage(stage);
-    });
-    match watch.caught() {
-        Some(signal) => Err(BuildError::Interrupted { signal: signal.as_str(), stage: current }),
-        None => result,
-    }
+    watch.staged(on_stage, |on_stage| work(&watch, on_stage))
 }
 
 /// An order whose build root is ready.
@@ -133,6 +146,7 @@ impl<'a> Job<'a> {
     fn start(
         watch: &'a Watch,
         order: PackageOrder<'a>,
+        version: Option<&str>,
         distribution: &'a dyn Distribution,
         on_stage: &mut dyn FnMut(Stage),
     ) -> Result<Self, BuildError> {
@@ -146,6 +160,8 @@ impl<'a> Job<'a> {
         // Tools that run in other directories are given this path.
         let cache = std::path::absolute(order.cache)
             .map_err(|error| BuildError::input("cache", order.cache, error))?;
+        on_stage(Stage::FindingSources);
+        distribution.check_sources(watch, &package, version, order.origins, &cache)?;
         on_stage(Stage::Preparing);
         let root = distribution.prepare(watch, &package, &program.content, order.origins, &cache)?;
         Ok(Self { watch, order, distribution, package, root })

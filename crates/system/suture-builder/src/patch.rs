@@ -23,6 +23,13 @@ pub(crate) fn apply(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) 
     if output.status.success() { Ok(()) } else { Err(does_not_apply(&output)) }
 }
 
+/// Takes a fix out again. It is one of a series, so its names begin with one directory.
+pub(crate) fn undo(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) -> Result<(), BuildError> {
+    let output = run(watch, tree, temporary, patch, &["-p1", "--reverse"])?;
+    let failed = || std::io::Error::other("the build has changed a file of the last fix");
+    if output.status.success() { Ok(()) } else { Err(BuildError::doing("taking a fix out again")(failed())) }
+}
+
 fn strip(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) -> Result<&'static str, BuildError> {
     let mut first = None;
     for strip in STRIPS {

@@ -77,18 +77,12 @@ pub struct Tool {
 const TOOLS: [&str; 8] = ["cc", "c++", "clang", "ld", "ld.lld", "rustc", "cargo", "make"];
 
 impl Provenance {
-    pub(crate) fn capture(
-        scratch: &Scratch,
-        revision: String,
-        command: &str,
-        artifact: &Path,
-        patch: &[u8],
-    ) -> Self {
+    pub(crate) fn capture(scratch: &Scratch, revision: String, command: &str, artifact: &Path) -> Self {
         Self {
             source_revision: revision,
             source_sha256: scratch.source_sha256().to_owned(),
             directory: scratch.build_path().display().to_string(),
-            patch_sha256: sha256(patch),
+            patch_sha256: String::new(),
             old_sha256: String::new(),
             new_sha256: String::new(),
             command: command.to_owned(),
@@ -130,8 +124,8 @@ impl Provenance {
     }
 
     /// Adds the digests of both builds.
-    pub(crate) fn add_builds(&mut self, old: &[u8], new: &[u8]) {
-        (self.old_sha256, self.new_sha256) = (sha256(old), sha256(new));
+    pub(crate) fn with_builds(&self, fix: &[u8], old: &[u8], new: &[u8]) -> Self {
+        Self { patch_sha256: sha256(fix), old_sha256: sha256(old), new_sha256: sha256(new), ..self.clone() }
     }
 }
 

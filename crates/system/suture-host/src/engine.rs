@@ -1,6 +1,9 @@
 //! The seam between engines and all that decides. Above it, no code knows how a process is patched.
+//!
+//! A full update is no [`Engine`]: it changes the files of a service, and its work goes on while no process runs.
 
 pub mod native;
+pub mod update;
 
 use std::any::Any;
 use std::path::PathBuf;

@@ -37,7 +37,7 @@ pub enum Error {
     #[error("can't be run: {0}")]
     System(#[from] io::Error),
     /// It was killed after this time. The text is the end of its output.
-    #[error("did not end within {0:?}{1}")]
+    #[error("didn't end within {0:?}{1}")]
     Timeout(Duration, String),
     /// It was killed for its output.
     #[error("printed more than {} MiB", OUTPUT_BYTES_MAX >> 20)]

@@ -85,9 +85,9 @@ pub fn all() -> io::Result<Vec<i32>> {
     Ok(pids)
 }
 
-/// The name of a process; empty if it is gone.
+/// The name of a process; `?` if it is gone.
 pub fn name(pid: i32) -> String {
-    let name = fs::read(format!("/proc/{pid}/comm")).unwrap_or_default();
+    let name = fs::read(format!("/proc/{pid}/comm")).unwrap_or_else(|_| b"?".into());
     String::from_utf8_lossy(&name).trim_end().to_owned()
 }
 

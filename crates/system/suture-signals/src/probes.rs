@@ -187,6 +187,6 @@ mod tests {
         let probe = Probe::Command(vec!["sleep".to_owned(), "1000".to_owned()]);
         let timeout = Duration::from_millis(20);
         let check = suture_agent::Check { probe, every: timeout, timeout, failures: 1 };
-        assert!(super::check(&check, &[]).unwrap_err().contains("did not end within 20ms"));
+        assert!(super::check(&check, &[]).unwrap_err().contains("didn't end within 20ms"));
     }
 }

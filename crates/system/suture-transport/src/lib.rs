@@ -21,4 +21,4 @@ pub use error::{Error, Result};
 /// How long the server holds a request for a desired state that doesn't change.
 pub const LONG_POLL: Duration = Duration::from_secs(30);
 /// The largest bundle, and the largest file of statements, that a fleet passes on.
-pub const FILE_BYTES_MAX: usize = 64 << 20;
+pub const FILE_BYTES_MAX: usize = 512 << 20;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::time::Duration;
 
-use suture_agent::member::{Event, Files, Member, Task};
+use suture_agent::member::{Event, Files, Member, Task, UpdateResult, bundle_file};
 use suture_agent::{Agent, Outcome, ServerSettings};
 use suture_fleet_api::node::MemoryAudit;
 use suture_host::Failure;
@@ -15,6 +15,7 @@ use crate::inventory::{Inventory, Question};
 use crate::link::{Link, News, Outbox};
 use crate::messages::Message;
 use crate::permit::{self, Point, Trust};
+use crate::update::UpdateRequest;
 use crate::worker::Request;
 use crate::{StateDirectory, catalog, duties, observe};
 
@@ -80,6 +81,21 @@ impl Driver {
                 Task::Data(bundle, job) => {
                     let request = Request::Data(self.state.checkpoints(&bundle), job);
                     self.work_on(&request, |result| Message::Data { bundle, result: result.flatten() });
+                }
+                Task::Update(bundle, job) => {
+                    let (file, directory) =
+                        (self.directory().join(bundle_file(&bundle)), self.state.update(&bundle));
+                    let request = UpdateRequest {
+                        file,
+                        bundle: bundle.clone(),
+                        directory,
+                        trust: Trust::of(&self.settings),
+                        job,
+                    };
+                    self.work_on(&Request::Update(request), |result| {
+                        let failed = |why| UpdateResult::Failed(format!("the worker process failed: {why}"));
+                        Message::Member(Box::new(Event::Updated(bundle, result.unwrap_or_else(failed))))
+                    });
                 }
                 Task::Discard(bundle) => duties::discard(&self.state, &bundle),
                 Task::Discover(ticket, group) => {
@@ -180,6 +196,7 @@ impl Driver {
             files: fleet.member.duties().files(),
             pids: self.agent.service_processes(self.begun.elapsed()),
             signals: self.settings.signals.clone(),
+            restarts: fleet.member.ordered_restarts(),
         });
         if let Some(id) = fleet.audit_due.clone().filter(|_| fleet.audit.is_none() && !fleet.is_auditing) {
             fleet.is_auditing = true;

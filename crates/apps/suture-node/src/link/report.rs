@@ -161,20 +161,25 @@ impl Reporter<'_> {
 pub(super) fn sample(link: &Link) {
     let mut settings = Vec::new();
     let mut sampler = Sampler::new(&settings);
-    let mut next = Instant::now();
+    let (mut next, mut restarts) = (Instant::now(), (0, false));
     loop {
         let shared = link.wait(SAMPLE_EVERY, |shared| shared.outbox.patches.is_some());
         let (wanted, pids) = (shared.outbox.signals.clone(), shared.outbox.pids.clone());
+        // An ordered restart is no event of the service. Its counters and its processes begin anew.
+        let has_restarted = std::mem::replace(&mut restarts, shared.outbox.restarts) != restarts;
         drop(shared);
-        if wanted != settings {
+        if wanted != settings || has_restarted {
             (sampler, settings) = (Sampler::new(&wanted), wanted);
         }
         let taken = Instant::now();
         let problems = match &mut sampler {
+            Ok(_) if restarts.1 => Vec::new(),
             Ok(sampler) => {
                 let (signals, problems) = sampler.sample(&pids);
-                let queue = &mut link.lock().samples;
-                queue.push_back((taken, signals));
+                let mut shared = link.lock();
+                let is_evidence = shared.outbox.restarts == restarts;
+                let queue = &mut shared.samples;
+                queue.extend(is_evidence.then_some((taken, signals)));
                 queue.drain(..queue.len().saturating_sub(SAMPLES_MAX));
                 link.changed.notify_all();
                 problems

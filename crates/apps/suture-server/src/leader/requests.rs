@@ -63,6 +63,13 @@ impl Leader<'_> {
         Ok(())
     }
 
+    pub(crate) fn start_followers(&mut self) -> crate::database::Result<()> {
+        let Replica { store, trust, bundles, .. } = &mut *self.replica;
+        let has_started =
+            self.fleet.start_followers(&mut StoredBundles { bundles, store, authority: &trust.authority });
+        if has_started { self.save_gates() } else { Ok(()) }
+    }
+
     pub(crate) fn rollout(&mut self, name: &str) -> Result<RolloutView, ApiError> {
         let Replica { store, trust, bundles, .. } = &mut *self.replica;
         self.fleet.rollout_view(name, &mut StoredBundles { bundles, store, authority: &trust.authority })

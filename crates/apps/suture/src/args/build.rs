@@ -19,7 +19,8 @@ use super::{ComparisonArgs, ProcessArgs, duration};
 /// that the comparison needs. The tree itself stays as it is. This works with make, cmake, meson,
 /// autotools and cargo.
 ///
-/// Then the two builds are compared as `suture diff` does.
+/// Then the two builds are compared as `suture diff` does. If an update or a series can't go live as a
+/// whole, the delta has the CVEs that can, and the exit code is 3.
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("program").required(true).multiple(true).args(["source", "package", "installed", "pid", "name", "unit"]))]
 pub(crate) struct BuildArgs {
@@ -30,8 +31,14 @@ pub(crate) struct BuildArgs {
     pub(crate) package: PackageArgs,
 
     /// The fix, as `git diff` or `diff -u` writes it
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, required_unless_present_any = ["to", "prepare"])]
-    pub(crate) patch: Option<PathBuf>,
+    ///
+    /// Repeat the option, or name a directory, for a series. Suture then finds the CVEs that can go live.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, required_unless_present_any = ["to", "prepare", "commits"])]
+    pub(crate) patch: Vec<PathBuf>,
+
+    /// Take a series from these commits, which the source tree doesn't have yet
+    #[arg(long, value_name = "FROM..TO", requires = "source", conflicts_with = "patch")]
+    pub(crate) commits: Option<String>,
 
     /// Where to write the delta; without this option the builds are only compared
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]

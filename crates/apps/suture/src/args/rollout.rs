@@ -211,6 +211,12 @@ pub(crate) struct CreateArgs {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) statements: Option<PathBuf>,
 
+    /// A bundle with a full update, which follows by the same plan as the rollout NAME-update
+    ///
+    /// It starts when this rollout has completed, and keeps to the plan's `[update]`.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(crate) update: Option<PathBuf>,
+
     /// Start the rollout at once
     #[arg(long)]
     pub(crate) start: bool,

@@ -1,10 +1,12 @@
 //! `suture build --source DIR --patch FILE --run CMD --artifact PATH`.
 
 mod package;
+mod series;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use suture_builder::{BuildError, Order, Pair};
+use suture_builder::series::Series;
+use suture_builder::{BuildError, Builds, Order, Pair, Stage};
 use suture_elf::runtime::Runtime;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
@@ -20,16 +22,17 @@ use crate::output::{Kind, Output};
 
 pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> {
     let ProjectArgs { source, run, artifact, running: runs } = &args.project;
-    let (Some(source), Some(run), Some(artifact), Some(patch)) = (source, run, artifact, &args.patch) else {
+    let (Some(source), Some(run), Some(artifact)) = (source, run, artifact) else {
         return package::run(args, console);
     };
     let comparison = with_project_marks(&args.comparison, source);
-    let output = comparison::output(args.output.as_deref(), &[patch], &comparison)?;
+    let patches: Vec<&Path> = args.patch.iter().map(PathBuf::as_path).collect();
+    let output = comparison::output(args.output.as_deref(), &patches, &comparison)?;
     let kept = args.keep.as_deref().map(|directory| Kept::new(directory, artifact)).transpose()?;
     let running = runs.as_deref().map(|named| running(named, artifact)).transpose()?;
     let order = Order {
         source,
-        patch,
+        patch: single_patch(args).unwrap_or(source),
         run,
         artifact,
         directory: None,
@@ -37,6 +40,24 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
         flags: None,
         running: running.as_deref(),
     };
+    if single_patch(args).is_none() {
+        let of_files = || Series::of_files(source, &args.patch);
+        let series = args.commits.as_ref().map_or_else(of_files, |range| Series::of_commits(source, range));
+        let (series, whole) = series
+            .and_then(|series| series.fix(&series.whole()).map(|fix| (series, fix)))
+            .map_err(|error| failure(&error))?;
+        let mut builds =
+            staged(|on_stage| Builds::start(order, &whole, on_stage)).map_err(|error| failure(&error))?;
+        let pair = staged(|on_stage| builds.with(&whole, on_stage)).map_err(|error| failure(&error))?;
+        let job = series::Job {
+            series: &series,
+            artifact,
+            comparison: &comparison,
+            output: output.as_ref(),
+            kept: kept.as_ref(),
+        };
+        return job.run(pair, Some(whole), &mut |fix| builds.with(fix, &mut |_| ()), console);
+    }
     let pair = make(order)?;
     if let Some(kept) = &kept {
         kept.write(&pair)?;
@@ -72,12 +93,24 @@ fn examined(pid: i32) -> Result<TargetProcess, Failure> {
 
 /// Makes both builds, and shows progress.
 pub(super) fn make(order: Order<'_>) -> Result<Pair, Failure> {
+    staged(|on_stage| suture_builder::build(order, on_stage)).map_err(|error| failure(&error))
+}
+
+/// Shows each stage of `work`.
+fn staged<T>(work: impl FnOnce(&mut dyn FnMut(Stage)) -> T) -> T {
     let mut progress = None;
-    let pair = suture_builder::build(order, &mut |stage| {
-        progress = Some(Progress::start(&stage.to_string()));
-    });
-    drop(progress);
-    pair.map_err(|error| failure(&error))
+    work(&mut |stage| drop(progress.replace(Progress::step(&stage.to_string()))))
+}
+
+fn tell_of_others(pair: &Pair, console: &Console) {
+    for other in pair.provenance.package.iter().flat_map(|package| &package.also_changed) {
+        console.note(&format!("the fix also changes {other}; make its delta with --installed"));
+    }
+}
+
+/// The fix, unless it is a series or an update.
+fn single_patch(args: &BuildArgs) -> Option<&Path> {
+    args.patch.first().filter(|patch| args.patch.len() == 1 && !patch.is_dir()).map(PathBuf::as_path)
 }
 
 /// Defaults `--critical` to the `suture.toml` in the source tree.

@@ -57,3 +57,10 @@ pub(super) fn require_sound(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
 fn refused(path: &Path) -> Failure {
     Failure::refused(format!("the bundle `{}` is refused", path.display()))
 }
+
+/// Refuses a full update in a command that works on deltas.
+pub(super) fn require_deltas(path: &Path, contents: &Contents<'_>, help: &str) -> Result<(), Failure> {
+    let refused =
+        || Failure::usage(format!("`{}` is a full update, and has no delta", path.display())).help(help);
+    contents.update.as_ref().map_or(Ok(()), |_| Err(refused()))
+}

@@ -45,15 +45,17 @@ pub(super) fn output(
 
 /// The JSON output of `diff` and `build`.
 #[derive(Serialize)]
-struct Document<'a> {
+pub(super) struct Compared {
     schema: u32,
     /// SHA-256 of the delta; `null` if there is none.
     id: Option<String>,
     #[serde(flatten)]
-    report: &'a Report,
+    pub(super) report: Report,
     /// Set only by `build`.
     #[serde(skip_serializing_if = "Option::is_none")]
     provenance: Option<Record>,
+    #[serde(skip)]
+    file: Option<Vec<u8>>,
 }
 
 /// Compares, writes the delta to `output` if there is one, and answers.
@@ -65,49 +67,57 @@ pub(super) fn run(
     console: &Console,
     provenance: Option<&Provenance>,
 ) -> Result<Exit, Failure> {
-    let progress = Progress::start("comparing the two builds");
-    let (marks, critical_sha256) = own_marks(args.critical.as_deref())?;
-    let comparison = compare(old, new, &options(old, new, args, marks)?)?;
-    drop(progress);
-    let file = written(&comparison)?;
-    let id = file.as_deref().map(format::id);
-    if let (Some(file), Some(output)) = (&file, output) {
-        output.write(file)?;
-        tracing::info!(path = %output.path().display(), bytes = file.len(), "delta written");
-    }
-    let record =
-        |builds: &Provenance| Record { builds: builds.clone(), choices: args.choices(), critical_sha256 };
-    let document = Document {
-        schema: 1,
-        id: id.map(|id| id.to_string()),
-        report: &comparison.report,
-        provenance: provenance.map(record),
-    };
-    answer(&document, file.as_ref().map(Vec::len), output.map(Output::path), console)
+    let compared = Compared::of(old, new, args, provenance)?;
+    compared.write(output)?;
+    console.answer(&compared, |look| compared.text(output, look))?;
+    Ok(compared.exit())
 }
 
-fn answer(
-    document: &Document<'_>,
-    file_len: Option<usize>,
-    output: Option<&Path>,
-    console: &Console,
-) -> Result<Exit, Failure> {
-    let report = document.report;
-    console.answer(document, |look| {
-        if let [refusal] = report.refusals.as_slice()
-            && is_same(report)
+impl Compared {
+    pub(super) fn of(
+        old: &BuildFile<'_>,
+        new: &BuildFile<'_>,
+        args: &ComparisonArgs,
+        provenance: Option<&Provenance>,
+    ) -> Result<Self, Failure> {
+        let _progress = Progress::start("comparing the two builds");
+        let (marks, critical_sha256) = own_marks(args.critical.as_deref())?;
+        let comparison = compare(old, new, &options(old, new, args, marks)?)?;
+        let file = written(&comparison)?;
+        let record =
+            |builds: &Provenance| Record { builds: builds.clone(), choices: args.choices(), critical_sha256 };
+        let id = file.as_deref().map(|file| format::id(file).to_string());
+        Ok(Self { schema: 1, id, report: comparison.report, provenance: provenance.map(record), file })
+    }
+
+    pub(super) fn write(&self, output: Option<&Output>) -> Result<(), Failure> {
+        if let (Some(file), Some(output)) = (&self.file, output) {
+            output.write(file)?;
+            tracing::info!(path = %output.path().display(), bytes = file.len(), "delta written");
+        }
+        Ok(())
+    }
+
+    pub(super) fn text(&self, output: Option<&Output>, look: &Look) -> String {
+        if let [refusal] = self.report.refusals.as_slice()
+            && is_same(&self.report)
         {
             return no_difference(refusal, look);
         }
-        let text = inspect::report(report, look);
-        let (Some(id), Some(len)) = (&document.id, file_len) else { return text };
-        let place = output.map_or("not written; -o FILE writes it".to_owned(), |p| p.display().to_string());
-        format!("{text}\ndelta {id}\n  {len} bytes, {place}\n")
-    })?;
-    Ok(match report.verdict {
-        Verdict::Hot => Exit::Done,
-        Verdict::FullUpdate => Exit::NotHot,
-    })
+        let text = inspect::report(&self.report, look);
+        let (Some(id), Some(file)) = (&self.id, &self.file) else { return text };
+        let place = output.map_or("not written; -o FILE writes it".to_owned(), |output| {
+            output.path().display().to_string()
+        });
+        format!("{text}\ndelta {id}\n  {} bytes, {place}\n", file.len())
+    }
+
+    pub(super) fn exit(&self) -> Exit {
+        match self.report.verdict {
+            Verdict::Hot => Exit::Done,
+            Verdict::FullUpdate => Exit::NotHot,
+        }
+    }
 }
 
 /// Whether the two builds are equivalent, so that there is nothing else to report.
@@ -173,7 +183,7 @@ fn debug_info<'s>(
 pub(super) const PROJECT_FILE: &str = "suture.toml";
 
 /// Reads [`marks`] from `named`, or else from `./suture.toml` if that exists.
-fn own_marks(named: Option<&Path>) -> Result<(Marks, String), Failure> {
+pub(super) fn own_marks(named: Option<&Path>) -> Result<(Marks, String), Failure> {
     let path = named.unwrap_or(Path::new(PROJECT_FILE));
     if named.is_none() && !path.exists() {
         return Ok((Marks::default(), String::new()));

@@ -9,6 +9,9 @@ use crate::console::Console;
 use crate::exit::Exit;
 
 pub(super) fn run(args: &DiffArgs, console: &Console) -> Result<Exit, Failure> {
+    if args.full_update {
+        return super::update::make(args, console);
+    }
     let inputs = [args.old.as_path(), &args.new];
     let output = comparison::output(args.output.as_deref(), &inputs, &args.comparison)?;
     let old = files::read_build(&args.old, "the old build")?;

@@ -30,6 +30,9 @@ pub(super) fn run(args: &InspectArgs, console: &Console) -> Result<Exit, Failure
         }
         return bundle::inspect(&args.file, &bytes, console);
     }
+    if suture_bundle::update::Update::is_one(&bytes) {
+        return super::update::inspect(&args.file, &bytes, console);
+    }
     let (delta, id) = files::parse_delta(&args.file, &bytes)?;
     match &args.disasm {
         Some(function) => show_code(args, function, &delta, &id, console)?,

@@ -55,6 +55,11 @@ pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<E
     act.on(content("bundle", &bundle));
     super::bundle::require_sound(&args.file, &bundle)?;
     let (_, contents) = super::bundle::open(&args.file, &bundle)?;
+    super::bundle::require_deltas(
+        &args.file,
+        &contents,
+        "try both versions on a copy of the service, and sign that with `suture sign`",
+    )?;
     let (settings, settings_digest) = read_settings(&args.settings)?;
     // Report an unusable key or directory before the slow part.
     let signer = signer::named(args.signer.key.as_deref(), args.signer.agent.as_deref())?;
@@ -118,7 +123,7 @@ fn rehearse(args: &RehearseArgs, settings: &Settings, bundle: &[u8]) -> Result<O
     let directory = args.settings.parent().unwrap_or(Path::new(""));
     let setup = Setup { settings, directory, bundle, bases: &bases, secrets: &secrets };
     let progress = Cell::new(None);
-    suture_rehearsal::rehearse(&setup, &|what| progress.set(Some(Progress::start(what))))
+    suture_rehearsal::rehearse(&setup, &|what| progress.set(Some(Progress::step(what))))
 }
 
 /// The statement names the checks. What they saw may describe the vulnerability, and is left out.

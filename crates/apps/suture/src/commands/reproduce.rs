@@ -43,6 +43,11 @@ pub(super) fn run(args: &ReproduceArgs, act: &Act, console: &Console) -> Result<
     let bytes = files::read_bundle(&args.file)?;
     act.on(content("bundle", &bytes));
     let (bundle, contents) = super::bundle::open(&args.file, &bytes)?;
+    super::bundle::require_deltas(
+        &args.file,
+        &contents,
+        "compare the digests in `suture bundle show` with those of the publisher",
+    )?;
     let orders = order::orders(args, &bundle, &contents)?;
     // Report an unusable key before the two slow builds.
     let signer = signer::named(args.signer.key.as_deref(), args.signer.agent.as_deref())?;

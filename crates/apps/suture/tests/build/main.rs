@@ -4,6 +4,7 @@
 mod dependencies;
 mod failures;
 mod project;
+mod series;
 mod systems;
 #[path = "../cli/tree.rs"]
 mod tree;

@@ -158,6 +158,23 @@ impl Fleet {
         sign_all(here, &bundle);
     }
 
+    /// Makes and signs `NAME.bundle` with the full update from `old` to `new`. It migrates nothing unless `edit` says so.
+    pub(crate) fn update(&self, name: &str, [old, new]: [&str; 2], edit: impl Fn(&str) -> String) {
+        let (here, file, bundle) = (&self.here, format!("{name}.update"), format!("{name}.bundle"));
+        done(here, &["diff", "--full-update", "--old", old, "--new", new, "-o", &file]);
+        fs::remove_file(here.join("dossier.toml")).unwrap();
+        done(here, &["dossier", "new", &file]);
+        patch::answer(&here.join("dossier.toml"));
+        let dossier =
+            fs::read_to_string(here.join("dossier.toml")).unwrap().replace("answer to modified", "none");
+        let dossier = dossier
+            .replace("to state_after", "to state_before")
+            .replace("[case]\n", "[case]\nvulnerabilities = ['CVE-2026-0100']\n");
+        fs::write(here.join("dossier.toml"), edit(&dossier)).unwrap();
+        done(here, &["bundle", "create", &file, "--dossier", "dossier.toml", "-o", &bundle]);
+        sign_all(here, &bundle);
+    }
+
     /// Kills the server if it runs, and starts it.
     pub(crate) fn start_server(&mut self) {
         self.server = None;
@@ -254,7 +271,12 @@ impl Fleet {
         answered(|| self.client.upload_bundle(&self.credentials(), &bytes))?;
         answered(|| self.client.upload_statements(&self.credentials(), &digest(&bytes), &statements))?;
         let plan = format!("version = 1\n{plan}");
-        self.act(act::Command::Create { rollout: rollout.to_owned(), bundle: digest(&bytes), plan })
+        self.act(act::Command::Create {
+            after: None,
+            rollout: rollout.to_owned(),
+            bundle: digest(&bytes),
+            plan,
+        })
     }
 
     /// Plans and starts the rollout `name` of `NAME.bundle`.

@@ -5,7 +5,7 @@ mod agents;
 mod api;
 mod audits;
 mod checkpoints;
-#[path = "../../../../apps/suture-server/tests/store/cluster.rs"]
+#[path = "../../../suture-server/tests/store/cluster.rs"]
 mod cluster;
 mod commands;
 mod databases;
@@ -31,9 +31,9 @@ mod other_clock;
 mod patch;
 mod plans;
 mod protection;
-#[path = "../../../../apps/suture-server/tests/traffic/real_haproxy.rs"]
+#[path = "../../../suture-server/tests/traffic/real_haproxy.rs"]
 mod real_haproxy;
-#[path = "../../../../apps/suture-server/tests/notify/receiver.rs"]
+#[path = "../../../suture-server/tests/notify/receiver.rs"]
 mod receiver;
 mod released;
 mod rollouts;
@@ -44,4 +44,5 @@ mod traffic;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../cli/transcript.rs"]
 mod transcript;
+mod updates;
 mod upgrades;

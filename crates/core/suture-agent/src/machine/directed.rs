@@ -25,6 +25,20 @@ pub(crate) struct Direction {
     pub(crate) yields: bool,
 }
 
+impl Direction {
+    /// The patch is on by other means, and is only watched.
+    pub(crate) fn watch() -> Self {
+        Self {
+            wanted: Wanted::On,
+            may_apply: false,
+            is_held: false,
+            barred: BTreeSet::new(),
+            successors: BTreeSet::new(),
+            yields: false,
+        }
+    }
+}
+
 impl Agent {
     pub(super) fn in_fleet(&self) -> bool {
         self.directions.is_some()

@@ -111,7 +111,9 @@ impl Agent {
     }
 
     pub(super) fn take_harm(&mut self, harm: Harm, effects: &mut Vec<Effect>) {
-        if !self.memory.has_passed(&harm.digest) && self.memory.failure(&harm.digest).is_none() {
+        // Only the server knows when a service may restart.
+        let is_live = self.bundle(&harm.digest).is_none_or(|bundle| bundle.method.is_live());
+        if is_live && !self.memory.has_passed(&harm.digest) && self.memory.failure(&harm.digest).is_none() {
             self.fail(&harm.digest, &harm.why, effects);
         }
         if self.in_fleet() {

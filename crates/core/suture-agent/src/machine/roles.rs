@@ -125,7 +125,7 @@ impl Agent {
     }
 
     /// A process was asked to stop or to reload, or runs its program anew.
-    pub(super) fn interrupt(&mut self, pid: i32, now: Duration) {
+    pub(crate) fn interrupt(&mut self, pid: i32, now: Duration) {
         let service = self.processes.get(&pid).filter(|known| known.life.is_service(now));
         if let Some(process) = service.map(|known| known.process.clone()) {
             self.give_time(&process, now, REACTS_WITHIN);

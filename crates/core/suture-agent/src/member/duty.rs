@@ -9,6 +9,7 @@ use suture_rollout::{Desired, Generation};
 
 use super::arming::Arming;
 use super::messages::{Baseline, Files};
+use super::update::{Restarts, UpdateState};
 use crate::catalog::{Bundle, DataBoundary, SwitchOn, Verdict, relate_all};
 
 const SCHEMA: u32 = 1;
@@ -61,6 +62,8 @@ pub(super) struct Duty {
     pub(super) rescue: Rescue,
     /// Whether untouched paths were compared after the probation, which is the last time.
     pub(super) is_proven: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) update: UpdateState,
     #[serde(skip)]
     pub(super) work: Work,
 }
@@ -126,6 +129,7 @@ pub(super) struct Work {
     pub(super) is_compared: bool,
     /// Whether it is certain that the new code has not run since the checkpoint.
     pub(super) has_never_run: bool,
+    pub(super) restarts: Restarts,
 }
 
 /// The name of the file in which a node keeps a bundle.
@@ -271,6 +275,7 @@ impl Duties {
                     deltas: Vec::new(),
                     verdict,
                     data: DataBoundary::default(),
+                    method: suture_patch::Method::Live,
                     road: SwitchOn::default(),
                 },
             });
@@ -280,6 +285,9 @@ impl Duties {
 
     fn relate(&mut self) {
         relate_all(self.list.iter_mut().filter_map(|duty| duty.described.as_mut()));
+        crate::later_builds::find(
+            &mut self.list.iter_mut().filter_map(|duty| duty.described.as_mut()).collect::<Vec<_>>(),
+        );
     }
 }
 
@@ -292,13 +300,17 @@ impl Duty {
         self.desired == Some(Desired::On)
     }
 
+    pub(super) fn is_update(&self) -> bool {
+        self.described.as_ref().is_some_and(|bundle| bundle.method.is_update())
+    }
+
     pub(super) fn is_finished(&self) -> bool {
         self.finished.generation == self.current.generation
     }
 
     pub(super) fn enter(&mut self, phase: Phase) {
         self.phase = phase;
-        self.is_proven = false;
+        (self.is_proven, self.work.restarts.has_arrived) = (false, false);
         (self.work.error, self.work.not_before, self.work.is_compared) = Default::default();
     }
 
@@ -337,7 +349,12 @@ impl Duty {
             Phase::Started | Phase::Returning => {}
         }
         (self.desired, self.refused) = (Some(desired), None);
-        let applies = matches!(desired, Desired::On | Desired::Dark);
+        if self.phase == Phase::Started {
+            self.work.restarts.has_arrived = false;
+        }
+        self.update.failure = None;
+        let applies = matches!(desired, Desired::On | Desired::Dark)
+            || self.is_update() && self.phase == Phase::Returning;
         self.hand_over = if applies { HandOverState::Due } else { HandOverState::Done };
     }
 }

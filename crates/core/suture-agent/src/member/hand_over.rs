@@ -1,4 +1,4 @@
-//! Has a member that leads hand over before an order applies a patch or switches it on.
+//! Has a member that leads hand over before an order applies a patch or switches it on, and before each restart.
 
 use suture_rollout::{Desired, Observed};
 
@@ -12,6 +12,7 @@ use crate::settings::HandOver;
 impl View<'_> {
     fn needs_hand_over(self) -> bool {
         let is_reached = match self.duty.desired {
+            _ if self.duty.is_update() => !self.will_restart(),
             Some(Desired::On) => self.observed() == Observed::On,
             Some(Desired::Dark) => {
                 self.concerned().all(|(bundle, known)| bundle.has_patch_in(&known.process))
@@ -19,13 +20,14 @@ impl View<'_> {
             _ => true,
         };
         self.agent.groups().iter().any(|group| group.hand_over != HandOver::Never)
-            && (!is_reached || self.bundle().is_none() || self.processes() == 0)
+            && (!is_reached || self.bundle().is_none() || self.processes() == 0 && !self.duty.is_update())
     }
 
     /// Whether only the hand-over is in the way of the operation.
     fn is_ready_for_hand_over(self) -> bool {
         let is_prepared = match (self.duty.desired, self.duty.phase) {
             (Some(Desired::On), Phase::Started) => !self.duty.work.awaits_store,
+            (_, Phase::Returning) => self.duty.is_update() && self.duty.work.job.is_none(),
             (Some(Desired::Dark), Phase::Idle) => self.unfetched().is_none(),
             _ => false,
         };

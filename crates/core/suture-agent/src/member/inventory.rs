@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use suture_fleet_api::exposure::{Finding, ProcessGroup, Protection};
 
 use super::Member;
+use super::duty::Phase;
 use super::view::{View, short};
 use crate::catalog::Process;
 use crate::machine::Agent;
@@ -22,7 +23,7 @@ impl<'a> View<'a> {
     /// The processes that run a build of the program which the bundle doesn't name.
     pub(super) fn other_builds(self) -> impl Iterator<Item = (&'a Process, &'a Finding)> {
         self.member.inventory.iter().filter_map(move |Inspected { process, findings }| {
-            let bundle = self.bundle()?;
+            let bundle = self.bundle().filter(|bundle| !bundle.is_fixed_in(process))?;
             self.agent.settings.as_ref()?.rule(bundle, process)?;
             // The agent has seen an `exec` that the inventory has yet to see.
             let known = self.agent.processes.get(&process.pid).map(|known| &known.process);
@@ -42,7 +43,10 @@ impl<'a> View<'a> {
 
     /// Whether the program runs, and only in builds that have the fix.
     pub(super) fn is_fixed(self) -> bool {
-        self.processes() > 0 && self.concerned().next().is_none() && self.other_build().is_none()
+        // A node that has got an update by its rollout stays a part of that.
+        let had_it =
+            self.duty.is_update() && self.duty.phase == Phase::Idle && self.unprotected().next().is_none();
+        self.processes() > 0 && (had_it || self.concerned().next().is_none()) && self.other_build().is_none()
     }
 
     /// What is known about the bundle in each process, by pid. A process may come twice, for two modules.
@@ -50,7 +54,9 @@ impl<'a> View<'a> {
         let named = self.concerned().chain(self.fixed()).filter_map(move |(bundle, known)| {
             let process = &known.process;
             let state = match () {
-                () if bundle.is_fixed_in(process) => Protection::Fixed,
+                () if bundle.is_fixed_in(process) || bundle.method.is_update() && bundle.runs_in(process) => {
+                    Protection::Fixed
+                }
                 () if self.agent.protects(bundle, process) && self.is_in_effect() => Protection::Patched,
                 () => Protection::Exposed,
             };

@@ -10,8 +10,9 @@ use suture_fleet_api::node::Assignment;
 use suture_rollout::Membership;
 
 use super::inventory::Inspected;
+use crate::health::Check;
 use crate::messages::{Effect, Input};
-use crate::settings::{CheckpointSettings, GroupSettings};
+use crate::settings::{CheckpointSettings, GroupSettings, UpdateSettings};
 use crate::signers::Signers;
 
 /// Something that has happened.
@@ -43,6 +44,8 @@ pub enum Event {
         /// What the job found, or why it failed.
         result: Result<DataResult, String>,
     },
+    /// The answer to [`Task::Update`], with the digest of its bundle.
+    Updated(String, UpdateResult),
     /// The node's trust root has been read, or why it can't be.
     Trust(Result<Signers, String>),
     /// The answer to [`Task::Discover`], with its number.
@@ -64,6 +67,8 @@ pub enum Task {
     Survey,
     /// Work on the data of the services that the bundle with this digest concerns.
     Data(String, DataJob),
+    /// Work on the full update in the bundle with this digest.
+    Update(String, UpdateJob),
     /// Delete the bundle with this digest and its checkpoints, but not its statements.
     Discard(String),
     /// Ask a member about its group. The number names the question.
@@ -137,4 +142,54 @@ pub enum DataResult {
     Compared(Vec<String>),
     /// All checkpoints are restored.
     Restored,
+}
+
+/// Work on a full update. Each job can be repeated, also after it was interrupted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateJob {
+    /// What to do.
+    pub step: UpdateStep,
+    /// The services that run its builds.
+    pub services: Vec<Service>,
+}
+
+/// A step of a full update.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UpdateStep {
+    /// Put both versions on the disk, and check that either could be installed.
+    Prepare,
+    /// Install the new version, restart, and wait until the services are up.
+    Install,
+    /// The same with the old version.
+    TakeBack,
+}
+
+/// What a `[[patch]]` says about a service that gets an update.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Service {
+    /// The names of its processes.
+    pub names: Vec<String>,
+    /// Its systemd units.
+    pub units: Vec<String>,
+    /// How it gets another version.
+    pub update: UpdateSettings,
+    /// It is up when these pass.
+    pub checks: Vec<Check>,
+    /// How long it may take to come up.
+    pub startup: Duration,
+    /// Whether the checks may fail with the old version.
+    pub is_rescue: bool,
+}
+
+/// The result of an [`UpdateJob`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UpdateResult {
+    /// With a note on each thing that was done.
+    Done(Vec<String>),
+    /// The step couldn't be carried out, for this reason.
+    Failed(String),
+    /// The version is installed, and a service doesn't come up with it.
+    Down(String),
+    /// The new version stays, because it may have migrated data.
+    Kept,
 }

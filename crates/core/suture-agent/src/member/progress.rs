@@ -6,7 +6,7 @@ use std::time::Duration;
 use suture_rollout::{Desired, Observed};
 
 use super::duty::{Duty, Phase, Progress, Work};
-use super::messages::{Baseline, Checkpoint, DataJob, DataResult, Task};
+use super::messages::{Baseline, Checkpoint, DataJob, DataResult, Task, UpdateJob};
 use super::view::View;
 use super::{Member, warning};
 use crate::machine::Agent;
@@ -23,6 +23,8 @@ pub(super) enum Step {
     Enter(Phase),
     /// A job, or why it can't be made.
     Run(Result<DataJob, String>),
+    /// The same for a full update.
+    Update(Result<UpdateJob, String>),
     Finish,
     Discard,
 }
@@ -31,12 +33,13 @@ impl View<'_> {
     pub(super) fn next_step(self, now: Duration) -> Option<Step> {
         let duty = self.duty;
         let step = match duty.phase {
+            _ if let Some(step) = self.due_update_step() => self.update_job(step),
             Phase::Idle => self.step_when_idle(),
             Phase::Started => self.step_when_started(),
             Phase::Returning => self.step_when_returning(),
         };
         let may_run = duty.work.job.is_none() && duty.work.not_before <= now;
-        step.filter(|step| may_run || !matches!(step, Step::Run(_)))
+        step.filter(|step| may_run || !matches!(step, Step::Run(_) | Step::Update(_)))
             .or_else(|| (!duty.is_finished() && self.is_quiet() && self.is_done()).then_some(Step::Finish))
     }
 
@@ -64,7 +67,7 @@ impl View<'_> {
     }
 
     fn step_when_started(self) -> Option<Step> {
-        if self.withheld().is_some() {
+        if self.withheld().is_some() && !self.duty.is_update() {
             return Some(Step::Enter(Phase::Returning));
         }
         self.comparison().filter(|_| self.is_compared_while_on())
@@ -77,10 +80,10 @@ impl View<'_> {
 
     fn step_when_returning(self) -> Option<Step> {
         let Duty { work, baseline, .. } = self.duty;
-        if self.runs() || !self.is_quiet() || work.job.is_some() {
+        if self.runs() && !self.duty.is_update() || !self.is_quiet() || work.job.is_some() {
             return None;
         }
-        let modifies = self.bundle().is_some_and(|bundle| bundle.data.modifies);
+        let modifies = self.bundle().is_some_and(|bundle| bundle.data.modifies && bundle.method.is_live());
         let restores = modifies && !baseline.checkpoints.is_empty() && !work.has_never_run;
         // The oldest checkpoint of a service is restored last.
         let is_same_service =
@@ -135,6 +138,7 @@ impl View<'_> {
         let Duty { desired, refused, phase, work, .. } = self.duty;
         match (desired, phase) {
             _ if refused.is_some() => true,
+            _ if self.duty.is_update() => self.is_update_done(),
             (Some(Desired::Dark), _) if self.runs() => false,
             (Some(Desired::Dark), _) if self.observed() == Observed::Dark => true,
             (Some(Desired::Off), _) => !self.runs(),
@@ -157,9 +161,12 @@ impl Member {
         now: Duration,
         tasks: &mut Vec<Task>,
     ) {
+        let view = View { member: self, agent, duty: &self.duties.list[at] };
+        let scopes = if view.duty.is_update() { view.scopes() } else { Vec::new() };
         let duty = &mut self.duties.list[at];
+        duty.update.scopes = scopes;
         let digest = duty.files.bundle.clone();
-        self.is_dirty |= !matches!(step, Step::Run(_));
+        self.is_dirty |= !matches!(step, Step::Run(_) | Step::Update(_));
         match step {
             Step::Enter(Phase::Started) => duty.start(Baseline::default()),
             Step::Enter(phase) => duty.enter(phase),
@@ -167,7 +174,8 @@ impl Member {
                 duty.work.job = Some((now, duty.current.generation));
                 tasks.push(Task::Data(digest, job));
             }
-            Step::Run(Err(why)) => duty.fail_job(why, now, tasks),
+            Step::Update(Ok(job)) => self.begin_update(at, job, now, tasks),
+            Step::Run(Err(why)) | Step::Update(Err(why)) => duty.fail_job(why, now, tasks),
             Step::Finish => {
                 let next = Progress { generation: duty.current.generation, ..Progress::default() };
                 duty.finished = std::mem::replace(&mut duty.current, next);
@@ -252,7 +260,7 @@ impl Duty {
         }
     }
 
-    fn fail_job(&mut self, why: String, now: Duration, tasks: &mut Vec<Task>) {
+    pub(super) fn fail_job(&mut self, why: String, now: Duration, tasks: &mut Vec<Task>) {
         tasks.extend((self.work.error.as_ref() != Some(&why)).then(|| warning(why.clone())));
         (self.work.error, self.work.not_before) = (Some(why), now + RETRY);
     }

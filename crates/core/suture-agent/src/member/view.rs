@@ -82,6 +82,9 @@ impl<'a> View<'a> {
 
     /// A replacement counts only while the patch is wanted, or a rollback could never end.
     pub(super) fn observed(self) -> Observed {
+        if self.duty.is_update() {
+            return self.observed_update();
+        }
         let is_wanted = self.duty.phase == Phase::Started && self.processes() > 0;
         let is_dark = self.duty.desired == Some(Desired::Dark)
             && self.processes() > 0
@@ -107,6 +110,9 @@ impl<'a> View<'a> {
     }
 
     pub(super) fn direction(self) -> Option<Direction> {
+        if self.duty.is_update() {
+            return self.update_direction();
+        }
         let (duty, wanted) = (self.duty, self.wanted()?);
         let is_allowed = match wanted {
             Wanted::On => self.obstacle_on_road().is_none(),
@@ -174,6 +180,9 @@ impl<'a> View<'a> {
     /// Why the patch can't be switched on.
     pub(super) fn obstacle(self) -> Option<String> {
         let bundle = self.bundle()?;
+        if bundle.method.is_update() && self.duty.phase != Phase::Idle {
+            return None;
+        }
         if let Verdict::Refused { why, .. } = &bundle.verdict {
             return Some(why.clone());
         }
@@ -181,6 +190,9 @@ impl<'a> View<'a> {
             return Some(
                 "no process that the node's settings cover runs a build that the bundle is for".to_owned(),
             );
+        }
+        if bundle.method.is_update() {
+            return self.withheld().or_else(|| self.obstacle_to_update());
         }
         let is_begun = self.duty.phase == Phase::Started && !self.duty.work.awaits_store;
         self.withheld()
@@ -230,7 +242,7 @@ impl<'a> View<'a> {
             HandOverState::Failed(why) => Some(why.clone()),
             HandOverState::Due | HandOverState::Done => None,
         };
-        self.duty.work.error.clone().or(hand_over).or(refusal).or(check)
+        self.duty.work.error.clone().or(self.duty.update.failure.clone()).or(hand_over).or(refusal).or(check)
     }
 
     pub(super) fn report(self) -> PatchReport {

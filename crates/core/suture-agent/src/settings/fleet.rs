@@ -103,6 +103,9 @@ pub(super) fn server(
         if let Some(table) = file.group.first() {
             return Err((table.span().start, "only an agent with a server looks after groups".to_owned()));
         }
+        if let Some(table) = file.patch.iter().find_map(|patch| patch.update.as_ref()) {
+            return Err((table.span().start, "only an agent with a server installs updates".to_owned()));
+        }
         return match file.patch.iter().find_map(|patch| patch.checkpoint.as_ref()) {
             Some(table) => {
                 Err((table.span().start, "only an agent with a server makes checkpoints".to_owned()))

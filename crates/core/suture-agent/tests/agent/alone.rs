@@ -44,6 +44,7 @@ fn bundle() -> Bundle {
         deltas: vec![delta],
         verdict: Verdict::Allowed,
         data: DataBoundary::default(),
+        method: suture_patch::Method::Live,
         road: suture_agent::SwitchOn::Stages,
     }
 }

@@ -74,6 +74,7 @@ fn bundle(name: &str) -> Bundle {
         deltas: vec![delta],
         verdict: Verdict::Allowed,
         data: DataBoundary::default(),
+        method: suture_patch::Method::Live,
         road: SwitchOn::Stages,
     }
 }

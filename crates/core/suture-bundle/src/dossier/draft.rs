@@ -83,6 +83,15 @@ fn known(draft: &Draft<'_>) -> Answers {
     let earlier = std::mem::take(&mut answers.delta);
     answers.delta =
         draft.deltas.iter().map(|(facts, origin)| stated(facts, origin.as_ref(), &earlier)).collect();
+    let open = answers.left_open();
+    let (listed, closed) =
+        (&mut answers.case.vulnerabilities, answers.delta.iter().flat_map(|stated| &stated.origin.closes));
+    for id in closed {
+        if !listed.contains(id) {
+            listed.push(id.clone());
+        }
+    }
+    listed.retain(|id| !open.contains(&id.trim().to_ascii_uppercase()));
     // Base patches come first, regardless of the input order.
     answers.delta.sort_by(|a, b| {
         let order = |stated: &Stated| (stated.program.clone(), stated.old_build_id.clone(), stated.on.len());
@@ -222,7 +231,13 @@ fn origin(origin: &Origin, or_open: &dyn Fn(&str, &str) -> Value) -> String {
     for (key, value) in texts.into_iter().filter(|(_, value)| !value.is_empty()) {
         pair(&mut text, key, Value::from(value.as_str()));
     }
-    for (key, list) in [("flags", &origin.flags), ("choices", &origin.choices), ("tools", &origin.tools)] {
+    for (key, list) in [
+        ("closes", &origin.closes),
+        ("leaves_open", &origin.leaves_open),
+        ("flags", &origin.flags),
+        ("choices", &origin.choices),
+        ("tools", &origin.tools),
+    ] {
         if !list.is_empty() {
             pair(&mut text, key, lines(list));
         }

@@ -25,6 +25,20 @@ pub fn lint(dossier: &Dossier, facts: Option<&[Facts]>) -> Vec<Finding> {
     let mut findings = Findings { dossier, found: Vec::new() };
     findings.questions();
     findings.signals();
+    let open = dossier.answers.left_open();
+    for id in dossier
+        .answers
+        .case
+        .vulnerabilities
+        .iter()
+        .filter(|id| open.contains(&id.trim().to_ascii_uppercase()))
+    {
+        findings.add(
+            "case.vulnerabilities",
+            format!("take {} out: a delta lacks some of its patches", clean(id)),
+            AUTHOR,
+        );
+    }
     for (index, stated) in dossier.answers.delta.iter().enumerate() {
         findings.stated(index, stated);
     }

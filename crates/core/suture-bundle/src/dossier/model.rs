@@ -1,5 +1,7 @@
 //! The data model of `dossier.toml`. A missing answer is a lint finding, not a parse error.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use suture_patch::Method;
 
@@ -50,6 +52,15 @@ impl Answers {
     /// Whether it is about a full update.
     pub fn is_update(&self) -> bool {
         self.delta.iter().any(Stated::is_update)
+    }
+
+    /// The CVEs of an update that one of the deltas leaves open.
+    pub fn left_open(&self) -> BTreeSet<String> {
+        self.delta
+            .iter()
+            .flat_map(|stated| &stated.origin.leaves_open)
+            .map(|id| id.trim().to_ascii_uppercase())
+            .collect()
     }
 
     /// How the fix gets into a service. An update says by its answers whether it can be taken back.

@@ -52,9 +52,10 @@ pub struct Rendering<'a> {
 #[error("the document can't be rendered: {0}")]
 pub struct RenderError(#[from] minijinja::Error);
 
-const TEMPLATES: [(&str, &str); 3] = [
+const TEMPLATES: [(&str, &str); 4] = [
     ("dossier.md", include_str!("../../templates/dossier.md")),
     ("runbook.md", include_str!("../../templates/runbook.md")),
+    ("update-runbook.md", include_str!("../../templates/update-runbook.md")),
     (PAGE, include_str!("../../templates/page.html")),
 ];
 /// The only template of HTML.
@@ -70,6 +71,7 @@ pub fn render(rendering: &Rendering<'_>, paper: Paper, format: Format) -> Result
     let environment = environment()?;
     let name = match paper {
         Paper::Dossier => "dossier.md",
+        Paper::Runbook if rendering.dossier.answers.is_update() => "update-runbook.md",
         Paper::Runbook => "runbook.md",
     };
     let context = Value::from(Serde(context::context(rendering)));

@@ -68,6 +68,12 @@ pub struct Origin {
     pub patch_sha256: String,
     /// The version of the package that is the fix, if it is an update.
     pub update: String,
+    /// The CVEs of an update or a series whose patches are all in the delta.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub closes: Vec<String>,
+    /// Those that need a restart.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub leaves_open: Vec<String>,
     /// SHA-256 of the build without the fix.
     pub old_sha256: String,
     /// SHA-256 of the build with it.

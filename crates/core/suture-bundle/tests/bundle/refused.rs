@@ -274,8 +274,8 @@ fn manifests_that_are_not_those_of_the_members() {
 /// An unknown version is refused before its members are read.
 #[test]
 fn another_version() {
-    let error = Bundle::read(&archive(br#"{"schema":2,"parts":{}}"#, &[entry("x/y", b"")])).unwrap_err();
-    assert_eq!(error, BundleError::UnknownSchema { found: 2 });
-    assert!(error.to_string().contains("format 2, this suture reads format 1"));
+    let error = Bundle::read(&archive(br#"{"schema":3,"parts":{}}"#, &[entry("x/y", b"")])).unwrap_err();
+    assert_eq!(error, BundleError::UnknownSchema { found: 3 });
+    assert!(error.to_string().contains("format 3, this suture reads formats up to 2"));
     assert!(error.help().contains("use the suture that made it"));
 }

@@ -206,8 +206,10 @@ fn a_format_of_the_future_says_so() {
     let mut bytes = write(&everything()).unwrap();
     let schema = br#"{"schema":1,"#;
     let at = bytes.windows(schema.len()).position(|window| window == schema).unwrap();
-    bytes[at + schema.len() - 2] = b'9';
-    assert_eq!(read(&bytes), Err(FormatError::UnknownSchema { found: 9 }));
+    // What follows may be anything that is JSON: a later format has other keys.
+    assert_eq!(bytes[at + schema.len()], b'"');
+    bytes[at + schema.len() - 2..][..4].copy_from_slice(b"99,\"");
+    assert_eq!(read(&bytes), Err(FormatError::UnknownSchema { found: 99 }));
 }
 
 /// The section table may use each stored name only once.

@@ -72,7 +72,8 @@ impl Drill<'_> {
         let rollout = format!("drill-{}-{}-{}", self.scenario.name, self.id, self.rollouts.len() + 1);
         // A request without an answer may have arrived.
         self.rollouts.push(rollout.clone());
-        let created = self.act(Person::Commander, Command::Create { rollout: rollout.clone(), bundle, plan });
+        let created = self
+            .act(Person::Commander, Command::Create { after: None, rollout: rollout.clone(), bundle, plan });
         if matches!(created, Err(SiteError::Refused(_))) {
             self.rollouts.pop();
         }

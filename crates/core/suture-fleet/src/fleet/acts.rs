@@ -69,8 +69,12 @@ impl Fleet {
         let acted = Record::Acted { by: sender.name.clone(), role: role.to_string(), act: act.clone() };
         match &act.command {
             Command::Login => {}
-            Command::Create { rollout, bundle, plan } => {
-                self.create(acted, rollout, bundle, plan, source)?;
+            Command::Create { rollout, bundle, plan, after } => {
+                if let Some(earlier) = after {
+                    access.permit(sender, "start")?;
+                    self.find(earlier)?;
+                }
+                self.create(acted, rollout, bundle, plan, after.clone(), source)?;
             }
             Command::Steer { rollout, request } => {
                 let rollout = self.find(rollout)?;

@@ -35,7 +35,7 @@ impl Fleet {
                 }
                 assignments.remove(first);
             }
-            let is_withheld = rollout.needs_drain(member) && !self.traffic.is_idle(node);
+            let is_withheld = rollout.awaits_drain(member) && !self.traffic.is_idle(node);
             assignments.push(Assignment {
                 rollout: rollout.name.clone(),
                 bundle: rollout.bundle().to_owned(),

@@ -35,6 +35,9 @@ struct Vulnerability<'a> {
 struct Remedy<'a> {
     digest: &'a str,
     case: Option<&'a str>,
+    is_update: bool,
+    /// Whether it only tells where the vulnerability is, because its patch leaves that open.
+    leaves_open: bool,
     parts: &'a [Part],
     /// The oldest first.
     rollouts: Vec<&'a GatedRollout>,
@@ -64,7 +67,8 @@ impl<'a> Remedy<'a> {
     /// What the node itself has found.
     fn reported(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
         let finding = group.fixes.get(self.digest)?;
-        Some(Row { why: finding.why.as_deref(), ..self.row(group, finding.state, Some(&finding.build)) })
+        let row = self.row(group, finding.state, Some(&finding.build));
+        Some(Row { why: row.why.or(finding.why.as_deref()), ..row })
     }
 
     /// What the builds tell about a bundle that the node doesn't have.
@@ -83,7 +87,18 @@ impl<'a> Remedy<'a> {
     }
 
     fn row(&'a self, group: &'a ProcessGroup, state: Protection, build: Option<&'a str>) -> Row<'a> {
-        Row { group: Some(group), count: group.count, state, build, why: None, remedy: self }
+        let is_known = |build| self.parts.iter().any(|part| part.old == build || part.new == build);
+        let (state, why) = match build.filter(|_| self.leaves_open) {
+            Some(build) if is_known(build) => {
+                (Protection::Exposed, Some("it needs a restart, and the server has no full update"))
+            }
+            Some(_) => (
+                Protection::Unknown,
+                Some("it runs another build, and the server has no fix to compare that with"),
+            ),
+            None => (state, None),
+        };
+        Row { group: Some(group), count: group.count, state, build, why, remedy: self }
     }
 
     fn unknown(&'a self, why: &'a str) -> Row<'a> {
@@ -109,7 +124,12 @@ impl<'a> Vulnerability<'a> {
         let others = self.remedies.iter().filter(|remedy| !group.fixes.contains_key(remedy.digest));
         let inferred = others.filter_map(|remedy| remedy.inferred(group));
         let inferred = inferred.filter(|row| reported().all(|own| own.build != row.build));
-        reported().chain(inferred).min_by_key(|row| row.state)
+        // A process that waits for an update may have its fix as a live patch.
+        let is_patched = reported().any(|row| row.state == Protection::Patched);
+        reported()
+            .chain(inferred)
+            .filter(|row| !(is_patched && row.remedy.is_update))
+            .min_by_key(|row| row.state)
     }
 
     /// The names of the processes that are known to run the program, on any node.
@@ -170,8 +190,11 @@ impl<'a> Vulnerability<'a> {
             let patches = self.remedies.iter().filter_map(|remedy| {
                 let patch =
                     patch_of(report, &remedy.rollout(node)?.name).filter(|patch| patch.processes > 0)?;
-                let state =
-                    if patch.observed == Observed::On { Protection::Patched } else { Protection::Exposed };
+                let state = if patch.observed == Observed::On && !remedy.leaves_open {
+                    Protection::Patched
+                } else {
+                    Protection::Exposed
+                };
                 Some(Row { group: None, count: patch.processes, state, build: None, why: None, remedy })
             });
             rows.extend(patches.min_by_key(|row| row.state));
@@ -218,6 +241,8 @@ impl Fleet {
             let remedy = Remedy {
                 digest,
                 case: fix.and_then(|fix| fix.case.as_deref()),
+                leaves_open: false,
+                is_update: fix.is_some_and(|fix| fix.method.is_update()),
                 parts: fix.map_or(&[], |fix| &fix.parts),
                 rollouts: self.rollouts.iter().filter(|rollout| rollout.bundle() == digest).collect(),
                 carriers: others
@@ -231,8 +256,18 @@ impl Fleet {
             for key in ids.into_iter().map(|id| (id, "")).chain(unnamed) {
                 all.entry(key).or_default().push(remedy.clone());
             }
+            for id in fix.into_iter().flat_map(|fix| &fix.left_open) {
+                all.entry((id.as_str(), "")).or_default().push(Remedy {
+                    leaves_open: true,
+                    carriers: Vec::new(),
+                    ..remedy.clone()
+                });
+            }
         }
         let vulnerability = |((id, _), mut remedies): (_, Vec<Remedy<'a>>)| {
+            if remedies.iter().any(|remedy| !remedy.leaves_open) {
+                remedies.retain(|remedy| !remedy.leaves_open);
+            }
             remedies.sort_by_key(|remedy| remedy.rollouts.last().map(|rollout| rollout.created));
             Vulnerability { id, remedies }
         };

@@ -22,7 +22,9 @@ impl Fixes {
 
     /// For each part of `other`, what the parts of `one` for the same build mean for it.
     fn relations(&self, one: &str, other: &str) -> Vec<Vec<Relation>> {
-        let parts = |bundle| self.get(bundle).into_iter().flat_map(|fix| &fix.parts);
+        let parts = |bundle| {
+            self.get(bundle).filter(|fix| fix.method.is_live()).into_iter().flat_map(|fix| &fix.parts)
+        };
         let to = |theirs: &Part| {
             let mut own = parts(one).filter(|own| own.old == theirs.old).peekable();
             own.peek()?;

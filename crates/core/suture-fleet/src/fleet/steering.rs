@@ -38,6 +38,7 @@ impl Fleet {
         name: &str,
         bundle: &str,
         plan: &str,
+        after: Option<String>,
         source: &mut dyn BundleSource,
     ) -> Result<(), ApiError> {
         check_name("the name of a rollout", name)?;
@@ -48,7 +49,7 @@ impl Fleet {
             NotFound.because("the server doesn't have the bundle; upload it")
         })?;
         let assessment = source.assess(bundle, &self.bundles[bundle])?;
-        let plan = self.read_plan(plan, bundle, &assessment, None)?;
+        let plan = Plan { after, ..self.read_plan(plan, bundle, &assessment, None)? };
         Rollout::new(plan.clone(), self.facilities.zones.clone()).map_err(|refusal| refused(&refusal))?;
         let machines = self.nodes.by_name.values().filter(|machine| machine.exists());
         let nodes: Vec<_> = machines
@@ -81,7 +82,8 @@ impl Fleet {
         parent: Option<String>,
     ) -> Result<Plan, ApiError> {
         let file = PlanFile::parse(text)
-            .map_err(|error| BadInput.because(format!("the plan can't be used: {error}")))?;
+            .map_err(|error| BadInput.because(format!("the plan can't be used: {error}")))?
+            .for_method(assessment.fix.method);
         let needs = |is_there: bool, who: &str, key: &str| {
             require(is_there, || {
                 BadInput.because(format!("{who} needs `{key}` in the server's settings; add it there"))
@@ -118,21 +120,7 @@ impl Fleet {
             |stage: usize| stage.checked_sub(1).ok_or_else(|| BadInput.because("stages count from 1"));
         Ok(match steering {
             Steering::Start if phase == Phase::Planned => {
-                let assessment = source.assess(bundle, &self.bundles[bundle])?;
-                let missing = assessment.approvals.missing;
-                require(missing.is_empty(), || {
-                    Forbidden.because(format!(
-                        "the policy doesn't let the bundle run; it needs: {}",
-                        missing.join("; ")
-                    ))
-                })?;
-                require(assessment.class <= class, || {
-                    Conflict.because(format!(
-                        "the patch was planned as `{class}`, and is `{}` now; roll back, and plan it again",
-                        assessment.class
-                    ))
-                })?;
-                self.check_alone(rollout).map(|()| Request::Start)?
+                self.check_start(rollout, source).map(|()| Request::Start)?
             }
             Steering::Start => Request::Start,
             Steering::Resume if phase.is_in_stage() => self.check_alone(rollout).map(|()| Request::Resume)?,
@@ -159,9 +147,30 @@ impl Fleet {
             Steering::Rescue(nodes) => Request::Rescue(nodes.iter().cloned().collect()),
             Steering::Replace { parent, plan } => {
                 let assessment = Assessment { class, ..source.assess(bundle, &self.bundles[bundle])? };
-                Request::Replace(Box::new(self.read_plan(plan, bundle, &assessment, Some(parent.clone()))?))
+                let after = self.rollouts[rollout].state().plan().after.clone();
+                Request::Replace(Box::new(Plan {
+                    after,
+                    ..self.read_plan(plan, bundle, &assessment, Some(parent.clone()))?
+                }))
             }
         })
+    }
+
+    pub(super) fn check_start(&self, rollout: usize, source: &mut dyn BundleSource) -> Result<(), ApiError> {
+        let Plan { bundle, class, .. } = self.rollouts[rollout].state().plan();
+        let assessment = source.assess(bundle, &self.bundles[bundle])?;
+        let missing = assessment.approvals.missing;
+        require(missing.is_empty(), || {
+            Forbidden
+                .because(format!("the policy doesn't let the bundle run; it needs: {}", missing.join("; ")))
+        })?;
+        require(assessment.class <= *class, || {
+            Conflict.because(format!(
+                "the patch was planned as `{class}`, and is `{}` now; roll back, and plan it again",
+                assessment.class
+            ))
+        })?;
+        self.check_alone(rollout)
     }
 
     /// Two rollouts on one node would be judged for each other's faults. In one group, each would use

@@ -38,7 +38,8 @@ impl Fleet {
 
     /// One rollout.
     pub fn rollout_view(&self, name: &str, source: &mut dyn BundleSource) -> Result<RolloutView, ApiError> {
-        let rollout = &self.rollouts[self.find(name)?];
+        let index = self.find(name)?;
+        let (rollout, unstarted) = (&self.rollouts[index], self.why_not_started(index, source));
         let (state, status) = (rollout.state(), rollout.machine.status());
         let plan = state.plan();
         let assessment =
@@ -66,7 +67,11 @@ impl Fleet {
                 _ => None,
             },
             watch_left: rollout.watch_left(self.now).map(|left| left.as_secs()),
-            blockers: refusals.take(BLOCKERS_MAX).chain(self.blockers(rollout, &status)).collect(),
+            blockers: refusals
+                .take(BLOCKERS_MAX)
+                .chain(unstarted)
+                .chain(self.blockers(rollout, &status))
+                .collect(),
             alarms: state.alarms().cloned().collect(),
             stages: stages.collect(),
             gates: rollout.gates.views(),
@@ -111,6 +116,7 @@ impl Fleet {
             fixed: status.fixed,
             gone: status.gone,
             retired: rollout.state().is_retired(),
+            method: rollout.state().plan().method,
         }
     }
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Deserialize;
-use suture_rollout::{Action, Class, Gate, Group, Labels, Plan, Scope, Stage, Window};
+use suture_rollout::{Action, Class, Gate, Group, Labels, Method, Plan, Scope, Stage, Window};
 use suture_text::page::clean;
 use thiserror::Error;
 use toml::Spanned;
@@ -40,6 +40,8 @@ pub struct PlanFile {
     drain: bool,
     unavailable: Nodes,
     watch: (Duration, Action),
+    /// What a full update has in place of `drain` and the windows.
+    update: (bool, Vec<Window>),
 }
 
 /// A mistake in a plan file.
@@ -82,6 +84,14 @@ struct File {
     gate: Vec<Spanned<GateTable>>,
     group: Vec<Spanned<GroupTable>>,
     activation: Option<Spanned<ActivationTable>>,
+    update: UpdateTable,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields, expecting = "a table with `drain` and `window`")]
+struct UpdateTable {
+    drain: Option<bool>,
+    window: Option<Vec<Spanned<WindowTable>>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -205,6 +215,8 @@ impl File {
         let fresh_for = given(self.fresh_for.as_ref(), Span(FRESH_FOR)).0;
         let missing_for = given(self.missing_data.after.as_ref(), Span(MISSING_DATA.max(fresh_for))).0;
         let plan = Plan {
+            method: Method::Live,
+            after: None,
             bundle: String::new(),
             class: Class::Local,
             activation: each(self.activation.as_slice(), ActivationTable::activation)?.pop(),
@@ -285,7 +297,25 @@ impl PlanFile {
             drain: file.drain,
             unavailable: file.unavailable(),
             watch,
+            update: (
+                file.update.drain.unwrap_or(file.drain),
+                each(file.update.window.as_ref().unwrap_or(&file.window), WindowTable::window)?,
+            ),
         })
+    }
+
+    /// The plan as it holds for a bundle with this method. An update has no switch, so it takes the stages
+    /// that install a live patch.
+    #[must_use]
+    pub fn for_method(mut self, method: Method) -> Self {
+        self.plan.method = method;
+        if method.is_update() {
+            (self.drain, self.plan.windows) = self.update.clone();
+            let is_dark = self.plan.activation.take().is_some();
+            self.plan.stages.retain(|stage| stage.is_dark == is_dark);
+            self.plan.stages.iter_mut().for_each(|stage| stage.is_dark = false);
+        }
+        self
     }
 
     /// The plan for the bundle with this digest. `parent` is the digest of the plan that it replaces.

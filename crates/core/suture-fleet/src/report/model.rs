@@ -12,6 +12,9 @@ pub struct Report {
     pub name: String,
     /// The title of its bundle.
     pub title: String,
+    /// Whether it carries a full update, and of which kind.
+    #[serde(skip_serializing_if = "suture_rollout::Method::is_live")]
+    pub method: suture_rollout::Method,
     /// The SHA-256 of the bundle.
     pub bundle: String,
     /// The digest of the last plan.

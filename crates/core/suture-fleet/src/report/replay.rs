@@ -134,6 +134,7 @@ impl Replay {
         Report {
             name: name.to_owned(),
             title,
+            method: stages.plan.method,
             plan: stages.plan.digest(),
             state: stages.state(),
             bundle: stages.plan.bundle,

@@ -168,11 +168,7 @@ impl World {
         }
         self.fixes.insert(
             bundle.into(),
-            Fix {
-                method: suture_patch::Method::Live,
-                case: Some(format!("case-{bundle}")),
-                parts: vec![part],
-            },
+            Fix { case: Some(format!("case-{bundle}")), parts: vec![part], ..Fix::default() },
         );
     }
 
@@ -258,7 +254,10 @@ impl World {
             Bundle { statements: "statements".to_owned(), title: "a fix".to_owned() },
         );
         let plan = format!("version = 1\n{plan}");
-        self.act("operator", Command::Create { rollout: name.to_owned(), bundle: bundle.to_owned(), plan })
+        self.act(
+            "operator",
+            Command::Create { after: None, rollout: name.to_owned(), bundle: bundle.to_owned(), plan },
+        )
     }
 
     pub(crate) fn start(&mut self, name: &str, keys: &str) -> Result<(), ApiError> {

@@ -29,6 +29,8 @@ pub(crate) struct Fleet {
 pub(crate) fn plan() -> Plan {
     let stage = |scope| Stage { scope, soak: Duration::from_secs(5), needs_approval: false, is_dark: false };
     Plan {
+        method: suture_rollout::Method::Live,
+        after: None,
         bundle: "b".repeat(64),
         class: Class::Local,
         activation: None,

@@ -170,6 +170,7 @@ impl Rollout {
     }
 
     pub(super) fn check_way_back(&self) -> Result<(), Refusal> {
+        self.check_reversible()?;
         require(
             !self.state.is_active() || !is_on(Guard::NoWayBack),
             "the new rule is active, and taking it back would split the group; \

@@ -74,8 +74,10 @@ impl Rollout {
             _ if desired.is_met_by(report.observed) => {
                 self.record(Event::Confirmed(node.to_owned()));
             }
-            // The node refuses to take an active rule back, so its order would never end.
-            (_, Observed::On) if self.state.is_active() => self.order(node, Desired::On),
+            // The node refuses to take an active rule or a migration back, so its order would never end.
+            (_, Observed::On) if self.state.is_active() || self.state.plan.method.is_one_way() => {
+                self.order(node, Desired::On);
+            }
             (Desired::On, _) => {
                 self.fail_attempt(node, report.error.as_deref().unwrap_or("not all processes run the patch"));
             }

@@ -1,4 +1,4 @@
-//! Raises alarms and takes patches back. No pause, window or limit of the plan delays that.
+//! Raises alarms and takes patches back. No pause or window delays that, and limits only for an update.
 //!
 //! Only consensus does: a group gives up no more members than it can spare, and an approved
 //! activation is called off first. An operator can override both.
@@ -19,6 +19,7 @@ impl Rollout {
             _ if self.state.proven => action.min(Action::Hold),
             _ => action,
         };
+        let (action, text) = self.possible(action, text);
         if self.state.alarms.get(&alarm).is_some_and(|(earlier, _)| *earlier >= action) {
             return;
         }
@@ -51,7 +52,9 @@ impl Rollout {
 
     /// A machine that has just taken a name may be the last one, and have its patch.
     pub(super) fn take_back(&mut self, chosen: impl Fn(&Member) -> bool) {
-        let has_it = |member: &Member| member.is_ordered_in() && chosen(member);
+        let has_it = |member: &Member| {
+            member.is_ordered_in() && chosen(member) && (member.in_flight || self.why_one_way().is_none())
+        };
         for node in self.names(|member| has_it(member.former.as_deref().unwrap_or(member))) {
             self.recall(&node);
         }
@@ -65,12 +68,12 @@ impl Rollout {
         let may_have_seats = self.state.orders_may_be_lost
             && self.state.has_consensus_groups()
             && self.seen.last_report(member.slot).is_none();
-        let waits_for_group =
-            !member.in_flight && (may_have_seats || self.state.consensus_groups(member).next().is_some());
+        let is_grouped = may_have_seats || self.state.consensus_groups(member).next().is_some();
+        let waits_for_turn = !member.in_flight && (is_grouped || self.state.plan.method.is_update());
         if self.state.is_active() {
             // There is no way back. The node starts over with the patch.
             self.order(node, Desired::On);
-        } else if !waits_for_group && !self.state.may_activate() {
+        } else if !waits_for_turn && !self.state.may_activate() {
             self.order(node, Desired::Off);
         } else if !member.recalled {
             self.record(Event::Recalled(node.to_owned()));
@@ -89,13 +92,23 @@ impl Rollout {
             // It may be well. Many such nodes would all get their orders at the moment they return.
             Some(Blocker::Silent(member.node.name.clone()))
         } else {
-            self.margin(member, &[]).filter(|_| is_on(Guard::RollbackMargin))
+            self.margin(member, &[])
+                .filter(|_| is_on(Guard::RollbackMargin))
+                .or_else(|| self.before_restart(member))
         }
     }
 
     pub(super) fn release_recalled(&mut self) {
         let mut nodes = self.names(|member| member.recalled);
-        nodes.sort_by_cached_key(|node| self.leads_any(&self.state.members[node]));
+        let is_update = self.state.plan.method.is_update();
+        // Where nodes take turns, those that the update has harmed go first.
+        let is_well = |member| {
+            self.fresh_report(member).is_some_and(|report| report.has_process && report.harm.is_none())
+        };
+        nodes.sort_by_cached_key(|node| {
+            let member = &self.state.members[node];
+            (is_update && is_well(member), self.leads_any(member))
+        });
         for node in nodes {
             match self.before_recall(&self.state.members[&node]) {
                 None => self.order(&node, Desired::Off),
@@ -105,7 +118,15 @@ impl Rollout {
     }
 
     fn tell_of_delay(&mut self, node: &str, blocker: &Blocker) {
-        let is_long = self.seen.age_of_order(&self.state.members[node]) > self.state.plan.fresh_for;
+        let is_late = |member: &Member| self.seen.age_of_order(member) > self.state.plan.attempt_timeout;
+        // Restarts take their time. Their rollback is late only if no node gets on.
+        let gets_on = || {
+            self.state.members.values().any(|member| {
+                member.order.desired != Desired::On && member.stage.is_some() && !is_late(member)
+            })
+        };
+        let is_long = self.seen.age_of_order(&self.state.members[node]) > self.state.plan.fresh_for
+            && (self.state.plan.method.is_live() || !gets_on());
         if is_long && !self.state.alarms.contains_key(&Alarm::Delay) {
             let text = format!("the rollback waits ({blocker}); `suture rollout rollback --now` doesn't");
             self.record(Event::Raised(Alarm::Delay, Action::Tell, text));

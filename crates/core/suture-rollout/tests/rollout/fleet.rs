@@ -24,6 +24,8 @@ pub(crate) fn seconds(count: u64) -> Duration {
 pub(crate) fn plan() -> Plan {
     let stage = |scope| Stage { scope, soak: seconds(10), needs_approval: false, is_dark: false };
     Plan {
+        method: suture_rollout::Method::Live,
+        after: None,
         bundle: "ab".repeat(32),
         class: Class::Local,
         activation: None,

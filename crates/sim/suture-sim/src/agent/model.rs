@@ -5,7 +5,7 @@ use suture_rollout::{Activation, Desired, Generation, Observed, Progress, Readin
 
 use super::{Agent, Assignment};
 use crate::host::{self, Code, Host};
-use crate::scenario::{Build, Millis, Patch, Role, SECOND, Scenario, SiteError};
+use crate::scenario::{Build, Millis, Patch, Role, SECOND, Scenario, Trouble};
 
 const RETRY: Millis = 3 * SECOND;
 
@@ -141,7 +141,7 @@ impl Agent for Model<'_> {
                 Code::Dark => Observed::Off,
                 Code::Absent => Observed::Removed,
             },
-            can_roll_back: has_process && is_approved && !host.has(SiteError::NoWayBack),
+            can_roll_back: has_process && is_approved && !host.has(Trouble::NoWayBack),
             harm: self.crash.1.then(|| "the process crashed".to_owned()),
             error: host.refuses_patch().then(|| "the node refuses the patch".to_owned()),
             has_process,

@@ -21,7 +21,7 @@ use super::{Agent, Assignment};
 use crate::host::{Code, Host};
 use crate::people;
 use crate::running::{self, Disk, Running, TASKS_MAX};
-use crate::scenario::{Build, Millis, Patch, Scenario, SiteError};
+use crate::scenario::{Build, Millis, Patch, Scenario, Trouble};
 
 const ROLLOUT: &str = "fix";
 const VOTES: &str = "/votes";
@@ -107,6 +107,7 @@ impl<'a> Real<'a> {
             deltas: vec![delta],
             verdict: if is_refused { refused } else { Verdict::Allowed },
             data: DataBoundary { modifies: true, untouched: Vec::new() },
+            method: suture_patch::Method::Live,
             road: if plan.activation.is_some() {
                 SwitchOn::Activation { refusal: None }
             } else {
@@ -235,7 +236,12 @@ impl<'a> Real<'a> {
                 self.give(Event::Answered(bundle, vec![questions.requests.iter().map(ask).collect()]));
             }
             // The settings have no check, preset or hand-over.
-            Task::Local(_) | Task::Store | Task::Discard(_) | Task::Discover(..) | Task::HandOver(_) => {}
+            Task::Local(_)
+            | Task::Store
+            | Task::Update(..)
+            | Task::Discard(_)
+            | Task::Discover(..)
+            | Task::HandOver(_) => {}
         }
         None
     }
@@ -308,7 +314,7 @@ impl Agent for Real<'_> {
         Some(Report {
             generation: patch.generation,
             observed: patch.observed,
-            can_roll_back: patch.ready && !host.has(SiteError::NoWayBack),
+            can_roll_back: patch.ready && !host.has(Trouble::NoWayBack),
             error: patch.error,
             harm: patch.harm,
             has_process: patch.processes > 0,

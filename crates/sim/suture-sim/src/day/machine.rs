@@ -306,6 +306,7 @@ fn described((fix, is_revoked): (Fix, bool)) -> Bundle {
         deltas: vec![Delta::new(part(fix), false)],
         verdict: if is_revoked { refused } else { Verdict::Allowed },
         data: DataBoundary::default(),
+        method: suture_patch::Method::Live,
         road: SwitchOn::Stages,
     }
 }

@@ -52,11 +52,7 @@ struct Files;
 
 impl BundleSource for Files {
     fn assess(&mut self, digest: &str, _: &Bundle) -> Result<Assessment, ApiError> {
-        let fix = suture_patch::Fix {
-            method: suture_patch::Method::Live,
-            case: None,
-            parts: vec![part(fix_of(digest))],
-        };
+        let fix = suture_patch::Fix { parts: vec![part(fix_of(digest))], ..suture_patch::Fix::default() };
         Ok(Assessment { fix, ..Assessment::default() })
     }
 
@@ -153,7 +149,8 @@ impl Server {
         let (rollout, statements) = (fix.name().to_owned(), "0".repeat(64));
         self.fleet.uploaded("commander", &bundle(fix), Bundle { statements, title: rollout.clone() });
         self.fleet.read_bundles(&mut Files);
-        let created = self.act(Command::Create { rollout, bundle: bundle(fix), plan: PLAN.to_owned() });
+        let created =
+            self.act(Command::Create { after: None, rollout, bundle: bundle(fix), plan: PLAN.to_owned() });
         match created.and_then(|()| self.steer(fix, Steering::Start)) {
             Ok(()) => {
                 self.started.push(fix);

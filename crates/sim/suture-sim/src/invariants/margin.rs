@@ -4,7 +4,7 @@ use suture_rollout::{Class, Desired, Order, Scope};
 
 use super::{Evidence, Invariants};
 use crate::host::Code;
-use crate::scenario::{Sight, SiteError};
+use crate::scenario::{Sight, Trouble};
 use crate::truth::Truth;
 use crate::violation::{Checked, Invariant};
 
@@ -97,7 +97,7 @@ impl Invariants {
         let is_accused =
             || self.is_seen(truth, (group, node), false, |other| self.known.surely_fresh(other, now));
         if self.is_at_work(truth, node)
-            || host.has(SiteError::OtherWork) && entry.is_in_fleet
+            || host.has(Trouble::OtherWork) && entry.is_in_fleet
             || is_down && is_accused()
         {
             return true;

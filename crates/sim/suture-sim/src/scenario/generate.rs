@@ -7,7 +7,7 @@ use suture_rollout::{Action, Activation, Class, Gate, Group, Plan, Quorum, Readi
 
 use super::{
     Build, Day, FEATURE, FOR_GOOD, Fault, GATE, GroupSpec, Kind, Lie, MEMBERS_MAX, Milestone, Millis,
-    Mistake, NODES_MAX, Patch, Role, SECOND, Scenario, Sight, SiteError, Symptom, Timing, Workload, labels,
+    Mistake, NODES_MAX, Patch, Role, SECOND, Scenario, Sight, Symptom, Timing, Trouble, Workload, labels,
     name, report_every,
 };
 use crate::random::{Random, Stream};
@@ -18,6 +18,8 @@ const GROUPED_NODES_MAX: usize = 1000;
 const REAL_AGENTS_EVERY: usize = 25;
 /// One in this many seeds has a day.
 const DAY_EVERY: u64 = 100;
+/// The same for a full update.
+const UPDATE_EVERY: u64 = 25;
 
 impl Scenario {
     /// The scenario of a seed. It has `nodes` nodes, from 3 to [`NODES_MAX`]. Without that, most have 3 to 10.
@@ -62,6 +64,7 @@ impl Scenario {
             has_real_agents: random.below(REAL_AGENTS_EVERY) == 0 && nodes <= MEMBERS_MAX,
             horizon: None,
             day: (seed % DAY_EVERY == DAY_EVERY - 1).then(|| Day::generate(seed)),
+            update: (seed % UPDATE_EVERY == UPDATE_EVERY / 2).then(|| super::Update::generate(seed)),
             faults: Vec::new(),
             roles,
             groups,
@@ -132,7 +135,7 @@ impl Scenario {
         // The worst time to lose the server: a liar has got the point approved with too few members armed.
         if self.plan.activation.is_some() && self.may_lie(liar) && random.percent(3) {
             let fault = |after, lasts, kind| Fault { after, delay: 0, lasts: lasts * SECOND, kind };
-            let lie = Kind::Node(liar, SiteError::Lies(Lie::Says(Readiness::Armed)));
+            let lie = Kind::Node(liar, Trouble::Lies(Lie::Says(Readiness::Armed)));
             self.faults
                 .extend([fault(Milestone::Armed, 30, lie), fault(Milestone::Approved, 60, Kind::Partition)]);
         }
@@ -150,23 +153,23 @@ impl Scenario {
         let is_named = self.plan.stages.iter().any(|stage| matches!(stage.scope, Scope::Cohort(_)));
         let mut days = Vec::new();
         for _ in 0..random.pick(&[1, 2, 4]) {
-            let (node, fixed) = (random.pick(&targets), SiteError::Upgraded(Build::Fixed));
+            let (node, fixed) = (random.pick(&targets), Trouble::Upgraded(Build::Fixed));
             let passing = [
-                SiteError::Upgraded(Build::Other),
+                Trouble::Upgraded(Build::Other),
                 fixed,
-                SiteError::SecondFix,
-                SiteError::Leaver,
-                SiteError::ProcessDown,
+                Trouble::SecondFix,
+                Trouble::Leaver,
+                Trouble::ProcessDown,
             ];
             days.push(match random.below(10) {
-                0 if may_scale_in && node != targets[0] && !is_named => (node, SiteError::Down, FOR_GOOD),
+                0 if may_scale_in && node != targets[0] && !is_named => (node, Trouble::Down, FOR_GOOD),
                 1 if !is_named => (node, fixed, FOR_GOOD),
-                2 => (node, SiteError::Hung, 20 * SECOND),
+                2 => (node, Trouble::Hung, 20 * SECOND),
                 _ => (node, random.pick(&passing), random.pick(&[2, 10, 45]) * SECOND),
             });
         }
         if self.nodes() <= MEMBERS_MAX && random.percent(10) {
-            days.extend(targets.iter().map(|node| (*node, SiteError::Upgraded(Build::Fixed), 45 * SECOND)));
+            days.extend(targets.iter().map(|node| (*node, Trouble::Upgraded(Build::Fixed), 45 * SECOND)));
         }
         for (node, trouble, lasts) in days {
             let (after, delay) = self.moment(random);
@@ -193,13 +196,13 @@ impl Scenario {
     }
 
     fn node_fault(&self, random: &mut Random, liar: usize) -> Kind {
-        use SiteError::{
+        use Trouble::{
             AgentDown, Blind, Busy, CutOff, Down, Isolated, NoWayBack, OtherWork, ProcessDown, Retired, Slow,
         };
         if self.may_lie(liar) && random.percent(20) {
             let says = Lie::Says(random.pick(&[Readiness::Armed, Readiness::CalledOff, Readiness::Active]));
             let lie = random.pick(&[Lie::Healthy, Lie::Accuses, Lie::Accuses, says, says, Lie::FarAhead]);
-            return Kind::Node(liar, SiteError::Lies(lie));
+            return Kind::Node(liar, Trouble::Lies(lie));
         }
         let node = random.below(self.nodes());
         let trouble = if self.roles[node] == Role::Foreign {
@@ -328,6 +331,8 @@ fn plan(random: &mut Random, class: Class, roles: &[Role], report_every: u64) ->
     let (gate, missing) = (Gate { action: action(), needs_control: true }, action().min(action()));
     let fresh_for = Duration::from_millis(report_every * random.pick(&[3, 5]));
     Plan {
+        method: suture_rollout::Method::Live,
+        after: None,
         bundle: "ab".repeat(32),
         class,
         activation,

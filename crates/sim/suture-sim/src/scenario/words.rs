@@ -4,7 +4,7 @@ use std::fmt;
 
 use suture_rollout::{Quorum, Scope};
 
-use super::{Build, Kind, Lie, Patch, Role, SECOND, Scenario, Sight, SiteError, Symptom};
+use super::{Build, Kind, Lie, Patch, Role, SECOND, Scenario, Sight, Symptom, Trouble};
 
 const GROUPS_SHOWN: usize = 3;
 
@@ -72,6 +72,9 @@ impl fmt::Display for Scenario {
         if let Some(activation) = &self.plan.activation {
             write!(f, "; activation with {} % and a wait of {}", activation.threshold, activation.wait)?;
         }
+        if let Some(update) = &self.update {
+            write!(f, "\nthen: a full update of {} nodes", update.nodes)?;
+        }
         self.day.as_ref().map_or(Ok(()), |day| {
             write!(
                 f,
@@ -97,7 +100,7 @@ impl fmt::Display for Patch {
     }
 }
 
-impl fmt::Display for SiteError {
+impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Down => "is down",

@@ -5,7 +5,7 @@ use suture_rollout::{Desired, Generation, Order};
 use super::{Happening, World};
 use crate::agent::Assignment;
 use crate::host::Code;
-use crate::scenario::{FOR_GOOD, Fault, Kind, Milestone, SECOND, SiteError};
+use crate::scenario::{FOR_GOOD, Fault, Kind, Milestone, SECOND, Trouble};
 use crate::violation::Checked;
 
 /// The rollout takes a longer gap between two inputs for a jump of the clock.
@@ -80,7 +80,7 @@ impl World<'_> {
         self.tell_of_other_work()
     }
 
-    fn change_node(&mut self, node: usize, trouble: SiteError, begins: bool) -> Checked {
+    fn change_node(&mut self, node: usize, trouble: Trouble, begins: bool) -> Checked {
         let host = &mut self.truth.hosts[node];
         let (had_process, had_agent, was_connected) =
             (host.has_process(), host.has_agent(), host.is_connected());
@@ -90,13 +90,11 @@ impl World<'_> {
         } else if let Some(place) = host.troubles.iter().position(|other| *other == trouble) {
             host.troubles.remove(place);
         }
-        let is_harmless = matches!(
-            trouble,
-            SiteError::AgentDown | SiteError::Slow | SiteError::CutOff | SiteError::NoWayBack
-        );
+        let is_harmless =
+            matches!(trouble, Trouble::AgentDown | Trouble::Slow | Trouble::CutOff | Trouble::NoWayBack);
         self.invariants.is_disturbed |= !is_harmless;
         // The real agent is told of a second fix as of a restart.
-        let is_restarted = host.build() != build || begins && trouble == SiteError::SecondFix;
+        let is_restarted = host.build() != build || begins && trouble == Trouble::SecondFix;
         if had_process && (!host.has_process() || is_restarted) {
             (host.code, host.is_sick) = (Code::Absent, false);
             host.process += 1;
@@ -115,8 +113,8 @@ impl World<'_> {
             self.truth.follow(node)?;
         }
         match trouble {
-            SiteError::Retired => self.introduce(node),
-            SiteError::OtherWork => self.tell_of_other_work(),
+            Trouble::Retired => self.introduce(node),
+            Trouble::OtherWork => self.tell_of_other_work(),
             _ => Ok(()),
         }
     }

@@ -8,7 +8,7 @@ use super::{Happening, World};
 use crate::agent::{self, Agent, Assignment};
 use crate::host::Code;
 use crate::invariants::{Evidence, GroupView};
-use crate::scenario::{Fault, Kind, Lie, Milestone, Patch, SECOND, Scenario, Sight, SiteError, Symptom};
+use crate::scenario::{Fault, Kind, Lie, Milestone, Patch, SECOND, Scenario, Sight, Symptom, Trouble};
 use crate::violation::Checked;
 
 /// A slow machine needs this many times as long.
@@ -63,7 +63,7 @@ impl World<'_> {
     }
 
     fn slowed(&self, node: usize, time: u64) -> u64 {
-        if self.truth.hosts[node].has(SiteError::Slow) { SLOWER * time } else { time }
+        if self.truth.hosts[node].has(Trouble::Slow) { SLOWER * time } else { time }
     }
 
     fn begin_operation(&mut self, node: usize, code: Code) -> Checked {
@@ -84,7 +84,7 @@ impl World<'_> {
     pub(super) fn end_operation(&mut self, node: usize) -> Checked {
         let host = &mut self.truth.hosts[node];
         let Some(code) = host.operation.take() else { return Ok(()) };
-        let has_succeeded = code < host.code || !host.has(SiteError::Busy) && !host.has(SiteError::Hung);
+        let has_succeeded = code < host.code || !host.has(Trouble::Busy) && !host.has(Trouble::Hung);
         if has_succeeded {
             (host.code, host.is_sick) = (code, false);
         }
@@ -120,14 +120,14 @@ impl World<'_> {
             return Ok(());
         }
         host.crashed = Some(host.process);
-        let kind = Kind::Node(node, SiteError::ProcessDown);
+        let kind = Kind::Node(node, Trouble::ProcessDown);
         self.begin(Fault { after: Milestone::Beginning, delay: 0, lasts: RESTART, kind })?;
         self.wake(node, true)
     }
 
     fn group_view(&self, node: usize, group: usize) -> GroupView {
         let (truth, host) = (&self.truth, &self.truth.hosts[node]);
-        if !host.has_process() || host.has(SiteError::Blind) || self.machines[node].is_outdated {
+        if !host.has_process() || host.has(Trouble::Blind) || self.machines[node].is_outdated {
             return GroupView { group, is_with_group: None, leads: false, up: None };
         }
         let (mut up, mut own) = (0, 0);
@@ -138,7 +138,7 @@ impl World<'_> {
         let is_with_group = host.lie() == Some(Lie::Healthy) || up & own != 0 && truth.has_quorum(group);
         let up = match host.lie() {
             Some(Lie::Accuses) => own,
-            _ if host.has(SiteError::Isolated) => own,
+            _ if host.has(Trouble::Isolated) => own,
             _ => up,
         };
         let up = (self.scenario.sight == Sight::Peers).then_some(up);

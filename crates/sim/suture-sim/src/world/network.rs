@@ -5,7 +5,7 @@ use suture_rollout::Report;
 use super::{Happening, SLOT, SMALL_NODES_MAX, World};
 use crate::agent::Assignment;
 use crate::invariants::Evidence;
-use crate::scenario::{Kind, Millis, SECOND, SiteError};
+use crate::scenario::{Kind, Millis, SECOND, Trouble};
 use crate::violation::Checked;
 
 impl World<'_> {
@@ -26,9 +26,7 @@ impl World<'_> {
 
     fn is_linked(&self, node: usize) -> bool {
         let host = &self.truth.hosts[node];
-        !self.ongoing.contains(&Kind::Partition)
-            && !host.has(SiteError::CutOff)
-            && !host.has(SiteError::Retired)
+        !self.ongoing.contains(&Kind::Partition) && !host.has(Trouble::CutOff) && !host.has(Trouble::Retired)
     }
 
     #[inline]

@@ -8,7 +8,7 @@ use suture_rollout::{Event, Input, Progress, Refusal, Report, Request, Rollout, 
 use super::World;
 use crate::book::Book;
 use crate::invariants::Evidence;
-use crate::scenario::{GATE, Kind, Lie, Milestone, Millis, Patch, Role, SECOND, SiteError, Symptom, number};
+use crate::scenario::{GATE, Kind, Lie, Milestone, Millis, Patch, Role, SECOND, Symptom, Trouble, number};
 use crate::signals::Side;
 use crate::trace;
 use crate::violation::{Checked, Invariant};
@@ -137,7 +137,7 @@ impl World<'_> {
     }
 
     pub(super) fn introduce(&mut self, node: usize) -> Checked {
-        let input = if self.truth.hosts[node].has(SiteError::Retired) {
+        let input = if self.truth.hosts[node].has(Trouble::Retired) {
             Input::Retire(self.scenario.name(node))
         } else {
             Input::Join(self.scenario.node(node))
@@ -149,8 +149,7 @@ impl World<'_> {
     }
 
     pub(super) fn tell_of_other_work(&mut self) -> Checked {
-        let busy =
-            (0..self.scenario.nodes()).filter(|node| self.truth.hosts[*node].has(SiteError::OtherWork));
+        let busy = (0..self.scenario.nodes()).filter(|node| self.truth.hosts[*node].has(Trouble::OtherWork));
         self.step(Input::Busy(busy.map(|node| self.scenario.name(node)).collect())).map(drop)
     }
 
@@ -191,8 +190,8 @@ impl World<'_> {
         for (entry, host) in book.nodes.iter().zip(&self.truth.hosts).filter(|_| has_signals) {
             let delivers = host.has_process()
                 && host.has_agent()
-                && !host.has(SiteError::CutOff)
-                && !host.has(SiteError::Hung);
+                && !host.has(Trouble::CutOff)
+                && !host.has(Trouble::Hung);
             if let Some(side) = book.side(entry).filter(|_| delivers) {
                 let hides = host.lie() == Some(Lie::Healthy);
                 sides[side].nodes += 1;

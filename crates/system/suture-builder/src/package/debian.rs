@@ -6,6 +6,7 @@ mod buildinfo;
 mod changelog;
 mod control;
 mod database;
+mod quilt;
 mod source;
 mod toolchain;
 mod updates;
@@ -24,6 +25,7 @@ use super::root::Root;
 use super::tool;
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
+use crate::series::Series;
 use crate::{tree, wrappers};
 use buildinfo::BuildInfo;
 pub use changelog::update_cves;
@@ -64,6 +66,45 @@ impl Distribution for Debian {
         let package = database::package(&fields)
             .filter(|package| control::is_name(&package.source) && control::is_version(&package.version));
         Ok(package.ok_or(PackageError::NoPackage { file: deb })?)
+    }
+
+    fn check_sources(
+        &self,
+        watch: &Watch,
+        package: &Package,
+        version: Option<&str>,
+        origins: Origins<'_>,
+        cache: &Path,
+    ) -> Result<(), BuildError> {
+        let other = version.map(|version| other(watch, package, version)).transpose()?;
+        let is_kept = |package: &&Package| Root::any_has(cache, &source::place(package));
+        let missing: Vec<_> = other.iter().chain([package]).filter(|package| !is_kept(package)).collect();
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let root = Root::take(cache, &format!("sources-{}", package.source))?;
+        apt::install_lists(&root)?;
+        let fetched = missing
+            .into_iter()
+            .rev()
+            .try_for_each(|package| source::fetch(watch, &root, package, origins).map(drop));
+        let _ = tree::remove(root.directory());
+        fetched
+    }
+
+    fn series(
+        &self,
+        watch: &Watch,
+        root: &Root,
+        package: &Package,
+        other: &Package,
+    ) -> Result<Series, BuildError> {
+        let trees = tempfile::tempdir_in(root.temporary())
+            .map_err(BuildError::doing("unpacking the source of the package"))?;
+        let [old, new] = ["old", "new"].map(|name| trees.path().join(name));
+        source::unpack(watch, root, package, &old)?;
+        source::unpack(watch, root, other, &new)?;
+        quilt::series((&old, package), (&new, other))
     }
 
     fn prepare(
@@ -136,15 +177,7 @@ impl Distribution for Debian {
         version: &str,
         origins: Origins<'_>,
     ) -> Result<Package, BuildError> {
-        let version = match version {
-            "candidate" => apt::candidate(watch, package)?,
-            // Users name the version of the package, or that of its source.
-            version => of_source(version, package).unwrap_or_else(|| split_rebuild(version).0.to_owned()),
-        };
-        if without_epoch(&version) == without_epoch(&package.version) {
-            return Err(PackageError::SameVersion { package: package.source.clone(), version }.into());
-        }
-        let other = Package { version, ..package.clone() };
+        let other = other(watch, package, version)?;
         source::fetch(watch, root, &other, origins)?;
         Ok(other)
     }
@@ -199,6 +232,19 @@ impl Distribution for Debian {
         }
         Ok(())
     }
+}
+
+/// Another version of the source of a package.
+fn other(watch: &Watch, package: &Package, version: &str) -> Result<Package, BuildError> {
+    let version = match version {
+        "candidate" => apt::candidate(watch, package)?,
+        // Users name the version of the package, or that of its source.
+        version => of_source(version, package).unwrap_or_else(|| split_rebuild(version).0.to_owned()),
+    };
+    if without_epoch(&version) == without_epoch(&package.version) {
+        return Err(PackageError::SameVersion { package: package.source.clone(), version }.into());
+    }
+    Ok(Package { version, ..package.clone() })
 }
 
 /// Puts a system, the source of a package and its build dependencies into an empty root.

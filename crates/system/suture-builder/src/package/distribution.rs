@@ -14,6 +14,7 @@ use std::time::{Duration, SystemTime};
 use super::root::Root;
 use crate::error::BuildError;
 use crate::interrupt::Watch;
+use crate::series::Series;
 
 /// Where packages come from, beside the archives that the system uses.
 #[derive(Debug, Clone, Copy, Default)]
@@ -54,6 +55,25 @@ pub(super) trait Distribution {
         origins: Origins<'_>,
         into: &Path,
     ) -> Result<Package, BuildError>;
+
+    /// Fails if the source of a package can't be had, or that of its other `version`. It needs no build root.
+    fn check_sources(
+        &self,
+        watch: &Watch,
+        package: &Package,
+        version: Option<&str>,
+        origins: Origins<'_>,
+        cache: &Path,
+    ) -> Result<(), BuildError>;
+
+    /// The patches that another version adds, whose source has been fetched.
+    fn series(
+        &self,
+        watch: &Watch,
+        root: &Root,
+        package: &Package,
+        other: &Package,
+    ) -> Result<Series, BuildError>;
 
     /// Makes a build root with the source of a package and its build dependencies, or finds it in
     /// the cache. The shipped `program` may contain the path at which it was built.

@@ -52,6 +52,17 @@ impl Root {
         Ok(Self { directory: roots.join(name), build_path: PathBuf::new(), _lock: lock })
     }
 
+    /// Whether any root of the cache has this file of its own.
+    pub(super) fn any_has(cache: &Path, name: &str) -> bool {
+        cache
+            .join("roots")
+            .read_dir()
+            .into_iter()
+            .flatten()
+            .flatten()
+            .any(|root| root.path().join("suture").join(name).exists())
+    }
+
     pub(super) fn directory(&self) -> &Path {
         &self.directory
     }

@@ -62,7 +62,7 @@ fn commands_succeed_fail_or_give_a_value() {
     assert_eq!(next(&mut probe("command = ['false']"))["x"], counts(1, 1));
     assert_eq!(next(&mut probe("value_of = ['sh', '-c', 'sleep 1000 & echo 2.5']"))["x"], Gauge(2.5));
     complains(&mut probe("value_of = ['echo', 'NaN']"), "one number");
-    complains(&mut probe("command = ['/no/such/program']"), "can't be started");
+    complains(&mut probe("command = ['/no/such/program']"), "can't be run");
 }
 
 #[test]

@@ -23,6 +23,7 @@ use crate::web::caller::Caller;
 use crate::web::connections::Owner;
 
 /// The signature is in the body, so anonymous clients can send this much.
+const STATEMENTS_BYTES_MAX: usize = 64 << 20;
 const ACT_BYTES_MAX: usize = 128 << 10;
 
 /// The id of the fleet, and the version and time of the server.
@@ -84,7 +85,7 @@ pub(super) async fn upload_statements<B: Backend>(
     Path(digest): Path<String>,
     body: Body,
 ) -> Result<Json<Approvals>> {
-    Ok(Json(backend.upload_statements(by.identity, digest, bytes(body, FILE_BYTES_MAX).await?).await?))
+    Ok(Json(backend.upload_statements(by.identity, digest, bytes(body, STATEMENTS_BYTES_MAX).await?).await?))
 }
 
 /// All nodes and rollouts.

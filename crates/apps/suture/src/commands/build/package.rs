@@ -3,17 +3,17 @@
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use suture_builder::{Fix, Origins, PackageOrder, Program, Shipped, Stage};
+use suture_builder::{BuildError, Fix, Origins, PackageOrder, Program, Shipped, Stage};
 use suture_elf::Build;
 use suture_host::Failure;
 use suture_host::files;
 use suture_host::processes;
 use suture_livepatch::modules::Module;
 
-use super::{Kept, examined, failure};
+use super::{Kept, examined, failure, series, single_patch, staged, tell_of_others};
 use crate::args::{BuildArgs, PackageArgs};
 use crate::commands::comparison::{self, BuildFile};
-use crate::console::{Console, Progress};
+use crate::console::Console;
 use crate::exit::Exit;
 
 const ROLE: &str = "the program of the package";
@@ -25,36 +25,54 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
     let file = &program.file;
     let kept = args.keep.as_deref().map(|directory| Kept::new(directory, file)).transpose()?;
     let cache = cache(&args.package)?;
-    let fix = match (&args.patch, &args.package.to) {
-        (Some(patch), _) => Fix::Patch(patch),
-        (None, version) => Fix::Version(version.as_deref().unwrap_or("candidate")),
-    };
     // Refusals print line breaks and tabs escaped, and users pass them back that way.
     let accepted: Vec<String> =
         args.package.accept.iter().map(|name| name.replace("\\n", "\n").replace("\\t", "\t")).collect();
     let (origins, timeout) = (origins(&args.package)?, args.package.timeout);
     let order = PackageOrder { program: &program, accepted: &accepted, origins, cache: &cache, timeout };
-    let mut progress = None;
-    let mut on_stage = |stage: Stage| progress = Some(Progress::start(&stage.to_string()));
+    let failed = |error| failure(&error);
     if args.package.prepare {
-        let shipped = suture_builder::prepare_package(order, &mut on_stage);
-        drop(progress);
-        return prepared(file, &shipped.map_err(|error| failure(&error))?, console);
+        let shipped = staged(|on_stage| suture_builder::prepare_package(order, on_stage));
+        return prepared(file, &shipped.map_err(failed)?, console);
     }
-    let pair = suture_builder::build_package(order, fix, &mut on_stage);
-    drop(progress);
-    let pair = pair.map_err(|error| failure(&error))?;
-    if let Some(kept) = &kept {
-        kept.write(&pair)?;
+    let build = |fix| staged(|on_stage| suture_builder::build_package(order, fix, on_stage)).map_err(failed);
+    if let Some(patch) = single_patch(args) {
+        let fix = std::fs::read(patch).map_err(|error| failure(&BuildError::input("patch", patch, error)))?;
+        let pair = build(Fix::Patch(&fix))?;
+        kept.iter().try_for_each(|kept| kept.write(&pair))?;
+        let (old, new) =
+            (BuildFile { path: file, content: &pair.old }, BuildFile { path: file, content: &pair.new });
+        let exit =
+            comparison::run(&old, &new, &args.comparison, output.as_ref(), console, Some(&pair.provenance))?;
+        tell_of_others(&pair, console);
+        return Ok(exit);
     }
-    let old = BuildFile { path: file, content: &pair.old };
-    let new = BuildFile { path: file, content: &pair.new };
-    let exit =
-        comparison::run(&old, &new, &args.comparison, output.as_ref(), console, Some(&pair.provenance))?;
-    for other in pair.provenance.package.iter().flat_map(|package| &package.also_changed) {
-        console.note(&format!("the fix also changes {other}; make its delta with --installed"));
-    }
-    Ok(exit)
+    let version = args.package.to.as_deref();
+    let series = staged(|on_stage| suture_builder::package_series(order, version, &args.patch, on_stage))
+        .map_err(failed)?;
+    let fix = version.is_none().then(|| series.fix(&series.whole())).transpose().map_err(failed)?;
+    let whole = version.map_or(Fix::Patch(fix.as_deref().unwrap_or_default()), Fix::Version);
+    let pair = staged(|on_stage| {
+        // The stages before the builds have been shown.
+        suture_builder::build_package(order, whole, &mut |stage| {
+            if !matches!(stage, Stage::FindingSources | Stage::Preparing) {
+                on_stage(stage);
+            }
+        })
+    });
+    let job = series::Job {
+        series: &series,
+        artifact: file,
+        comparison: &args.comparison,
+        output: output.as_ref(),
+        kept: kept.as_ref(),
+    };
+    job.run(
+        pair.map_err(failed)?,
+        fix,
+        &mut |fix| suture_builder::build_package(order, Fix::Patch(fix), &mut |_| ()),
+        console,
+    )
 }
 
 /// The answer of `--prepare`.

@@ -24,6 +24,9 @@ struct Document<'a> {
     bytes: usize,
     members: Vec<MemberLine<'a>>,
     deltas: Vec<DeltaLine<'a>>,
+    /// The description of its full update.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    update: Option<UpdateLine<'a>>,
     dossier: DossierLine,
     /// The output of `suture inspect` for each delta.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -44,6 +47,13 @@ struct DeltaLine<'a> {
     name: &'a MemberName,
     #[serde(flatten)]
     facts: &'a Facts,
+}
+
+#[derive(Serialize)]
+struct UpdateLine<'a> {
+    id: &'a str,
+    #[serde(flatten)]
+    update: &'a suture_bundle::update::Update,
 }
 
 #[derive(Serialize)]
@@ -97,6 +107,7 @@ fn document<'a>(bytes: &[u8], bundle: &'a Bundle<'_>, contents: &'a Contents<'_>
         bytes: bytes.len(),
         members: members.collect(),
         deltas: deltas.collect(),
+        update: contents.update.as_ref().map(|own| UpdateLine { id: &own.facts.id, update: &own.update }),
         dossier: dossier(contents),
         inspected: None,
     }
@@ -139,6 +150,9 @@ fn text(document: &Document<'_>, look: &Look) -> String {
     members(document, &mut page);
     for delta in &document.deltas {
         self::delta(delta.facts, &mut page);
+    }
+    if let Some(UpdateLine { id, update }) = &document.update {
+        crate::commands::update::show(update, id, &mut page);
     }
     page.finish()
 }

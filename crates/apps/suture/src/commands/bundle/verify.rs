@@ -57,7 +57,17 @@ pub(super) fn run(args: &BundleVerifyArgs, console: &Console) -> Result<Exit, Fa
     let mut checks = vec![
         pass("container", "canonical encoding, no hidden data".to_owned()),
         pass("digests", format!("{} as manifest.json lists them", counted(members, "member"))),
-        pass("deltas", format!("{} can be used", counted(contents.deltas.len(), "delta"))),
+        pass(
+            "deltas",
+            format!(
+                "{} can be used",
+                if contents.update.is_some() {
+                    "the full update".to_owned()
+                } else {
+                    counted(contents.deltas.len(), "delta")
+                }
+            ),
+        ),
         dossier(&contents),
     ];
     checks.extend(trust_checks::checks(args, &bytes)?);

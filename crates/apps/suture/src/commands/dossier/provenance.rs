@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use suture_builder::Provenance;
+use suture_builder::series::{State, Verdict};
 use suture_bundle::dossier::Origin;
 use suture_host::Failure;
 use suture_host::files;
@@ -27,6 +28,10 @@ pub(in crate::commands) struct Record {
 struct Document {
     id: Option<String>,
     provenance: Option<Record>,
+    #[serde(default)]
+    vulnerabilities: Vec<Verdict>,
+    /// The part of an update that can go live.
+    live: Option<Box<Document>>,
 }
 
 /// The origins in these files, by the id of the delta.
@@ -40,10 +45,20 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<BTreeMap<String, Origin>, Failur
             )
         };
         let document: Document = serde_json::from_str(&text).map_err(|error| unusable().why(&error))?;
+        let ids = |state| {
+            document
+                .vulnerabilities
+                .iter()
+                .filter(|own| own.state == state)
+                .filter_map(|own| own.id.clone())
+                .collect()
+        };
+        let (closes, leaves_open) = (ids(State::Live), ids(State::NeedsRestart));
+        let document = if let Some(live) = document.live { *live } else { document };
         let (Some(id), Some(record)) = (document.id, document.provenance) else {
             return Err(unusable().why("it names no delta, or not where its builds come from"));
         };
-        origins.insert(id, record.origin());
+        origins.insert(id, Origin { closes, leaves_open, ..record.origin() });
     }
     Ok(origins)
 }
@@ -66,6 +81,8 @@ impl Record {
             artifact: builds.artifact,
             flags: builds.flags,
             tools: builds.tools.into_iter().map(|tool| format!("{}: {}", tool.name, tool.version)).collect(),
+            closes: Vec::new(),
+            leaves_open: Vec::new(),
             choices,
             critical_sha256,
             environment: builds.environment,

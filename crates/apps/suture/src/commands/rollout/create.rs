@@ -4,14 +4,17 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
+use suture_authorization::Patch;
 use suture_fleet_api::act::{Command, Steering, digest};
 use suture_fleet_api::view::Approvals;
 use suture_host::trust::statement_file::StatementFile;
 use suture_host::{Failure, files};
+use suture_patch::Method;
 use suture_text::page::{INDENT, Look, Page, Tone, clean};
 use suture_transport::OperatorClient;
 
 use super::{done, fit, plan, status, view};
+use crate::args::connection::Reason;
 use crate::args::rollout::CreateArgs;
 use crate::commands::bundle;
 use crate::commands::connection::{Connection, document};
@@ -22,10 +25,20 @@ pub(super) fn run(server: &Connection<'_>, args: &CreateArgs, console: &Console)
     let (name, reason) = (&args.steer.rollout.name, &args.steer.reason);
     let (plan, file) = plan::read(&args.plan)?;
     let upload = Upload::read(&args.bundle, args.statements.as_deref(), console)?;
+    let update = args.update.as_deref().map(|path| Upload::read_update(path, console)).transpose()?;
     fit::check_deadline(&args.plan, &file, server.expiry(Duration::ZERO)?)?;
-    let fit = fit::hold(&args.plan, &file, &server.ask(OperatorClient::fleet)?, &args.fit)?;
+    let (fleet, file) = (server.ask(OperatorClient::fleet)?, file.for_method(upload.method));
+    let fit = fit::hold(&args.plan, &file, &fleet, &args.fit)?;
+    if let Some(update) = &update {
+        fit::hold(&args.plan, &file.clone().for_method(update.method), &fleet, &args.fit)?;
+    }
     let (bundle, approvals) = upload.send(server)?;
-    server.act(Command::Create { rollout: name.clone(), bundle: bundle.clone(), plan }, reason)?;
+    let update = update.map(|update| update.send(server)).transpose()?;
+    server.act(
+        Command::Create { rollout: name.clone(), bundle: bundle.clone(), plan: plan.clone(), after: None },
+        reason,
+    )?;
+    let follower = update.map(|(bundle, _)| follow(server, name, bundle, plan, reason)).transpose()?;
     let planned = view(server, &args.steer.rollout)?;
     let warnings = [&planned.blockers[..], &planned.warnings, &fit.warnings].concat();
     let mut next = format!("start it with `suture rollout start {name}`");
@@ -48,7 +61,9 @@ pub(super) fn run(server: &Connection<'_>, args: &CreateArgs, console: &Console)
     } else {
         format!("{name} is planned; {next}")
     };
+    let outcome = follower.iter().fold(outcome, |text, follower| format!("{text}; {follower} follows"));
     let answer = json!({
+        "update": follower,
         "name": name,
         "bundle": bundle,
         "approvals": approvals,
@@ -62,6 +77,28 @@ pub(super) fn run(server: &Connection<'_>, args: &CreateArgs, console: &Console)
         page.finish()
     })?;
     Ok(Exit::Done)
+}
+
+/// Plans the full update that follows the rollout `name`, and returns its name.
+fn follow(
+    server: &Connection<'_>,
+    name: &str,
+    bundle: String,
+    plan: String,
+    reason: &Reason,
+) -> Result<String, Failure> {
+    let rollout = format!("{name}-update");
+    let created = server.act(
+        Command::Create { rollout: rollout.clone(), bundle, plan, after: Some(name.to_owned()) },
+        reason,
+    );
+    created.map_err(|cause| {
+        let why = cause.in_one_line();
+        Failure { what: format!("{name} is planned, but its update is not"), ..cause }
+            .why(&why)
+            .help(format!("`suture rollout start {name}` starts the live patch alone"))
+    })?;
+    Ok(rollout)
 }
 
 pub(super) fn upload(
@@ -92,6 +129,7 @@ pub(in crate::commands) fn send(
 struct Upload {
     bundle: Vec<u8>,
     statements: Vec<u8>,
+    method: Method,
 }
 
 impl Upload {
@@ -106,7 +144,15 @@ impl Upload {
         } else {
             files::read_lines_up_to(file.path(), "the statements file", suture_trust::FILE_LEN_MAX as u64)?
         };
-        Ok(Self { bundle: bytes, statements })
+        let method = Patch::read(&bytes).map_or(Method::Live, |patch| patch.method);
+        Ok(Self { bundle: bytes, statements, method })
+    }
+
+    fn read_update(path: &Path, console: &Console) -> Result<Self, Failure> {
+        Some(Self::read(path, None, console)?).filter(|upload| upload.method.is_update()).ok_or_else(|| {
+            Failure::usage(format!("`{}` is not a full update", path.display()))
+                .help("`suture diff --full-update` makes one")
+        })
     }
 
     fn send(&self, server: &Connection<'_>) -> Result<(String, Approvals), Failure> {

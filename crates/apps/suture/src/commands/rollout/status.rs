@@ -100,7 +100,8 @@ pub(super) fn headline(view: &RolloutView) -> String {
     let others = others.into_iter().filter(|(count, _)| *count > 0);
     let others: String =
         others.flat_map(|(count, what)| [", ".into(), grouped(count as u64), format!(" {what}")]).collect();
-    clean(&format!("{name} is {state}{place}: {patched} of {} patched{others}", counted(*targets, "node")))
+    let verb = if view.summary.method.is_update() { "updated" } else { "patched" };
+    clean(&format!("{name} is {state}{place}: {patched} of {} {verb}{others}", counted(*targets, "node")))
 }
 
 pub(super) fn text(view: &RolloutView, look: &Look, detail: Detail) -> String {

@@ -17,6 +17,7 @@ pub(super) fn of_bundle(path: &Path, bytes: &[u8]) -> Result<Vec<Map<String, Val
             .help("`suture help statement-format` has an example"));
     }
     let (_, contents) = bundle::open(path, bytes)?;
+    bundle::require_deltas(path, &contents, "name the SLSA provenance of its files with --predicate")?;
     let dossier = Dossier::parse(contents.dossier).map_err(|error| dossier::unusable(path, &error))?;
     let mut builds: Vec<(Map<String, Value>, &Origin, Vec<Value>)> = Vec::new();
     for delta in &contents.deltas {

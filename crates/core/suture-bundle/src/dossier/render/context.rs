@@ -18,6 +18,10 @@ pub(super) struct Context<'a> {
     /// Whether any build has a path to marked code.
     is_critical: bool,
     is_replicated: bool,
+    is_update: bool,
+    /// Why a full update can't be taken back; empty if it can.
+    one_way: &'static str,
+    left_open: Vec<String>,
     has_hooks: bool,
     has_live_data: bool,
 }
@@ -43,6 +47,9 @@ pub(super) fn context<'a>(rendering: &Rendering<'a>) -> Context<'a> {
         bundle: rendering.bundle,
         is_critical: any(|delta| !delta.critical.is_empty()),
         is_replicated: answers.case.consensus_class.trim() == "replicated",
+        is_update: answers.is_update(),
+        one_way: answers.method().why_one_way().unwrap_or_default(),
+        left_open: Vec::from_iter(answers.left_open()),
         has_hooks: any(|delta| !delta.hooks.is_empty()),
         has_live_data: any(Stated::has_live_data),
     }

@@ -62,7 +62,7 @@ fn summary(report: &Report) -> Vec<Block> {
         counted(report.nodes.len() - count(NodeOutcome::Left), "node"),
     );
     let facts = [
-        ("Patch", report.title.clone()),
+        (if report.method.is_update() { "Full update" } else { "Patch" }, report.title.clone()),
         ("Bundle", report.bundle.clone()),
         ("Plan", report.plan.clone()),
         ("Started (UTC)", or_dash(report.started.map(clock))),

@@ -76,6 +76,42 @@ pub(super) fn install_base(watch: &Watch, root: &Root, cache: &Path) -> Result<(
     root.write_script("usr/sbin/policy-rc.d", "exit 101\n").map_err(failed())
 }
 
+/// Gives an empty root only what apt needs to fetch sources. That takes no time.
+pub(super) fn install_lists(root: &Root) -> Result<(), BuildError> {
+    let codename = archives::codename().ok_or(PackageError::UnknownDistribution)?;
+    let release = archives::Release::of_system(&codename)?;
+    let install = || {
+        tree::remove(root.directory())?;
+        for directory in [
+            "etc/apt/sources.list.d",
+            "etc/apt/preferences.d",
+            "var/lib/apt/lists/partial",
+            "var/cache/apt/archives/partial",
+            "var/lib/dpkg",
+            "suture/sources",
+        ] {
+            fs::create_dir_all(root.inside(directory))?;
+        }
+        for shared in ["trusted.gpg", "trusted.gpg.d", "auth.conf", "auth.conf.d"]
+            .map(|name| Path::new("/etc/apt").join(name))
+            .iter()
+            .filter(|path| path.exists())
+        {
+            std::os::unix::fs::symlink(shared, root.inside(shared))?;
+        }
+        for (ending, text) in ["sources", "list"].into_iter().zip(archives::of_system(&release)?) {
+            fs::write(root.inside(format!("etc/apt/sources.list.d/system.{ending}")), text)?;
+        }
+        fs::write(root.inside("var/lib/dpkg/status"), "")?;
+        // The lists of binary packages are most of the download.
+        fs::write(
+            root.own("apt.conf"),
+            format!("{SETTINGS}Acquire::IndexTargets::deb::Packages::DefaultEnabled \"false\";\n"),
+        )
+    };
+    install().map_err(BuildError::doing("preparing the search for the sources"))
+}
+
 /// Fetches the lists of all archives.
 pub(super) fn update(watch: &Watch, root: &Root, origins: Origins<'_>) -> Result<(), BuildError> {
     let lines: String =

@@ -8,6 +8,7 @@ use std::time::SystemTime;
 use super::updates::Installed;
 use super::{control, database};
 use crate::package::tool;
+use crate::series::cves;
 
 const DOCUMENTS: &str = "usr/share/doc";
 /// A native package has only the second.
@@ -84,15 +85,6 @@ fn cves_since(changelog: &str, is_newer: impl Fn(&str) -> Option<bool>) -> Optio
         }
     }
     None
-}
-
-fn cves(line: &str) -> impl Iterator<Item = String> {
-    let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
-    line.split("CVE-").skip(1).filter_map(move |rest| {
-        let (year, rest) = rest.split_once('-')?;
-        let number = &rest[..digits(rest)];
-        (year.len() == 4 && digits(year) == 4 && number.len() >= 4).then(|| format!("CVE-{year}-{number}"))
-    })
 }
 
 #[cfg(test)]

@@ -18,8 +18,13 @@ use crate::tree;
 
 /// The file that describes a source package. It exists only if all files that it lists are beside it.
 pub(super) fn dsc(root: &Root, package: &Package) -> PathBuf {
+    root.own(&place(package))
+}
+
+/// Where that is among the own files of a root.
+pub(super) fn place(package: &Package) -> String {
     let version = without_epoch(&package.version);
-    root.own("sources").join(version).join(format!("{}_{version}.dsc", package.source))
+    format!("sources/{version}/{}_{version}.dsc", package.source)
 }
 
 /// Fetches a source package from the directory of `origins`, or else from the archives.

@@ -1,0 +1,114 @@
+//! Finds the patches that an update adds to a source package, and the CVEs of each.
+
+use std::fs;
+use std::path::Path;
+
+use super::{CHANGELOG, upstream};
+use crate::error::BuildError;
+use crate::package::distribution::Package;
+use crate::series::{Patch, Series, cves, listed};
+
+const PATCHES: &str = "debian/patches";
+
+/// Each tree has its package unpacked, with its patches applied.
+pub(super) fn series(
+    (old_tree, old): (&Path, &Package),
+    (new_tree, new): (&Path, &Package),
+) -> Result<Series, BuildError> {
+    let patches = |tree: &Path| {
+        listed(&tree.join(PATCHES))
+            .unwrap_or_default()
+            .iter()
+            .map(|path| Patch::read(path))
+            .collect::<Result<Vec<_>, _>>()
+    };
+    let (before, mut added) = (patches(old_tree)?, patches(new_tree)?);
+    let is_among = |patch: &Patch, all: &[Patch]| all.iter().any(|other| other.text == patch.text);
+    let changed = before
+        .iter()
+        .find(|patch| !is_among(patch, &added))
+        .map(|patch| format!("the update changes or drops the patch {}", patch.name));
+    let unsplit = (upstream(&old.version) != upstream(&new.version))
+        .then(|| "the update is another upstream version".to_owned())
+        .or(changed);
+    added.retain(|patch| unsplit.is_none() && !is_among(patch, &before));
+
+    let changelog = fs::read(new_tree.join(CHANGELOG)).map_err(BuildError::doing("reading the changelog"))?;
+    let known = fs::read(old_tree.join(CHANGELOG)).map_err(BuildError::doing("reading the changelog"))?;
+    let news = news(&String::from_utf8_lossy(&changelog), &String::from_utf8_lossy(&known));
+    let named = cves(&news);
+    for patch in &mut added {
+        // A description may name an older CVE, whose fix it repairs.
+        patch.cves.retain(|id| named.is_empty() || named.contains(id));
+        if patch.cves.is_empty() {
+            patch.cves =
+                news.split("\n  * ").filter(|item| item.contains(&patch.name)).flat_map(cves).collect();
+        }
+    }
+    let mut series = Series::new(old_tree, added)?;
+    (series.named, series.unsplit) = (named, unsplit);
+    if let Err(BuildError::PatchDoesNotApply { .. }) = series.fix(&series.whole()) {
+        series.patches.clear();
+        series.unsplit = Some("the new patches of the update don't apply after the old ones".to_owned());
+    }
+    Ok(series)
+}
+
+/// The entries before the first that the old changelog has too.
+fn news(changelog: &str, known: &str) -> String {
+    let is_known = |line: &&str| {
+        line.starts_with(|first: char| first.is_ascii_alphanumeric()) && known.lines().any(|own| own == *line)
+    };
+    changelog.lines().take_while(|line| !is_known(line)).collect::<Vec<_>>().join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OLD: &str = "web (1.0-1) stable; urgency=low\n\n  * Fix CVE-2020-0001.\n";
+
+    fn tree(changelog: &str, patches: &[(&str, &str)]) -> tempfile::TempDir {
+        let tree = tempfile::tempdir().unwrap();
+        fs::create_dir_all(tree.path().join(PATCHES)).unwrap();
+        fs::write(tree.path().join(CHANGELOG), changelog).unwrap();
+        for (name, description) in patches {
+            fs::write(
+                tree.path().join(PATCHES).join(name),
+                format!("{description}\n--- /dev/null\n+++ b/{name}.c\n@@ -0,0 +1 @@\n+x\n"),
+            )
+            .unwrap();
+        }
+        let names: Vec<_> = patches.iter().map(|(name, _)| *name).collect();
+        fs::write(tree.path().join(PATCHES).join("series"), format!("# all\n{}", names.join("\n"))).unwrap();
+        tree
+    }
+
+    fn package(version: &str) -> Package {
+        Package {
+            name: "web".into(),
+            source: "web".into(),
+            version: version.into(),
+            binary_version: version.into(),
+        }
+    }
+
+    #[test]
+    fn a_patch_gets_its_cves_from_its_name_its_description_or_the_changelog() {
+        let entry = "web (1.0-2) stable; urgency=high\n\n  * CVE-2026-0001, CVE-2026-0002\n  * CVE-2026-0003\n    - third\n  * CVE-2026-0004\n\n";
+        let patches = [
+            ("old", ""),
+            ("cve-2026-0001.patch", ""),
+            ("second", "CVE-2026-0002, after CVE-2020-0001"),
+            ("third", ""),
+        ];
+        let (old, new) = (tree(OLD, &patches[..1]), tree(&format!("{entry}{OLD}"), &patches));
+        let found = series((old.path(), &package("1.0-1")), (new.path(), &package("1.0-2"))).unwrap();
+        let ids: Vec<_> = found.patches.iter().map(|patch| Vec::from_iter(patch.cves.clone())).collect();
+        assert_eq!(ids, [["CVE-2026-0001"], ["CVE-2026-0002"], ["CVE-2026-0003"]]);
+        assert_eq!((found.named.len(), found.unsplit), (4, None));
+
+        let found = series((old.path(), &package("1.0-1")), (new.path(), &package("1.1-1"))).unwrap();
+        assert!(found.patches.is_empty() && found.unsplit.is_some() && found.named.len() == 4);
+    }
+}

@@ -1,0 +1,280 @@
+//! A series of patches, such as a security update, and the fix that any part of it makes.
+
+mod search;
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Component, Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use suture_os::command::{self, Leftovers, Run};
+use tempfile::TempDir;
+
+pub use self::search::{Split, State, Trial, Verdict};
+use crate::error::BuildError;
+use crate::interrupt::Watch;
+use crate::{Stage, patch};
+
+/// More patches are a release, and their search would take hundreds of builds.
+const PATCHES_MAX: usize = 200;
+const TOOL_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// Patches, by their places in the series.
+pub type Part = BTreeSet<usize>;
+
+/// One patch of a series.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Patch {
+    pub(crate) name: String,
+    pub(crate) text: Vec<u8>,
+    /// The CVEs that its name, its description or the changelog give it.
+    pub(crate) cves: BTreeSet<String>,
+    /// The files that it changes.
+    pub(crate) files: BTreeSet<String>,
+}
+
+/// Patches in their order.
+pub struct Series {
+    pub(crate) patches: Vec<Patch>,
+    /// The CVEs that a changelog names. Some may have no patch.
+    pub(crate) named: BTreeSet<String>,
+    /// Why the update is more than these patches.
+    pub(crate) unsplit: Option<String>,
+    /// The files that the patches change, as they are without them.
+    base: TempDir,
+}
+
+/// The ids of the CVEs in a text.
+pub(crate) fn cves(text: &str) -> BTreeSet<String> {
+    let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
+    let id = |rest: &str| {
+        let (year, rest) = rest.split_once('-')?;
+        let number = &rest[..digits(rest)];
+        (year.len() == 4 && digits(year) == 4 && number.len() >= 4).then(|| format!("CVE-{year}-{number}"))
+    };
+    text.to_ascii_uppercase().split("CVE-").skip(1).filter_map(id).collect()
+}
+
+impl Patch {
+    pub(crate) fn read(path: &Path) -> Result<Self, BuildError> {
+        let bytes = fs::read(path).map_err(|error| BuildError::input("patch", path, error))?;
+        let text = suture_text::unmarked(&bytes).to_vec();
+        let (name, lines) = (
+            path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
+            String::from_utf8_lossy(&text),
+        );
+        let description = lines
+            .lines()
+            .take_while(|line| !["diff ", "--- ", "Index: "].iter().any(|begin| line.starts_with(begin)));
+        let cves = description.chain([name.as_str()]).flat_map(cves).collect();
+        Ok(Self { name, cves, text, files: BTreeSet::new() })
+    }
+
+    /// Most diffs have one directory too many before each name.
+    fn find_files(&mut self, tree: &Path) {
+        let text = String::from_utf8_lossy(&self.text);
+        let lines: Vec<&str> = text.lines().collect();
+        let heads = lines
+            .windows(2)
+            .filter_map(|pair| Some([pair[0].strip_prefix("--- ")?, pair[1].strip_prefix("+++ ")?]));
+        let renames = lines
+            .iter()
+            .filter_map(|line| line.strip_prefix("diff --git "))
+            .flat_map(|names| names.split(' '));
+        let names =
+            heads.flatten().chain(renames).filter_map(|name| name.split('\t').next()).map(str::trim_end);
+        let file = |name: &str| {
+            let stripped = name.split_once('/').map(|(_, rest)| rest);
+            let chosen =
+                stripped.filter(|rest| tree.join(rest).exists() || !tree.join(name).exists()).unwrap_or(name);
+            let chosen = chosen.trim_start_matches("./");
+            Path::new(chosen)
+                .components()
+                .all(|part| matches!(part, Component::Normal(_)))
+                .then(|| chosen.to_owned())
+        };
+        self.files = names.filter(|name| *name != "/dev/null").filter_map(file).collect();
+    }
+}
+
+/// The patches that the file `series` of a directory lists, as quilt has it.
+pub(crate) fn listed(directory: &Path) -> Option<Vec<PathBuf>> {
+    let text = suture_text::unmarked(&fs::read(directory.join("series")).ok()?).to_vec();
+    let text = String::from_utf8_lossy(&text);
+    let names =
+        text.lines().filter_map(|line| line.split_whitespace().next()).filter(|name| !name.starts_with('#'));
+    Some(names.map(|name| directory.join(name)).collect())
+}
+
+/// Each path is a patch, or a directory of patches.
+pub(crate) fn read_all(paths: &[PathBuf]) -> Result<Vec<Patch>, BuildError> {
+    let in_directory = |path: &PathBuf| {
+        let Ok(entries) = path.read_dir() else { return vec![path.clone()] };
+        listed(path).unwrap_or_else(|| {
+            let is_patch = |file: &PathBuf| {
+                file.extension()
+                    .is_some_and(|end| end.eq_ignore_ascii_case("patch") || end.eq_ignore_ascii_case("diff"))
+            };
+            entries
+                .flatten()
+                .map(|entry| entry.path())
+                .filter(is_patch)
+                .collect::<BTreeSet<_>>()
+                .into_iter()
+                .collect()
+        })
+    };
+    let patches: Vec<_> =
+        paths.iter().flat_map(in_directory).map(|path| Patch::read(&path)).collect::<Result<_, _>>()?;
+    if patches.is_empty() {
+        return Err(BuildError::PatchDoesNotApply { said: "the series has no patch".to_owned() });
+    }
+    Ok(patches)
+}
+
+impl Series {
+    /// These patches, or those of these directories, for a source tree.
+    pub fn of_files(tree: &Path, paths: &[PathBuf]) -> Result<Self, BuildError> {
+        Self::new(tree, read_all(paths)?)
+    }
+
+    /// The commits of a range, for a work tree of git that doesn't have them.
+    pub fn of_commits(tree: &Path, range: &str) -> Result<Self, BuildError> {
+        let directory = tempfile::tempdir().map_err(BuildError::doing("reading the commits"))?;
+        let mut git = Command::new("git");
+        git.current_dir(tree).args([
+            "format-patch",
+            "--relative",
+            "--no-renames",
+            "--no-signature",
+            "--no-cover-letter",
+            "--suffix=.patch",
+            "-o",
+        ]);
+        git.arg(directory.path()).args(["--end-of-options", range]);
+        command::succeed(&mut git, TOOL_TIMEOUT, Leftovers::Kill)
+            .map_err(|why| BuildError::PatchDoesNotApply { said: format!("`git format-patch` {why}") })?;
+        Self::of_files(tree, &[directory.path().to_owned()])
+    }
+
+    pub(crate) fn new(tree: &Path, mut patches: Vec<Patch>) -> Result<Self, BuildError> {
+        if patches.len() > PATCHES_MAX {
+            return Err(BuildError::PatchDoesNotApply {
+                said: format!("the series has more than {PATCHES_MAX} patches"),
+            });
+        }
+        let base = tempfile::tempdir().map_err(BuildError::doing("copying the files of the patches"))?;
+        for patch in &mut patches {
+            patch.find_files(tree);
+            copy(&patch.files, tree, base.path())?;
+        }
+        Ok(Self { patches, named: BTreeSet::new(), unsplit: None, base })
+    }
+
+    /// All of its patches.
+    pub fn whole(&self) -> Part {
+        (0..self.patches.len()).collect()
+    }
+
+    /// The names of some.
+    pub fn names(&self, part: &Part) -> Vec<String> {
+        part.iter().map(|at| self.patches[*at].name.clone()).collect()
+    }
+
+    /// One diff with the changes of some patches. The same patches always give the same text.
+    pub fn fix(&self, part: &Part) -> Result<Vec<u8>, BuildError> {
+        let files = self.files(part);
+        let patched = self.apply(part, &files)?;
+        let diff = |file: &String| {
+            let sides = [("a", self.base.path().join(file)), ("b", patched.path().join(file))];
+            let sides = sides.map(|(side, path)| {
+                if path.is_file() {
+                    (format!("{side}/{file}"), path)
+                } else {
+                    ("/dev/null".to_owned(), "/dev/null".into())
+                }
+            });
+            let mut diff = Command::new("diff");
+            diff.args(["--text", "--unified"]).args(sides.iter().flat_map(|(label, _)| ["--label", label]));
+            let failed = |why| BuildError::doing("running `diff`")(std::io::Error::other(why));
+            let mut run =
+                Run::start(diff.args(sides.iter().map(|(_, path)| path)), TOOL_TIMEOUT, Leftovers::Kill)
+                    .map_err(failed)?;
+            // It ends with 1 if the files differ.
+            let run = if run.wait().map_err(failed)?.code() == Some(1) {
+                run
+            } else {
+                run.succeed().map_err(failed)?
+            };
+            Ok(run.stdout.bytes())
+        };
+        Ok(files.iter().map(diff).collect::<Result<Vec<_>, BuildError>>()?.concat())
+    }
+
+    fn files(&self, part: &Part) -> BTreeSet<String> {
+        part.iter().flat_map(|at| &self.patches[*at].files).cloned().collect()
+    }
+
+    fn apply(&self, part: &Part, files: &BTreeSet<String>) -> Result<TempDir, BuildError> {
+        let watch = Watch::begin().map_err(BuildError::doing("watching for signals"))?;
+        let tree = tempfile::tempdir().map_err(BuildError::doing("copying the files of the patches"))?;
+        copy(files, self.base.path(), tree.path())?;
+        for Patch { name, text, .. } in part.iter().map(|at| &self.patches[*at]) {
+            let applied = patch::apply(&watch, tree.path(), &std::env::temp_dir(), text);
+            if let Some(signal) = watch.caught() {
+                return Err(BuildError::Interrupted { signal: signal.as_str(), stage: Stage::Copying });
+            }
+            applied.map_err(|error| match error {
+                BuildError::PatchDoesNotApply { said } => {
+                    BuildError::PatchDoesNotApply { said: format!("{name}: {said}") }
+                }
+                other => other,
+            })?;
+        }
+        Ok(tree)
+    }
+
+    /// For each patch: itself, and the earlier ones without which it doesn't apply.
+    pub fn needs(&self) -> Result<Vec<Part>, BuildError> {
+        let mut all: Vec<Part> = Vec::new();
+        for (at, patch) in self.patches.iter().enumerate() {
+            let with = |earlier: &Part| {
+                earlier.iter().flat_map(|other| all[*other].iter().copied()).chain([at]).collect::<Part>()
+            };
+            let applies = |part: &Part| match self.apply(part, &self.files(part)) {
+                Err(BuildError::PatchDoesNotApply { .. }) => Ok(false),
+                other => other.map(|_| true),
+            };
+            let neighbours = (0..at).filter(|other| !self.patches[*other].files.is_disjoint(&patch.files));
+            let mut earlier: Part = if applies(&[at].into())? { Part::new() } else { neighbours.collect() };
+            for other in earlier.clone().into_iter().rev() {
+                let fewer = &earlier - &[other].into();
+                if applies(&with(&fewer))? {
+                    earlier = fewer;
+                }
+            }
+            all.push(with(&earlier));
+        }
+        Ok(all)
+    }
+
+    /// Finds what can go live. `whole` is the trial of the whole update, and `try_part` builds and compares a part.
+    pub fn split<E>(
+        &self,
+        needs: &[Part],
+        whole: &Trial,
+        try_part: &mut dyn FnMut(&Part) -> Result<Trial, E>,
+    ) -> Result<Split, E> {
+        search::split(self, needs, whole, try_part)
+    }
+}
+
+fn copy(files: &BTreeSet<String>, from: &Path, to: &Path) -> Result<(), BuildError> {
+    for file in files.iter().filter(|file| from.join(file).is_file() && !to.join(file).exists()) {
+        let copied = fs::create_dir_all(suture_os::files::directory_of(&to.join(file)))
+            .and_then(|()| fs::copy(from.join(file), to.join(file)));
+        copied.map_err(BuildError::doing(format!("copying {file}")))?;
+    }
+    Ok(())
+}

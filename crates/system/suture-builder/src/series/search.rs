@@ -1,0 +1,364 @@
+//! Finds the largest part of a series that can go live, with few builds. It has no I/O of its own.
+//!
+//! The patches of one CVE go in together or not at all. Those that a refusal points to are tried last, each
+//! alone. The others are tried together, and halved if that fails.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Part, Patch, Series};
+
+/// What a build with some patches has shown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Trial {
+    /// It can go live.
+    Live {
+        /// The source files of the functions that differ.
+        files: BTreeSet<String>,
+        /// Whether a library of the same package differs too.
+        changes_library: bool,
+    },
+    /// The program is the same.
+    Same,
+    /// The comparison refuses it.
+    Refused {
+        /// Its first reason.
+        why: String,
+        /// The source file and the symbol of each refusal.
+        places: Vec<(String, String)>,
+    },
+    /// The patches don't apply or compile without others.
+    Unbuildable,
+}
+
+/// What becomes of one vulnerability.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum State {
+    /// The delta has all of its patches.
+    Live,
+    /// The same, but a library may need a delta for it too.
+    LiveInPart,
+    /// Only the full update closes it.
+    NeedsRestart,
+    /// Its patches don't change this program.
+    NotInProgram,
+}
+
+/// One vulnerability of a series, or one patch that names none.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Verdict {
+    /// The CVE, if there is one.
+    pub id: Option<String>,
+    /// What becomes of it.
+    pub state: State,
+    /// Why it needs a restart.
+    pub why: Option<String>,
+    /// The names of its patches.
+    pub patches: Vec<String>,
+}
+
+/// The result of the search.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Split {
+    /// The patches of the delta; `None` if there is none.
+    pub live: Option<Part>,
+    /// The CVEs in the order of their patches, and the patches without one.
+    pub verdicts: Vec<Verdict>,
+}
+
+/// Patches that go in together.
+struct Unit {
+    id: Option<String>,
+    own: Part,
+    /// With those that they need.
+    all: Part,
+}
+
+struct Search<'a, E> {
+    try_part: &'a mut dyn FnMut(&Part) -> Result<Trial, E>,
+    trials: BTreeMap<Part, Trial>,
+    live: Part,
+}
+
+pub(super) fn split<E>(
+    series: &Series,
+    needs: &[Part],
+    whole: &Trial,
+    try_part: &mut dyn FnMut(&Part) -> Result<Trial, E>,
+) -> Result<Split, E> {
+    let units = units(&series.patches, needs);
+    let trials = BTreeMap::from([(Part::new(), Trial::Same), (series.whole(), whole.clone())]);
+    let mut search = Search { try_part, trials, live: Part::new() };
+    if let Trial::Refused { places, .. } = whole {
+        search.find(&units, &suspects(&series.patches, places))?;
+    } else {
+        search.live = series.whole();
+    }
+    let found = search.trial(&search.live.clone())?;
+    let absent = search.absent(series, &units, &found)?;
+    let mut verdicts = Vec::new();
+    for (at, unit) in units.iter().enumerate() {
+        let (state, why) = match &found {
+            _ if !unit.all.is_subset(&search.live) => (State::NeedsRestart, Some(search.why(unit))),
+            Trial::Live { files, changes_library } if !absent.contains(&at) => {
+                let is_code = |file: &&String| {
+                    Path::new(file)
+                        .extension()
+                        .is_some_and(|end| ["c", "cc", "cpp", "cxx", "rs"].iter().any(|own| end == *own))
+                };
+                let is_elsewhere =
+                    files_of(series, &unit.own).filter(is_code).any(|file| !is_among(file, files));
+                (if *changes_library && is_elsewhere { State::LiveInPart } else { State::Live }, None)
+            }
+            _ => (State::NotInProgram, None),
+        };
+        verdicts.push(Verdict { id: unit.id.clone(), state, why, patches: series.names(&unit.own) });
+    }
+    for id in series.named.iter().filter(|id| units.iter().all(|unit| unit.id.as_ref() != Some(id))) {
+        let unknown = series.unsplit.as_deref().unwrap_or("no patch of the update names it");
+        let (state, why) = match &whole {
+            Trial::Live { changes_library: false, .. } => (State::Live, None),
+            Trial::Live { .. } => (State::LiveInPart, None),
+            Trial::Same => (State::NotInProgram, None),
+            Trial::Refused { .. } | Trial::Unbuildable => {
+                (State::NeedsRestart, Some(format!("{unknown}, and the whole update can't go live")))
+            }
+        };
+        verdicts.push(Verdict { id: Some(id.clone()), state, why, patches: Vec::new() });
+    }
+    Ok(Split { live: matches!(found, Trial::Live { .. }).then_some(search.live), verdicts })
+}
+
+/// A patch that names no CVE may complete or prepare a fix in the same files, so it counts to that one.
+fn units(patches: &[Patch], needs: &[Part]) -> Vec<Unit> {
+    let unit = |id: Option<&String>, own: Part| Unit {
+        id: id.cloned(),
+        all: own.iter().flat_map(|at| &needs[*at]).copied().collect(),
+        own,
+    };
+    let those = |chosen: &dyn Fn(&Patch) -> bool| {
+        (0..patches.len()).filter(|at| chosen(&patches[*at])).collect::<Part>()
+    };
+    let ids: BTreeSet<&String> = patches.iter().flat_map(|patch| &patch.cves).collect();
+    let of_id = |id: &String| {
+        let named = those(&|patch| patch.cves.contains(id));
+        let is_near = |patch: &Patch| {
+            patch.cves.is_empty() && named.iter().any(|at| !patches[*at].files.is_disjoint(&patch.files))
+        };
+        unit(Some(id), &named | &those(&is_near))
+    };
+    let mut units: Vec<_> = ids.into_iter().map(of_id).collect();
+    units.sort_by_key(|unit| unit.own.last().copied());
+    let rest: Vec<_> =
+        (0..patches.len()).filter(|at| units.iter().all(|unit| !unit.own.contains(at))).collect();
+    units.extend(rest.into_iter().map(|at| unit(None, [at].into())));
+    units
+}
+
+/// The patches that refusals point to. A wrong guess costs builds, and changes no verdict.
+fn suspects(patches: &[Patch], places: &[(String, String)]) -> Part {
+    let of_place = |(file, symbol): &(String, String)| {
+        let name = symbol.rsplit([' ', ':']).next().unwrap_or_default();
+        let has_file = |patch: &Patch| is_among(file, &patch.files);
+        let has_name = |patch: &Patch| {
+            !name.is_empty()
+                && String::from_utf8_lossy(&patch.text)
+                    .split(|c: char| !c.is_alphanumeric() && c != '_')
+                    .any(|word| word == name)
+        };
+        let score = |at: &usize| 2 * u8::from(has_name(&patches[*at])) + u8::from(has_file(&patches[*at]));
+        let best = (0..patches.len()).map(|at| score(&at)).max().unwrap_or(0).max(1);
+        (0..patches.len()).filter(|at| score(at) == best).collect::<Part>()
+    };
+    places.iter().flat_map(of_place).collect()
+}
+
+/// Debug information and patches name a file from different directories.
+fn is_among(file: &str, files: &BTreeSet<String>) -> bool {
+    let path = |name: &'_ str| {
+        Path::new(name.rsplit("../").next().unwrap_or_default().trim_start_matches("./")).to_owned()
+    };
+    !file.is_empty()
+        && files
+            .iter()
+            .filter(|other| !other.is_empty())
+            .any(|other| path(other).ends_with(path(file)) || path(file).ends_with(path(other)))
+}
+
+fn files_of<'a>(series: &'a Series, part: &'a Part) -> impl Iterator<Item = &'a String> {
+    part.iter().flat_map(|at| &series.patches[*at].files)
+}
+
+fn union(units: &[&Unit]) -> Part {
+    units.iter().flat_map(|unit| &unit.all).copied().collect()
+}
+
+impl<E> Search<'_, E> {
+    fn trial(&mut self, part: &Part) -> Result<Trial, E> {
+        if !self.trials.contains_key(part) {
+            self.trials.insert(part.clone(), (self.try_part)(part)?);
+        }
+        Ok(self.trials[part].clone())
+    }
+
+    fn find(&mut self, units: &[Unit], suspects: &Part) -> Result<(), E> {
+        let (likely, unlikely): (Vec<_>, Vec<_>) =
+            units.iter().partition(|unit| unit.all.is_disjoint(suspects));
+        self.add(&likely)?;
+        for unit in unlikely {
+            self.add(&[unit])?;
+        }
+        // One that didn't compile may have lacked a patch that has come in since, or that comes only with it.
+        loop {
+            let before = self.live.len();
+            let unbuilt: Vec<_> =
+                units.iter().filter(|unit| self.last_trial(unit) == Some(&Trial::Unbuildable)).collect();
+            for unit in &unbuilt {
+                self.add(&[unit])?;
+            }
+            self.add_together(&unbuilt)?;
+            if self.live.len() == before {
+                return Ok(());
+            }
+        }
+    }
+
+    fn add_together(&mut self, units: &[&Unit]) -> Result<bool, E> {
+        let part = &self.live | &union(units);
+        let fits = matches!(self.trial(&part)?, Trial::Live { .. } | Trial::Same);
+        if fits {
+            self.live = part;
+        }
+        Ok(fits)
+    }
+
+    fn add(&mut self, units: &[&Unit]) -> Result<(), E> {
+        if !self.add_together(units)? && units.len() > 1 {
+            let (first, second) = units.split_at(units.len() / 2);
+            self.add(first)?;
+            self.add(second)?;
+        }
+        Ok(())
+    }
+
+    /// The failed trial of a unit with the most of the live patches, and no others.
+    fn last_trial(&self, unit: &Unit) -> Option<&Trial> {
+        let most = &self.live | &unit.all;
+        let own = self.trials.iter().filter(|(part, _)| unit.all.is_subset(part) && part.is_subset(&most));
+        own.max_by_key(|(part, _)| part.len()).map(|(_, trial)| trial)
+    }
+
+    fn why(&self, unit: &Unit) -> String {
+        match self.last_trial(unit) {
+            Some(Trial::Refused { why, .. }) if (&unit.all - &self.live).is_subset(&unit.own) => why.clone(),
+            Some(Trial::Refused { why, .. }) => format!("with the patches that it needs: {why}"),
+            _ => "it doesn't build without patches that can't go live".to_owned(),
+        }
+    }
+
+    /// The live units that don't change the program. Those with a changed function in their files do.
+    fn absent(&mut self, series: &Series, units: &[Unit], found: &Trial) -> Result<BTreeSet<usize>, E> {
+        let Trial::Live { files, .. } = found else { return Ok(BTreeSet::new()) };
+        let is_doubtful = |at: &usize| {
+            units[*at].all.is_subset(&self.live)
+                && !files_of(series, &units[*at].own).any(|file| is_among(file, files))
+        };
+        let (mut open, mut absent) =
+            (vec![(0..units.len()).filter(is_doubtful).collect::<Vec<_>>()], BTreeSet::new());
+        while let Some(some) = open.pop() {
+            if self.trial(&union(&some.iter().map(|at| &units[*at]).collect::<Vec<_>>()))? == Trial::Same {
+                absent.extend(some);
+            } else if some.len() > 1 {
+                open.extend(some.chunks(some.len().div_ceil(2)).map(<[_]>::to_vec));
+            }
+        }
+        Ok(absent)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Patch `n` changes `n.c` for `CVE-n`, unless `cves` has another number for it.
+    fn series(cves: &[usize]) -> Series {
+        let patch = |(at, cve): (usize, &usize)| Patch {
+            name: at.to_string(),
+            cves: [format!("CVE-{cve}")].into(),
+            files: [format!("{at}.c")].into(),
+            ..Patch::default()
+        };
+        let mut series = Series::new(Path::new("/"), Vec::new()).unwrap();
+        series.patches = cves.iter().enumerate().map(patch).collect();
+        series
+    }
+
+    /// Returns the result, and the number of builds. `calls` are the pairs of a patch and one that it needs to compile.
+    fn search(series: &Series, bad: &Part, calls: &[(usize, usize)], is_named: bool) -> (Split, usize) {
+        let trial = |part: &Part| match part.intersection(bad).collect::<Vec<_>>() {
+            _ if calls.iter().any(|(one, other)| part.contains(one) && !part.contains(other)) => {
+                Trial::Unbuildable
+            }
+            bad if bad.is_empty() => Trial::Live {
+                files: part.iter().map(|at| format!("/build/{at}.c")).collect(),
+                changes_library: false,
+            },
+            bad => Trial::Refused {
+                why: format!("{bad:?}"),
+                places: bad
+                    .iter()
+                    .filter(|_| is_named)
+                    .map(|at| (format!("{at}.c"), String::new()))
+                    .collect(),
+            },
+        };
+        let (needs, mut builds): (Vec<Part>, _) =
+            ((0..series.patches.len()).map(|at| [at].into()).collect(), 1);
+        let mut counted = |part: &Part| {
+            builds += 1;
+            Ok::<_, ()>(trial(part))
+        };
+        (split(series, &needs, &trial(&series.whole()), &mut counted).unwrap(), builds)
+    }
+
+    #[test]
+    fn every_set_of_bad_patches_is_found_exactly() {
+        let series = series(&[0, 1, 2, 3, 4, 5]);
+        for (set, is_named) in (0..64).flat_map(|set| [(set, true), (set, false)]) {
+            let bad: Part = (0..6).filter(|at| set >> at & 1 == 1).collect();
+            let (split, builds) = search(&series, &bad, &[], is_named);
+            assert_eq!(split.live.unwrap_or_default(), &series.whole() - &bad);
+            for at in &bad {
+                assert_eq!(split.verdicts[*at].why, Some(format!("[{at}]")));
+            }
+            assert!(bad.len() != 1 || builds <= if is_named { 2 } else { 7 }, "{bad:?}: {builds}");
+        }
+    }
+
+    #[test]
+    fn a_cve_goes_in_with_all_of_its_patches_or_with_none() {
+        let (split, _) = search(&series(&[7, 8, 7]), &[2].into(), &[], true);
+        assert_eq!(split.live, Some([1].into()));
+        assert_eq!((split.verdicts[1].state, split.verdicts[1].patches.len()), (State::NeedsRestart, 2));
+    }
+
+    #[test]
+    fn a_patch_comes_with_what_it_needs_to_compile_or_stays_out() {
+        let series = series(&[0, 1, 2, 3]);
+        assert_eq!(search(&series, &[3].into(), &[(0, 2)], false).0.live, Some([0, 1, 2].into()));
+        let (split, _) = search(&series, &[0].into(), &[(2, 0)], true);
+        assert_eq!(split.live, Some([1, 3].into()));
+        assert!(split.verdicts[2].why.as_ref().unwrap().contains("doesn't build"));
+    }
+
+    #[test]
+    fn a_patch_without_a_cve_counts_to_the_fix_in_its_files() {
+        let mut series = series(&[0, 1, 2]);
+        series.patches[2] =
+            Patch { name: "2".to_owned(), files: ["0.c".to_owned()].into(), ..Patch::default() };
+        assert_eq!(search(&series, &[2].into(), &[], false).0.live, Some([1].into()));
+    }
+}

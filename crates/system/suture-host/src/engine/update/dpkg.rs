@@ -1,0 +1,143 @@
+//! Installs Debian packages. `apt-get` only checks their dependencies. `dpkg` installs them, because it
+//! takes exactly the files that were signed, and also works after it was interrupted.
+
+use std::fs::File;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::libc;
+use suture_bundle::update::{Side, Update};
+use suture_os::command::{self, Leftovers, Run};
+use suture_text::page::listed;
+
+use super::{Installation, Installed};
+
+const QUERY_TIMEOUT: Duration = Duration::from_mins(1);
+const LOCK_POLL: Duration = Duration::from_millis(200);
+/// The scripts of packages expect these.
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// A package of the update that the node has.
+struct Package {
+    /// Its place among the files of the update.
+    index: usize,
+    version: String,
+    is_whole: bool,
+    is_held: bool,
+}
+
+fn tool(name: &str) -> Command {
+    let mut command = Command::new(name);
+    command.env("PATH", PATH).env("LC_ALL", "C").env("DEBIAN_FRONTEND", "noninteractive");
+    // It would restart other services, whose turn it isn't.
+    command.env("NEEDRESTART_SUSPEND", "1");
+    command
+}
+
+fn packages(update: &Update) -> Result<Vec<Package>, String> {
+    let mut query = tool("dpkg-query");
+    query.args(["--show", "--showformat=${Package}\t${db:Status-Abbrev}\t${Version}\n", "--"]);
+    query.args(update.files.iter().map(|file| &file.name));
+    let failed = |why| format!("`dpkg-query` {why}");
+    let mut run = Run::start(&mut query, QUERY_TIMEOUT, Leftovers::Kill).map_err(failed)?;
+    // It ends with 1 if it doesn't know one of them.
+    if run.wait().map_err(failed)?.code() != Some(1) {
+        run = run.succeed().map_err(failed)?;
+    }
+    let package = |line: &str| {
+        let [name, status, version] = line.split('\t').collect::<Vec<_>>()[..] else { return None };
+        let &[wish, state, error] = status.as_bytes() else { return None };
+        // `n` and `c`: not installed, or removed but for its settings. `W` and `t`: only triggers are open.
+        (!b"nc".contains(&state)).then_some(Package {
+            index: update.files.iter().position(|file| file.name == name)?,
+            version: version.to_owned(),
+            is_whole: b"iWt".contains(&state) && error == b' ',
+            is_held: wish == b'h',
+        })
+    };
+    Ok(run.stdout.text().lines().filter_map(package).collect())
+}
+
+pub(super) fn installed(update: &Update) -> Result<Installed, String> {
+    let packages = packages(update)?;
+    let has = |package: &Package, side| package.version == update.files[package.index].release(side).version;
+    if packages.is_empty() {
+        return Ok(Installed::Other(format!("the node doesn't have {}", update.name_of(Side::Old))));
+    }
+    if let Some(other) = packages.iter().find(|package| !has(package, Side::Old) && !has(package, Side::New))
+    {
+        let file = &update.files[other.index];
+        return Ok(Installed::Other(format!(
+            "the node has {} {}, and not {}",
+            file.name, other.version, file.old.version
+        )));
+    }
+    let side = Side::BOTH
+        .into_iter()
+        .find(|side| packages.iter().all(|package| package.is_whole && has(package, *side)));
+    Ok(side.map_or(Installed::Between, Installed::Version))
+}
+
+fn files(installation: &Installation<'_>, packages: &[Package], side: Side) -> Vec<PathBuf> {
+    packages.iter().map(|package| installation.staged(package.index, side)).collect()
+}
+
+/// Refuses an update that would change other packages, for which it has no way back.
+pub(super) fn check(installation: &Installation<'_>, timeout: Duration) -> Result<(), String> {
+    let (update, packages) = (installation.update(), packages(installation.update())?);
+    if let Some(held) = packages.iter().find(|package| package.is_held) {
+        return Err(format!(
+            "{0} is on hold; `apt-mark unhold {0}` allows the update",
+            update.files[held.index].name
+        ));
+    }
+    let mut simulation = tool("apt-get");
+    simulation.args(["--simulate", "--allow-downgrades", "--no-install-recommends", "install"]);
+    simulation.args(files(installation, &packages, Side::New));
+    let plan = command::succeed(&mut simulation, timeout, Leftovers::Kill)
+        .map_err(|why| format!("`apt-get --simulate` {why}"))?;
+    let plan = plan.stdout.text();
+    let changed = plan.lines().filter_map(|line| {
+        line.strip_prefix("Inst ").or(line.strip_prefix("Remv "))?.split([' ', ':']).next()
+    });
+    let is_own = |name: &str| packages.iter().any(|package| update.files[package.index].name == name);
+    let others: Vec<String> = changed.filter(|name| !is_own(name)).map(str::to_owned).collect();
+    if others.is_empty() {
+        return Ok(());
+    }
+    Err(format!(
+        "the update would also change {}; do that first, or put it into the update",
+        listed(&others, 6)
+    ))
+}
+
+pub(super) fn await_locks(timeout: Duration) -> Result<(), String> {
+    let directory = std::env::var_os("DPKG_ADMINDIR").map_or_else(|| "/var/lib/dpkg".into(), PathBuf::from);
+    let holder = |name: &str| {
+        let mut lock =
+            libc::flock { l_type: libc::F_WRLCK as _, l_whence: 0, l_start: 0, l_len: 0, l_pid: 0 };
+        fcntl(File::open(directory.join(name)).ok()?, FcntlArg::F_GETLK(&mut lock)).ok()?;
+        (i32::from(lock.l_type) != libc::F_UNLCK).then_some(lock.l_pid)
+    };
+    let begun = Instant::now();
+    while let Some(pid) = holder("lock-frontend").or_else(|| holder("lock")) {
+        if begun.elapsed() >= timeout {
+            return Err(format!(
+                "process {pid} ({}) has held the lock of dpkg for {timeout:?}",
+                suture_os::process::name(pid)
+            ));
+        }
+        std::thread::sleep(LOCK_POLL);
+    }
+    Ok(())
+}
+
+pub(super) fn install(installation: &Installation<'_>, side: Side, timeout: Duration) -> Result<(), String> {
+    let mut dpkg = tool("dpkg");
+    // Settings that somebody has changed stay as they are.
+    dpkg.args(["--install", "--auto-deconfigure", "--force-confdef", "--force-confold", "--"]);
+    dpkg.args(files(installation, &packages(installation.update())?, side));
+    command::succeed(&mut dpkg, timeout, Leftovers::Keep).map(drop).map_err(|why| format!("`dpkg` {why}"))
+}
