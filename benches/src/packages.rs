@@ -1,9 +1,10 @@
-//! Which daemons of the distribution can be patched as shipped, and whether their last security
-//! update goes live.
+//! Which daemons of the distribution can be patched as shipped, and which vulnerabilities of their
+//! last security update go live.
 //!
 //! Each package is taken in the newest version whose source the archives have, and its twin is
 //! proven. Archives don't keep older versions, so the version before the update is made by taking
-//! the update's patches out. Then `suture diff` compares each changed file in the direction of the fix.
+//! the update's patches out. The search of `suture build` then chooses the parts to try, and
+//! `suture diff` compares each changed file in the direction of the fix.
 
 mod update;
 
@@ -14,10 +15,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
-use suture_builder::{BuildError, Fix, Origins, PackageError, PackageFile, PackageOrder};
+use suture_builder::series::{Part, Split, State, Trial};
+use suture_builder::{BuildError, Fix, Origins, PackageError, PackageFile, PackageOrder, Pair};
 
 use crate::Failure;
-use update::Update;
+use update::{Undone, Update};
 
 /// A package, its source, and the file that is patched.
 const PACKAGES: [[&str; 3]; 20] = [
@@ -48,13 +50,14 @@ pub(crate) fn measure(suture: &Path, directory: &Path, chosen: &[String]) -> Res
     fs::create_dir_all(directory)?;
     let directory = &directory.canonicalize()?;
     println!(
-        "| package | version | twin | last security update | goes live |\n| --- | --- | --- | --- | --- |"
+        "| package | version | twin | last security update | live | needs a restart | not in it | builds |\n{}|",
+        "| --- ".repeat(8)
     );
     for [package, source, file] in PACKAGES {
         if chosen.is_empty() || chosen.iter().any(|name| name == package) {
             let daemon = PackageFile { package: package.to_owned(), file: file.into() };
-            let cells =
-                row(suture, directory, source, &daemon).unwrap_or_else(|failure| format!("| {failure} | |"));
+            let cells = row(suture, directory, source, &daemon)
+                .unwrap_or_else(|failure| format!("| {failure} | | | | |"));
             println!("| {package} | {} |", cells.replace('\n', " "));
         }
     }
@@ -69,30 +72,29 @@ fn row(suture: &Path, directory: &Path, source: &str, daemon: &PackageFile) -> R
     let version = changelog.split(['(', ')']).nth(1).ok_or("the changelog has no version")?;
     let work = directory.join("builds").join(source);
     fs::create_dir_all(&work)?;
-    let trial = Trial { suture, cache: &directory.join("cache"), work: &work, version };
+    let trial = Builds { suture, cache: &directory.join("cache"), work: &work, version };
     let twin = match trial.build(daemon, |order| suture_builder::prepare_package(order, &mut |_| {}))? {
         Ok(shipped) if shipped.accepted.is_empty() => "identical".to_owned(),
         Ok(shipped) => format!("except `{}`", shipped.accepted.join("`, `")),
-        Err(error) => return Ok(format!("{version} | no: {error} | |")),
+        Err(error) => return Ok(format!("{version} | no: {error} | | | | |")),
     };
     let Some(update) = Update::last(&tree, &changelog)? else {
-        return Ok(format!("{version} | {twin} | came as a new upstream version | not measured"));
+        return Ok(format!("{version} | {twin} | came as a new upstream version | | | |"));
     };
-    let patch = work.join("undo.patch");
-    fs::write(&patch, update.undo(&tree)?)?;
-    let verdict = trial.verdict(daemon, &patch).unwrap_or_else(|failure| format!("no: {failure}"));
+    let verdict =
+        trial.verdict(daemon, &update.undo(&tree)?).unwrap_or_else(|failure| format!("{failure} | | |"));
     Ok(format!("{version} | {twin} | {update} | {verdict}"))
 }
 
 /// The builds of one source package.
-struct Trial<'a> {
+struct Builds<'a> {
     suture: &'a Path,
     cache: &'a Path,
     work: &'a Path,
     version: &'a str,
 }
 
-impl Trial<'_> {
+impl Builds<'_> {
     /// Runs `build` for a file. Differences of the twin that have names are accepted.
     fn build<T>(
         &self,
@@ -117,46 +119,95 @@ impl Trial<'_> {
         })
     }
 
-    /// Compares the daemon, and each library and module of its package that the update changes.
-    fn verdict(&self, daemon: &PackageFile, undo: &Path) -> Result<String, Failure> {
-        let undo = &fs::read(undo)?;
-        let pair = |file: &PackageFile| {
-            self.build(file, |order| suture_builder::build_package(order, Fix::Patch(undo), &mut |_| {}))
-        };
-        let (mut files, others) = match pair(daemon)? {
+    fn pair(&self, file: &PackageFile, fix: &[u8]) -> Result<Result<Pair, BuildError>, Failure> {
+        self.build(file, |order| suture_builder::build_package(order, Fix::Patch(fix), &mut |_| {}))
+    }
+
+    /// The daemon, and each library and module of its package, if the update changes them.
+    fn changed(&self, daemon: &PackageFile, undo: &[u8]) -> Result<Vec<PackageFile>, Failure> {
+        let (mut files, others) = match self.pair(daemon, undo)? {
             Ok(pair) => (vec![daemon.clone()], pair.provenance.package.ok_or("no package")?.also_changed),
             Err(BuildError::Package(PackageError::Unchanged { others, .. })) => (Vec::new(), others),
             Err(error) => return Err(error.into()),
         };
-        let is_loaded = |other: &PackageFile| {
-            other.package == daemon.package && other.file.to_string_lossy().contains(".so")
-        };
+        let is_loaded = |other: &PackageFile| other.package == daemon.package && other.is_library();
         files.extend(others.into_iter().filter(is_loaded));
-        let (mut functions, mut refusals) = (0, BTreeSet::new());
-        for file in &files {
-            let pair = pair(file)??;
-            let name = file.file.file_name().unwrap_or_default().to_string_lossy();
-            let [before, after] = ["before", "after"].map(|which| self.work.join(format!("{name}.{which}")));
-            fs::write(&before, pair.new)?;
-            fs::write(&after, pair.old)?;
-            let mut diff = Command::new(self.suture);
-            let output =
-                diff.args(["--json", "diff", "--old"]).arg(before).arg("--new").arg(after).output()?;
-            let report: Value = serde_json::from_slice(&output.stdout)?;
-            functions += report["changed"].as_array().ok_or_else(|| report["error"].to_string())?.len();
-            let found = report["refusals"].as_array().into_iter().flatten();
-            refusals.extend(
-                found.map(|refusal| format!("`{}` ({})", text(&refusal["code"]), text(&refusal["symbol"]))),
-            );
+        Ok(files)
+    }
+
+    fn verdict(&self, daemon: &PackageFile, undone: &Undone) -> Result<String, Failure> {
+        let undo = undone.leaving(&Part::new())?;
+        let files = self.changed(daemon, &undo)?;
+        let whole = self.trial(&files, &undo, None)?;
+        let mut builds = 1;
+        let split = undone.series.split(&undone.series.needs()?, &whole, &mut |part| {
+            builds += 1;
+            undone.leaving(part).map_or(Ok(Trial::Unbuildable), |fix| self.trial(&files, &undo, Some(&fix)))
+        })?;
+        Ok(format!("{} | {builds}", cells(&split)))
+    }
+
+    /// Compares the build before the update with the one that `fix` makes, or else with the shipped one.
+    fn trial(&self, files: &[PackageFile], undo: &[u8], fix: Option<&[u8]>) -> Result<Trial, Failure> {
+        let mut reports = Vec::new();
+        for file in files {
+            let Pair { old: shipped, new: before, .. } = self.pair(file, undo)??;
+            let after = match fix.map(|fix| self.pair(file, fix)).transpose()? {
+                Some(Ok(pair)) => pair.new,
+                None | Some(Err(BuildError::Package(PackageError::Unchanged { .. }))) => shipped,
+                Some(Err(BuildError::CommandFailed { .. })) => return Ok(Trial::Unbuildable),
+                Some(Err(error)) => return Err(error.into()),
+            };
+            if before != after {
+                reports.push(self.compare(&before, &after)?);
+            }
         }
-        let first: Vec<&str> = refusals.iter().take(3).map(String::as_str).collect();
-        Ok(match (files.len(), refusals.len()) {
-            (0, _) => "changes nothing in this daemon".to_owned(),
-            (_, 0) => format!("yes; functions: {functions}"),
-            (_, 1..=3) => format!("no: {}", first.join(", ")),
-            (_, count) => format!("no: {} and {} more", first.join(", "), count - first.len()),
+        let all =
+            |key: &'static str| reports.iter().filter_map(move |report| report[key].as_array()).flatten();
+        let refusals: Vec<_> = all("refusals").filter(|refusal| refusal["code"] != "no-difference").collect();
+        let place =
+            |refusal: &&Value| (text(&refusal["file"]).to_owned(), text(&refusal["symbol"]).to_owned());
+        let files: BTreeSet<_> =
+            all("changed").chain(all("new")).map(|function| text(&function["file"]).to_owned()).collect();
+        Ok(match refusals.first() {
+            Some(first) => Trial::Refused {
+                why: format!("`{}`, {}", text(&first["code"]), text(&first["symbol"])),
+                places: refusals.iter().map(place).collect(),
+            },
+            None if reports.iter().all(|report| report["verdict"] != "hot") => Trial::Same,
+            None => Trial::Live { files, changes_library: false },
         })
     }
+
+    fn compare(&self, before: &[u8], after: &[u8]) -> Result<Value, Failure> {
+        let (old, new) = (self.work.join("before"), self.work.join("after"));
+        fs::write(&old, before)?;
+        fs::write(&new, after)?;
+        let mut diff = Command::new(self.suture);
+        let output = diff.args(["--json", "diff", "--old"]).arg(old).arg("--new").arg(new).output()?;
+        let report: Value = serde_json::from_slice(&output.stdout)?;
+        if report["refusals"].is_array() { Ok(report) } else { Err(report["error"].to_string().into()) }
+    }
+}
+
+/// How many CVEs go live, which need a restart and why, and how many aren't in the program.
+fn cells(split: &Split) -> String {
+    let named = split.verdicts.iter().any(|verdict| verdict.id.is_some());
+    // Where no patch names its CVE, each patch stands for one.
+    let counted = split.verdicts.iter().filter(|verdict| verdict.id.is_some() == named);
+    let those = |state| counted.clone().filter(move |verdict| verdict.state == state);
+    let restarts: Vec<_> = those(State::NeedsRestart)
+        .map(|verdict| {
+            let name = verdict.id.clone().unwrap_or_else(|| verdict.patches.concat());
+            format!("{name} ({})", verdict.why.as_deref().unwrap_or_default())
+        })
+        .collect();
+    format!(
+        "{} | {} | {}",
+        those(State::Live).count(),
+        restarts.join(", "),
+        those(State::NotInProgram).count()
+    )
 }
 
 fn text(value: &Value) -> &str {

@@ -145,8 +145,8 @@ impl Demo<'_> {
     /// Prints each change until the rollout ends.
     fn follow(&self, name: &str, mut approve: bool) -> Result<Value, Failure> {
         let (mut status, mut told, begun) = (Value::Null, String::new(), Instant::now());
-        let patience = if self.manual { Duration::MAX } else { WAIT_MAX };
-        let ended = self.site.until("the end of the rollout", patience, || {
+        let timeout = if self.manual { Duration::MAX } else { WAIT_MAX };
+        let ended = self.site.until("the end of the rollout", timeout, || {
             status = self.site.json(&format!("rollout status {name} --key cora"))?;
             let state = status["state"].as_str().ok_or("the status has no state")?;
             let line =

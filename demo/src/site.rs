@@ -131,7 +131,7 @@ impl Site {
     pub(crate) fn until(
         &self,
         what: &str,
-        patience: Duration,
+        timeout: Duration,
         mut holds: impl FnMut() -> Result<bool, Failure>,
     ) -> Result<(), Failure> {
         let begun = Instant::now();
@@ -144,7 +144,7 @@ impl Site {
             if holds()? {
                 return Ok(());
             }
-            if begun.elapsed() > patience {
+            if begun.elapsed() > timeout {
                 let daemons = self.daemons.borrow();
                 let words: String = daemons.iter().map(|(name, _)| last_words(&self.log(name))).collect();
                 return Err(format!("{what} did not come{words}").into());

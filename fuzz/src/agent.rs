@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use suture_agent::member::{Duties, Event, Member};
+use suture_agent::member::{Assignments, Event, Member};
 use suture_agent::{Agent, Settings, Source};
 
 /// Settings with a server never allow unverified bundles. Stored orders name no paths, and can be resumed.
@@ -18,11 +18,11 @@ pub fn texts(bytes: &[u8]) {
         assert!(digest.bytes().all(|byte| byte.is_ascii_hexdigit()));
         true
     };
-    if let Ok(duties) = Duties::parse(&text, "fleet", is_on) {
+    if let Ok(assignments) = Assignments::parse(&text, "fleet", is_on) {
         let mut agent = Agent::default();
-        let mut member = Member::new(duties, &mut agent);
+        let mut member = Member::new(assignments, &mut agent);
         member.step(&mut agent, Event::Surveyed, Duration::ZERO);
         assert!(member.report(&agent).is_some());
-        assert!(Duties::parse(&member.duties().to_json(), "fleet", is_on).is_ok());
+        assert!(Assignments::parse(&member.assignments().to_json(), "fleet", is_on).is_ok());
     }
 }

@@ -196,6 +196,17 @@ pub fn bundle_read(file: &[u8]) {
     }
 }
 
+/// Any bytes are a full update in its one spelling, or are refused in one line.
+///
+/// # Panics
+/// If they aren't.
+pub fn update_read(file: &[u8]) {
+    match suture_bundle::update::Update::unpack(file) {
+        Ok((update, contents)) => assert_eq!(update.write(&contents).as_deref(), Ok(file)),
+        Err(error) => check_sentence(&error.to_string()),
+    }
+}
+
 /// Any text is a rehearsal file, or is refused in one line.
 pub fn rehearsal_read(text: &[u8]) {
     if let Err(why) = suture_rehearsal::Settings::parse(&String::from_utf8_lossy(text)) {

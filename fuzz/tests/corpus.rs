@@ -161,6 +161,11 @@ fn trust_root() {
 }
 
 #[test]
+fn update_read() {
+    check("update_read", suture_fuzz::update_read);
+}
+
+#[test]
 fn bundle_read() {
     check("bundle_read", suture_fuzz::bundle_read);
 }

@@ -6,6 +6,9 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use suture_builder::BuildError;
+use suture_builder::series::{Part, Series, cves};
+
 use super::done;
 use crate::Failure;
 
@@ -54,44 +57,50 @@ impl Update {
         Ok(Some(Self { vulnerabilities, series }))
     }
 
-    /// A diff from the source with all patches to the source before the update. Later patches that
-    /// don't apply without the update go with it.
-    pub(super) fn undo(&self, tree: &Path) -> Result<Vec<u8>, Failure> {
+    /// Takes the update out of the source. Later patches that don't apply without it go with it.
+    pub(super) fn undo(&self, tree: &Path) -> Result<Undone, Failure> {
         let work = tempfile::tempdir()?;
-        for side in ["a", "b"] {
-            done(Command::new("cp").arg("-a").arg(tree).arg(work.path().join(side)))?;
+        let [shipped, before] = ["a", "b"].map(|side| work.path().join(side));
+        for side in [&shipped, &before] {
+            done(Command::new("cp").arg("-a").arg(tree).arg(side))?;
         }
+        let mut patches = vec![work.path().join("undo.patch")];
         for (name, belongs) in &self.series {
-            let apply = |side: &str, more: &[&str]| {
+            let patch = tree.join("debian/patches").join(name);
+            let apply = |side: &Path, more: &[&str]| {
                 let mut command = Command::new("patch");
                 command.args(["--strip=1", "--forward", "--batch", "--no-backup-if-mismatch"]).args(more);
-                done(
-                    command
-                        .arg("--input")
-                        .arg(tree.join("debian/patches").join(name))
-                        .current_dir(work.path().join(side)),
-                )
+                done(command.arg("--input").arg(&patch).current_dir(side))
             };
-            apply("a", &[])?;
-            if !belongs && apply("b", &["--dry-run"]).is_ok() {
-                apply("b", &[])?;
+            apply(&shipped, &[])?;
+            if !belongs && apply(&before, &["--dry-run"]).is_ok() {
+                apply(&before, &[])?;
+            } else {
+                patches.push(patch);
             }
         }
-        // Equal time stamps give the same diff each time, so the cache has its build.
-        done(Command::new("find").arg(work.path()).args([
-            "-exec",
-            "touch",
-            "-h",
-            "-d",
-            "2000-01-01",
-            "{}",
-            "+",
-        ]))?;
-        Ok(Command::new("diff")
-            .args(["-ruN", "--no-dereference", "a", "b"])
-            .current_dir(work.path())
-            .output()?
-            .stdout)
+        let mut diff = Command::new("diff");
+        let undo = diff.args(["-ruN", "--no-dereference", "a", "b"]).current_dir(work.path()).output()?;
+        fs::write(&patches[0], undo.stdout)?;
+        Ok(Undone {
+            series: Series::of_files(&before, &patches[1..])?,
+            from_shipped: Series::of_files(&shipped, &patches)?,
+        })
+    }
+}
+
+/// A source without its last update.
+pub(super) struct Undone {
+    /// The patches of the update.
+    pub(super) series: Series,
+    /// The diff that takes them out of the shipped source, and then the same patches.
+    from_shipped: Series,
+}
+
+impl Undone {
+    /// A diff from the shipped source to the one that has only this part of the update.
+    pub(super) fn leaving(&self, part: &Part) -> Result<Vec<u8>, BuildError> {
+        self.from_shipped.fix(&part.iter().map(|at| at + 1).chain([0]).collect())
     }
 }
 
@@ -103,14 +112,4 @@ impl fmt::Display for Update {
             count => write!(f, " and {} more", count - 1),
         }
     }
-}
-
-/// The CVE ids in a text.
-fn cves(text: &str) -> BTreeSet<String> {
-    let id = |rest: &str| {
-        let mut numbers = rest.split(|c: char| !c.is_ascii_digit());
-        let (year, number) = (numbers.next()?, numbers.next()?);
-        (year.len() == 4 && number.len() >= 4).then(|| format!("CVE-{year}-{number}"))
-    };
-    text.to_uppercase().split("CVE-").skip(1).filter_map(id).collect()
 }

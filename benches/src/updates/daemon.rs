@@ -12,7 +12,7 @@ use crate::Failure;
 
 /// The rounds that each thread must do before a probe, and the time after which it counts as stuck.
 const ROUNDS: u64 = 100;
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(super) struct Daemon {
     child: Child,
@@ -23,7 +23,7 @@ impl Daemon {
     /// Its panics go to `daemon.log` beside the program.
     pub(super) fn start(program: &Path) -> Result<Self, Failure> {
         let (near, far) = UnixStream::pair()?;
-        near.set_read_timeout(Some(PATIENCE))?;
+        near.set_read_timeout(Some(TIMEOUT))?;
         let log = File::options().create(true).append(true).open(program.with_extension("log"))?;
         let mut command = Command::new(program);
         command.env("RUST_BACKTRACE", "0").stdin(OwnedFd::from(far.try_clone()?)).stdout(OwnedFd::from(far));
@@ -38,7 +38,7 @@ impl Daemon {
     pub(super) fn probe(&mut self) -> Result<String, Failure> {
         let (first, begun) = (self.ask("rounds")?.parse::<u64>()?, Instant::now());
         while self.ask("rounds")?.parse::<u64>()? < first + ROUNDS {
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > TIMEOUT {
                 return Err("the work has stopped".into());
             }
             std::thread::sleep(Duration::from_millis(20));

@@ -275,7 +275,7 @@ impl Driver {
                 self.remember();
             }
             if self.problems.has("orders") {
-                self.store_duties();
+                self.store_assignments();
             }
         }
         let lost: Vec<_> = self.gone.extract_if(.., |_, until| *until <= now).collect();

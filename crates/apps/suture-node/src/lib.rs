@@ -12,11 +12,11 @@
 //! a crash there does not take the agent down. In a fleet, the threads of `link` talk to the server.
 #![forbid(unsafe_code)]
 
+mod assignments;
 mod catalog;
 mod control;
 mod data;
 mod driver;
-mod duties;
 mod exits;
 mod inputs;
 mod inventory;

@@ -163,12 +163,12 @@ fn bundle(file: &Path, request: &Prepare) -> Bundle {
                 verdict: refused(&failure),
                 data: DataBoundary::default(),
                 method: suture_patch::Method::Live,
-                road: SwitchOn::default(),
+                switch_on: SwitchOn::default(),
             };
         }
     };
-    let (verdict, road) = match switch_on(&patch, file, &request.trust) {
-        Ok(road) => (Verdict::Allowed, road),
+    let (verdict, switch_on) = match switch_on(&patch, file, &request.trust) {
+        Ok(way) => (Verdict::Allowed, way),
         Err(failure) => (refused(&failure), SwitchOn::default()),
     };
     let deltas = patch.fix().parts.into_iter().map(|part| {
@@ -181,7 +181,7 @@ fn bundle(file: &Path, request: &Prepare) -> Bundle {
         deltas: deltas.collect(),
         data,
         verdict,
-        road,
+        switch_on,
         method: patch.method,
     }
 }

@@ -320,7 +320,7 @@ pub(crate) struct ApplyArgs {
     pub(crate) target: TargetArgs,
 
     #[command(flatten)]
-    pub(crate) patience: StopArgs,
+    pub(crate) stop: StopArgs,
 
     /// Put the patch into the process but leave it off; `suture toggle FILE enable` switches it on
     #[arg(long)]
@@ -357,7 +357,7 @@ pub(crate) struct ToggleArgs {
     pub(crate) target: TargetArgs,
 
     #[command(flatten)]
-    pub(crate) patience: StopArgs,
+    pub(crate) stop: StopArgs,
 }
 
 /// Remove a patch from running processes, or all their patches
@@ -374,7 +374,7 @@ pub(crate) struct RevertArgs {
     pub(crate) target: TargetArgs,
 
     #[command(flatten)]
-    pub(crate) patience: StopArgs,
+    pub(crate) stop: StopArgs,
 }
 
 /// Who is trusted.
@@ -415,7 +415,7 @@ pub(crate) struct TargetArgs {
 #[derive(Debug, Args)]
 pub(crate) struct StopArgs {
     /// How long to try while a thread is in the way, such as 500ms, 10s or 1m30s; 0 tries once
-    #[arg(long = "timeout", visible_alias = "deadline", value_name = "TIME", default_value = "10s", value_parser = duration::patience)]
+    #[arg(long = "timeout", visible_alias = "deadline", value_name = "TIME", default_value = "10s", value_parser = duration::timeout)]
     pub(crate) deadline: Duration,
 
     /// Stop every thread, even where blocked threads could be left alone

@@ -33,7 +33,6 @@ mod report;
 mod reproduce;
 mod revert;
 mod rollout;
-mod secrets;
 mod server;
 mod sign;
 mod sim;
@@ -53,7 +52,11 @@ use crate::exit::Exit;
 
 /// The trust directory and the case with which a patch is authorized.
 fn terms(args: &TrustArgs) -> Terms<'_> {
-    let case = args.case.as_ref().map(|id| CaseQuery { id, cases: &args.cases, read: case::for_rules });
+    let case = args.case.as_ref().map(|id| CaseQuery {
+        id,
+        cases: &args.cases,
+        read: suture_host::cases::for_rules,
+    });
     Terms { trust: args.trust.as_deref(), case }
 }
 

@@ -141,6 +141,16 @@ pub struct Closed {
     pub kind: &'static str,
 }
 
+impl Closed {
+    /// The file, with the member if it is an archive.
+    pub fn location(&self) -> String {
+        match &self.member {
+            None => self.file.clone(),
+            Some(member) => format!("{} ({member} in it)", self.file),
+        }
+    }
+}
+
 /// A scanner for the terms derived from [`Secrets`].
 #[derive(Debug, Clone)]
 pub struct Watch {

@@ -22,8 +22,8 @@ pub struct Bundle {
     #[serde(default)]
     pub data: DataBoundary,
     /// How a server may switch it on. Only agents in a fleet read it.
-    #[serde(default)]
-    pub road: SwitchOn,
+    #[serde(default, rename = "road")]
+    pub switch_on: SwitchOn,
     /// How it gets into a service. Each delta of a full update stands for a file that it replaces.
     #[serde(default, skip_serializing_if = "Method::is_live")]
     pub method: Method,
@@ -343,7 +343,7 @@ mod tests {
             verdict: Verdict::Allowed,
             data: DataBoundary::default(),
             method: Method::Live,
-            road: SwitchOn::Stages,
+            switch_on: SwitchOn::Stages,
         };
         let names =
             ["fix-2.bundle", "fix-02a.bundle", "fix-10.bundle", "fix-2026-9.bundle", "fix-2026-12.bundle"];

@@ -12,7 +12,7 @@
 
 mod activation;
 mod arming;
-mod duty;
+mod assignment;
 mod groups;
 mod hand_over;
 mod inventory;
@@ -26,8 +26,8 @@ use std::time::Duration;
 use suture_fleet_api::node::{Directive, PatchReport};
 use suture_rollout::{Generation, Membership};
 
-pub use self::duty::{Duties, bundle_file};
-use self::duty::{HandOverState, Phase, Rescue};
+pub use self::assignment::{Assignments, bundle_file};
+use self::assignment::{HandOverState, Phase, Rescue};
 use self::groups::Groups;
 pub use self::inventory::Inspected;
 pub use self::messages::{
@@ -43,10 +43,10 @@ use crate::signers::Signers;
 /// The step machine around an [`Agent`] in a fleet.
 #[derive(Debug)]
 pub struct Member {
-    duties: Duties,
-    /// Whether the duties have changed since the last [`Task::Store`].
+    assignments: Assignments,
+    /// Whether the assignments have changed since the last [`Task::Store`].
     is_dirty: bool,
-    /// Why the duties couldn't be stored.
+    /// Why the assignments couldn't be stored.
     unstored: Option<String>,
     has_surveyed: bool,
     signers: Result<Signers, String>,
@@ -60,10 +60,10 @@ pub struct Member {
 }
 
 impl Member {
-    /// Resumes the stored `duties`. From now on, the agent gets its inputs through [`Self::step`].
-    pub fn new(duties: Duties, agent: &mut Agent) -> Self {
+    /// Resumes the stored `assignments`. From now on, the agent gets its inputs through [`Self::step`].
+    pub fn new(assignments: Assignments, agent: &mut Agent) -> Self {
         let member = Self {
-            duties,
+            assignments,
             is_dirty: false,
             unstored: None,
             has_surveyed: false,
@@ -73,19 +73,19 @@ impl Member {
             handing_over: None,
             restarts: 0,
         };
-        agent.catalog = member.duties.catalog();
+        agent.catalog = member.assignments.catalog();
         member.direct(agent);
         member
     }
 
     /// The state to keep across restarts.
-    pub fn duties(&self) -> &Duties {
-        &self.duties
+    pub fn assignments(&self) -> &Assignments {
+        &self.assignments
     }
 
     /// The directive that lets the bundle with this digest go on, for the worker to check again.
     pub fn directive(&self, bundle: &str) -> Option<&Directive> {
-        self.duties.list.iter().find(|duty| duty.files.bundle == bundle)?.arming.signed.as_ref()
+        self.assignments.list.iter().find(|assigned| assigned.files.bundle == bundle)?.arming.signed.as_ref()
     }
 
     /// Handles one event. The caller executes the tasks in their order.
@@ -124,8 +124,9 @@ impl Member {
 
     /// When a tick is due if nothing happens before.
     pub fn wake(&self, now: Duration) -> Option<Duration> {
-        let jobs = self.duties.list.iter().map(|duty| duty.work.not_before).filter(|time| *time > now);
-        let rounds = self.duties.list.iter().filter_map(|duty| duty.arming.next);
+        let jobs =
+            self.assignments.list.iter().map(|assigned| assigned.work.not_before).filter(|time| *time > now);
+        let rounds = self.assignments.list.iter().filter_map(|assigned| assigned.arming.next);
         jobs.chain(rounds).chain(self.groups.wake()).min()
     }
 
@@ -136,16 +137,17 @@ impl Member {
 
     /// The state of each patch. There is none before the processes have been looked at.
     pub fn report(&self, agent: &Agent) -> Option<Vec<PatchReport>> {
-        let is_listed =
-            |name: &str| self.duties.list.iter().any(|duty| duty.is_listed && duty.rollout == name);
-        let views = self
-            .views(agent)
-            .filter(|View { duty, .. }| duty.is_listed || duty.is_live() && !is_listed(&duty.rollout));
+        let is_listed = |name: &str| {
+            self.assignments.list.iter().any(|assigned| assigned.is_listed && assigned.rollout == name)
+        };
+        let views = self.views(agent).filter(|View { assigned, .. }| {
+            assigned.is_listed || assigned.is_live() && !is_listed(&assigned.rollout)
+        });
         self.has_surveyed.then(|| views.map(View::report).collect())
     }
 
     fn views<'a>(&'a self, agent: &'a Agent) -> impl Iterator<Item = View<'a>> {
-        self.duties.list.iter().map(move |duty| View { member: self, agent, duty })
+        self.assignments.list.iter().map(move |assigned| View { member: self, agent, assigned })
     }
 
     fn direct(&self, agent: &mut Agent) -> bool {
@@ -158,31 +160,31 @@ impl Member {
     fn take(&mut self, agent: &mut Agent, event: Event, now: Duration, tasks: &mut Vec<Task>) -> Input {
         match event {
             Event::Desired(assignments) => {
-                let before = self.duties.to_json();
-                tasks.extend(self.duties.assign(&assignments).map(warning));
+                let before = self.assignments.to_json();
+                tasks.extend(self.assignments.assign(&assignments).map(warning));
                 self.verify_directives();
-                self.is_dirty |= before != self.duties.to_json();
-                agent.catalog = self.duties.catalog();
+                self.is_dirty |= before != self.assignments.to_json();
+                agent.catalog = self.assignments.catalog();
             }
             Event::Trust(signers) => {
-                let before = self.duties.to_json();
+                let before = self.assignments.to_json();
                 self.signers = signers;
                 self.verify_directives();
-                self.is_dirty |= before != self.duties.to_json();
+                self.is_dirty |= before != self.assignments.to_json();
             }
             Event::Local(Input::Catalog(bundles)) => {
-                self.duties.describe(&bundles);
-                let catalog = self.duties.catalog();
+                self.assignments.describe(&bundles);
+                let catalog = self.assignments.catalog();
                 self.is_dirty |= agent.catalog != catalog;
                 agent.catalog = catalog;
             }
             Event::Local(Input::Retry(name)) => {
-                for duty in &mut self.duties.list {
-                    if duty.described.as_ref().is_some_and(|bundle| bundle.is_called(&name)) {
-                        duty.work.not_before = now;
-                        self.is_dirty |= duty.harm.take().is_some();
-                        if matches!(duty.hand_over, HandOverState::Failed(_)) {
-                            (duty.hand_over, self.is_dirty) = (HandOverState::Due, true);
+                for assigned in &mut self.assignments.list {
+                    if assigned.described.as_ref().is_some_and(|bundle| bundle.is_called(&name)) {
+                        assigned.work.not_before = now;
+                        self.is_dirty |= assigned.harm.take().is_some();
+                        if matches!(assigned.hand_over, HandOverState::Failed(_)) {
+                            (assigned.hand_over, self.is_dirty) = (HandOverState::Due, true);
                         }
                     }
                 }
@@ -201,14 +203,14 @@ impl Member {
             Event::HandedOver(result) => self.take_hand_over(result, tasks),
             Event::Answered(bundle, answers) => self.take_answers(&bundle, &answers, now),
             Event::Fetched(files, result) => {
-                if let Some(duty) = self.duties.get(&files.bundle) {
-                    duty.work.fetched = Some((files.statements, result));
+                if let Some(assigned) = self.assignments.get(&files.bundle) {
+                    assigned.work.fetched = Some((files.statements, result));
                 }
             }
             Event::Stored(result) => {
                 self.unstored = result.err();
-                for duty in &mut self.duties.list {
-                    duty.work.awaits_store &= self.unstored.is_some();
+                for assigned in &mut self.assignments.list {
+                    assigned.work.awaits_store &= self.unstored.is_some();
                 }
             }
             Event::Paused { order, micros } => self.take_pause(agent, order, micros),
@@ -222,28 +224,30 @@ impl Member {
 
     fn verify_directives(&mut self) {
         let signers = self.signers.as_ref().map_err(String::as_str);
-        for duty in self.duties.list.iter_mut().filter(|duty| duty.is_live()) {
-            duty.arming.verify(signers, &duty.files.bundle, duty.phase == Phase::Idle);
+        for assigned in self.assignments.list.iter_mut().filter(|assigned| assigned.is_live()) {
+            assigned.arming.verify(signers, &assigned.files.bundle, assigned.phase == Phase::Idle);
         }
     }
 
     fn take_pause(&mut self, agent: &Agent, order: u64, micros: u32) {
         let Some(order) = agent.orders.get(&order) else { return };
         let replaces = matches!(order.goal, Goal::Apply { replace: true, .. });
-        for duty in self.duties.list.iter_mut().filter(|duty| !duty.is_finished()) {
-            if duty.files.bundle == order.bundle || replaces && !duty.is_ordered_on() {
-                duty.current.pause_us = duty.current.pause_us.max(Some(micros));
+        for assigned in self.assignments.list.iter_mut().filter(|assigned| !assigned.is_finished()) {
+            if assigned.files.bundle == order.bundle || replaces && !assigned.is_ordered_on() {
+                assigned.current.pause_us = assigned.current.pause_us.max(Some(micros));
             }
         }
     }
 
     fn take_harms(&mut self, agent: &mut Agent, tasks: &mut Vec<Task>) {
         for Harm { digest, why, is_new } in std::mem::take(&mut agent.harms) {
-            if let Some(duty) = self.duties.get(&digest).filter(|duty| is_new || duty.harm.is_none()) {
-                tasks.push(warning(format!("the patch of `{}` does harm: {why}", duty.rollout)));
-                duty.incidents = duty.incidents.saturating_add(1);
+            if let Some(assigned) =
+                self.assignments.get(&digest).filter(|assigned| is_new || assigned.harm.is_none())
+            {
+                tasks.push(warning(format!("the patch of `{}` does harm: {why}", assigned.rollout)));
+                assigned.incidents = assigned.incidents.saturating_add(1);
                 // The server tells incidents apart by their texts.
-                duty.harm = Some(match duty.incidents {
+                assigned.harm = Some(match assigned.incidents {
                     1 => why,
                     number => format!("incident {number}: {why}"),
                 });
@@ -255,11 +259,12 @@ impl Member {
     /// A rescue ends when each check has passed. From then on all failures count, also after a restart.
     fn watch_rescues(&mut self, agent: &mut Agent) {
         agent.rescues.clear();
-        for duty in self.duties.list.iter_mut().filter(|duty| duty.rescue == Rescue::Ordered) {
-            if agent.trials.get(&duty.files.bundle).is_some_and(Trial::has_recovered) {
-                (duty.rescue, self.is_dirty) = (Rescue::Over, true);
+        for assigned in self.assignments.list.iter_mut().filter(|assigned| assigned.rescue == Rescue::Ordered)
+        {
+            if agent.trials.get(&assigned.files.bundle).is_some_and(Trial::has_recovered) {
+                (assigned.rescue, self.is_dirty) = (Rescue::Over, true);
             } else {
-                agent.rescues.insert(duty.files.bundle.clone());
+                agent.rescues.insert(assigned.files.bundle.clone());
             }
         }
     }
@@ -267,16 +272,21 @@ impl Member {
     /// Notes what the present state of the processes means for the data.
     fn watch_data(&mut self, agent: &Agent) {
         // What a newer patch writes is not the fault of an older one.
-        for duty in self.duties.list.iter_mut().filter(|duty| !duty.is_proven && duty.is_ordered_on()) {
-            duty.is_proven = agent.blame(&duty.files.bundle) == Blame::NewerPatch;
+        for assigned in self
+            .assignments
+            .list
+            .iter_mut()
+            .filter(|assigned| !assigned.is_proven && assigned.is_ordered_on())
+        {
+            assigned.is_proven = agent.blame(&assigned.files.bundle) == Blame::NewerPatch;
         }
-        for duty in self.duties.list.iter_mut().filter(|duty| duty.work.has_never_run) {
-            let runs = duty
+        for assigned in self.assignments.list.iter_mut().filter(|assigned| assigned.work.has_never_run) {
+            let runs = assigned
                 .described
                 .iter()
                 .any(|bundle| agent.concerned(bundle).any(|known| bundle.runs_in(&known.process)));
-            let was_applied = agent.trials.get(&duty.files.bundle).is_some_and(Trial::is_watched);
-            duty.work.has_never_run = !runs && !was_applied && duty.harm.is_none();
+            let was_applied = agent.trials.get(&assigned.files.bundle).is_some_and(Trial::is_watched);
+            assigned.work.has_never_run = !runs && !was_applied && assigned.harm.is_none();
         }
     }
 }

@@ -22,5 +22,7 @@ pub const BUILT_IN: &[(&str, &str)] = scenarios! {
     "expired-approvals",
     "rollback-under-load",
     "restore-from-checkpoint",
+    "full-update",
+    "failing-update",
     "rule-activation",
 };

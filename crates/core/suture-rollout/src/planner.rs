@@ -95,7 +95,7 @@ pub(crate) fn review<'a>(
     pause: Option<Duration>,
 ) -> Review {
     let mut review = Review::default();
-    review.check_road(plan, targets, &groups);
+    review.check_switch_on(plan, targets, &groups);
     for group in groups {
         let declared = plan.groups.get(&group.name);
         let timeout = group.timeout.into_iter().chain(declared.and_then(|declared| declared.timeout)).min();
@@ -124,7 +124,12 @@ pub(crate) fn review<'a>(
 }
 
 impl Review {
-    fn check_road<'a>(&mut self, plan: &Plan, targets: impl Iterator<Item = &'a str>, groups: &[GroupFacts]) {
+    fn check_switch_on<'a>(
+        &mut self,
+        plan: &Plan,
+        targets: impl Iterator<Item = &'a str>,
+        groups: &[GroupFacts],
+    ) {
         let activated = plan.activation.as_ref().map(|activation| &activation.group);
         if plan.class == Class::Replicated && activated.is_none() && plan.method.is_live() {
             self.refusals.push("a `replicated` patch needs dark stages and an [activation]".to_owned());

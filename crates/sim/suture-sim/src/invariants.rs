@@ -57,7 +57,7 @@ impl Invariants {
                     if confirmed != Some(node) {
                         self.check_margin(truth, node, *order)?;
                     }
-                    self.check_road(truth, node, *order)?;
+                    self.check_switch_on(truth, node, *order)?;
                     if matches!(order.desired, Desired::On | Desired::Dark) && !self.book.is_active() {
                         self.check_forward(truth, node, *order)?;
                         forward.push(node);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use suture_agent::member::{Duties, Event, Member, Task};
+use suture_agent::member::{Assignments, Event, Member, Task};
 use suture_agent::{Agent, Effect, Input, Memory, Settings};
 
 use crate::people::{FLEET, SIGNERS};
@@ -14,7 +14,7 @@ pub(crate) const TASKS_MAX: usize = 1000;
 /// What outlives an agent.
 #[derive(Clone)]
 pub(crate) struct Disk {
-    duties: String,
+    assignments: String,
     /// The bundles that are ordered on.
     on: BTreeSet<String>,
     memory: Memory,
@@ -22,7 +22,11 @@ pub(crate) struct Disk {
 
 impl Default for Disk {
     fn default() -> Self {
-        Self { duties: Duties::new(FLEET).to_json(), on: BTreeSet::new(), memory: Memory::default() }
+        Self {
+            assignments: Assignments::new(FLEET).to_json(),
+            on: BTreeSet::new(),
+            memory: Memory::default(),
+        }
     }
 }
 
@@ -48,8 +52,8 @@ pub(crate) fn settings(more: &str) -> Settings {
 impl Running {
     pub(crate) fn start(disk: Disk, settings: &Settings) -> Self {
         let mut agent = Agent::new(disk.memory.clone());
-        let duties = Duties::parse(&disk.duties, FLEET, |bundle| disk.on.contains(bundle));
-        let member = Member::new(duties.expect("the agent reads what it wrote"), &mut agent);
+        let assignments = Assignments::parse(&disk.assignments, FLEET, |bundle| disk.on.contains(bundle));
+        let member = Member::new(assignments.expect("the agent reads what it wrote"), &mut agent);
         let mut running = Self { agent, member, disk, now: Duration::ZERO, tasks: [Task::Survey].into() };
         running.input(Input::Settings(settings.clone()));
         running.give(Event::Trust(Ok(SIGNERS.clone())));
@@ -65,9 +69,9 @@ impl Running {
         for task in self.member.step(&mut self.agent, event, self.now) {
             match task {
                 Task::Store => {
-                    let on = self.member.duties().bundles().filter(|(_, is_on)| *is_on);
+                    let on = self.member.assignments().bundles().filter(|(_, is_on)| *is_on);
                     self.disk.on = on.map(|(bundle, _)| bundle.to_owned()).collect();
-                    (self.disk.duties, has_stored) = (self.member.duties().to_json(), true);
+                    (self.disk.assignments, has_stored) = (self.member.assignments().to_json(), true);
                 }
                 Task::Local(Effect::Remember) => self.disk.memory = self.agent.memory().clone(),
                 Task::Survey if self.tasks.contains(&task) => {}

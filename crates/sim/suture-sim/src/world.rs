@@ -31,7 +31,7 @@ const SLOT: Millis = 100;
 /// network has a fault. That saves much time.
 const SMALL_NODES_MAX: usize = 100;
 /// How long an attended rollout may take after its last fault.
-const PATIENCE: Millis = 900 * SECOND;
+const TIMEOUT: Millis = 900 * SECOND;
 
 /// How a run ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -294,7 +294,7 @@ impl<'a> World<'a> {
         if let Some(horizon) = self.scenario.horizon {
             return Ok((self.truth.now >= horizon).then_some(End::Unfinished));
         }
-        Invariant::Liveness.require(self.truth.now < self.calm_from + PATIENCE, || stuck(rollout))?;
+        Invariant::Liveness.require(self.truth.now < self.calm_from + TIMEOUT, || stuck(rollout))?;
         Ok(None)
     }
 }

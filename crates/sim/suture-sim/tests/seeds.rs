@@ -35,6 +35,11 @@ fn assert_seeds_hold(thousands: u64) {
 }
 
 #[test]
+fn a_migration_whose_first_start_has_failed_is_not_rolled_back() {
+    assert_holds(&Sweep::of(4687..4688, None));
+}
+
+#[test]
 fn fleets_of_a_thousand_nodes_keep_all_invariants() {
     assert_holds(&Sweep::of(0..10, Some(1000)));
 }

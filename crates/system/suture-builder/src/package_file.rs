@@ -14,6 +14,13 @@ pub struct PackageFile {
     pub file: PathBuf,
 }
 
+impl PackageFile {
+    /// Whether its name is that of a shared library.
+    pub fn is_library(&self) -> bool {
+        self.file.file_name().is_some_and(|name| name.to_string_lossy().contains(".so"))
+    }
+}
+
 impl fmt::Display for PackageFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} ({})", self.file.display(), self.package)

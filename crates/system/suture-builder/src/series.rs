@@ -11,7 +11,7 @@ use std::time::Duration;
 use suture_os::command::{self, Leftovers, Run};
 use tempfile::TempDir;
 
-pub use self::search::{Split, State, Trial, Verdict};
+pub use self::search::{Split, State, Trial, Verdict, closed_and_open};
 use crate::error::BuildError;
 use crate::interrupt::Watch;
 use crate::{Stage, patch};
@@ -46,7 +46,7 @@ pub struct Series {
 }
 
 /// The ids of the CVEs in a text.
-pub(crate) fn cves(text: &str) -> BTreeSet<String> {
+pub fn cves(text: &str) -> BTreeSet<String> {
     let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
     let id = |rest: &str| {
         let (year, rest) = rest.split_once('-')?;

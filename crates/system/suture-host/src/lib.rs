@@ -11,10 +11,12 @@
 #![forbid(unsafe_code)]
 
 pub mod audit;
+pub mod cases;
 pub mod engine;
 pub mod failure;
 pub mod files;
 pub mod processes;
+pub mod publishing;
 pub mod signer;
 pub mod trust;
 

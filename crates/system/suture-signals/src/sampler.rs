@@ -18,7 +18,7 @@ use crate::redis::Redis;
 use crate::source::{Outcome, PRESET, Source};
 
 /// A slower answer goes into a later sample.
-const PATIENCE: Duration = Duration::from_millis(400);
+const TIMEOUT: Duration = Duration::from_millis(400);
 /// By then each source should have given up by itself.
 const OVERDUE: Duration = Duration::from_secs(10);
 /// The server keeps no more for a node.
@@ -55,7 +55,7 @@ impl Sampler {
 
     /// What happened since the last call, and why signals are missing. It waits for at most 0.4 s.
     pub fn sample(&mut self, pids: &[i32]) -> (BTreeMap<String, Reading>, Vec<String>) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         self.workers.iter_mut().for_each(Worker::ask);
         let (mut readings, mut problems) = (self.processes.read(pids), Vec::new());
         for worker in &mut self.workers {

@@ -128,10 +128,10 @@ impl<'s> Chain<'s> {
     pub(super) fn until(
         &mut self,
         what: &str,
-        patience: Duration,
+        timeout: Duration,
         mut holds: impl FnMut(&mut Self) -> Result<bool, Failure>,
     ) -> Result<(), Failure> {
-        self.site.until(what, patience, || self.supervise().and_then(|()| holds(self)))
+        self.site.until(what, timeout, || self.supervise().and_then(|()| holds(self)))
     }
 
     /// Waits until each validator has caught up, and sees all others vote.

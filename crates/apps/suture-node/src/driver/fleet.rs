@@ -17,7 +17,7 @@ use crate::messages::Message;
 use crate::permit::{self, Point, Trust};
 use crate::update::UpdateRequest;
 use crate::worker::Request;
-use crate::{StateDirectory, catalog, duties, observe};
+use crate::{StateDirectory, assignments, catalog, observe};
 
 pub(super) struct Fleet {
     member: Member,
@@ -40,7 +40,7 @@ impl Fleet {
         agent: &mut Agent,
         sender: Sender<Message>,
     ) -> Result<Self, Failure> {
-        duties::make_directories(state)?;
+        assignments::make_directories(state)?;
         // Sending fails only if the event loop has ended.
         let agent_loop = sender.clone();
         let inventory = Inventory::start(move |found| {
@@ -48,7 +48,7 @@ impl Fleet {
         });
         let link = Link::start(server, state, move |news| drop(sender.send(Message::Link(news))))?;
         Ok(Self {
-            member: Member::new(duties::read(state, &link.fleet)?, agent),
+            member: Member::new(assignments::read(state, &link.fleet)?, agent),
             link,
             inventory,
             arrived: Vec::new(),
@@ -76,7 +76,7 @@ impl Driver {
         for task in fleet.member.step(&mut self.agent, event, self.begun.elapsed()) {
             match task {
                 Task::Local(effect) => self.execute(effect),
-                Task::Store => self.store_duties(),
+                Task::Store => self.store_assignments(),
                 Task::Survey => self.due.processes = Duration::ZERO,
                 Task::Data(bundle, job) => {
                     let request = Request::Data(self.state.checkpoints(&bundle), job);
@@ -97,7 +97,7 @@ impl Driver {
                         Message::Member(Box::new(Event::Updated(bundle, result.unwrap_or_else(failed))))
                     });
                 }
-                Task::Discard(bundle) => duties::discard(&self.state, &bundle),
+                Task::Discard(bundle) => assignments::discard(&self.state, &bundle),
                 Task::Discover(ticket, group) => {
                     self.in_thread(move || Event::Discovered(ticket, groups::discover(&group)));
                 }
@@ -123,10 +123,10 @@ impl Driver {
         self.step_member(Event::Trust(signers.map_err(|failure| failure.in_one_line())));
     }
 
-    pub(super) fn store_duties(&mut self) {
+    pub(super) fn store_assignments(&mut self) {
         let Some(fleet) = &self.fleet else { return };
-        let stored =
-            duties::write(&self.state, fleet.member.duties()).map_err(|failure| failure.in_one_line());
+        let stored = assignments::write(&self.state, fleet.member.assignments())
+            .map_err(|failure| failure.in_one_line());
         self.problems.set("orders", stored.clone().err());
         self.step_member(Event::Stored(stored));
     }
@@ -180,11 +180,12 @@ impl Driver {
         fleet.is_published = true;
         fleet.audit.take_if(|audit| Some(&audit.id) != fleet.audit_due.as_ref());
         let directory = catalog::directory(&self.settings, &self.state);
-        let bundles = fleet.member.duties().bundles().filter_map(|(digest, _)| self.agent.bundle(digest));
+        let bundles =
+            fleet.member.assignments().bundles().filter_map(|(digest, _)| self.agent.bundle(digest));
         fleet.inventory.ask(Question {
             rules: self.settings.patches.clone(),
             bundles: bundles.map(|bundle| directory.join(&bundle.file)).collect(),
-            builds: fleet.member.duties().builds(),
+            builds: fleet.member.assignments().builds(),
             pids: self.agent.own_processes(),
             timeout: self.settings.worker_timeout,
         });
@@ -193,7 +194,7 @@ impl Driver {
             patches: fleet.member.report(&self.agent),
             groups: fleet.member.groups(),
             audit: fleet.audit.clone(),
-            files: fleet.member.duties().files(),
+            files: fleet.member.assignments().files(),
             pids: self.agent.service_processes(self.begun.elapsed()),
             signals: self.settings.signals.clone(),
             restarts: fleet.member.ordered_restarts(),
@@ -208,7 +209,7 @@ impl Driver {
         let failed = |why| MemoryAudit { unchecked: vec![why], ..MemoryAudit::default() };
         let request = observe::covered(&self.settings.patches).and_then(|pids| {
             let bundles = catalog::files(&self.directory(), &self.settings)?;
-            Ok(Request::Audit { bundles, withdrawn: duties::withdrawn(&self.state), pids })
+            Ok(Request::Audit { bundles, withdrawn: assignments::withdrawn(&self.state), pids })
         });
         match request {
             Ok(request) => self.work_on(&request, move |result| {

@@ -20,7 +20,7 @@ use suture_transport::{Ca, Endpoint, NodeClient, OperatorClient, csr, new_key};
 use tokio::sync::watch;
 use tokio_rustls::rustls::{ClientConnection, StreamOwned};
 
-pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
 pub(crate) const TOKEN: &str = "authorization: Bearer good\r\n";
 pub(crate) const DAY: Duration = Duration::from_hours(24);
 
@@ -184,7 +184,7 @@ impl Server {
 
 pub(crate) fn tcp(address: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream.set_nodelay(true).unwrap();
     stream
 }
@@ -225,7 +225,7 @@ impl<S: Read + Write> Raw<S> {
 pub(crate) fn until(mut condition: impl FnMut() -> bool) {
     let began = Instant::now();
     while !condition() {
-        assert!(began.elapsed() < PATIENCE, "the condition never held");
+        assert!(began.elapsed() < TIMEOUT, "the condition never held");
         thread::sleep(Duration::from_millis(10));
     }
 }

@@ -50,7 +50,7 @@ pub(crate) enum AuditCommand {
 #[derive(Debug, Args)]
 pub(crate) struct AuditFleetArgs {
     /// How long to wait for the nodes
-    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::patience)]
+    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::timeout)]
     pub(crate) wait: Duration,
 
     #[command(flatten)]

@@ -28,7 +28,7 @@ pub(crate) struct ConnectionArgs {
     pub(crate) agent: Option<String>,
 
     /// How long to repeat a request while the server is unavailable [default: 30s]
-    #[arg(long, global = true, value_name = "TIME", value_parser = duration::patience)]
+    #[arg(long, global = true, value_name = "TIME", value_parser = duration::timeout)]
     pub(crate) timeout: Option<Duration>,
 }
 

@@ -102,7 +102,8 @@ pub(crate) enum SteerCommand {
         #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = stage)]
         from_stage: usize,
 
-        /// Take it from all nodes at once, also if a consensus group can't spare them
+        /// Take it from all nodes at once, also if a consensus group can't spare them. For a full
+        /// update, that restarts them all together
         #[arg(long, conflicts_with = "from_stage")]
         now: bool,
     },

@@ -11,7 +11,6 @@ mod bundled;
 mod changes;
 mod disclosure;
 mod documents;
-pub(super) mod location;
 
 use std::path::Path;
 
@@ -22,11 +21,12 @@ use suture_advisory::{Advisory, Stage, StageError, Update, csaf, html, markdown,
 use suture_case::values::Line;
 use suture_host::Failure;
 use suture_host::audit::act::{Act, content};
+use suture_host::cases::advisory::{self as location, AdvisoryLocation};
+use suture_host::cases::store::Stored;
 use suture_policy::Protection;
 use suture_text::page::clean;
 
 use super::case::changes::Changes;
-use super::case::store::Stored;
 use super::case::{now, who};
 use super::connection::Connection;
 use crate::args::advisory::{
@@ -37,7 +37,6 @@ use crate::args::connection::ConnectionArgs;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
-use location::AdvisoryLocation;
 use suture_host::engine::native::entries::subject;
 
 pub(super) fn run(args: &AdvisoryArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {

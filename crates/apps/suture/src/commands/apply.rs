@@ -24,7 +24,7 @@ pub(super) fn run(args: &ApplyArgs, act: &Act, console: &Console) -> Result<Exit
     let patch = PatchName::File(Box::new(patch));
     let request =
         OperationRequest { goal: Goal::Apply { dark: args.dark }, replace: args.replace, beside: &[] };
-    let exit = operate::run(request, &patch, &args.target, &args.patience, act, console)?;
+    let exit = operate::run(request, &patch, &args.target, &args.stop, act, console)?;
     if exit == Exit::Done {
         warn_of_probes(&patch, console);
     }

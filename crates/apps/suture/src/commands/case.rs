@@ -13,18 +13,18 @@ mod judge;
 mod list;
 mod page;
 mod prompts;
-pub(super) mod store;
 
 use std::io::IsTerminal as _;
 use std::path::Path;
 
 use suture_audit_log::Subject;
 use suture_case::names::{CaseId, VulnerabilityId};
-use suture_case::table::{Table, built_in};
 use suture_case::values::{Line, Moment};
-use suture_case::{Case, CaseError, Classification, epss, kev};
+use suture_case::{Case, epss, kev};
 use suture_host::Failure;
 use suture_host::audit::Act;
+use suture_host::cases::store::Store;
+use suture_host::cases::unusable;
 use suture_host::files;
 
 use crate::args::case::{CaseArgs, CaseCommand, CasesDirArgs, ClassifyArgs, NewArgs, RulesArgs, ShowArgs};
@@ -32,7 +32,6 @@ use crate::console::Console;
 use crate::exit::Exit;
 use changes::Changes;
 use judge::Judge;
-use store::Store;
 
 pub(super) fn run(args: &CaseArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     match &args.command {
@@ -41,19 +40,6 @@ pub(super) fn run(args: &CaseArgs, act: &Act, console: &Console) -> Result<Exit,
         CaseCommand::Show(args) => show(args, console),
         CaseCommand::List(args) => list::run(args, console),
     }
-}
-
-/// Reads and classifies a case, for other commands.
-pub(super) fn classified(cases: &Path, id: &CaseId) -> Result<(Case, Classification), Failure> {
-    let case = Store::at(cases).open(id)?.case;
-    let found = suture_case::classify(&case, &tables()?);
-    Ok((case, found))
-}
-
-/// The facts about a case that the policy evaluates.
-pub(crate) fn for_rules(cases: &Path, id: &CaseId) -> Result<suture_policy::CaseFacts, Failure> {
-    let (case, found) = classified(cases, id)?;
-    Ok(suture_authorization::view(&case, &found).facts)
 }
 
 /// Decides the route of a case by `pack`, or else by the rules of this machine.
@@ -198,19 +184,9 @@ fn read(path: &Path, role: &str, limit: usize) -> Result<String, Failure> {
 }
 
 /// The failure for a file that can't be parsed, with its line number.
-fn unusable(path: &Path, error: &CaseError) -> Failure {
-    Failure::usage(format!("`{}:{}` can't be used", path.display(), error.line))
-        .why(error)
-        .help(error.help.clone())
-}
-
 /// Whether interactive prompts are possible.
 fn may_ask(console: &Console) -> bool {
     !console.is_json() && std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
-}
-
-fn tables() -> Result<Vec<Table>, Failure> {
-    built_in().map_err(|error| Failure::unexpected("a decision table can't be used").why(&error))
 }
 
 pub(super) fn now() -> Result<Moment, Failure> {

@@ -2,9 +2,7 @@
 
 mod add;
 mod keys;
-mod leaks;
 mod publish;
-mod publish_checks;
 mod record;
 mod remove;
 mod rotate;

@@ -7,10 +7,10 @@ use suture_advisory::leak::{Closed, Finding, Findings, Secrets, Watch};
 use suture_bundle::Digest;
 use suture_host::Failure;
 use suture_host::audit::act::{Act, content};
+use suture_host::cases::secrets;
 use suture_host::files;
 use suture_text::page::{Look, Page, Tone};
 
-use super::secrets;
 use crate::args::leak_check::LeakCheckArgs;
 use crate::console::Console;
 use crate::exit::Exit;
@@ -161,14 +161,6 @@ impl Gathered {
     }
 }
 
-/// Formats the location of an unsearchable file or archive member.
-pub(super) fn location_of(closed: &Closed) -> String {
-    match &closed.member {
-        None => closed.file.clone(),
-        Some(member) => format!("{} ({member} in it)", closed.file),
-    }
-}
-
 fn page(document: &Document<'_>, look: &Look) -> String {
     let mut page = Page::new(*look);
     let count = |number: usize, one: &str, many: &str| match number {
@@ -208,8 +200,7 @@ fn page(document: &Document<'_>, look: &Look) -> String {
         page.prose(2, "-", Tone::Plain, "and more of the same");
     }
     for closed in document.closed {
-        let words =
-            format!("{}: {}; unpack it, or look through it yourself", location_of(closed), closed.kind);
+        let words = format!("{}: {}; unpack it, or look through it yourself", closed.location(), closed.kind);
         page.prose(2, "?", Tone::Warn, &words);
     }
     page.finish()

@@ -15,15 +15,15 @@ pub(super) fn run(
     request: impl Into<OperationRequest<'static>>,
     patch: &PatchName,
     target: &TargetArgs,
-    patience: &StopArgs,
+    stop: &StopArgs,
     act: &Act,
     console: &Console,
 ) -> Result<Exit, Failure> {
     let request = request.into();
     let targets = if target.all { Targets::All } else { Targets::Chosen(target.processes.selection()) };
-    let patience = StopOptions { deadline: patience.deadline, stop_all: patience.stop_all };
+    let stop = StopOptions { deadline: stop.deadline, stop_all: stop.stop_all };
     let progress = Progress::start("waiting for a moment in which no thread is in the way");
-    let operated = operate(request, patch, &targets, patience, act);
+    let operated = operate(request, patch, &targets, stop, act);
     drop(progress);
     outcomes::answer(&operated?, &ordered(patch, request.goal), console)
 }

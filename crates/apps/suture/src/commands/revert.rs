@@ -16,5 +16,5 @@ pub(super) fn run(args: &RevertArgs, act: &Act, console: &Console) -> Result<Exi
     if let Some(subject) = named(&patch) {
         act.on(subject);
     }
-    operate::run(Goal::Revert, &patch, &args.target, &args.patience, act, console)
+    operate::run(Goal::Revert, &patch, &args.target, &args.stop, act, console)
 }

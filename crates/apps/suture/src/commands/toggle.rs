@@ -31,7 +31,7 @@ pub(super) fn run(args: &ToggleArgs, act: &Act, console: &Console) -> Result<Exi
         // A rollback needs no authorization.
         Switch::Off => Direction::Off,
     };
-    operate::run(Goal::Toggle(direction), &patch, &args.target, &args.patience, act, console)
+    operate::run(Goal::Toggle(direction), &patch, &args.target, &args.stop, act, console)
 }
 
 /// Authorizes enabling the patch, because that makes its code run.

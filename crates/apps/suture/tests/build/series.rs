@@ -142,8 +142,7 @@ fn a_series_that_goes_live_as_a_whole_takes_one_build_and_a_wrong_one_none() {
         "{output:?}"
     );
     let (output, document) = with([2, 0]);
-    assert!(
-        output.status.code() == Some(2) && document.to_string().contains("0003-") && output.stderr.is_empty(),
-        "{output:?}"
-    );
+    assert_eq!(output.status.code(), Some(2));
+    assert!(document["error"]["why"].as_str().unwrap().contains("0003-"), "{document}");
+    assert!(output.stderr.starts_with(b"error: "), "no build may have begun: {output:?}");
 }

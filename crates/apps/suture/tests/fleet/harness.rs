@@ -161,6 +161,8 @@ impl Fleet {
     /// Makes and signs `NAME.bundle` with the full update from `old` to `new`. It migrates nothing unless `edit` says so.
     pub(crate) fn update(&self, name: &str, [old, new]: [&str; 2], edit: impl Fn(&str) -> String) {
         let (here, file, bundle) = (&self.here, format!("{name}.update"), format!("{name}.bundle"));
+        // It may take the name of the fleet's first patch.
+        let _ = fs::remove_file(here.join(format!("{bundle}.intoto.jsonl")));
         done(here, &["diff", "--full-update", "--old", old, "--new", new, "-o", &file]);
         fs::remove_file(here.join("dossier.toml")).unwrap();
         done(here, &["dossier", "new", &file]);

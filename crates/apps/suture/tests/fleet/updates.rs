@@ -275,3 +275,35 @@ fn the_worker_and_its_command_are_killed_at_each_step() {
         }
     });
 }
+
+#[test]
+fn the_drills_of_updates_pass_and_leave_the_old_version_running() {
+    let site = Site::start("update-drills", &["a", "b"], FILE);
+    site.fleet.update("fix", ["service", "release"], str::to_owned);
+    site.fleet.update("bad", ["service", "broken"], str::to_owned);
+    let target = format!(
+        r#"
+version = 1
+name = "small"
+for_drills = true
+server = "{}"
+ca = "server/ca.pem"
+consensus = false
+keys.commander = "cora"
+plans.staged = "staged.toml"
+bundles = {{ update = "fix.bundle", failing-update = "bad.bundle" }}
+faults.load = {{ inject = ["true"], heal = ["true"] }}
+probes.writes = ["sh", "-c", "! grep -s overlap restarts"]
+probes.vulnerable = ["bash", "-c", "grep old < /dev/tcp/{}"]
+"#,
+        site.fleet.endpoint.urls[0],
+        site.services[1].address.replace(':', "/")
+    );
+    fs::write(site.fleet.here.join("target.toml"), target).unwrap();
+    fs::write(site.fleet.here.join("staged.toml"), format!("version = 1\n{QUICK}")).unwrap();
+    for (scenario, restarts) in [("full-update", 4), ("failing-update", 6)] {
+        let output = run(&site.fleet.here, &["drill", "run", scenario, "--target", "target.toml"]);
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!((site.answers(), site.restarts()), (vec!["old".to_owned(); 2], restarts));
+    }
+}

@@ -8,7 +8,7 @@ use suture_fleet_api::act::Terms;
 use suture_rollout::{Desired, Observed, Progress, Readiness, Standing};
 
 use super::arming::{Heard, Occasion, Round, library_terms};
-use super::duty::{HandOverState, Phase};
+use super::assignment::{HandOverState, Phase};
 use super::messages::{Answers, Questions, Task};
 use super::view::View;
 use super::{Member, warning};
@@ -22,7 +22,7 @@ const ASK_EVERY: Duration = Duration::from_secs(1);
 impl<'a> View<'a> {
     /// The members on this node that take part in the activation.
     fn programs(self) -> impl Iterator<Item = &'a GroupSettings> {
-        let name = self.duty.arming.activation().map(|activation| &activation.group);
+        let name = self.assigned.arming.activation().map(|activation| &activation.group);
         self.agent
             .groups()
             .iter()
@@ -31,7 +31,7 @@ impl<'a> View<'a> {
 
     /// Why the node can't take part in the activation.
     pub(super) fn obstacle_to_arm(self) -> Option<String> {
-        let activation = self.duty.arming.activation()?;
+        let activation = self.assigned.arming.activation()?;
         library_terms(activation, 0).err().or_else(|| {
             let group = activation.group.escape_debug();
             let why =
@@ -41,19 +41,19 @@ impl<'a> View<'a> {
     }
 
     /// Why the patch may only be dark.
-    pub(super) fn obstacle_on_road(self) -> Option<String> {
-        let SwitchOn::Activation { refusal } = &self.bundle()?.road else { return None };
+    pub(super) fn obstacle_to_activation(self) -> Option<String> {
+        let SwitchOn::Activation { refusal } = &self.bundle()?.switch_on else { return None };
         refusal.clone().or_else(|| {
-            let why = self.duty.arming.point().err()?;
+            let why = self.assigned.arming.point().err()?;
             Some(format!("a patch of the class `replicated` goes on only for a signed point, but {why}"))
         })
     }
 
-    /// The duty whose active rule needs this patch: this one, or one that is based on it.
+    /// The assignment whose active rule needs this patch: this one, or one that is based on it.
     pub(super) fn keeper(self) -> Option<Self> {
         let bundle = self.bundle().filter(|_| !self.is_vetoed())?;
         self.member.views(self.agent).find(|other| {
-            other.duty.arming.is_active
+            other.assigned.arming.is_active
                 && other.bundle().is_some_and(|own| own.digest == bundle.digest || own.is_based_on(bundle))
                 && !other.is_vetoed()
         })
@@ -61,7 +61,7 @@ impl<'a> View<'a> {
 
     /// Says why the patch can't be taken off.
     pub(super) fn why_kept(self) -> Option<String> {
-        let activation = self.keeper()?.duty.arming.activation()?;
+        let activation = self.keeper()?.assigned.arming.activation()?;
         Some(format!(
             "the patch stays on: version {} of `{}` is active, and the member would stop without it. \
              The way is forward: roll out a new patch with a higher version",
@@ -71,21 +71,21 @@ impl<'a> View<'a> {
 
     /// The bundles that must not take the place of this one. Only a higher version of its feature may.
     pub(super) fn barred(self) -> BTreeSet<String> {
-        let arming = &self.duty.arming;
+        let arming = &self.assigned.arming;
         if arming.activation().is_none() || !(arming.is_held() || arming.is_active && !self.is_vetoed()) {
             return BTreeSet::new();
         }
-        let others = self.member.duties.list.iter().filter(|other| other.is_live());
+        let others = self.member.assignments.list.iter().filter(|other| other.is_live());
         let others: BTreeSet<_> = others.map(|other| other.files.bundle.clone()).collect();
         let mut barred = &others - &self.successors();
-        barred.remove(&self.duty.files.bundle);
+        barred.remove(&self.assigned.files.bundle);
         barred
     }
 
     /// The bundles that have a signed point for a higher version of its feature.
     pub(super) fn successors(self) -> BTreeSet<String> {
-        let Some(own) = self.duty.arming.activation() else { return BTreeSet::new() };
-        let later = self.member.duties.list.iter().filter(|other| {
+        let Some(own) = self.assigned.arming.activation() else { return BTreeSet::new() };
+        let later = self.member.assignments.list.iter().filter(|other| {
             let next = other.arming.point().map(|point| &point.terms.activation);
             next.is_ok_and(|next| next.feature == own.feature && next.version > own.version)
         });
@@ -95,7 +95,7 @@ impl<'a> View<'a> {
     /// Why this patch may not replace the one that runs.
     pub(super) fn obstacle_to_replace(self) -> Option<String> {
         let other = self.member.views(self.agent).find(|other| {
-            other.barred().contains(&self.duty.files.bundle)
+            other.barred().contains(&self.assigned.files.bundle)
                 && self.unprotected().any(|(bundle, known)| {
                     other.bundle().is_some_and(|other| bundle.excludes(other, &known.process))
                 })
@@ -103,7 +103,7 @@ impl<'a> View<'a> {
         Some(format!(
             "it would replace the patch of the rollout `{}`, whose rule is armed or active; \
              build it on top of that patch",
-            other.duty.rollout
+            other.assigned.rollout
         ))
     }
 
@@ -111,7 +111,7 @@ impl<'a> View<'a> {
         match self.wanted() {
             Some(Wanted::Off | Wanted::Removed) => Occasion::Leaving,
             Some(Wanted::On) if self.is_quiet() && self.observed() == Observed::On => {
-                Occasion::On(self.duty.current.generation)
+                Occasion::On(self.assigned.current.generation)
             }
             _ => Occasion::Other,
         }
@@ -119,9 +119,9 @@ impl<'a> View<'a> {
 
     /// The requests that the present state calls for, and the point that they arm.
     fn round(self) -> Option<(Round, Option<&'a Terms>)> {
-        let arming = &self.duty.arming;
+        let arming = &self.assigned.arming;
         let activation =
-            arming.activation().filter(|_| self.duty.is_live() && self.programs().next().is_some())?;
+            arming.activation().filter(|_| self.assigned.is_live() && self.programs().next().is_some())?;
         let at = |at| library_terms(activation, at).ok();
         let (any, occasion) = (at(0)?, self.occasion());
         let offered = arming.offered.as_ref().filter(|offered| offered.activation == *activation);
@@ -159,20 +159,20 @@ impl<'a> View<'a> {
 
     /// Whether the patch may be taken off only after the next answers.
     pub(super) fn is_held(self) -> bool {
-        self.duty.arming.is_held() && self.round().is_some()
+        self.assigned.arming.is_held() && self.round().is_some()
     }
 
     /// Whether the programs have answered since the patch is on, if there is an activation.
     pub(super) fn has_answered(self) -> bool {
-        let occasion = Occasion::On(self.duty.current.generation);
+        let occasion = Occasion::On(self.assigned.current.generation);
         self.round().is_none()
-            || self.duty.arming.heard.as_ref().is_some_and(|heard| heard.round.occasion == occasion)
+            || self.assigned.arming.heard.as_ref().is_some_and(|heard| heard.round.occasion == occasion)
     }
 
     /// The answers about the activation that the server has named.
     fn heard(self) -> Option<&'a Heard> {
-        let offered = &self.duty.arming.offered.as_ref()?.activation;
-        self.duty
+        let offered = &self.assigned.arming.offered.as_ref()?.activation;
+        self.assigned
             .arming
             .heard
             .as_ref()
@@ -185,7 +185,7 @@ impl<'a> View<'a> {
 
     /// Why the programs are not as far as the server's directive says.
     pub(super) fn arming_problem(self) -> Option<String> {
-        let arming = &self.duty.arming;
+        let arming = &self.assigned.arming;
         let progress = arming.offered.as_ref()?.point.map(|point| point.progress);
         let unsigned = match progress.filter(|progress| !is_off(*progress)) {
             None => None,
@@ -203,14 +203,14 @@ fn is_off(progress: Progress) -> bool {
 impl Member {
     /// Begins the rounds that are due: at once after a change, and otherwise every second.
     pub(super) fn ask_programs(&mut self, agent: &Agent, now: Duration, tasks: &mut Vec<Task>) {
-        for at in 0..self.duties.list.len() {
-            let view = View { member: self, agent, duty: &self.duties.list[at] };
-            let arming = &view.duty.arming;
+        for at in 0..self.assignments.list.len() {
+            let view = View { member: self, agent, assigned: &self.assignments.list[at] };
+            let arming = &view.assigned.arming;
             if arming.asking.is_some() {
                 continue;
             }
             let Some((round, point)) = view.round().filter(|_| self.has_surveyed) else {
-                self.duties.list[at].arming.next = None;
+                self.assignments.list[at].arming.next = None;
                 continue;
             };
             let is_repeated = arming.heard.as_ref().is_some_and(|heard| heard.round == round);
@@ -221,28 +221,29 @@ impl Member {
                 view.programs().filter_map(|group| Some((group.activation.clone()?, group.timeout)));
             let questions = Questions { programs: programs.collect(), requests: round.requests.clone() };
             let point = point.filter(|_| !arming.is_active).cloned();
-            let duty = &mut self.duties.list[at];
-            if point.is_some() && point != duty.arming.open {
-                (duty.arming.open, self.is_dirty) = (point, true);
+            let assigned = &mut self.assignments.list[at];
+            if point.is_some() && point != assigned.arming.open {
+                (assigned.arming.open, self.is_dirty) = (point, true);
             }
             // An earlier call-off says nothing about what follows.
-            duty.arming.heard.take_if(|heard| {
+            assigned.arming.heard.take_if(|heard| {
                 heard.round.occasion == Occasion::Leaving && round.occasion != Occasion::Leaving
             });
-            (duty.arming.asking, duty.arming.next) = (Some(round), None);
-            tasks.push(Task::Ask(duty.files.bundle.clone(), questions));
+            (assigned.arming.asking, assigned.arming.next) = (Some(round), None);
+            tasks.push(Task::Ask(assigned.files.bundle.clone(), questions));
         }
     }
 
     pub(super) fn take_answers(&mut self, bundle: &str, answers: &Answers, now: Duration) {
-        let Some(duty) = self.duties.get(bundle) else { return };
-        let before = (duty.arming.open.is_some(), duty.arming.is_active);
-        let was_on = duty.arming.open.is_some() || duty.is_ordered_on() || duty.phase != Phase::Idle;
-        if duty.arming.hear(answers) && was_on {
-            (duty.arming.open, duty.arming.is_active) = (None, true);
+        let Some(assigned) = self.assignments.get(bundle) else { return };
+        let before = (assigned.arming.open.is_some(), assigned.arming.is_active);
+        let was_on =
+            assigned.arming.open.is_some() || assigned.is_ordered_on() || assigned.phase != Phase::Idle;
+        if assigned.arming.hear(answers) && was_on {
+            (assigned.arming.open, assigned.arming.is_active) = (None, true);
         }
-        duty.arming.next = Some(now + ASK_EVERY);
-        if before != (duty.arming.open.is_some(), duty.arming.is_active) {
+        assigned.arming.next = Some(now + ASK_EVERY);
+        if before != (assigned.arming.open.is_some(), assigned.arming.is_active) {
             self.is_dirty = true;
             self.verify_directives();
         }
@@ -251,27 +252,28 @@ impl Member {
     /// Refuses whatever would take off a patch whose rule is active. A patch that was taken off just
     /// before its rule became active goes on again.
     pub(super) fn keep_active_patches(&mut self, agent: &mut Agent, tasks: &mut Vec<Task>) {
-        for at in 0..self.duties.list.len() {
-            let view = View { member: self, agent, duty: &self.duties.list[at] };
+        for at in 0..self.assignments.list.len() {
+            let view = View { member: self, agent, assigned: &self.assignments.list[at] };
             let (why, runs) = (view.why_kept(), view.runs());
-            let duty = &mut self.duties.list[at];
+            let assigned = &mut self.assignments.list[at];
             let Some(why) = why else {
-                if let Some(desired) = duty.refused {
-                    duty.want(desired);
+                if let Some(desired) = assigned.refused {
+                    assigned.want(desired);
                     self.is_dirty = true;
                 }
                 continue;
             };
-            if agent.memory.overrule(&duty.files.bundle) {
+            if agent.memory.overrule(&assigned.files.bundle) {
                 tasks.push(Task::Local(Effect::Remember));
             }
-            if duty.desired.is_some_and(|desired| desired != Desired::On) {
-                tasks.push(warning(format!("an order of `{}` is refused: {why}", duty.rollout)));
-                (duty.refused, duty.hand_over) = (duty.desired.replace(Desired::On), HandOverState::Done);
+            if assigned.desired.is_some_and(|desired| desired != Desired::On) {
+                tasks.push(warning(format!("an order of `{}` is refused: {why}", assigned.rollout)));
+                (assigned.refused, assigned.hand_over) =
+                    (assigned.desired.replace(Desired::On), HandOverState::Done);
                 self.is_dirty = true;
             }
-            if duty.phase == Phase::Returning && (runs || duty.work.job.is_none()) {
-                duty.enter(Phase::Started);
+            if assigned.phase == Phase::Returning && (runs || assigned.work.job.is_none()) {
+                assigned.enter(Phase::Started);
                 self.is_dirty = true;
             }
         }

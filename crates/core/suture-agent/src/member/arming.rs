@@ -1,4 +1,4 @@
-//! The activation of one duty: which directive counts, what its programs were told, and what they say.
+//! The activation of one assignment: which directive counts, what its programs were told, and what they say.
 
 use std::time::Duration;
 

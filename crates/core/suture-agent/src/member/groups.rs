@@ -55,13 +55,13 @@ impl Groups {
 
     pub(super) fn ask(&mut self, now: Duration, tasks: &mut Vec<Task>) {
         for watch in self.watches.iter_mut().filter(|watch| watch.due.is_some_and(|due| due <= now)) {
-            let patience = 2 * watch.settings.timeout;
+            let timeout = 2 * watch.settings.timeout;
             if watch.ticket.is_some() {
-                watch.fail(&format!("the member has not answered within {} ms", patience.as_millis()));
+                watch.fail(&format!("the member has not answered within {} ms", timeout.as_millis()));
                 watch.due = None;
             } else {
                 self.last_ticket += 1;
-                (watch.ticket, watch.due) = (Some(self.last_ticket), Some(now + patience));
+                (watch.ticket, watch.due) = (Some(self.last_ticket), Some(now + timeout));
                 tasks.push(Task::Discover(self.last_ticket, Box::new(watch.settings.clone())));
             }
         }

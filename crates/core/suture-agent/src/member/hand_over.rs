@@ -2,7 +2,7 @@
 
 use suture_rollout::{Desired, Observed};
 
-use super::duty::{HandOverState, Phase};
+use super::assignment::{HandOverState, Phase};
 use super::messages::Task;
 use super::view::View;
 use super::{Member, warning};
@@ -11,8 +11,8 @@ use crate::settings::HandOver;
 
 impl View<'_> {
     fn needs_hand_over(self) -> bool {
-        let is_reached = match self.duty.desired {
-            _ if self.duty.is_update() => !self.will_restart(),
+        let is_reached = match self.assigned.desired {
+            _ if self.assigned.is_update() => !self.will_restart(),
             Some(Desired::On) => self.observed() == Observed::On,
             Some(Desired::Dark) => {
                 self.concerned().all(|(bundle, known)| bundle.has_patch_in(&known.process))
@@ -20,14 +20,14 @@ impl View<'_> {
             _ => true,
         };
         self.agent.groups().iter().any(|group| group.hand_over != HandOver::Never)
-            && (!is_reached || self.bundle().is_none() || self.processes() == 0 && !self.duty.is_update())
+            && (!is_reached || self.bundle().is_none() || self.processes() == 0 && !self.assigned.is_update())
     }
 
     /// Whether only the hand-over is in the way of the operation.
     fn is_ready_for_hand_over(self) -> bool {
-        let is_prepared = match (self.duty.desired, self.duty.phase) {
-            (Some(Desired::On), Phase::Started) => !self.duty.work.awaits_store,
-            (_, Phase::Returning) => self.duty.is_update() && self.duty.work.job.is_none(),
+        let is_prepared = match (self.assigned.desired, self.assigned.phase) {
+            (Some(Desired::On), Phase::Started) => !self.assigned.work.awaits_store,
+            (_, Phase::Returning) => self.assigned.is_update() && self.assigned.work.job.is_none(),
             (Some(Desired::Dark), Phase::Idle) => self.unfetched().is_none(),
             _ => false,
         };
@@ -38,15 +38,16 @@ impl View<'_> {
 impl Member {
     /// Begins the next hand-over. They run one at a time.
     pub(super) fn hand_over(&mut self, agent: &Agent, tasks: &mut Vec<Task>) {
-        for at in 0..self.duties.list.len() {
-            let view = View { member: self, agent, duty: &self.duties.list[at] };
-            if !self.has_surveyed || view.duty.hand_over != HandOverState::Due {
+        for at in 0..self.assignments.list.len() {
+            let view = View { member: self, agent, assigned: &self.assignments.list[at] };
+            if !self.has_surveyed || view.assigned.hand_over != HandOverState::Due {
                 continue;
             }
             if !view.needs_hand_over() {
-                (self.duties.list[at].hand_over, self.is_dirty) = (HandOverState::Done, true);
+                (self.assignments.list[at].hand_over, self.is_dirty) = (HandOverState::Done, true);
             } else if self.handing_over.is_none() && view.is_ready_for_hand_over() {
-                self.handing_over = Some((view.duty.files.bundle.clone(), view.duty.current.generation));
+                self.handing_over =
+                    Some((view.assigned.files.bundle.clone(), view.assigned.current.generation));
                 tasks.push(Task::HandOver(agent.groups().to_vec()));
             }
         }
@@ -55,22 +56,22 @@ impl Member {
     pub(super) fn take_hand_over(&mut self, result: Result<Vec<String>, String>, tasks: &mut Vec<Task>) {
         self.groups.outdate();
         let Some((bundle, generation)) = self.handing_over.take() else { return };
-        let Some(duty) = self.duties.get(&bundle) else { return };
-        if duty.current.generation != generation || duty.hand_over != HandOverState::Due {
+        let Some(assigned) = self.assignments.get(&bundle) else { return };
+        if assigned.current.generation != generation || assigned.hand_over != HandOverState::Due {
             return;
         }
         self.is_dirty = true;
         match result {
             Ok(notes) => {
-                duty.hand_over = HandOverState::Done;
+                assigned.hand_over = HandOverState::Done;
                 for note in notes {
-                    duty.note(note);
+                    assigned.note(note);
                 }
             }
             Err(why) => {
                 let why = format!("the hand-over failed: {why}");
                 tasks.push(warning(why.clone()));
-                duty.hand_over = HandOverState::Failed(why);
+                assigned.hand_over = HandOverState::Failed(why);
             }
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use suture_fleet_api::exposure::{Finding, ProcessGroup, Protection};
 
 use super::Member;
-use super::duty::Phase;
+use super::assignment::Phase;
 use super::view::{View, short};
 use crate::catalog::Process;
 use crate::machine::Agent;
@@ -44,8 +44,9 @@ impl<'a> View<'a> {
     /// Whether the program runs, and only in builds that have the fix.
     pub(super) fn is_fixed(self) -> bool {
         // A node that has got an update by its rollout stays a part of that.
-        let had_it =
-            self.duty.is_update() && self.duty.phase == Phase::Idle && self.unprotected().next().is_none();
+        let had_it = self.assigned.is_update()
+            && self.assigned.phase == Phase::Idle
+            && self.unprotected().next().is_none();
         self.processes() > 0 && (had_it || self.concerned().next().is_none()) && self.other_build().is_none()
     }
 
@@ -67,7 +68,7 @@ impl<'a> View<'a> {
 
     /// A patch with an activation runs the old rule until its point.
     fn is_in_effect(self) -> bool {
-        self.duty.arming.activation().is_none() || self.duty.arming.is_active
+        self.assigned.arming.activation().is_none() || self.assigned.arming.is_active
     }
 }
 
@@ -81,7 +82,8 @@ impl Member {
         for view in self.views(agent) {
             for (pid, finding) in view.findings() {
                 let Some((_, fixes)) = all.get_mut(&pid) else { continue };
-                let worst = fixes.entry(view.duty.files.bundle.clone()).or_insert_with(|| finding.clone());
+                let worst =
+                    fixes.entry(view.assigned.files.bundle.clone()).or_insert_with(|| finding.clone());
                 *worst = finding.min(worst.clone());
             }
         }

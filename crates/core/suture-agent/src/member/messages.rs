@@ -61,7 +61,7 @@ pub enum Event {
 pub enum Task {
     /// An effect of the agent.
     Local(Effect),
-    /// Store the duties, and answer before any other event. After a failure, repeat it now and then.
+    /// Store the assignments, and answer before any other event. After a failure, repeat it now and then.
     Store,
     /// Look for new processes and at all known ones, and answer with [`Event::Surveyed`].
     Survey,

@@ -1,11 +1,11 @@
-//! Moves a duty forward: checkpoint, start, comparison, restore, and the end of an order.
+//! Moves an assignment forward: checkpoint, start, comparison, restore, and the end of an order.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use suture_rollout::{Desired, Observed};
 
-use super::duty::{Duty, Phase, Progress, Work};
+use super::assignment::{AssignmentState, Phase, Progress, Work};
 use super::messages::{Baseline, Checkpoint, DataJob, DataResult, Task, UpdateJob};
 use super::view::View;
 use super::{Member, warning};
@@ -31,24 +31,26 @@ pub(super) enum Step {
 
 impl View<'_> {
     pub(super) fn next_step(self, now: Duration) -> Option<Step> {
-        let duty = self.duty;
-        let step = match duty.phase {
+        let assigned = self.assigned;
+        let step = match assigned.phase {
             _ if let Some(step) = self.due_update_step() => self.update_job(step),
             Phase::Idle => self.step_when_idle(),
             Phase::Started => self.step_when_started(),
             Phase::Returning => self.step_when_returning(),
         };
-        let may_run = duty.work.job.is_none() && duty.work.not_before <= now;
-        step.filter(|step| may_run || !matches!(step, Step::Run(_) | Step::Update(_)))
-            .or_else(|| (!duty.is_finished() && self.is_quiet() && self.is_done()).then_some(Step::Finish))
+        let may_run = assigned.work.job.is_none() && assigned.work.not_before <= now;
+        step.filter(|step| may_run || !matches!(step, Step::Run(_) | Step::Update(_))).or_else(|| {
+            (!assigned.is_finished() && self.is_quiet() && self.is_done()).then_some(Step::Finish)
+        })
     }
 
     fn step_when_idle(self) -> Option<Step> {
-        let (duty, bundle) = (self.duty, self.bundle()?);
-        if !duty.is_ordered_on() {
-            let is_over = !duty.is_listed && duty.work.job.is_none() && self.is_quiet() && !self.is_applied();
+        let (assigned, bundle) = (self.assigned, self.bundle()?);
+        if !assigned.is_ordered_on() {
+            let is_over =
+                !assigned.is_listed && assigned.work.job.is_none() && self.is_quiet() && !self.is_applied();
             // A point without an outcome may still activate, and the patch is needed again then.
-            return (is_over && duty.arming.open.is_none()).then_some(Step::Discard);
+            return (is_over && assigned.arming.open.is_none()).then_some(Step::Discard);
         }
         if self.unfetched().is_some() || self.obstacle().is_some() {
             return None;
@@ -67,20 +69,20 @@ impl View<'_> {
     }
 
     fn step_when_started(self) -> Option<Step> {
-        if self.withheld().is_some() && !self.duty.is_update() {
+        if self.withheld().is_some() && !self.assigned.is_update() {
             return Some(Step::Enter(Phase::Returning));
         }
         self.comparison().filter(|_| self.is_compared_while_on())
     }
 
     fn is_compared_while_on(self) -> bool {
-        let Duty { files, baseline, is_proven, .. } = self.duty;
+        let AssignmentState { files, baseline, is_proven, .. } = self.assigned;
         !is_proven && !baseline.untouched.is_empty() && self.agent.blame(&files.bundle) == Blame::ThisPatch
     }
 
     fn step_when_returning(self) -> Option<Step> {
-        let Duty { work, baseline, .. } = self.duty;
-        if self.runs() && !self.duty.is_update() || !self.is_quiet() || work.job.is_some() {
+        let AssignmentState { work, baseline, .. } = self.assigned;
+        if self.runs() && !self.assigned.is_update() || !self.is_quiet() || work.job.is_some() {
             return None;
         }
         let modifies = self.bundle().is_some_and(|bundle| bundle.data.modifies && bundle.method.is_live());
@@ -89,7 +91,7 @@ impl View<'_> {
         let is_same_service =
             |other: &Checkpoint| baseline.checkpoints.iter().any(|own| own.scope == other.scope);
         let mut newer =
-            self.member.duties.list.iter().rev().take_while(|other| other.files != self.duty.files);
+            self.member.assignments.list.iter().rev().take_while(|other| other.files != self.assigned.files);
         if restores
             && newer.any(|other| {
                 other.phase == Phase::Returning && other.baseline.checkpoints.iter().any(is_same_service)
@@ -102,7 +104,7 @@ impl View<'_> {
     }
 
     fn comparison(self) -> Option<Step> {
-        let untouched = &self.duty.baseline.untouched;
+        let untouched = &self.assigned.baseline.untouched;
         (!untouched.is_empty()).then(|| Step::Run(Ok(DataJob::Compare(untouched.clone()))))
     }
 
@@ -124,7 +126,7 @@ impl View<'_> {
             checkpoint.voting_state.dedup();
             Ok((checkpoint, how.ok_or_else(missing)?))
         };
-        self.duty
+        self.assigned
             .baseline
             .checkpoints
             .iter()
@@ -135,10 +137,10 @@ impl View<'_> {
 
     /// Whether the work on the order is over. A rollback is never given up.
     fn is_done(self) -> bool {
-        let Duty { desired, refused, phase, work, .. } = self.duty;
+        let AssignmentState { desired, refused, phase, work, .. } = self.assigned;
         match (desired, phase) {
             _ if refused.is_some() => true,
-            _ if self.duty.is_update() => self.is_update_done(),
+            _ if self.assigned.is_update() => self.is_update_done(),
             (Some(Desired::Dark), _) if self.runs() => false,
             (Some(Desired::Dark), _) if self.observed() == Observed::Dark => true,
             (Some(Desired::Off), _) => !self.runs(),
@@ -161,32 +163,32 @@ impl Member {
         now: Duration,
         tasks: &mut Vec<Task>,
     ) {
-        let view = View { member: self, agent, duty: &self.duties.list[at] };
-        let scopes = if view.duty.is_update() { view.scopes() } else { Vec::new() };
-        let duty = &mut self.duties.list[at];
-        duty.update.scopes = scopes;
-        let digest = duty.files.bundle.clone();
+        let view = View { member: self, agent, assigned: &self.assignments.list[at] };
+        let scopes = if view.assigned.is_update() { view.scopes() } else { Vec::new() };
+        let assigned = &mut self.assignments.list[at];
+        assigned.update.scopes = scopes;
+        let digest = assigned.files.bundle.clone();
         self.is_dirty |= !matches!(step, Step::Run(_) | Step::Update(_));
         match step {
-            Step::Enter(Phase::Started) => duty.start(Baseline::default()),
-            Step::Enter(phase) => duty.enter(phase),
+            Step::Enter(Phase::Started) => assigned.start(Baseline::default()),
+            Step::Enter(phase) => assigned.enter(phase),
             Step::Run(Ok(job)) => {
-                duty.work.job = Some((now, duty.current.generation));
+                assigned.work.job = Some((now, assigned.current.generation));
                 tasks.push(Task::Data(digest, job));
             }
             Step::Update(Ok(job)) => self.begin_update(at, job, now, tasks),
-            Step::Run(Err(why)) | Step::Update(Err(why)) => duty.fail_job(why, now, tasks),
+            Step::Run(Err(why)) | Step::Update(Err(why)) => assigned.fail_job(why, now, tasks),
             Step::Finish => {
-                let next = Progress { generation: duty.current.generation, ..Progress::default() };
-                duty.finished = std::mem::replace(&mut duty.current, next);
-                if duty.desired == Some(Desired::Removed) {
-                    (duty.harm, duty.incidents) = (None, 0);
+                let next = Progress { generation: assigned.current.generation, ..Progress::default() };
+                assigned.finished = std::mem::replace(&mut assigned.current, next);
+                if assigned.desired == Some(Desired::Removed) {
+                    (assigned.harm, assigned.incidents) = (None, 0);
                     tasks.extend(agent.memory.forget(&digest).then_some(Task::Local(Effect::Remember)));
                 }
             }
             Step::Discard => {
-                (duty.described, duty.work) = (None, Work::default());
-                agent.catalog = self.duties.catalog();
+                (assigned.described, assigned.work) = (None, Work::default());
+                agent.catalog = self.assignments.catalog();
                 tasks.push(Task::Discard(digest));
             }
         }
@@ -200,53 +202,53 @@ impl Member {
         now: Duration,
         tasks: &mut Vec<Task>,
     ) {
-        let Some(duty) = self.duties.get(bundle) else { return };
-        let Some((begun, generation)) = duty.work.job.take() else { return };
-        let is_current = generation == duty.current.generation && duty.is_ordered_on();
+        let Some(assigned) = self.assignments.get(bundle) else { return };
+        let Some((begun, generation)) = assigned.work.job.take() else { return };
+        let is_current = generation == assigned.current.generation && assigned.is_ordered_on();
         self.is_dirty = true;
-        match (duty.phase, result) {
+        match (assigned.phase, result) {
             (Phase::Idle, _) if !is_current => {}
             (Phase::Idle, Ok(DataResult::Saved(baseline, notes))) => {
-                duty.start(baseline);
+                assigned.start(baseline);
                 for note in notes {
-                    duty.note(note);
+                    assigned.note(note);
                 }
             }
-            (Phase::Started, Ok(DataResult::Compared(changed))) if !duty.is_proven => {
-                let text = duty.comparison(&changed);
+            (Phase::Started, Ok(DataResult::Compared(changed))) if !assigned.is_proven => {
+                let text = assigned.comparison(&changed);
                 if !changed.is_empty() {
                     let mut effects = Vec::new();
                     agent.harm(bundle, &text, &mut effects);
                     tasks.extend(effects.into_iter().map(Task::Local));
                 }
-                if !duty.is_finished() {
-                    duty.note(text);
+                if !assigned.is_finished() {
+                    assigned.note(text);
                 }
-                duty.is_proven = agent.memory.has_passed(bundle);
-                (duty.work.is_compared, duty.work.error) = (true, None);
-                duty.work.not_before = now + COMPARE_EVERY.max(now.saturating_sub(begun) * 10);
+                assigned.is_proven = agent.memory.has_passed(bundle);
+                (assigned.work.is_compared, assigned.work.error) = (true, None);
+                assigned.work.not_before = now + COMPARE_EVERY.max(now.saturating_sub(begun) * 10);
             }
             (Phase::Returning, Ok(DataResult::Compared(changed))) => {
-                duty.note(duty.comparison(&changed));
-                duty.baseline.untouched.clear();
+                assigned.note(assigned.comparison(&changed));
+                assigned.baseline.untouched.clear();
             }
             // A comparison never holds up the way back.
-            (Phase::Returning, Err(why)) if !duty.baseline.untouched.is_empty() => {
-                duty.note(why);
-                duty.baseline.untouched.clear();
+            (Phase::Returning, Err(why)) if !assigned.baseline.untouched.is_empty() => {
+                assigned.note(why);
+                assigned.baseline.untouched.clear();
             }
             (Phase::Returning, Ok(DataResult::Restored)) => {
-                for checkpoint in std::mem::take(&mut duty.baseline.checkpoints) {
-                    duty.note(format!("restored the checkpoint sha256:{}", checkpoint.digest));
+                for checkpoint in std::mem::take(&mut assigned.baseline.checkpoints) {
+                    assigned.note(format!("restored the checkpoint sha256:{}", checkpoint.digest));
                 }
             }
-            (_, Err(why)) => duty.fail_job(why, now, tasks),
+            (_, Err(why)) => assigned.fail_job(why, now, tasks),
             (_, Ok(_)) => {}
         }
     }
 }
 
-impl Duty {
+impl AssignmentState {
     fn start(&mut self, baseline: Baseline) {
         self.enter(Phase::Started);
         self.baseline = baseline;

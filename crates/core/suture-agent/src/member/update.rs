@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use suture_rollout::{Desired, Observed};
 
-use super::duty::{Duty, HandOverState, Phase, Rescue};
+use super::assignment::{AssignmentState, HandOverState, Phase, Rescue};
 use super::messages::{Service, Task, UpdateJob, UpdateResult, UpdateStep};
 use super::progress::Step;
 use super::view::View;
@@ -42,7 +42,7 @@ pub(super) struct Restarts {
     pub(super) has_arrived: bool,
 }
 
-impl Duty {
+impl AssignmentState {
     fn is_restarting(&self) -> bool {
         self.work.restarts.job.as_ref().is_some_and(|job| job.step != UpdateStep::Prepare)
     }
@@ -51,8 +51,8 @@ impl Duty {
 impl View<'_> {
     /// The rules whose services run the old version, or did when the order began.
     pub(super) fn scopes(self) -> Vec<String> {
-        if self.duty.phase != Phase::Idle {
-            return self.duty.update.scopes.clone();
+        if self.assigned.phase != Phase::Idle {
+            return self.assigned.update.scopes.clone();
         }
         let rules = self.unprotected().filter_map(|(bundle, known)| self.agent.rule(bundle, known));
         let mut scopes: Vec<_> = rules.map(PatchRule::scope).collect();
@@ -78,7 +78,7 @@ impl View<'_> {
                 update,
                 checks: rule.checks.clone(),
                 startup: rule.startup,
-                is_rescue: rule.rescue || self.duty.rescue != Rescue::No,
+                is_rescue: rule.rescue || self.assigned.rescue != Rescue::No,
             })
         };
         self.scopes().into_iter().map(service).collect()
@@ -86,28 +86,30 @@ impl View<'_> {
 
     fn is_unprepared(self) -> bool {
         self.services()
-            .is_ok_and(|services| !services.is_empty() && services != self.duty.work.restarts.prepared)
+            .is_ok_and(|services| !services.is_empty() && services != self.assigned.work.restarts.prepared)
     }
 
-    /// The job that has to succeed before the duty goes on as for a live patch.
+    /// The job that has to succeed before the assignment goes on as for a live patch.
     pub(super) fn due_update_step(self) -> Option<UpdateStep> {
-        let duty = self.duty;
+        let assigned = self.assigned;
         let bundle = self.bundle().filter(|bundle| bundle.method.is_update())?;
-        match duty.phase {
+        match assigned.phase {
             Phase::Idle => {
                 let is_allowed =
-                    duty.is_listed && bundle.verdict == Verdict::Allowed && self.unfetched().is_none();
+                    assigned.is_listed && bundle.verdict == Verdict::Allowed && self.unfetched().is_none();
                 (is_allowed && self.is_unprepared()).then_some(UpdateStep::Prepare)
             }
-            _ if duty.work.restarts.has_arrived => None,
-            Phase::Started => (duty.is_ordered_on() && !duty.is_finished()).then_some(UpdateStep::Install),
+            _ if assigned.work.restarts.has_arrived => None,
+            Phase::Started => {
+                (assigned.is_ordered_on() && !assigned.is_finished()).then_some(UpdateStep::Install)
+            }
             Phase::Returning => Some(UpdateStep::TakeBack),
         }
     }
 
     /// The job for a step, once nothing has to come before it. A failed hand-over doesn't stop the way back.
     pub(super) fn update_job(self, step: UpdateStep) -> Option<Step> {
-        let Duty { hand_over, work, .. } = self.duty;
+        let AssignmentState { hand_over, work, .. } = self.assigned;
         let may_begin = match step {
             UpdateStep::Prepare => true,
             UpdateStep::Install => *hand_over == HandOverState::Done && !work.awaits_store,
@@ -119,20 +121,20 @@ impl View<'_> {
     /// Why the update can't begin.
     pub(super) fn obstacle_to_update(self) -> Option<String> {
         let preparing = || {
-            self.duty
+            self.assigned
                 .work
                 .error
                 .clone()
                 .unwrap_or_else(|| "the update and its way back are being prepared".to_owned())
         };
-        let unready = self.duty.update.failure.clone().or_else(|| self.services().err());
+        let unready = self.assigned.update.failure.clone().or_else(|| self.services().err());
         unready.or_else(|| self.is_unprepared().then(preparing)).or_else(|| self.member.unstored.clone())
     }
 
     /// Whether the work on the order is over. The way back is never given up.
     pub(super) fn is_update_done(self) -> bool {
-        let Duty { phase, work, update, .. } = self.duty;
-        match (self.duty.is_ordered_on(), phase) {
+        let AssignmentState { phase, work, update, .. } = self.assigned;
+        match (self.assigned.is_ordered_on(), phase) {
             (false, phase) => *phase != Phase::Returning,
             (true, _) if update.failure.is_some() => true,
             (true, Phase::Idle) if self.due_update_step().is_some() && work.error.is_none() => false,
@@ -146,8 +148,9 @@ impl View<'_> {
 
     /// Only the worker's word, and then the processes, make it on.
     pub(super) fn observed_update(self) -> Observed {
-        let Duty { phase, work, update, .. } = self.duty;
-        let is_settled = (work.restarts.has_arrived || self.duty.is_finished()) && update.failure.is_none();
+        let AssignmentState { phase, work, update, .. } = self.assigned;
+        let is_settled =
+            (work.restarts.has_arrived || self.assigned.is_finished()) && update.failure.is_none();
         match phase {
             Phase::Idle => Observed::Removed,
             Phase::Started if is_settled && self.processes() > 0 && self.unprotected().next().is_none() => {
@@ -159,15 +162,15 @@ impl View<'_> {
 
     /// The agent only watches the new version: its checks run, and its crashes are harm.
     pub(super) fn update_direction(self) -> Option<Direction> {
-        let is_watched = self.duty.phase == Phase::Started
-            && self.duty.desired == Some(Desired::On)
+        let is_watched = self.assigned.phase == Phase::Started
+            && self.assigned.desired == Some(Desired::On)
             && self.due_update_step().is_none();
         is_watched.then(Direction::watch)
     }
 
     /// Whether a process runs the version that the order replaces.
     pub(super) fn will_restart(self) -> bool {
-        if self.duty.is_ordered_on() { self.unprotected().next().is_some() } else { self.runs() }
+        if self.assigned.is_ordered_on() { self.unprotected().next().is_some() } else { self.runs() }
     }
 }
 
@@ -175,22 +178,23 @@ impl Member {
     /// How many restarts the node has begun on order, and whether one is under way. What is measured
     /// across one is no evidence.
     pub fn ordered_restarts(&self) -> (u64, bool) {
-        (self.restarts, self.duties.list.iter().any(Duty::is_restarting))
+        (self.restarts, self.assignments.list.iter().any(AssignmentState::is_restarting))
     }
 
     pub(super) fn begin_update(&mut self, at: usize, job: UpdateJob, now: Duration, tasks: &mut Vec<Task>) {
-        let duty = &mut self.duties.list[at];
-        (duty.work.job, duty.work.restarts.job) = (Some((now, duty.current.generation)), Some(job.clone()));
-        if duty.is_restarting() {
+        let assigned = &mut self.assignments.list[at];
+        (assigned.work.job, assigned.work.restarts.job) =
+            (Some((now, assigned.current.generation)), Some(job.clone()));
+        if assigned.is_restarting() {
             self.restarts += 1;
             self.groups.outdate();
         }
-        tasks.push(Task::Update(duty.files.bundle.clone(), job));
+        tasks.push(Task::Update(assigned.files.bundle.clone(), job));
     }
 
     /// However a process ends in an ordered restart, and whatever its checks say then, no patch is to blame.
     pub(super) fn excuse_restart(&self, agent: &mut Agent, input: Input, now: Duration) -> Input {
-        let restarting = self.views(agent).filter(|view| view.duty.is_restarting());
+        let restarting = self.views(agent).filter(|view| view.assigned.is_restarting());
         let pids: Vec<i32> =
             restarting.flat_map(View::concerned).map(|(_, known)| known.process.pid).collect();
         for pid in &pids {
@@ -211,9 +215,9 @@ impl Member {
         now: Duration,
         tasks: &mut Vec<Task>,
     ) {
-        let Some(duty) = self.duties.get(bundle) else { return };
-        let Some(UpdateJob { step, services }) = duty.work.restarts.job.take() else { return };
-        duty.work.job = None;
+        let Some(assigned) = self.assignments.get(bundle) else { return };
+        let Some(UpdateJob { step, services }) = assigned.work.restarts.job.take() else { return };
+        assigned.work.job = None;
         if step != UpdateStep::Prepare {
             self.groups.outdate();
             self.is_dirty = true;
@@ -224,39 +228,39 @@ impl Member {
         if let (UpdateStep::Install, UpdateResult::Down(why)) = (step, &result) {
             harm(why);
         }
-        match (step, duty.phase, result) {
+        match (step, assigned.phase, result) {
             (UpdateStep::Prepare, _, UpdateResult::Done(_)) => {
-                (duty.work.restarts.prepared, duty.work.error) = (services, None);
+                (assigned.work.restarts.prepared, assigned.work.error) = (services, None);
             }
             (UpdateStep::Install, Phase::Started, UpdateResult::Done(notes))
             | (UpdateStep::TakeBack, Phase::Returning, UpdateResult::Done(notes)) => {
-                (duty.work.restarts.has_arrived, duty.work.error) = (true, None);
+                (assigned.work.restarts.has_arrived, assigned.work.error) = (true, None);
                 for note in notes {
-                    duty.note(note);
+                    assigned.note(note);
                 }
             }
             (UpdateStep::Install, Phase::Started, UpdateResult::Failed(why) | UpdateResult::Down(why)) => {
-                tasks.push(warning(format!("the update of `{}` has failed: {why}", duty.rollout)));
-                duty.enter(Phase::Returning);
-                (duty.update.failure, duty.work.restarts.prepared) = (Some(why), Vec::new());
+                tasks.push(warning(format!("the update of `{}` has failed: {why}", assigned.rollout)));
+                assigned.enter(Phase::Returning);
+                (assigned.update.failure, assigned.work.restarts.prepared) = (Some(why), Vec::new());
             }
             (UpdateStep::TakeBack, _, UpdateResult::Kept) => {
-                if duty.harm.is_none()
+                if assigned.harm.is_none()
                     && !agent
                         .processes
                         .values()
-                        .any(|known| duty.described.iter().any(|own| own.runs_in(&known.process)))
+                        .any(|known| assigned.described.iter().any(|own| own.runs_in(&known.process)))
                 {
                     harm("the update has begun, doesn't run, and may have migrated data");
                 }
-                duty.enter(Phase::Started);
-                duty.work.restarts.has_arrived = true;
+                assigned.enter(Phase::Started);
+                assigned.work.restarts.has_arrived = true;
             }
             (
                 UpdateStep::Prepare | UpdateStep::TakeBack,
                 _,
                 UpdateResult::Failed(why) | UpdateResult::Down(why),
-            ) => duty.fail_job(why, now, tasks),
+            ) => assigned.fail_job(why, now, tasks),
             // Another order has come meanwhile.
             _ => {}
         }

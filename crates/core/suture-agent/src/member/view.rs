@@ -1,4 +1,4 @@
-//! Reads the state of one duty from the agent: what runs, and what is in the way.
+//! Reads the state of one assignment from the agent: what runs, and what is in the way.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use suture_fleet_api::node::PatchReport;
 use suture_rollout::{Desired, Observed};
 
 use super::Member;
-use super::duty::{Duty, HandOverState, Phase};
+use super::assignment::{AssignmentState, HandOverState, Phase};
 use crate::catalog::{Bundle, PatchState, Verdict};
 use crate::machine::{Agent, Direction, TrackedProcess};
 use crate::probation::Trial;
@@ -15,17 +15,17 @@ use crate::settings::{PatchRule, Wanted};
 /// The longest text in a report, in bytes.
 const TEXT_MAX: usize = 1000;
 
-/// A duty together with the processes.
+/// An assignment together with the processes.
 #[derive(Clone, Copy)]
 pub(super) struct View<'a> {
     pub(super) member: &'a Member,
     pub(super) agent: &'a Agent,
-    pub(super) duty: &'a Duty,
+    pub(super) assigned: &'a AssignmentState,
 }
 
 impl<'a> View<'a> {
     pub(super) fn bundle(self) -> Option<&'a Bundle> {
-        self.duty.described.as_ref()
+        self.assigned.described.as_ref()
     }
 
     pub(super) fn concerned(self) -> impl Iterator<Item = (&'a Bundle, &'a TrackedProcess)> {
@@ -82,11 +82,11 @@ impl<'a> View<'a> {
 
     /// A replacement counts only while the patch is wanted, or a rollback could never end.
     pub(super) fn observed(self) -> Observed {
-        if self.duty.is_update() {
+        if self.assigned.is_update() {
             return self.observed_update();
         }
-        let is_wanted = self.duty.phase == Phase::Started && self.processes() > 0;
-        let is_dark = self.duty.desired == Some(Desired::Dark)
+        let is_wanted = self.assigned.phase == Phase::Started && self.processes() > 0;
+        let is_dark = self.assigned.desired == Some(Desired::Dark)
             && self.processes() > 0
             && self.concerned().all(|(bundle, known)| bundle.state_in(&known.process) == PatchState::Off);
         match self.runs() {
@@ -100,35 +100,36 @@ impl<'a> View<'a> {
 
     /// The state that the agent is to keep.
     pub(super) fn wanted(self) -> Option<Wanted> {
-        match (self.duty.desired?, self.duty.phase) {
+        match (self.assigned.desired?, self.assigned.phase) {
             (Desired::Removed, _) => Some(Wanted::Removed),
             _ if self.withheld().is_some() => Some(Wanted::Removed),
             (Desired::Off | Desired::Dark, _) | (_, Phase::Returning) => Some(Wanted::Off),
-            (Desired::On, Phase::Started) if !self.duty.work.awaits_store => Some(Wanted::On),
+            (Desired::On, Phase::Started) if !self.assigned.work.awaits_store => Some(Wanted::On),
             (Desired::On, _) => None,
         }
     }
 
     pub(super) fn direction(self) -> Option<Direction> {
-        if self.duty.is_update() {
+        if self.assigned.is_update() {
             return self.update_direction();
         }
-        let (duty, wanted) = (self.duty, self.wanted()?);
+        let (assigned, wanted) = (self.assigned, self.wanted()?);
         let is_allowed = match wanted {
-            Wanted::On => self.obstacle_on_road().is_none(),
+            Wanted::On => self.obstacle_to_activation().is_none(),
             Wanted::Off => {
-                duty.desired == Some(Desired::Dark) && (duty.is_finished() || self.unfetched().is_none())
+                assigned.desired == Some(Desired::Dark)
+                    && (assigned.is_finished() || self.unfetched().is_none())
             }
             Wanted::Removed => false,
         };
-        let may_apply = is_allowed && duty.hand_over == HandOverState::Done;
+        let may_apply = is_allowed && assigned.hand_over == HandOverState::Done;
         Some(Direction {
             wanted,
             may_apply,
             is_held: self.is_held(),
             barred: self.barred(),
             successors: self.successors(),
-            yields: duty.yields,
+            yields: assigned.yields,
         })
     }
 
@@ -142,17 +143,17 @@ impl<'a> View<'a> {
                 .filter(|view| view.bundle().is_some_and(|other| bundle.is_based_on(other)));
             // A base that is ordered on again finishes its way back first, and this patch would block that.
             let is_leaving = |base: &Self| {
-                base.duty.desired.is_some_and(|desired| desired != Desired::On)
-                    || base.duty.phase == Phase::Returning
+                base.assigned.desired.is_some_and(|desired| desired != Desired::On)
+                    || base.assigned.phase == Phase::Returning
                     || base.withheld_itself().is_some()
             };
             let base = bases.find(is_leaving)?;
-            Some(format!("its base patch, of the rollout `{}`, was taken back", base.duty.rollout))
+            Some(format!("its base patch, of the rollout `{}`, was taken back", base.assigned.rollout))
         })
     }
 
     fn withheld_itself(self) -> Option<String> {
-        if let Some(why) = self.agent.memory.failure(&self.duty.files.bundle) {
+        if let Some(why) = self.agent.memory.failure(&self.assigned.files.bundle) {
             return Some(format!("the node has taken the patch back: {why}"));
         }
         self.is_vetoed().then(|| "the `state` of a [[patch]] in the node's settings forbids it".to_owned())
@@ -165,11 +166,11 @@ impl<'a> View<'a> {
     /// Why the policy has not decided on the newest statements yet.
     pub(super) fn unfetched(self) -> Option<String> {
         match self
-            .duty
+            .assigned
             .work
             .fetched
             .as_ref()
-            .filter(|(statements, _)| *statements == self.duty.files.statements)
+            .filter(|(statements, _)| *statements == self.assigned.files.statements)
         {
             Some((_, Ok(()))) if self.bundle().is_some() => None,
             Some((_, Err(why))) => Some(format!("the bundle can't be fetched: {why}")),
@@ -180,7 +181,7 @@ impl<'a> View<'a> {
     /// Why the patch can't be switched on.
     pub(super) fn obstacle(self) -> Option<String> {
         let bundle = self.bundle()?;
-        if bundle.method.is_update() && self.duty.phase != Phase::Idle {
+        if bundle.method.is_update() && self.assigned.phase != Phase::Idle {
             return None;
         }
         if let Verdict::Refused { why, .. } = &bundle.verdict {
@@ -194,9 +195,9 @@ impl<'a> View<'a> {
         if bundle.method.is_update() {
             return self.withheld().or_else(|| self.obstacle_to_update());
         }
-        let is_begun = self.duty.phase == Phase::Started && !self.duty.work.awaits_store;
+        let is_begun = self.assigned.phase == Phase::Started && !self.assigned.work.awaits_store;
         self.withheld()
-            .or_else(|| self.duty.is_ordered_on().then(|| self.obstacle_on_road())?)
+            .or_else(|| self.assigned.is_ordered_on().then(|| self.obstacle_to_activation())?)
             .or_else(|| self.obstacle_to_arm())
             .or_else(|| self.obstacle_to_replace())
             .or_else(|| self.overlap())
@@ -206,7 +207,12 @@ impl<'a> View<'a> {
     /// Why a process would lose another fix if it got this one.
     fn overlap(self) -> Option<String> {
         let overlap = self.unprotected().find_map(|(bundle, known)| self.agent.overlap(bundle, known))?;
-        let other = self.member.duties.list.iter().find(|duty| duty.files.bundle == overlap.with.digest)?;
+        let other = self
+            .member
+            .assignments
+            .list
+            .iter()
+            .find(|assigned| assigned.files.bundle == overlap.with.digest)?;
         Some(format!(
             "it can't run beside the patch of the rollout `{}`: {}; build one on top of the other with \
              `suture build --base`",
@@ -229,7 +235,7 @@ impl<'a> View<'a> {
 
     /// Why the work on the order has failed so far.
     pub(super) fn failure(self) -> Option<String> {
-        let digest = &self.duty.files.bundle;
+        let digest = &self.assigned.files.bundle;
         let refusal = self.concerned().find_map(|(_, TrackedProcess { process, refusals, .. })| {
             let is_looping = self.agent.memory.is_crash_looping(&process.program, digest);
             let why = refusals.get(digest).map(|refused| refused.refusal.why.as_str());
@@ -238,15 +244,22 @@ impl<'a> View<'a> {
         });
         let check = self.agent.trials.get(digest).and_then(Trial::baseline_failure);
         let check = check.map(|why| format!("a check fails already without the patch: {why}"));
-        let hand_over = match &self.duty.hand_over {
+        let hand_over = match &self.assigned.hand_over {
             HandOverState::Failed(why) => Some(why.clone()),
             HandOverState::Due | HandOverState::Done => None,
         };
-        self.duty.work.error.clone().or(self.duty.update.failure.clone()).or(hand_over).or(refusal).or(check)
+        self.assigned
+            .work
+            .error
+            .clone()
+            .or(self.assigned.update.failure.clone())
+            .or(hand_over)
+            .or(refusal)
+            .or(check)
     }
 
     pub(super) fn report(self) -> PatchReport {
-        let Duty { rollout, finished, harm, phase, refused, .. } = self.duty;
+        let AssignmentState { rollout, finished, harm, phase, refused, .. } = self.assigned;
         let unready = self.unfetched().filter(|_| *phase == Phase::Idle).or_else(|| self.obstacle());
         let kept = self.why_kept().filter(|_| refused.is_some() || harm.is_some());
         PatchReport {

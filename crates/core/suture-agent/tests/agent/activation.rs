@@ -1,4 +1,4 @@
-//! Dark patches, and the road of a replicated patch: signed points, arming, and no way back.
+//! Dark patches, and the activation of a replicated patch: signed points, arming, and no way back.
 
 use proptest::prelude::*;
 use suture_agent::SwitchOn;
@@ -61,7 +61,7 @@ impl Node {
 /// A node on which the replicated patch `a` is dark.
 fn dark() -> Node {
     let mut node = Node::new(GROUP);
-    node.bundles[0].road = SwitchOn::Activation { refusal: None };
+    node.bundles[0].switch_on = SwitchOn::Activation { refusal: None };
     node.direct(1, Dark, without_point());
     assert_eq!((node.state("a"), node.readiness()), ((1, Observed::Dark), Readiness::Unarmed));
     node.done.clear();
@@ -167,7 +167,7 @@ fn a_replicated_patch_stays_dark_without_a_signed_point() {
         assert_eq!((node.state("a"), node.done.len()), ((2, Observed::Off), 0));
     }
     let mut node = Node::new("");
-    node.bundles[0].road = SwitchOn::Activation { refusal: None };
+    node.bundles[0].switch_on = SwitchOn::Activation { refusal: None };
     node.order(&[("a", 1, On)]);
     node.assert_error("a", "has sent no activation");
     assert_eq!(node.running(1), "");
@@ -176,7 +176,7 @@ fn a_replicated_patch_stays_dark_without_a_signed_point() {
 #[test]
 fn a_patch_that_the_worker_refuses_stays_dark_at_a_signed_point() {
     let mut node = dark();
-    node.bundles[0].road = SwitchOn::Activation { refusal: Some("it never asks".to_owned()) };
+    node.bundles[0].switch_on = SwitchOn::Activation { refusal: Some("it never asks".to_owned()) };
     node.direct(2, On, directive(20, Committed, 1));
     node.assert_error("a", "it never asks");
     assert_eq!(node.done.len(), 0);

@@ -45,7 +45,7 @@ fn bundle() -> Bundle {
         verdict: Verdict::Allowed,
         data: DataBoundary::default(),
         method: suture_patch::Method::Live,
-        road: suture_agent::SwitchOn::Stages,
+        switch_on: suture_agent::SwitchOn::Stages,
     }
 }
 

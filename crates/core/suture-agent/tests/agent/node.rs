@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use suture_agent::member::{
-    Baseline, Checkpoint, DataJob, DataResult, Duties, Event, Member, Questions, Task, bundle_file,
+    Assignments, Baseline, Checkpoint, DataJob, DataResult, Event, Member, Questions, Task, bundle_file,
 };
 use suture_agent::{
     Agent, Bundle, DataBoundary, Effect, End, Goal, Input, Memory, Outcome, PatchState, Process, Refusal,
@@ -75,7 +75,7 @@ fn bundle(name: &str) -> Bundle {
         verdict: Verdict::Allowed,
         data: DataBoundary::default(),
         method: suture_patch::Method::Live,
-        road: SwitchOn::Stages,
+        switch_on: SwitchOn::Stages,
     }
 }
 
@@ -103,12 +103,12 @@ impl Node {
     pub(crate) fn new(rule: &str) -> Self {
         let mut agent = Agent::default();
         let mut node = Self {
-            member: Member::new(Duties::new("fleet"), &mut agent),
+            member: Member::new(Assignments::new("fleet"), &mut agent),
             agent,
             settings: settings(rule),
             now: Duration::ZERO,
             pending: VecDeque::new(),
-            stored: (Duties::new("fleet").to_json(), Memory::default()),
+            stored: (Assignments::new("fleet").to_json(), Memory::default()),
             marks: BTreeSet::new(),
             bundles: ["a", "b", "c", "d", "e"].map(bundle).into(),
             processes: BTreeMap::new(),
@@ -127,8 +127,8 @@ impl Node {
     pub(crate) fn restart(&mut self) {
         self.pending.clear();
         self.agent = Agent::new(self.stored.1.clone());
-        let duties = Duties::parse(&self.stored.0, "fleet", |bundle| self.marks.contains(bundle));
-        self.member = Member::new(duties.unwrap(), &mut self.agent);
+        let assignments = Assignments::parse(&self.stored.0, "fleet", |bundle| self.marks.contains(bundle));
+        self.member = Member::new(assignments.unwrap(), &mut self.agent);
         self.input(Input::Settings(self.settings.clone()));
         self.give(Event::Trust(Ok(signers(""))));
         assert_eq!(self.member.report(&self.agent), None);
@@ -177,7 +177,7 @@ impl Node {
         self.give(Event::Desired(assignments));
         if !self.faults.contains(&Fault::NoDownloads) {
             self.input(Input::Catalog(self.bundles.clone()));
-            for files in self.member.duties().files() {
+            for files in self.member.assignments().files() {
                 self.give(Event::Fetched(files, Ok(())));
             }
         }
@@ -252,12 +252,12 @@ impl Node {
     }
 
     fn store(&mut self) {
-        let on = self.member.duties().bundles().filter(|(_, is_on)| *is_on);
+        let on = self.member.assignments().bundles().filter(|(_, is_on)| *is_on);
         let on: BTreeSet<String> = on.map(|(bundle, _)| bundle.to_owned()).collect();
         if self.faults.contains(&Fault::FullDisk) {
             self.marks.retain(|mark| on.contains(mark));
         } else {
-            (self.stored.0, self.marks) = (self.member.duties().to_json(), on);
+            (self.stored.0, self.marks) = (self.member.assignments().to_json(), on);
         }
         self.give(Event::Stored(self.unless(&Fault::FullDisk, "the disk is full")));
     }

@@ -18,7 +18,7 @@ fn as_expected(answer: Result<String, SiteError>, refused: Option<&str>) -> Resu
         (Ok(_), Some(_)) => Err("the server has accepted it".to_owned()),
         (Err(SiteError::Refused(why)), Some(wanted)) if why.contains(wanted) => Ok(format!("refused: {why}")),
         (Err(SiteError::Refused(why)), Some(_)) => Err(format!("refused for another reason: {why}")),
-        (Err(trouble), _) => Err(trouble.to_string()),
+        (Err(error), _) => Err(error.to_string()),
     }
 }
 
@@ -96,7 +96,7 @@ impl Drill<'_> {
             (Ok(view), _) if condition.is_hopeless(&view) => Look::Never(describe(&view)),
             (Ok(view), _) => Look::NotYet(describe(&view)),
             (Err(SiteError::Unavailable(why)), _) => Look::NotYet(why),
-            (Err(trouble), _) => Look::Never(trouble.to_string()),
+            (Err(error), _) => Look::Never(error.to_string()),
         })
     }
 
@@ -109,7 +109,7 @@ impl Drill<'_> {
         self.until(timeout, |drill| match drill.site.rollout(&drill.current) {
             Ok(view) => read(&view).map_or_else(Look::NotYet, Look::Done),
             Err(SiteError::Unavailable(why)) => Look::NotYet(why),
-            Err(trouble) => Look::Never(trouble.to_string()),
+            Err(error) => Look::Never(error.to_string()),
         })
     }
 
@@ -173,7 +173,7 @@ impl Drill<'_> {
             (Ok(output), true) => Look::Done(output),
             (Err(SiteError::Refused(_)), false) => Look::Done(String::new()),
             (Ok(output), false) => Look::NotYet(format!("the probe says yes {output}")),
-            (Err(trouble), _) => Look::NotYet(trouble.to_string()),
+            (Err(error), _) => Look::NotYet(error.to_string()),
         })
     }
 }

@@ -1,4 +1,4 @@
-//! What consensus asks of the whole fleet: the road of a bundle, its builds, and signed points of activation.
+//! What consensus asks of the whole fleet: how a bundle is switched on, its builds, and signed points of activation.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

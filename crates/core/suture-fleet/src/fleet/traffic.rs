@@ -32,13 +32,13 @@ struct Drain {
     saved: String,
     since: Duration,
     /// How long requests that have begun are waited for. Some connections never end.
-    patience: Duration,
+    timeout: Duration,
     is_idle: bool,
 }
 
 impl Traffic {
     pub(super) fn begin(&mut self, node: &str, saved: &str, since: Duration) {
-        let drain = Drain { saved: saved.to_owned(), since, patience: Duration::MAX, is_idle: false };
+        let drain = Drain { saved: saved.to_owned(), since, timeout: Duration::MAX, is_idle: false };
         self.drains.insert(node.to_owned(), drain);
     }
 
@@ -69,8 +69,8 @@ impl Fleet {
         }
         let mut tasks = Vec::new();
         for (node, drain) in &mut self.traffic.drains {
-            if let Some(patience) = wanted.remove(node) {
-                drain.patience = patience;
+            if let Some(timeout) = wanted.remove(node) {
+                drain.timeout = timeout;
                 tasks.extend((!drain.is_idle).then(|| (node.clone(), TrafficTask::Drain)));
             } else {
                 drain.is_idle = false;
@@ -94,7 +94,7 @@ impl Fleet {
     pub fn traffic_drained(&mut self, node: &str, is_idle: bool) {
         self.traffic.problems.remove(node);
         if let Some(drain) = self.traffic.drains.get_mut(node) {
-            drain.is_idle = is_idle || self.clock.saturating_sub(drain.since) >= drain.patience;
+            drain.is_idle = is_idle || self.clock.saturating_sub(drain.since) >= drain.timeout;
             self.changed.insert(node.to_owned());
         }
     }

@@ -48,7 +48,7 @@ fn install(world: &mut World, name: &str) -> Terms {
 }
 
 #[test]
-fn the_class_of_the_bundle_chooses_the_road() {
+fn the_class_of_the_bundle_chooses_how_it_is_switched_on() {
     let mut world = chain();
     world.facts.class = Class::Replicated;
     let error = world.create("rule", "rule", "").unwrap_err();

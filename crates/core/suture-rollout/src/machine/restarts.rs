@@ -14,7 +14,8 @@ impl Rollout {
     }
 
     pub(super) fn check_reversible(&self) -> Result<(), Refusal> {
-        let why = self.why_one_way().filter(|_| self.state.members.values().any(Member::is_ordered_in));
+        // A node whose attempt has failed is ordered off, and keeps the update all the same.
+        let why = self.why_one_way().filter(|_| !self.state.members.values().all(Member::is_unpatched));
         why.map_or(Ok(()), |why| {
             Err(Refusal::Unsafe(format!(
                 "{why}, so it can't be taken back; abort the rollout, and roll out a later version"

@@ -89,7 +89,7 @@ fn a_toggle_is_a_stage_of_its_own_with_its_own_canary() {
 }
 
 #[test]
-fn a_replicated_patch_has_no_other_road() {
+fn a_replicated_patch_is_switched_on_in_no_other_way() {
     let refused = |plan: Plan| Rollout::new(plan, jiff::tz::db().clone()).unwrap_err().to_string();
     assert!(refused(Plan { class: Class::Replicated, ..wide() }).contains("dark stages and an [activation]"));
     assert!(refused(Plan { class: Class::Replicated, ..dark_then(&wide().stages) }).contains("[activation]"));

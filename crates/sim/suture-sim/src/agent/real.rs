@@ -108,7 +108,7 @@ impl<'a> Real<'a> {
             verdict: if is_refused { refused } else { Verdict::Allowed },
             data: DataBoundary { modifies: true, untouched: Vec::new() },
             method: suture_patch::Method::Live,
-            road: if plan.activation.is_some() {
+            switch_on: if plan.activation.is_some() {
                 SwitchOn::Activation { refusal: None }
             } else {
                 SwitchOn::Stages
@@ -161,7 +161,7 @@ impl<'a> Real<'a> {
         }]));
         let Some(running) = self.running.as_mut().filter(|running| !running.has_fetched) else { return };
         running.has_fetched = true;
-        let files = running.logic.member.duties().files();
+        let files = running.logic.member.assignments().files();
         self.input(Input::Catalog(vec![self.bundle()]));
         for files in files {
             self.give(Event::Fetched(files, Ok(())));

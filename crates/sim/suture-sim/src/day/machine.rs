@@ -212,7 +212,7 @@ impl Machine {
             logic.give(Event::Desired(desired.assignments.clone()));
             (*known, *reported) = (desired, None);
         }
-        let wanted = logic.member.duties().files();
+        let wanted = logic.member.assignments().files();
         let fixes: Vec<_> = wanted.iter().map(|files| fix_of(&files.bundle)).collect();
         let decided: Vec<_> = fixes.iter().map(|fix| (*fix, revoked.contains(fix))).collect();
         let has_other_bundles = *catalog != decided;
@@ -307,6 +307,6 @@ fn described((fix, is_revoked): (Fix, bool)) -> Bundle {
         verdict: if is_revoked { refused } else { Verdict::Allowed },
         data: DataBoundary::default(),
         method: suture_patch::Method::Live,
-        road: SwitchOn::Stages,
+        switch_on: SwitchOn::Stages,
     }
 }

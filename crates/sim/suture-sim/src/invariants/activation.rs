@@ -1,4 +1,4 @@
-//! The road of a replicated patch: its point, the approval, the outcome, and the end of the way back.
+//! The activation of a replicated patch: its point, the approval, the outcome, and the end of the way back.
 
 use suture_rollout::{Desired, Order, Point, Progress, Request, Signed};
 
@@ -12,7 +12,7 @@ impl Invariants {
         self.approved.iter().any(|at| !truth.is_called_off(*at))
     }
 
-    pub(super) fn check_road(&self, truth: &Truth<'_>, node: usize, order: Order) -> Checked {
+    pub(super) fn check_switch_on(&self, truth: &Truth<'_>, node: usize, order: Order) -> Checked {
         let name = || truth.scenario.name(node);
         match order.desired {
             Desired::On if self.book.plan.activation.is_some() => {

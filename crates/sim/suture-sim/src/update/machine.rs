@@ -150,7 +150,7 @@ impl Machine {
         }
         if known.is_none() {
             self.logic.input(Input::Catalog(vec![self.bundle()]));
-            for files in self.logic.member.duties().files() {
+            for files in self.logic.member.assignments().files() {
                 self.logic.give(Event::Fetched(files, Ok(())));
             }
         }
@@ -176,7 +176,7 @@ impl Machine {
             deltas: vec![Delta::new(part, false)],
             verdict: Verdict::Allowed,
             data: DataBoundary::default(),
-            road: SwitchOn::Stages,
+            switch_on: SwitchOn::Stages,
             method: self.method,
         }
     }

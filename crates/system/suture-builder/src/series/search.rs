@@ -60,6 +60,24 @@ pub struct Verdict {
     pub patches: Vec<String>,
 }
 
+/// The CVEs that a delta closes, and those that it leaves open. One whose fix may reach into a library
+/// is closed only if each changed library has a delta too.
+pub fn closed_and_open(verdicts: &[Verdict], has_libraries: bool) -> [Vec<String>; 2] {
+    let is_closed = |verdict: &Verdict| match verdict.state {
+        State::Live => Some(true),
+        State::LiveInPart => Some(has_libraries),
+        State::NeedsRestart => Some(false),
+        State::NotInProgram => None,
+    };
+    [true, false].map(|closed| {
+        verdicts
+            .iter()
+            .filter(|own| is_closed(own) == Some(closed))
+            .filter_map(|own| own.id.clone())
+            .collect()
+    })
+}
+
 /// The result of the search.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Split {
@@ -360,5 +378,24 @@ mod tests {
         series.patches[2] =
             Patch { name: "2".to_owned(), files: ["0.c".to_owned()].into(), ..Patch::default() };
         assert_eq!(search(&series, &[2].into(), &[], false).0.live, Some([1].into()));
+    }
+
+    #[test]
+    fn a_fix_that_reaches_into_a_library_is_open_without_a_delta_for_that() {
+        let verdict = |(id, state): (&str, State)| Verdict {
+            id: Some(id.to_owned()),
+            state,
+            why: None,
+            patches: Vec::new(),
+        };
+        let verdicts = [
+            ("a", State::Live),
+            ("b", State::LiveInPart),
+            ("c", State::NeedsRestart),
+            ("d", State::NotInProgram),
+        ]
+        .map(verdict);
+        assert_eq!(closed_and_open(&verdicts, false).map(|ids| ids.concat()), ["a", "bc"]);
+        assert_eq!(closed_and_open(&verdicts, true).map(|ids| ids.concat()), ["ab", "c"]);
     }
 }

@@ -22,8 +22,8 @@ use crate::web::backend::Backend;
 use crate::web::caller::Caller;
 use crate::web::connections::Owner;
 
-/// The signature is in the body, so anonymous clients can send this much.
 const STATEMENTS_BYTES_MAX: usize = 64 << 20;
+/// The signature is in the body, so anonymous clients can send this much.
 const ACT_BYTES_MAX: usize = 128 << 10;
 
 /// The id of the fleet, and the version and time of the server.

@@ -11,6 +11,7 @@ use suture_bundle::Facts;
 use suture_case::names::CaseId;
 use suture_case::values::Digest;
 use suture_host::Failure;
+use suture_host::cases::advisory::AdvisoryLocation;
 use suture_host::files;
 use suture_host::trust::permission;
 use suture_host::trust::statement_file;
@@ -18,7 +19,6 @@ use suture_host::trust::statement_file::StatementFile;
 use suture_host::trust::trust_dir;
 use suture_trust::{Received, verify};
 
-use super::location::AdvisoryLocation;
 use super::too_many;
 use crate::args::advisory::{BundledArgs, RenderArgs};
 use crate::console::Console;

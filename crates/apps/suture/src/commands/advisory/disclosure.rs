@@ -8,13 +8,12 @@ use suture_advisory::Advisory;
 use suture_authorization::{Rules, route_of};
 use suture_fleet_api::view::{GroupView, NodeState, NodeView, RolloutState, RolloutView};
 use suture_host::Failure;
+use suture_host::cases::advisory::AdvisoryLocation;
 use suture_host::trust::trust_dir;
 use suture_policy::{Group, Protection, Quorum, disclose};
 use suture_rollout::{Class, Progress};
 use suture_text::page::clean;
 
-use super::location::AdvisoryLocation;
-use crate::commands::case;
 use crate::commands::connection::Connection;
 
 /// What these rollouts protect now. A group counts for each rollout by itself, because two plans may
@@ -50,7 +49,7 @@ pub(super) fn objection(
     trust: Option<&Path>,
 ) -> Result<Option<String>, Failure> {
     let (cases, id) = location.case()?;
-    let (case, found) = case::classified(cases, id)?;
+    let (case, found) = suture_host::cases::classified(cases, id)?;
     let rules = trust_dir::rules_or_default(trust)?;
     let (pack, principals) = (&rules.pack, &rules.people);
     let decision = route_of(&case, &found, Rules { pack, principals }, Timestamp::now())

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use suture_builder::series::{Part, Series, State, Trial, Verdict};
-use suture_builder::{BuildError, PackageError, Pair};
+use suture_builder::{BuildError, PackageError, PackageFile, Pair};
 use suture_delta::refusal::RefusalCode;
 use suture_host::Failure;
 use suture_text::page::{Column, INDENT, Look, Page, Tone, counted, listed};
@@ -124,12 +124,16 @@ fn trial(Built { pair, compared, .. }: &Built) -> Trial {
             .chain(report.new.iter().map(|function| &function.file));
         let live = Trial::Live {
             files: files.cloned().collect(),
-            changes_library: others.any(|other| other.to_string().contains(".so")),
+            changes_library: others.any(PackageFile::is_library),
         };
         return if report.refusals.is_empty() { live } else { Trial::Same };
     };
     let places = report.refusals.iter().map(|refusal| (refusal.file.clone(), refusal.symbol.clone()));
-    Trial::Refused { why: first.message.clone(), places: places.collect() }
+    let why = match first.symbol.as_str() {
+        "" => first.message.clone(),
+        symbol => format!("`{symbol}`: {}", first.message),
+    };
+    Trial::Refused { why, places: places.collect() }
 }
 
 fn page(verdicts: &[Verdict], builds: usize, look: &Look) -> String {

@@ -5,11 +5,11 @@ use suture_case::names::{Person, Role};
 use suture_case::timeline::Act;
 use suture_case::{Case, Classification};
 use suture_host::Failure;
+use suture_host::cases::store::Stored;
 use suture_policy::RouteDecision;
 
 use super::judge::Judge;
 use super::page;
-use super::store::Stored;
 use crate::console::{self, Console};
 
 /// The output of `new`, `classify` and `show`.

@@ -19,7 +19,10 @@ pub(super) struct Judge {
 impl Judge {
     /// Loads the built-in tables and the applicable rules.
     pub(super) fn new(args: &RulesArgs) -> Result<Self, Failure> {
-        Ok(Self { tables: super::tables()?, rules: trust_dir::rules_or_default(args.trust.as_deref())? })
+        Ok(Self {
+            tables: suture_host::cases::tables()?,
+            rules: trust_dir::rules_or_default(args.trust.as_deref())?,
+        })
     }
 
     /// Applies the decision tables. Notes a detection time in the future, which commands reject but

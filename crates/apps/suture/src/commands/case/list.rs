@@ -7,12 +7,12 @@ use suture_case::names::{CaseId, Role};
 use suture_case::severity::Rating;
 use suture_case::values::{Day, Line};
 use suture_host::Failure;
+use suture_host::cases::store::Store;
 use suture_policy::Route;
 use suture_text::page::{Column, Look, Page, Tone};
 
 use super::judge::Judge;
 use super::page::rating_tone;
-use super::store::Store;
 use crate::args::case::ListArgs;
 use crate::console::Console;
 use crate::exit::Exit;

@@ -8,10 +8,9 @@ use suture_case::plan::Stage;
 use suture_case::severity::Rating;
 use suture_case::urgency::Urgency;
 use suture_case::{Case, Classification};
+use suture_host::cases::store::Stored;
 use suture_policy::RouteDecision;
 use suture_text::page::{Column, Look, Page, Tone, paint};
-
-use super::store::Stored;
 
 type Row = Vec<(String, Tone)>;
 

@@ -5,9 +5,9 @@ use serde::Serialize;
 use suture_channel::{ChannelDir, ChannelError, PendingPublication, Role, Scope};
 use suture_host::Failure;
 use suture_host::audit::Act;
+use suture_host::publishing::{PublishChecks, Settings};
 
 use super::keys::{self, Signers};
-use super::publish_checks::PublishChecks;
 use super::{failure, record};
 use crate::args::channel::{PublishArgs, RefreshArgs};
 use crate::console::Console;
@@ -57,7 +57,15 @@ impl Stop {
 
 pub(super) fn publish(args: &PublishArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let signers = Signers::read(&args.signing)?;
-    let publish_checks = PublishChecks::open(&args.gate, &signers.as_dyn(), console)?;
+    let settings = Settings {
+        trust: args.gate.trust.as_deref(),
+        cases: &args.gate.cases,
+        without_case: &args.gate.without_case,
+        secrets: &args.gate.secrets,
+        known: &args.gate.known,
+    };
+    let note = |text: &str| console.note(text);
+    let publish_checks = PublishChecks::open(settings, &signers.as_dyn(), &note)?;
     let check = |pending: &PendingPublication<'_>| publish_checks.check(pending).map_err(Stop::PublishChecks);
     let channel_dir = ChannelDir::new(&args.directory).with_trust_root(publish_checks.root());
     run(&channel_dir, Scope::Content, &signers, keys::time(&args.signing), check, act, console)

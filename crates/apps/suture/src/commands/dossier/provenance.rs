@@ -1,11 +1,11 @@
 //! The record of a build, as `suture build --json` prints it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use suture_builder::Provenance;
-use suture_builder::series::{State, Verdict};
+use suture_builder::series::{self, Verdict};
 use suture_bundle::dossier::Origin;
 use suture_host::Failure;
 use suture_host::files;
@@ -36,7 +36,7 @@ struct Document {
 
 /// The origins in these files, by the id of the delta.
 pub(super) fn read(paths: &[PathBuf]) -> Result<BTreeMap<String, Origin>, Failure> {
-    let mut origins = BTreeMap::new();
+    let mut builds = Vec::new();
     for path in paths {
         let text = files::read_text(path, "the record of a build")?;
         let unusable = || {
@@ -44,23 +44,24 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<BTreeMap<String, Origin>, Failur
                 "`suture build --json … > FILE` writes one; a delta of `suture diff` needs no --provenance",
             )
         };
-        let document: Document = serde_json::from_str(&text).map_err(|error| unusable().why(&error))?;
-        let ids = |state| {
-            document
-                .vulnerabilities
-                .iter()
-                .filter(|own| own.state == state)
-                .filter_map(|own| own.id.clone())
-                .collect()
-        };
-        let (closes, leaves_open) = (ids(State::Live), ids(State::NeedsRestart));
+        let mut document: Document = serde_json::from_str(&text).map_err(|error| unusable().why(&error))?;
+        let verdicts = std::mem::take(&mut document.vulnerabilities);
         let document = if let Some(live) = document.live { *live } else { document };
         let (Some(id), Some(record)) = (document.id, document.provenance) else {
             return Err(unusable().why("it names no delta, or not where its builds come from"));
         };
-        origins.insert(id, Origin { closes, leaves_open, ..record.origin() });
+        builds.push((id, record, verdicts));
     }
-    Ok(origins)
+    let patched: BTreeSet<PathBuf> =
+        builds.iter().map(|(_, record, _)| PathBuf::from(&record.builds.artifact)).collect();
+    let origin = |(id, record, verdicts): (String, Record, Vec<Verdict>)| {
+        let others = record.builds.package.iter().flat_map(|package| &package.also_changed);
+        let has_libraries =
+            others.filter(|other| other.is_library()).all(|other| patched.contains(&other.file));
+        let [closes, leaves_open] = series::closed_and_open(&verdicts, has_libraries);
+        (id, Origin { closes, leaves_open, ..record.origin() })
+    };
+    Ok(builds.into_iter().map(origin).collect())
 }
 
 impl Record {

@@ -9,11 +9,9 @@ use suture_case::plan::StepKind;
 use suture_case::severity::Severity;
 use suture_host::Failure;
 
-use crate::commands::case;
-
 /// The case `id` in the directory of cases.
 pub(super) fn of_case(cases: &Path, id: &CaseId) -> Result<CaseFacts, Failure> {
-    let (case, found) = case::classified(cases, id)?;
+    let (case, found) = suture_host::cases::classified(cases, id)?;
     Ok(CaseFacts {
         id: case.id.to_string(),
         vulnerabilities: case.ids.iter().map(|id| id.as_str().to_owned()).collect(),

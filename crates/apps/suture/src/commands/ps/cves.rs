@@ -10,7 +10,6 @@ use suture_host::trust::permission;
 use suture_text::page::{counted, listed};
 
 use super::Process;
-use crate::commands::case;
 
 /// What the patches of one file do about its update.
 #[derive(Debug, Serialize)]
@@ -51,7 +50,8 @@ pub(super) fn fixes(named: &[PathBuf], cases: &Path) -> Result<Vec<Fix>, Failure
 
 fn fix(file: &Path, cases: &Path) -> Result<Fix, Failure> {
     let patch = permission::read_patch(file)?;
-    let case = patch.case.as_ref().and_then(|id| case::classified(cases, &id.parse().ok()?).ok());
+    let case =
+        patch.case.as_ref().and_then(|id| suture_host::cases::classified(cases, &id.parse().ok()?).ok());
     let of_case = case.iter().flat_map(|(case, _)| case.ids.iter().map(ToString::to_string));
     let of_name = patch.case.iter().map(|id| id.to_ascii_uppercase()).filter(|id| id.starts_with("CVE-"));
     let deltas = patch.facts().map(|facts| (facts.id.clone(), facts.old_build_id.clone()));

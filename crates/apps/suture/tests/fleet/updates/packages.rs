@@ -201,17 +201,17 @@ fn nginx_behind_haproxy_goes_between_two_real_packages_without_a_failed_request(
     let versions: Vec<_> = listed.lines().filter_map(|line| Some(line.split('|').nth(1)?.trim())).collect();
     let (new, old) = (versions[0], versions[versions.len() - 1]);
     assert_ne!(new, old, "the archive has one version of nginx");
-    for (side, version) in [("old", old), ("new", new)] {
+    for (side, version) in [("before", old), ("after", new)] {
         let download =
             format!("mkdir {side} && cd {side} && apt-get download nginx={version} nginx-common={version}");
         succeeds(Command::new("sh").args(["-c", &download]).current_dir(&fleet.here));
     }
-    fleet.update("fix", ["old", "new"], str::to_owned);
+    fleet.update("fix", ["before", "after"], str::to_owned);
     let restart =
         "start-stop-daemon --stop --oknodo --retry QUIT/5 --pidfile /run/nginx.pid; exec /usr/sbin/nginx";
     let boot = |(name, back): (&str, &String)| {
         let install = format!(
-            "dpkg --install --auto-deconfigure ../old/*.deb; rm -f /etc/nginx/sites-enabled/*; \
+            "dpkg --install --auto-deconfigure ../before/*.deb; rm -f /etc/nginx/sites-enabled/*; \
              echo 'server {{ listen {back}; return 200; }}' > /etc/nginx/conf.d/test.conf; /usr/sbin/nginx"
         );
         let rule = format!(

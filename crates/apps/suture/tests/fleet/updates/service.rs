@@ -72,7 +72,7 @@ rm -f ../turn
 
 pub(super) struct Service {
     pub(super) node: Node,
-    address: String,
+    pub(super) address: String,
 }
 
 impl Service {

@@ -25,10 +25,10 @@ const BUSY: f64 = 0.5;
 const WITNESS: (u64, u64) = (10, 5);
 
 /// When a stall counts: after so many seconds more than so many of its longest gaps, and so many missed requests.
-struct Patience(u64, u64, f64);
-const DOUBT: Patience = Patience(5, 2, 10.0);
-const PROOF: Patience = Patience(15, 3, 20.0);
-const LATE_PROOF: Patience = Patience(120, 3, 20.0);
+struct Silence(u64, u64, f64);
+const DOUBT: Silence = Silence(5, 2, 10.0);
+const PROOF: Silence = Silence(15, 3, 20.0);
+const LATE_PROOF: Silence = Silence(120, 3, 20.0);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Stalls(BTreeMap<String, Stall>);
@@ -74,18 +74,18 @@ impl Stall {
         })
     }
 
-    fn exceeds(&self, &Patience(seconds, gaps, requests): &Patience) -> bool {
+    fn exceeds(&self, &Silence(seconds, gaps, requests): &Silence) -> bool {
         self.seconds >= self.pace.longest_gap.saturating_mul(gaps).saturating_add(seconds)
             && self.pace.least_rate * self.seconds as f64 >= requests
     }
 
     fn is_due(&self) -> bool {
-        let patience = match self.finding {
+        let silence = match self.finding {
             Finding::Sudden | Finding::Late | Finding::AllIdle => &PROOF,
             Finding::Unexplained => &LATE_PROOF,
             Finding::Acknowledged | Finding::Suspect | Finding::Failed => return false,
         };
-        self.exceeds(patience) && self.seconds > self.pace.idle_before
+        self.exceeds(silence) && self.seconds > self.pace.idle_before
     }
 
     fn is_suspect(&self) -> bool {

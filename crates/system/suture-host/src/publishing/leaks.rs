@@ -4,16 +4,15 @@
 //! if the bundle is removed. The search terms come from these copies, so nobody has to remember to
 //! list them.
 
+use crate::Failure;
 use suture_advisory::leak::{Closed, Finding, Findings, Secrets, Watch};
 use suture_authorization::Patch;
 use suture_channel::name::{Kind, STATEMENTS};
 use suture_channel::{Bundle, ChannelError, PendingPublication};
-use suture_host::Failure;
 
-use super::failure;
-use super::publish_checks::{self, PublishChecks};
-use crate::commands::leak_check::location_of;
-use crate::commands::secrets;
+use super::PublishChecks;
+use crate::cases::secrets;
+use crate::trust::channel_failure::failure;
 
 /// The most findings listed in a refusal.
 const FINDINGS_SHOWN_MAX: usize = 5;
@@ -25,7 +24,7 @@ impl PublishChecks<'_> {
         let mut secrets = self.secrets()?;
         for bundle in pending.embargoes().map_err(unread)? {
             let bundle = bundle.map_err(unread)?;
-            let patch = publish_checks::read(&bundle)?;
+            let patch = super::read(&bundle)?;
             if self.secret_until(&patch, &bundle)?.is_some_and(|until| until > self.moment()) {
                 self.secrets_of(&patch, &bundle, &mut secrets)?;
             } else {
@@ -50,10 +49,10 @@ impl PublishChecks<'_> {
 
     /// The secrets and allowed terms from the command line.
     fn secrets(&self) -> Result<Secrets, Failure> {
-        let known = self.args.known.iter().map(ToString::to_string).collect();
+        let known = self.settings.known.iter().map(ToString::to_string).collect();
         let mut secrets = Secrets { known, ..Secrets::default() };
-        for id in &self.args.secrets {
-            secrets::of_case(id.as_str().as_ref(), &self.args.cases, &mut secrets)?;
+        for id in self.settings.secrets {
+            secrets::of_case(id.as_str().as_ref(), self.settings.cases, &mut secrets)?;
         }
         Ok(secrets)
     }
@@ -66,7 +65,7 @@ impl PublishChecks<'_> {
             secrets::of_delta(delta, secrets);
         }
         match self.case_of(patch, bundle)? {
-            Some(id) => secrets::of_case(id.as_str().as_ref(), &self.args.cases, secrets),
+            Some(id) => secrets::of_case(id.as_str().as_ref(), self.settings.cases, secrets),
             None => Ok(()),
         }
     }
@@ -76,7 +75,7 @@ impl PublishChecks<'_> {
 fn unsearchable(closed: &Closed) -> Failure {
     Failure::refused("a new file in the channel can't be searched for traces of bundles under embargo")
         .with_code("closed")
-        .why(&format!("{}: {}", location_of(closed), closed.kind))
+        .why(&format!("{}: {}", closed.location(), closed.kind))
         .help("take it out and add it again unpacked or as text, or wait for the end of the embargo; nothing was published")
 }
 

@@ -2,28 +2,32 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::Failure;
+use crate::files;
 use suture_advisory::Advisory;
 use suture_advisory::read::ADVISORY_BYTES_MAX;
 use suture_case::names::CaseId;
-use suture_host::Failure;
-use suture_host::files;
 
-use crate::commands::case::store::{Store, Stored};
+use super::store::{CASE, Store, Stored};
 
 const ADVISORY: &str = "advisory.toml";
-const CASE: &str = "case.toml";
 
 /// The location of an advisory, as given on the command line.
-pub(in crate::commands) enum AdvisoryLocation {
+pub enum AdvisoryLocation {
     /// In the case `id` under the directory `cases`.
-    Case { cases: PathBuf, id: CaseId },
+    Case {
+        /// The directory of all cases.
+        cases: PathBuf,
+        /// This one.
+        id: CaseId,
+    },
     /// A file.
     File(PathBuf),
 }
 
 impl AdvisoryLocation {
     /// Resolves `named` as a file, a case directory, or the id of a case in `cases`.
-    pub(in crate::commands) fn find(named: &Path, cases: &Path) -> Result<Self, Failure> {
+    pub fn find(named: &Path, cases: &Path) -> Result<Self, Failure> {
         if named.is_file() {
             return Ok(Self::File(named.to_owned()));
         }
@@ -50,7 +54,7 @@ impl AdvisoryLocation {
     }
 
     /// The file of the advisory.
-    pub(in crate::commands) fn file(&self) -> PathBuf {
+    pub fn file(&self) -> PathBuf {
         match self {
             Self::Case { cases, id } => cases.join(id.as_str()).join(ADVISORY),
             Self::File(path) => path.clone(),
@@ -58,13 +62,13 @@ impl AdvisoryLocation {
     }
 
     /// Opens and locks the case.
-    pub(super) fn open_case(&self) -> Result<Stored, Failure> {
+    pub fn open_case(&self) -> Result<Stored, Failure> {
         let (cases, id) = self.case()?;
         Store::at(cases).open_to_change(id)
     }
 
     /// The directory of all cases, and the id of this one.
-    pub(super) fn case(&self) -> Result<(&Path, &CaseId), Failure> {
+    pub fn case(&self) -> Result<(&Path, &CaseId), Failure> {
         match self {
             Self::Case { cases, id } => Ok((cases, id)),
             Self::File(path) => Err(Failure::usage(format!("`{}` is not a case", path.display()))
@@ -74,7 +78,7 @@ impl AdvisoryLocation {
 }
 
 /// Reads an advisory. Returns its text and the parsed value.
-pub(in crate::commands) fn read(path: &Path) -> Result<(String, Advisory), Failure> {
+pub fn read(path: &Path) -> Result<(String, Advisory), Failure> {
     if !path.exists() {
         return Err(Failure::usage(format!("there is no advisory `{}`", path.display()))
             .help("`suture advisory new CASE` begins one"));
@@ -90,7 +94,7 @@ pub(in crate::commands) fn read(path: &Path) -> Result<(String, Advisory), Failu
 
 /// Writes an advisory, and returns its text. Comments in `old` are kept if the edited text still
 /// parses to `advisory`.
-pub(super) fn write(path: &Path, old: Option<&str>, advisory: &Advisory) -> Result<String, Failure> {
+pub fn write(path: &Path, old: Option<&str>, advisory: &Advisory) -> Result<String, Failure> {
     let odd = |why: String| {
         Failure::unexpected(format!("`{}` can't be written", path.display()))
             .why(&why)

@@ -9,34 +9,37 @@ use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use crate::Failure;
+use crate::audit::act::{self, Act};
+use crate::files;
 use suture_audit_log::Subject;
 use suture_case::names::CaseId;
 use suture_case::read::CASE_BYTES_MAX;
 use suture_case::timeline::{TIMELINE_BYTES_MAX, Timeline, TimelineEntry};
 use suture_case::values::{Digest, Moment};
 use suture_case::{Case, CaseError};
-use suture_host::Failure;
-use suture_host::audit::act::{self, Act};
-use suture_host::files;
 
 use super::unusable;
 
 /// The file that makes a directory a case.
-pub(in crate::commands) const CASE: &str = "case.toml";
+pub(crate) const CASE: &str = "case.toml";
 const TIMELINE: &str = "timeline.jsonl";
 /// The prefix of a case directory under construction. `list` skips it.
 const UNFINISHED: &str = ".new-";
 
 /// The directory of all cases.
-pub(in crate::commands) struct Store<'a> {
+pub struct Store<'a> {
     directory: &'a Path,
 }
 
 /// A case with its files.
-pub(in crate::commands) struct Stored {
-    pub(in crate::commands) directory: PathBuf,
-    pub(in crate::commands) case: Case,
-    pub(in crate::commands) timeline: Timeline,
+pub struct Stored {
+    /// Its directory.
+    pub directory: PathBuf,
+    /// Its facts.
+    pub case: Case,
+    /// Who has changed it, and when.
+    pub timeline: Timeline,
     text: String,
     /// SHA-256 of the bytes of `case.toml`, whose encoding may differ from `text`.
     digest: Digest,
@@ -46,17 +49,12 @@ pub(in crate::commands) struct Stored {
 
 impl Stored {
     /// Whether `case.toml` has changed since the last timeline entry.
-    pub(in crate::commands) fn is_edited_by_hand(&self) -> bool {
+    pub fn is_edited_by_hand(&self) -> bool {
         self.timeline.acts().last().is_none_or(|act| act.case != self.digest)
     }
 
     /// Saves `case`, and appends `entry` to the timeline.
-    pub(in crate::commands) fn change(
-        self,
-        case: &Case,
-        entry: TimelineEntry,
-        act: &Act,
-    ) -> Result<Self, Failure> {
+    pub fn change(self, case: &Case, entry: TimelineEntry, act: &Act) -> Result<Self, Failure> {
         let (case_path, timeline_path) = (self.directory.join(CASE), self.directory.join(TIMELINE));
         let text = case.edit(&self.text).map_err(|error| unusable(&case_path, &error))?;
         // Parse before writing: an unreadable file must not replace a readable one.
@@ -77,7 +75,7 @@ impl Stored {
     }
 
     /// The case as a subject for the audit log. Others read the log, so an embargoed id is omitted.
-    pub(in crate::commands) fn subject(&self) -> Subject {
+    pub fn subject(&self) -> Subject {
         let now = jiff::Timestamp::now().as_second();
         let is_secret = self.case.embargo_until.is_some_and(|until| until.unix_s() > now);
         let id = (!is_secret).then(|| self.case.id.to_string());
@@ -86,24 +84,25 @@ impl Stored {
 
     /// The digest of the last timeline entry, for the audit log. That entry names its author, and
     /// is chained to all earlier ones.
-    pub(in crate::commands) fn last_act(&self) -> Option<Subject> {
+    pub fn last_act(&self) -> Option<Subject> {
         let last = self.timeline.text().lines().next_back();
         last.map(|line| act::content("timeline", line.as_bytes()))
     }
 
     /// The time of the last timeline entry.
-    pub(in crate::commands) fn changed_at(&self) -> Moment {
+    pub fn changed_at(&self) -> Moment {
         self.timeline.acts().last().map_or(self.case.opened, |act| act.at)
     }
 }
 
 impl<'a> Store<'a> {
-    pub(in crate::commands) fn at(directory: &'a Path) -> Self {
+    /// The cases in `directory`, which need not exist yet.
+    pub fn at(directory: &'a Path) -> Self {
         Self { directory }
     }
 
     /// The ids of all directories with a `case.toml`, in ascending order.
-    pub(in crate::commands) fn ids(&self) -> Result<Vec<CaseId>, Failure> {
+    pub fn ids(&self) -> Result<Vec<CaseId>, Failure> {
         let unreadable = |error: std::io::Error| {
             Failure::usage(format!("the cases in `{}` can't be listed", self.directory.display()))
                 .why(&error)
@@ -121,7 +120,8 @@ impl<'a> Store<'a> {
         Ok(ids)
     }
 
-    pub(in crate::commands) fn refuse_existing(&self, id: &CaseId) -> Result<(), Failure> {
+    /// Fails if the id is taken.
+    pub fn refuse_existing(&self, id: &CaseId) -> Result<(), Failure> {
         if self.path(id).exists() { Err(self.existing(id)) } else { Ok(()) }
     }
 
@@ -131,12 +131,12 @@ impl<'a> Store<'a> {
     }
 
     /// Reads a case.
-    pub(in crate::commands) fn open(&self, id: &CaseId) -> Result<Stored, Failure> {
+    pub fn open(&self, id: &CaseId) -> Result<Stored, Failure> {
         self.read(id, None)
     }
 
     /// Locks and reads a case.
-    pub(in crate::commands) fn open_to_change(&self, id: &CaseId) -> Result<Stored, Failure> {
+    pub fn open_to_change(&self, id: &CaseId) -> Result<Stored, Failure> {
         let directory = self.path(id);
         if !directory.join(CASE).exists() {
             return self.open(id);
@@ -149,12 +149,7 @@ impl<'a> Store<'a> {
     }
 
     /// Writes a new case atomically.
-    pub(in crate::commands) fn create(
-        &self,
-        case: &Case,
-        entry: TimelineEntry,
-        act: &Act,
-    ) -> Result<Stored, Failure> {
+    pub fn create(&self, case: &Case, entry: TimelineEntry, act: &Act) -> Result<Stored, Failure> {
         let target = self.path(&case.id);
         let unwritable = |error: &std::io::Error| {
             let (why, help) = files::obstacle(&target, error);

@@ -8,7 +8,7 @@ use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 
-use suture_agent::member::{Duties, bundle_file};
+use suture_agent::member::{Assignments, bundle_file};
 use suture_host::{Failure, files};
 
 use crate::{StateDirectory, others_may_write};
@@ -34,30 +34,30 @@ pub(crate) fn make_directories(state: &StateDirectory) -> Result<(), Failure> {
 }
 
 /// Reads the orders. A damaged file is renamed, and patches stay as they are until the server answers.
-pub(crate) fn read(state: &StateDirectory, fleet: &str) -> Result<Duties, Failure> {
+pub(crate) fn read(state: &StateDirectory, fleet: &str) -> Result<Assignments, Failure> {
     let path = file(state);
     if !files::may_exist(&path) {
-        return Ok(Duties::new(fleet));
+        return Ok(Assignments::new(fleet));
     }
     let content = files::read(&path, "the agent's orders")?;
     let is_on = |bundle: &str| files::may_exist(&mark(state, bundle));
-    Ok(Duties::parse(&String::from_utf8_lossy(&content), fleet, is_on).unwrap_or_else(|why| {
+    Ok(Assignments::parse(&String::from_utf8_lossy(&content), fleet, is_on).unwrap_or_else(|why| {
         let aside = path.with_extension("damaged");
         tracing::warn!("`{}` can't be used ({why}), and is now `{}`", path.display(), aside.display());
         let _ = fs::rename(&path, &aside);
-        Duties::new(fleet)
+        Assignments::new(fleet)
     }))
 }
 
-pub(crate) fn write(state: &StateDirectory, duties: &Duties) -> Result<(), Failure> {
+pub(crate) fn write(state: &StateDirectory, assignments: &Assignments) -> Result<(), Failure> {
     let marks = |on: bool| {
-        duties.bundles().filter(move |(_, is_on)| *is_on == on).map(|(bundle, _)| mark(state, bundle))
+        assignments.bundles().filter(move |(_, is_on)| *is_on == on).map(|(bundle, _)| mark(state, bundle))
     };
     for mark in marks(false) {
         // Usually it is gone already.
         let _ = fs::remove_file(mark);
     }
-    files::write(&file(state), duties.to_json().as_bytes())?;
+    files::write(&file(state), assignments.to_json().as_bytes())?;
     marks(true).filter(|mark| !mark.exists()).try_for_each(|mark| files::write(&mark, b""))
 }
 

@@ -8,67 +8,81 @@
 //! An embargo declared for a bundle also holds, even after the bundle is replaced or removed. If
 //! both case and bundle have one, the later time counts.
 
+mod leaks;
+
 use std::path::Path;
 
+use crate::Failure;
+use crate::trust::permission;
+use crate::trust::statement_file;
+use crate::trust::trust_dir;
 use jiff::Timestamp;
 use suture_authorization::{Authority, Authorization, Patch, Use, authorize};
 use suture_case::names::CaseId;
+use suture_case::values::Line;
 use suture_channel::{Bundle, ChannelError, PendingPublication, PublicKey, RoleSigner, name};
-use suture_host::Failure;
-use suture_host::trust::permission;
-use suture_host::trust::statement_file;
-use suture_host::trust::trust_dir;
 use suture_policy::{CaseFacts, Moment, RequirementState};
 use suture_trust::{KeyId, Lines, Received, TrustRoot, read_lines_for, verify};
 
-use super::failure;
-use crate::args::channel::PublishCheckArgs;
-use crate::commands::case;
-use crate::commands::case::store::CASE;
-use crate::console::Console;
+use crate::cases::store::CASE;
+use crate::trust::channel_failure::failure;
+use crate::{Note, cases};
 
 /// The most people listed who could sign a missing statement.
 const PEOPLE_SHOWN_MAX: usize = 8;
 
+/// What the publisher has said about the checks.
+#[derive(Debug, Clone, Copy)]
+pub struct Settings<'a> {
+    /// The trust directory, unless it is the one of this machine.
+    pub trust: Option<&'a Path>,
+    /// The directory of all cases.
+    pub cases: &'a Path,
+    /// Cases whose record may be missing.
+    pub without_case: &'a [Line],
+    /// More cases to search for.
+    pub secrets: &'a [CaseId],
+    /// Terms that reveal nothing.
+    pub known: &'a [Line],
+}
+
 /// The context for checking one publication.
-pub(super) struct PublishChecks<'a> {
-    pub(super) args: &'a PublishCheckArgs,
+pub struct PublishChecks<'a> {
+    settings: Settings<'a>,
     /// The trust root and rules. Without them only embargoes are enforced.
     authority: Option<Authority>,
     /// The principals in the trust root that own one of the signing keys.
     publishers: Vec<String>,
     now: Timestamp,
-    console: &'a Console,
+    note: Note<'a>,
 }
 
 impl<'a> PublishChecks<'a> {
     /// Reads the rules, and identifies the publishers by their signing keys.
-    pub(super) fn open(
-        args: &'a PublishCheckArgs,
+    pub fn open(
+        settings: Settings<'a>,
         signers: &[&dyn RoleSigner],
-        console: &'a Console,
+        note: Note<'a>,
     ) -> Result<Self, Failure> {
-        let authority =
-            trust_dir::find(args.trust.as_deref()).map(|found| trust_dir::read(&found)).transpose()?;
+        let authority = trust_dir::find(settings.trust).map(|found| trust_dir::read(&found)).transpose()?;
         let now = Timestamp::now();
         let who = |signer: &&dyn RoleSigner| owner(authority.as_ref()?, &signer.public(), now);
         let mut publishers: Vec<String> = signers.iter().filter_map(who).collect();
         publishers.sort();
         publishers.dedup();
-        Ok(Self { args, authority, publishers, now, console })
+        Ok(Self { settings, authority, publishers, now, note })
     }
 
     /// The trust root of this machine.
-    pub(super) fn root(&self) -> Option<TrustRoot> {
+    pub fn root(&self) -> Option<TrustRoot> {
         self.authority.as_ref().map(|authority| authority.root.clone())
     }
 
     /// Runs all checks on a pending publication.
-    pub(super) fn check(&self, pending: &PendingPublication<'_>) -> Result<(), Failure> {
+    pub fn check(&self, pending: &PendingPublication<'_>) -> Result<(), Failure> {
         self.refuse_unknown(pending)?;
         if self.authority.is_none() {
-            self.console
-                .note("nothing was verified: this machine has no trust root (--trust, SUTURE_TRUST_DIR)");
+            (self.note)("nothing was verified: this machine has no trust root (--trust, SUTURE_TRUST_DIR)");
         }
         let unread = |error: ChannelError| failure("nothing was published", &error);
         for bundle in pending.bundles().map_err(unread)? {
@@ -110,7 +124,7 @@ impl<'a> PublishChecks<'a> {
                 None => return Ok(()),
                 Some(_) if self.is_refused(pending, &patch, bundle)? => {
                     // The policy would deny it, and nodes would never learn of the refusal.
-                    self.console.note(&format!(
+                    (self.note)(&format!(
                         "`{}` is public and refused: nodes are told so, and the policy is not asked",
                         bundle.name
                     ));
@@ -202,9 +216,9 @@ impl<'a> PublishChecks<'a> {
 
     /// The end of a bundle's embargo, or of its case's if that is later. A postponed disclosure is
     /// recorded in the case.
-    pub(super) fn secret_until(&self, patch: &Patch, bundle: &Bundle) -> Result<Option<Moment>, Failure> {
+    fn secret_until(&self, patch: &Patch, bundle: &Bundle) -> Result<Option<Moment>, Failure> {
         let of_case = match self.case_of(patch, bundle)? {
-            Some(id) => case::for_rules(&self.args.cases, &id)?.embargo,
+            Some(id) => cases::for_rules(self.settings.cases, &id)?.embargo,
             None => None,
         };
         Ok(of_case.max(declared(bundle)))
@@ -214,36 +228,38 @@ impl<'a> PublishChecks<'a> {
     fn facts(&self, patch: &Patch, bundle: &Bundle) -> Result<Option<CaseFacts>, Failure> {
         let Some(id) = self.case_of(patch, bundle)? else {
             if let Some(named) = &patch.case {
-                self.console.note(&format!(
+                (self.note)(&format!(
                     "the case `{}` is not in `{}`: rules about cases don't apply, and its embargo is unknown",
                     named.escape_debug(),
-                    self.args.cases.display()
+                    self.settings.cases.display()
                 ));
             }
             return Ok(None);
         };
-        let mut facts = case::for_rules(&self.args.cases, &id)?;
+        let mut facts = cases::for_rules(self.settings.cases, &id)?;
         facts.embargo = facts.embargo.max(declared(bundle));
         Ok(Some(facts))
     }
 
     /// The case that a bundle names. A missing record is an error unless `--without-case` allows
     /// it.
-    pub(super) fn case_of(&self, patch: &Patch, bundle: &Bundle) -> Result<Option<CaseId>, Failure> {
+    fn case_of(&self, patch: &Patch, bundle: &Bundle) -> Result<Option<CaseId>, Failure> {
         let Some(named) = &patch.case else { return Ok(None) };
-        let id =
-            named.parse().ok().filter(|id: &CaseId| self.args.cases.join(id.as_str()).join(CASE).exists());
-        if id.is_some() || self.args.without_case.iter().any(|without| without.as_str() == named) {
+        let id = named
+            .parse()
+            .ok()
+            .filter(|id: &CaseId| self.settings.cases.join(id.as_str()).join(CASE).exists());
+        if id.is_some() || self.settings.without_case.iter().any(|without| without.as_str() == named) {
             return Ok(id);
         }
-        let (case, cases) = (named.escape_debug(), self.args.cases.display());
+        let (case, cases) = (named.escape_debug(), self.settings.cases.display());
         Err(Failure::refused(format!("it is unknown whether `{}` may be public yet", bundle.name))
             .with_code("case-missing")
             .why(&format!("it is for the case `{case}`, whose record, with its embargo, is not in `{cases}`"))
             .help("name the directory of cases with --cases, or say --without-case with that case if there is no record to be had; nothing was published"))
     }
 
-    pub(super) fn moment(&self) -> Moment {
+    fn moment(&self) -> Moment {
         Moment::nearest(self.now.as_second())
     }
 }
@@ -255,7 +271,7 @@ fn declared(bundle: &Bundle) -> Option<Moment> {
 }
 
 /// Parses a bundle. Errors name its path in the channel directory.
-pub(super) fn read(bundle: &Bundle) -> Result<Patch, Failure> {
+fn read(bundle: &Bundle) -> Result<Patch, Failure> {
     let is_sealed = matches!(name::Kind::parse(&bundle.target), Ok(name::Kind::Sealed(_)));
     let directory = if is_sealed { "embargo" } else { "content" };
     let path = Path::new(directory).join(if is_sealed { &bundle.name } else { &bundle.target });

@@ -13,25 +13,25 @@ use super::update::{Restarts, UpdateState};
 use crate::catalog::{Bundle, DataBoundary, SwitchOn, Verdict, relate_all};
 
 const SCHEMA: u32 = 1;
-const DUTIES_MAX: usize = 1024;
+const ASSIGNMENTS_MAX: usize = 1024;
 /// How many earlier rollouts of one bundle are remembered.
 const EARLIER_MAX: usize = 32;
 const NAME_BYTES_MAX: usize = 256;
 
-/// All duties of a node, the oldest first.
+/// All assignments of a node, the oldest first.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Duties {
+pub struct Assignments {
     schema: u32,
     /// Identifies the fleet whose generations these are.
     fleet: String,
     #[serde(rename = "duties")]
-    pub(super) list: Vec<Duty>,
+    pub(super) list: Vec<AssignmentState>,
 }
 
 /// The part of a node in the rollout of one bundle.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Duty {
+pub(super) struct AssignmentState {
     pub(super) rollout: String,
     pub(super) files: Files,
     /// Whether the server's last message had it.
@@ -147,8 +147,8 @@ fn is_valid(rollout: &str, bundle: &str, statements: &str) -> bool {
         && !rollout.contains(char::is_control)
 }
 
-impl Duties {
-    /// No duties, in the fleet with this id.
+impl Assignments {
+    /// No assignments, in the fleet with this id.
     pub fn new(fleet: &str) -> Self {
         Self { schema: SCHEMA, fleet: fleet.to_owned(), list: Vec::new() }
     }
@@ -163,15 +163,16 @@ impl Duties {
         if stored.schema != SCHEMA {
             return Err(format!("schema {} is unknown here; this release reads {SCHEMA}", stored.schema));
         }
-        for duty in &mut stored.list {
-            if !is_valid(&duty.rollout, &duty.files.bundle, &duty.files.statements) {
+        for assigned in &mut stored.list {
+            if !is_valid(&assigned.rollout, &assigned.files.bundle, &assigned.files.statements) {
                 return Err("a digest or a name is malformed".to_owned());
             }
-            if duty.is_ordered_on() && !is_on(&duty.files.bundle) {
-                duty.want(Desired::Off);
+            if assigned.is_ordered_on() && !is_on(&assigned.files.bundle) {
+                assigned.want(Desired::Off);
             }
             if stored.fleet != fleet {
-                (duty.current, duty.finished, duty.earlier, duty.arming.offered) = Default::default();
+                (assigned.current, assigned.finished, assigned.earlier, assigned.arming.offered) =
+                    Default::default();
             }
         }
         stored.relate();
@@ -185,31 +186,35 @@ impl Duties {
 
     /// The digest of each bundle, and whether it is ordered on.
     pub fn bundles(&self) -> impl Iterator<Item = (&str, bool)> {
-        self.list.iter().map(|duty| (duty.files.bundle.as_str(), duty.is_ordered_on()))
+        self.list.iter().map(|assigned| (assigned.files.bundle.as_str(), assigned.is_ordered_on()))
     }
 
     /// The builds that present and earlier bundles are about.
     pub fn builds(&self) -> BTreeSet<String> {
-        self.list.iter().flat_map(|duty| &duty.builds).cloned().collect()
+        self.list.iter().flat_map(|assigned| &assigned.builds).cloned().collect()
     }
 
     /// The files to get from the server.
     pub fn files(&self) -> Vec<Files> {
-        self.list.iter().filter(|duty| duty.is_listed).map(|duty| duty.files.clone()).collect()
+        self.list
+            .iter()
+            .filter(|assigned| assigned.is_listed)
+            .map(|assigned| assigned.files.clone())
+            .collect()
     }
 
-    pub(super) fn get(&mut self, bundle: &str) -> Option<&mut Duty> {
-        self.list.iter_mut().find(|duty| duty.files.bundle == bundle)
+    pub(super) fn get(&mut self, bundle: &str) -> Option<&mut AssignmentState> {
+        self.list.iter_mut().find(|assigned| assigned.files.bundle == bundle)
     }
 
     pub(super) fn catalog(&self) -> Vec<Bundle> {
-        self.list.iter().filter_map(|duty| duty.described.clone()).collect()
+        self.list.iter().filter_map(|assigned| assigned.described.clone()).collect()
     }
 
     /// Takes the server's assignments. Returns a warning if some can't be used.
     pub(super) fn assign(&mut self, assignments: &[Assignment]) -> Option<String> {
-        for duty in &mut self.list {
-            duty.is_listed = false;
+        for assigned in &mut self.list {
+            assigned.is_listed = false;
         }
         let mut places = Vec::new();
         for assignment in assignments {
@@ -218,16 +223,17 @@ impl Duties {
                 places.push(place);
             }
         }
-        // The listed duties take the server's order. The others keep their places.
-        let listed: Vec<Duty> = places.iter().map(|place| std::mem::take(&mut self.list[*place])).collect();
+        // The listed assignments take the server's order. The others keep their places.
+        let listed: Vec<AssignmentState> =
+            places.iter().map(|place| std::mem::take(&mut self.list[*place])).collect();
         let ignored = assignments.len() - places.len();
         places.sort_unstable();
-        for (place, duty) in places.into_iter().zip(listed) {
-            self.list[place] = duty;
+        for (place, assigned) in places.into_iter().zip(listed) {
+            self.list[place] = assigned;
         }
-        // A duty that is over is kept while there is room, so that a late order for it is ignored.
-        while self.list.len() > DUTIES_MAX
-            && let Some(oldest) = self.list.iter().position(|duty| !duty.is_live())
+        // An assignment that is over is kept while there is room, so that a late order for it is ignored.
+        while self.list.len() > ASSIGNMENTS_MAX
+            && let Some(oldest) = self.list.iter().position(|assigned| !assigned.is_live())
         {
             self.list.remove(oldest);
         }
@@ -239,35 +245,37 @@ impl Duties {
         if !is_valid(&assignment.rollout, &assignment.bundle, &assignment.statements) {
             return None;
         }
-        if let Some(place) = self.list.iter().position(|duty| duty.files.bundle == assignment.bundle) {
+        if let Some(place) = self.list.iter().position(|assigned| assigned.files.bundle == assignment.bundle)
+        {
             return (!self.list[place].is_listed).then_some(place);
         }
-        (self.list.iter().filter(|duty| duty.is_live()).count() < DUTIES_MAX).then(|| {
-            self.list.push(Duty { rollout: assignment.rollout.clone(), ..Duty::default() });
+        (self.list.iter().filter(|assigned| assigned.is_live()).count() < ASSIGNMENTS_MAX).then(|| {
+            self.list
+                .push(AssignmentState { rollout: assignment.rollout.clone(), ..AssignmentState::default() });
             self.list.len() - 1
         })
     }
 
     /// Takes what a worker has found in the files.
     pub(super) fn describe(&mut self, bundles: &[Bundle]) {
-        for duty in self.list.iter_mut().filter(|duty| duty.is_live()) {
-            let (file, digest) = (bundle_file(&duty.files.bundle), duty.files.bundle.clone());
+        for assigned in self.list.iter_mut().filter(|assigned| assigned.is_live()) {
+            let (file, digest) = (bundle_file(&assigned.files.bundle), assigned.files.bundle.clone());
             let verdict = match bundles.iter().find(|bundle| bundle.file == file) {
                 Some(bundle) if bundle.digest == digest => {
                     let parts = bundle.deltas.iter().map(|delta| &delta.part);
-                    duty.builds = parts.flat_map(|part| [part.old.clone(), part.new.clone()]).collect();
-                    duty.described = Some(bundle.clone());
+                    assigned.builds = parts.flat_map(|part| [part.old.clone(), part.new.clone()]).collect();
+                    assigned.described = Some(bundle.clone());
                     continue;
                 }
                 Some(unreadable) if unreadable.deltas.is_empty() => unreadable.verdict.clone(),
-                None if duty.described.is_none() => continue,
+                None if assigned.described.is_none() => continue,
                 _ => Verdict::Refused {
                     code: "gone".to_owned(),
                     why: format!("the file `{file}` is missing or has changed"),
                     help: None,
                 },
             };
-            duty.described = Some(match duty.described.take() {
+            assigned.described = Some(match assigned.described.take() {
                 Some(known) => Bundle { verdict, ..known },
                 None => Bundle {
                     file,
@@ -276,7 +284,7 @@ impl Duties {
                     verdict,
                     data: DataBoundary::default(),
                     method: suture_patch::Method::Live,
-                    road: SwitchOn::default(),
+                    switch_on: SwitchOn::default(),
                 },
             });
         }
@@ -284,14 +292,14 @@ impl Duties {
     }
 
     fn relate(&mut self) {
-        relate_all(self.list.iter_mut().filter_map(|duty| duty.described.as_mut()));
+        relate_all(self.list.iter_mut().filter_map(|assigned| assigned.described.as_mut()));
         crate::later_builds::find(
-            &mut self.list.iter_mut().filter_map(|duty| duty.described.as_mut()).collect::<Vec<_>>(),
+            &mut self.list.iter_mut().filter_map(|assigned| assigned.described.as_mut()).collect::<Vec<_>>(),
         );
     }
 }
 
-impl Duty {
+impl AssignmentState {
     pub(super) fn is_live(&self) -> bool {
         self.is_listed || self.described.is_some()
     }

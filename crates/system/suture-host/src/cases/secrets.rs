@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
+use crate::{Failure, files};
 use suture_advisory::leak::Secrets;
 use suture_delta::Delta;
-use suture_host::{Failure, files};
 
-use super::advisory::location::{self, AdvisoryLocation};
-use super::case::store::Store;
+use super::advisory::{self, AdvisoryLocation};
+use super::store::Store;
 
 /// Adds the secret terms of a case and of its advisory.
-pub(super) fn of_case(named: &Path, cases: &Path, secrets: &mut Secrets) -> Result<(), Failure> {
+pub fn of_case(named: &Path, cases: &Path, secrets: &mut Secrets) -> Result<(), Failure> {
     let location = AdvisoryLocation::find(named, cases)?;
     let AdvisoryLocation::Case { cases, id } = &location else {
         return Err(Failure::usage(format!("`{}` is not a case", named.display()))
@@ -25,7 +25,7 @@ pub(super) fn of_case(named: &Path, cases: &Path, secrets: &mut Secrets) -> Resu
         secrets.symbols.extend(delta.by_pointer.iter().map(ToString::to_string));
     }
     if files::may_exist(&location.file()) {
-        let (_, advisory) = location::read(&location.file())?;
+        let (_, advisory) = advisory::read(&location.file())?;
         secrets.titles.push(advisory.title.to_string());
         secrets.ids.extend(advisory.ids.iter().map(ToString::to_string));
         secrets.weaknesses.extend(advisory.cwe.iter().map(ToString::to_string));
@@ -36,7 +36,7 @@ pub(super) fn of_case(named: &Path, cases: &Path, secrets: &mut Secrets) -> Resu
 }
 
 /// Adds the symbols and source paths that a delta changes.
-pub(super) fn of_delta(delta: &Delta, secrets: &mut Secrets) {
+pub fn of_delta(delta: &Delta, secrets: &mut Secrets) {
     let report = &delta.meta.report;
     for function in &report.changed {
         secrets.symbols.extend([function.name.clone(), function.symbol.clone()]);
