@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-deep build-tests test-pause every-call real real-clients demo agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-deep build-tests test-pause real real-clients demo agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -19,9 +19,9 @@ setup: ## installs what builds and tests need, or says what to install
 check: setup style ## format, lints, tidiness and the fast tests
 	@scripts/test --profile fast
 
-test: setup ## the tests of CI; after a change of the code that patches, patchers are killed after each of their system calls
+test: setup ## the tests of CI
 	@scripts/test-demos build-tests $(BESIDE_DEMOS)
-	@if scripts/every-call due; then export SUTURE_TEST_EVERY_CALL=1; fi; scripts/test
+	@SUTURE_TEST_EVERY_CALL=1 scripts/test
 
 test-deep: setup ## the slow tests that CI leaves out, those of the demo chain, and the documentation of the crates
 	@DEEP=1 scripts/test
@@ -33,10 +33,6 @@ build-tests:
 
 test-pause: setup ## the tests that stop processes, with the program as it is shipped
 	@PROFILE=release scripts/test --test livepatch --test cli
-
-every-call: setup ## kills patchers after each of their system calls, and notes that this code has been tried so
-	SUTURE_TEST_EVERY_CALL=1 scripts/test --test livepatch killed interruption
-	@scripts/every-call done
 
 real: real-clients ## runs real-clients, and patches a stock package, nginx, haproxy, unbound, memcached, redis and libexpat under load (half an hour more)
 	$(CARGO) test --release --package suture --test real_programs -- --ignored

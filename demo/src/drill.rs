@@ -11,6 +11,7 @@ pub(crate) mod chain;
 pub(crate) mod control;
 pub(crate) mod daemons;
 mod fleet;
+mod http;
 mod network;
 mod scenarios;
 mod writes;

@@ -2,79 +2,79 @@
 //!
 //! Thousands of requests fall on one pixel. The longest is drawn, because the worst case matters.
 
-use std::fmt::Write as _;
+use plotters::prelude::*;
+use plotters::style::text_anchor::{HPos, Pos, VPos};
 
+use crate::Failure;
 use crate::latency::Sample;
 use crate::patching::Operation;
 
 const WIDTH: f64 = 1200.0;
-const HEIGHT: f64 = 540.0;
-const LEFT: f64 = 80.0;
-const RIGHT: f64 = 24.0;
-const TOP: f64 = 104.0;
-const BOTTOM: f64 = 60.0;
+const HEIGHT: u32 = 540;
+/// The room for the title and the names of the operations.
+const TOP: i32 = 104;
 /// Width of a letter of a label, and the room between two labels.
 const LETTER: f64 = 8.6;
 const BETWEEN: f64 = 10.0;
 /// Columns into which the time is divided.
 const COLUMNS: usize = 1000;
 /// Colours of Okabe and Ito, which people with any colour vision tell apart.
-const LINE: &str = "#0072b2";
-const MARK: &str = "#d55e00";
-const GREY: &str = "#555555";
-
-/// Axes of the plot.
-struct Axes {
-    seconds: f64,
-    /// Powers of ten of a microsecond between which latencies lie.
-    low: i32,
-    high: i32,
-}
-
-impl Axes {
-    fn x(&self, us: f64) -> f64 {
-        LEFT + us / 1e6 / self.seconds * (WIDTH - LEFT - RIGHT)
-    }
-
-    fn y(&self, us: f64) -> f64 {
-        let part = (us.max(1.0).log10() - f64::from(self.low)) / f64::from(self.high - self.low);
-        HEIGHT - BOTTOM - part * (HEIGHT - TOP - BOTTOM)
-    }
-}
+pub(crate) const BLUE: RGBColor = RGBColor(0x00, 0x72, 0xb2);
+pub(crate) const ORANGE: RGBColor = RGBColor(0xd5, 0x5e, 0x00);
+pub(crate) const GREY: RGBColor = RGBColor(0x55, 0x55, 0x55);
+pub(crate) const FONT: (&str, u32) = ("sans-serif", 17);
 
 /// Draws samples and operations that began at `begin_us`.
-pub(crate) fn svg(samples: &[Sample], operations: &[Operation], begin_us: u64) -> String {
+pub(crate) fn svg(samples: &[Sample], operations: &[Operation], begin_us: u64) -> Result<String, Failure> {
     let end_us = samples.last().map_or(begin_us + 1, |sample| sample.at_us);
-    let seconds = (end_us - begin_us) as f64 / 1e6;
+    let seconds = |us: u64| (us - begin_us) as f64 / 1e6;
     let columns = envelope(samples, begin_us, end_us);
     let most = columns.iter().map(|(_, longest)| *longest).fold(1.0, f64::max);
     let least = columns.iter().map(|(_, longest)| *longest).fold(most, f64::min);
-    let axes = Axes { seconds, low: least.log10().floor() as i32, high: most.log10().ceil() as i32 };
-    let mut text = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH}\" height=\"{HEIGHT}\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" \
-         font-family=\"DejaVu Sans, sans-serif\" font-size=\"14\">\n<rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n"
-    );
-    label(
-        &mut text,
-        (LEFT, 28.0),
-        "start",
-        "#000000",
-        "Latency of GET on a loaded redis while it is patched",
-    );
+    let (low, high) = (10_f64.powf(least.log10().floor()), 10_f64.powf(most.log10().floor() + 1.0));
+
+    let mut text = String::new();
+    let page = SVGBackend::with_string(&mut text, (WIDTH as u32, HEIGHT)).into_drawing_area();
+    page.fill(&WHITE)?;
+    page.draw(&Text::new("Latency of GET on a loaded redis while it is patched", (80, 14), FONT))?;
     let explained =
         "longest of each thousandth of the time; redis-benchmark with 16 connections runs beside it";
-    label(&mut text, (LEFT, 48.0), "start", GREY, explained);
-    grid(&mut text, &axes);
-    marks(&mut text, &axes, operations, begin_us);
-    let points: Vec<String> =
-        columns.iter().map(|(at, longest)| format!("{:.1},{:.1}", axes.x(*at), axes.y(*longest))).collect();
-    let _ = writeln!(
-        text,
-        "<polyline fill=\"none\" stroke=\"{LINE}\" stroke-width=\"1.2\" points=\"{}\"/>",
-        points.join(" ")
-    );
-    text.push_str("</svg>\n");
-    text
+    page.draw(&Text::new(explained, (80, 34), FONT.into_font().color(&GREY)))?;
+    let mut chart = ChartBuilder::on(&page)
+        .margin_top(TOP)
+        .margin_right(24)
+        .x_label_area_size(52)
+        .y_label_area_size(80)
+        .build_cartesian_2d(0.0..seconds(end_us), (low..high).log_scale())?;
+    let time =
+        |us: &f64| if *us >= 1000.0 { format!("{:.0} ms", us / 1000.0) } else { format!("{us:.0} µs") };
+    let mut mesh = chart.configure_mesh();
+    mesh.disable_x_mesh()
+        .max_light_lines(0)
+        .label_style(FONT)
+        .x_desc("seconds")
+        .y_label_formatter(&time)
+        .draw()?;
+
+    let stopped = |operation: &Operation| format!("{:.2} ms stopped", operation.pause_us as f64 / 1000.0);
+    let ends = |operation: &Operation| {
+        [operation.begin_us, operation.end_us].map(|us| chart.backend_coord(&(seconds(us), low)))
+    };
+    let middle = |operation: &Operation| ends(operation)[0].0.midpoint(ends(operation)[1].0);
+    let width = |operation: &Operation| operation.name.len().max(stopped(operation).len()) as f64 * LETTER;
+    let wanted: Vec<_> = operations.iter().map(|own| (f64::from(middle(own)), width(own))).collect();
+    let label = FONT.into_font().color(&ORANGE).pos(Pos::new(HPos::Center, VPos::Bottom));
+    for (operation, x) in operations.iter().zip(side_by_side(&wanted)) {
+        let ([(from, floor), (to, _)], x) = (ends(operation), x as i32);
+        page.draw(&Rectangle::new([(from, TOP), (to.max(from + 3), floor)], ORANGE.mix(0.3).filled()))?;
+        page.draw_text(operation.name, &label, (x, TOP - 28))?;
+        page.draw_text(&stopped(operation), &label, (x, TOP - 12))?;
+        page.draw(&PathElement::new([(x, TOP - 8), (middle(operation), TOP)], ORANGE))?;
+    }
+    chart.draw_series(LineSeries::new(columns.iter().map(|(us, longest)| (us / 1e6, *longest)), BLUE))?;
+    page.present()?;
+    drop((chart, page));
+    Ok(text)
 }
 
 /// For each column its time (microseconds from the beginning) and its longest latency, where it has
@@ -90,53 +90,6 @@ fn envelope(samples: &[Sample], begin_us: u64, end_us: u64) -> Vec<(f64, f64)> {
     }
     let drawn = longest.iter().enumerate().filter(|(_, longest)| **longest > 0);
     drawn.map(|(column, longest)| (column as f64 / COLUMNS as f64 * len, *longest as f64)).collect()
-}
-
-fn grid(text: &mut String, axes: &Axes) {
-    for power in axes.low..=axes.high {
-        let (us, y) = (10_f64.powi(power), axes.y(10_f64.powi(power)));
-        rule(text, (LEFT, y), (WIDTH - RIGHT, y), "#dddddd");
-        let shown = if us >= 1000.0 { format!("{} ms", us / 1000.0) } else { format!("{us} µs") };
-        label(text, (LEFT - 8.0, y + 5.0), "end", GREY, &shown);
-    }
-    let step = [0.5, 1.0, 2.0, 5.0, 10.0, 20.0].into_iter().find(|step| axes.seconds / step <= 12.0);
-    let step = step.unwrap_or(60.0);
-    for number in 0..=(axes.seconds / step) as u32 {
-        let at = f64::from(number) * step;
-        let x = axes.x(at * 1e6);
-        rule(text, (x, HEIGHT - BOTTOM), (x, HEIGHT - BOTTOM + 6.0), GREY);
-        label(text, (x, HEIGHT - BOTTOM + 22.0), "middle", GREY, &format!("{at}"));
-    }
-    rule(text, (LEFT, HEIGHT - BOTTOM), (WIDTH - RIGHT, HEIGHT - BOTTOM), GREY);
-    label(text, ((LEFT + WIDTH - RIGHT) / 2.0, HEIGHT - 14.0), "middle", GREY, "seconds");
-}
-
-fn marks(text: &mut String, axes: &Axes, operations: &[Operation], begin_us: u64) {
-    const NARROWEST: f64 = 3.0;
-    let ends = |operation: &Operation| {
-        (axes.x((operation.begin_us - begin_us) as f64), axes.x((operation.end_us - begin_us) as f64))
-    };
-    let stopped = |operation: &Operation| format!("{:.2} ms stopped", operation.pause_us as f64 / 1000.0);
-    let wanted: Vec<(f64, f64)> = operations
-        .iter()
-        .map(|operation| {
-            let (from, to) = ends(operation);
-            let letters = operation.name.chars().count().max(stopped(operation).chars().count());
-            (f64::midpoint(from, to), letters as f64 * LETTER)
-        })
-        .collect();
-    for (operation, x) in operations.iter().zip(side_by_side(&wanted)) {
-        let (from, to) = ends(operation);
-        let _ = writeln!(
-            text,
-            "<rect x=\"{from:.1}\" y=\"{TOP}\" width=\"{:.1}\" height=\"{:.1}\" fill=\"{MARK}\" fill-opacity=\"0.3\"/>",
-            (to - from).max(NARROWEST),
-            HEIGHT - TOP - BOTTOM,
-        );
-        label(text, (x, TOP - 28.0), "middle", MARK, operation.name);
-        label(text, (x, TOP - 12.0), "middle", MARK, &stopped(operation));
-        rule(text, (x, TOP - 8.0), (f64::midpoint(from, to), TOP), MARK);
-    }
 }
 
 /// Places labels near their wanted positions: in order, without overlap and within the plot.
@@ -156,24 +109,21 @@ fn side_by_side(wanted: &[(f64, f64)]) -> Vec<f64> {
     places
 }
 
-fn rule(text: &mut String, from: (f64, f64), to: (f64, f64), colour: &str) {
-    let _ = writeln!(
-        text,
-        "<line x1=\"{:.1}\" y1=\"{:.1}\" x2=\"{:.1}\" y2=\"{:.1}\" stroke=\"{colour}\"/>",
-        from.0, from.1, to.0, to.1
-    );
-}
-
-fn label(text: &mut String, (x, y): (f64, f64), anchor: &str, colour: &str, said: &str) {
-    let _ = writeln!(
-        text,
-        "<text x=\"{x:.1}\" y=\"{y:.1}\" text-anchor=\"{anchor}\" fill=\"{colour}\">{said}</text>"
-    );
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_plot_has_its_scale_and_names_each_operation() {
+        let took_us = |at: u64| if at == 500 { 4000 } else { 60 + at % 37 };
+        let samples: Vec<_> = (0..2000).map(|at| Sample { at_us: at * 5000, took_us: took_us(at) }).collect();
+        let apply =
+            Operation { name: "apply", begin_us: 2_400_000, end_us: 2_600_000, pause_us: 350, attempts: 1 };
+        let svg = svg(&samples, &[apply], 0).unwrap();
+        for words in ["apply", "0.35 ms stopped", "100 µs", "10 ms"] {
+            assert!(svg.contains(words), "{words}");
+        }
+    }
 
     #[test]
     fn labels_do_not_overlap() {

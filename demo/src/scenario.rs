@@ -221,7 +221,7 @@ fn write(out: &Path, figures: &Figures, operations: &[Operation], samples: &[Sam
     fs::write(out.join("latency.csv"), rows)?;
     let (svg, png) = (out.join("latency.svg"), out.join("latency.png"));
     let begin_us = samples.first().map_or(0, |sample| sample.at_us);
-    fs::write(&svg, plot::svg(samples, operations, begin_us))?;
+    fs::write(&svg, plot::svg(samples, operations, begin_us)?)?;
     let drawn = Command::new("rsvg-convert").arg("-o").arg(&png).arg(&svg).status()?;
     if !drawn.success() {
         return Err(format!("rsvg-convert ended with {drawn}").into());

@@ -65,7 +65,7 @@ pub(crate) fn run(suture: &Path, builds: &Path, out: &Path, chosen: &[String]) -
     }
     if chosen.is_empty() {
         panels.push(rolling_restart(&mut incidents.chain)?);
-        fs::write(site.out.join("blocks.svg"), plot::svg(&panels))?;
+        fs::write(site.out.join("blocks.svg"), plot::svg(&panels)?)?;
         println!("\n{}", plot::table(&panels));
         say("plot", &site.out.join("blocks.svg").display().to_string());
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use suture_host::Failure;
 
 use crate::StateDirectory;
-use crate::messages::{Message, Running};
+use crate::messages::{Message, Query, Running};
 
 /// The timeout for socket I/O and for the driver's reply.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -17,12 +17,6 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const QUERY_MAX: u64 = 4096;
 const STATUS: &str = "status";
 const RETRY: &str = "retry ";
-
-/// A request from a client.
-pub(crate) enum Query {
-    Status,
-    Retry(String),
-}
 
 /// Binds the socket, and serves each client in its own thread.
 pub(crate) fn listen(state: &StateDirectory, agent: Sender<Message>) -> Result<(), Failure> {

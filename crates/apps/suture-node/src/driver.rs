@@ -16,9 +16,9 @@ use suture_agent::{Agent, Bundle, Effect, End, Input, Memory, Order, Settings, S
 use suture_host::{Failure, files};
 
 use self::fleet::Fleet;
-use crate::control::Query;
 use crate::exits::{ProcessNews, Requests};
 use crate::inputs::Fingerprint;
+use crate::messages::Query;
 use crate::messages::{Message, Running, outcomes};
 use crate::observe::{Look, Observer};
 use crate::permit::Trust;

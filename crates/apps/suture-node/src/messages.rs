@@ -8,7 +8,6 @@ use suture_agent::{Bundle, Outcome, Refusal, Status};
 use suture_fleet_api::node::MemoryAudit;
 use suture_host::processes::StopSignals;
 
-use crate::control::Query;
 use crate::exits::ProcessNews;
 use crate::link::{LinkStatus, News};
 
@@ -43,6 +42,12 @@ pub(crate) enum Message {
     Audited(MemoryAudit),
     Query(Query, Sender<String>),
     Stop,
+}
+
+/// A request from a client.
+pub(crate) enum Query {
+    Status,
+    Retry(String),
 }
 
 /// The status that `suture agent status` shows.

@@ -12,7 +12,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use crate::control::Query;
+use crate::messages::Query;
 use crate::messages::{Message, Running};
 
 /// The timeout for socket I/O and for the driver's reply.

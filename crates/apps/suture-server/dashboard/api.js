@@ -1,6 +1,11 @@
 // Talks to the server. Events are read through fetch, because EventSource can't send a token.
 
-/** @import { Update } from "./types.js" */
+/** @import { ExposureView, FleetView, LogLine, RolloutView } from "./types.js" */
+
+/**
+ * @typedef {{ event: "fleet", data: FleetView } | { event: "rollout", data: RolloutView }
+ *   | { event: "exposure", data: ExposureView } | { event: "log", data: LogLine[] }} Update
+ */
 
 const ANSWER_MAX_MS = 30_000;
 /** The server keeps an idle stream alive with comments. A longer silence means that it is gone. */

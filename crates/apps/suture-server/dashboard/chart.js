@@ -3,13 +3,13 @@
 import { h } from "./dom.js";
 import { badge, time } from "./parts.js";
 
-/** @import { Gate, Point } from "./types.js" */
+/** @import { GateView, Point } from "./types.js" */
 
 const SERIES = /** @type {const} */ (["canary", "control", "bound"]);
 const ACTIONS = { tell: "only tells", hold: "holds on failure", "roll-back": "rolls back on failure" };
 const figure = new Intl.NumberFormat("en", { maximumSignificantDigits: 3, notation: "compact" }).format;
 
-/** @param {Gate} gate */
+/** @param {GateView} gate */
 export function gateCard(gate) {
   const action = h("span.muted", {}, ACTIONS[gate.action]);
   return h(
@@ -23,7 +23,7 @@ export function gateCard(gate) {
 
 /**
  * The lines stretch with the card. The labels are HTML, so that they keep their size.
- * @param {Gate} gate
+ * @param {GateView} gate
  */
 function chart({ points, unit }) {
   const series = SERIES.filter((name) => points.some((point) => point[name] !== null));
@@ -44,7 +44,9 @@ function chart({ points, unit }) {
     control: "control",
     bound: "bound",
   };
-  const latest = series.map((name) => `${names[name]} ${last[name] === null ? "–" : figure(last[name])}`);
+  const latest = series.map(
+    (name) => `${names[name]} ${typeof last[name] === "number" ? figure(last[name]) : "–"}`,
+  );
   const label = `Chart of ${unit || "the gate's value"}. Latest: ${latest.join(", ")}`;
   const ticks = [high, (high + low) / 2, low].map((value) => h("span", {}, figure(value)));
   const legend = series.map((name, index) => h(`span.${name}`, {}, latest[index]));
@@ -69,7 +71,7 @@ function chart({ points, unit }) {
  * @type {(points: Point[], name: (typeof SERIES)[number], place: (at: string, value: number) => string) => string}
  */
 function line(points, name, place) {
-  const steps = points.map(({ at, [name]: value }, index) => {
+  const steps = points.map(({ at, [name]: value = null }, index) => {
     if (value === null) return "";
     return typeof points[index - 1]?.[name] === "number" ? `L${place(at, value)}` : `M${place(at, value)}h0`;
   });

@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { atMost, badge, count, tone } from "./parts.js";
 
 /** @import { Child } from "./dom.js" */
-/** @import { Activation, Group } from "./types.js" */
+/** @import { ActivationView, GroupView } from "./types.js" */
 
 const GROUPS_MAX = 6;
 /** A larger group shows only the members that lead or are away. */
@@ -19,8 +19,8 @@ const panel = (title, state, ...children) =>
     ...children,
   );
 
-/** @param {Activation} view */
-export function activationCard({ activation, at, progress, position, armed_percent }) {
+/** @param {ActivationView} view */
+export function activationCard({ activation, at = null, progress, position = null, armed_percent }) {
   const { feature, version, unit, threshold } = activation;
   /** @param {number} value */
   const point = (value) =>
@@ -39,7 +39,7 @@ export function activationCard({ activation, at, progress, position, armed_perce
 
 /**
  * The groups that miss a member come first.
- * @param {Group[]} groups
+ * @param {GroupView[]} groups
  */
 export function groupCards(groups) {
   const sorted = groups.toSorted((one, other) => Number(one.away === 0) - Number(other.away === 0));
@@ -48,7 +48,7 @@ export function groupCards(groups) {
   return [...sorted.slice(0, GROUPS_MAX).map(groupCard), ...(more ? [more] : [])];
 }
 
-/** @param {Group} group */
+/** @param {GroupView} group */
 function groupCard({ name, quorum, power, tolerated, away, patched, members, bands }) {
   if (members.length === 0) return panel(`Group ${name}`, false, h("p", {}, "No member has answered yet."));
   const shown = members.filter((member) => members.length <= MEMBERS_MAX || member.leads || member.away);

@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { address, atMost, badge, card, count, time } from "./parts.js";
 
-/** @import { Process, Vulnerability } from "./types.js" */
+/** @import { ProcessView, VulnerabilityView } from "./types.js" */
 
 const COLUMNS = [
   "Vulnerability",
@@ -16,7 +16,7 @@ const COLUMNS = [
 ];
 const REASONS_MAX = 3;
 
-/** @param {Vulnerability[]} vulnerabilities */
+/** @param {VulnerabilityView[]} vulnerabilities */
 export function exposureCard(vulnerabilities) {
   const head = COLUMNS.map((column) => h("th", { scope: "col" }, column));
   return card(
@@ -29,7 +29,7 @@ export function exposureCard(vulnerabilities) {
   );
 }
 
-/** @param {Vulnerability} vulnerability */
+/** @param {VulnerabilityView} vulnerability */
 function row({ id, title, bundles, rollouts, exposed, unknown, patched, fixed, processes }) {
   const rollout = rollouts.at(-1);
   const name = rollout ? h("a", { href: address(rollout) }, id) : id;
@@ -45,7 +45,7 @@ function row({ id, title, bundles, rollouts, exposed, unknown, patched, fixed, p
   );
 }
 
-/** @type {(processes: Process[]) => Element[]} */
+/** @type {(processes: ProcessView[]) => Element[]} */
 function reasons(processes) {
   const groups = [...Map.groupBy(processes, ({ why }) => why)].slice(0, REASONS_MAX);
   return groups.map(([why, group]) => {

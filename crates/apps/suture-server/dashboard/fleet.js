@@ -8,14 +8,14 @@ import { address, badge, count, coverage, notice, standing } from "./parts.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Choice, Row } from "./nodes.js" */
-/** @import { Fleet, LogLine, Machine, Vulnerability } from "./types.js" */
+/** @import { FleetView, LogLine, NodeView, VulnerabilityView } from "./types.js" */
 
 const AT_REST = ["planned", "completed", "rolled-back", "aborted"];
 
-/** @type {(fleet: Fleet, state: Machine["state"]) => number} */
+/** @type {(fleet: FleetView, state: NodeView["state"]) => number} */
 const nodesIn = (fleet, state) => fleet.nodes.filter((node) => node.state === state).length;
 
-/** @type {(fleet: Fleet | null, current: string | null) => Child[]} */
+/** @type {(fleet: FleetView | null, current: string | null) => Child[]} */
 export function navigation(fleet, current) {
   /** @type {(name: string | null, ...details: Child[]) => Element} */
   const link = (name, ...details) =>
@@ -40,7 +40,7 @@ export function navigation(fleet, current) {
   ];
 }
 
-/** @type {(fleet: Fleet, vulnerabilities: Vulnerability[], log: LogLine[], choice: Choice) => Child[]} */
+/** @type {(fleet: FleetView, vulnerabilities: VulnerabilityView[], log: LogLine[], choice: Choice) => Child[]} */
 export function fleetView(fleet, vulnerabilities, log, choice) {
   const figures = Object.entries({
     Online: nodesIn(fleet, "online"),
@@ -49,7 +49,7 @@ export function fleetView(fleet, vulnerabilities, log, choice) {
     "Active rollouts": fleet.rollouts.filter(({ state }) => !AT_REST.includes(state)).length,
   }).map(([name, value]) => h("div.card", {}, h("dt.muted", {}, name), h("dd", {}, count(value))));
   const drift = fleet.nodes.flatMap(
-    ({ name, audit }) => audit?.drift.map((text) => `${name}: ${text}`) ?? [],
+    ({ name, audit }) => audit?.drift?.map((text) => `${name}: ${text}`) ?? [],
   );
   const clones = fleet.nodes.flatMap(({ cloned }) => cloned ?? []);
   return [
@@ -63,9 +63,9 @@ export function fleetView(fleet, vulnerabilities, log, choice) {
   ];
 }
 
-/** @type {(node: Machine) => Row} */
-function row({ name, state, patches, region, labels, groups, version, audit }) {
+/** @type {(node: NodeView) => Row} */
+function row({ name, state, patches, region = "", labels = {}, groups = [], version, audit }) {
   const pairs = Object.entries(labels).map((pair) => pair.join("="));
   const cells = [patches.join(", "), region, pairs.join(", "), groups.join(", "), version ?? ""];
-  return { name, state, cells, urgent: state === "silent" || Boolean(audit?.drift.length) };
+  return { name, state, cells, urgent: state === "silent" || Boolean(audit?.drift?.length) };
 }

@@ -8,13 +8,14 @@ import { capital, time, words } from "./parts.js";
 import { rolloutView } from "./rollout.js";
 import { confirm } from "./steering.js";
 
-/** @import { Fleet, Identity, LogLine, Rollout, Update, Vulnerability } from "./types.js" */
+/** @import { FleetView, Identity, LogLine, RolloutView, VulnerabilityView } from "./types.js" */
+/** @import { Update } from "./api.js" */
 
 const TOKEN_KEY = "suture-token";
 
 /** @type {{ token: string, identity: Identity } | null} */
 let session = null;
-/** @type {Fleet | null} */
+/** @type {FleetView | null} */
 let fleet = null;
 /** @type {{ since: string, why: string } | null} */
 let outage = null;
@@ -24,7 +25,7 @@ let frame = 0;
 
 /**
  * @param {string | null} name The rollout, or `null` for the fleet.
- * @returns {{ name: string | null, rollout?: Rollout, log: LogLine[], vulnerabilities: Vulnerability[],
+ * @returns {{ name: string | null, rollout?: RolloutView, log: LogLine[], vulnerabilities: VulnerabilityView[],
  *   filter: string, page: number }}
  */
 function emptyView(name) {

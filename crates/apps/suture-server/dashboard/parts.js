@@ -69,20 +69,23 @@ export function notice(colour, title, lines) {
 export const atMost = (most, texts) =>
   texts.length > most ? [...texts.slice(0, most), `and ${count(texts.length - most)} more`] : texts;
 
-/** @param {import("./types.js").Summary} rollout */
-export function coverage({ patched, dark, fixed, gone, targets }) {
+/** @param {import("./types.js").Method | undefined} method */
+export const restarts = (method = "live") => method !== "live";
+
+/** @param {import("./types.js").RolloutSummary} rollout */
+export function coverage({ patched, dark = 0, fixed = 0, gone = 0, targets, method }) {
   const others = Object.entries({ dark, "with a fixed build": fixed, gone }).filter(
     ([, number]) => number > 0,
   );
   const rest = others.map(([what, number]) => `, ${count(number)} ${what}`).join("");
-  return `${count(patched)} of ${count(targets)} patched${rest}`;
+  return `${count(patched)} of ${count(targets)} ${restarts(method) ? "updated" : "patched"}${rest}`;
 }
 
 /**
  * The word for a rollout. A completed one is green only while all of its nodes are known to be protected.
- * @param {import("./types.js").Summary} rollout
+ * @param {import("./types.js").RolloutSummary} rollout
  */
-export function standing({ state, retired, patched, targets, gone }) {
+export function standing({ state, retired, patched, targets, gone = 0 }) {
   if (retired) return "retired";
   return state === "completed" && (patched < targets || gone > 0) ? "incomplete" : state;
 }

@@ -5,33 +5,45 @@ import { activationCard, groupCards } from "./consensus.js";
 import { h } from "./dom.js";
 import { logCard } from "./log.js";
 import { nodesCard } from "./nodes.js";
-import { atMost, badge, card, count, coverage, duration, notice, standing, time, tone } from "./parts.js";
+import {
+  atMost,
+  badge,
+  card,
+  count,
+  coverage,
+  duration,
+  notice,
+  restarts,
+  standing,
+  time,
+  tone,
+} from "./parts.js";
 import { controls } from "./steering.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Choice, Row } from "./nodes.js" */
-/** @import { LogLine, Member, Rollout, Stage } from "./types.js" */
+/** @import { LogLine, MemberView, RolloutView, StageView } from "./types.js" */
 
 /** A stage with more nodes shows their numbers in place of their names. */
 const NAMES_MAX = 8;
 
-/** @type {(rollout: Rollout, log: LogLine[], choice: Choice, may: string[]) => Child[]} */
+/** @type {(rollout: RolloutView, log: LogLine[], choice: Choice, may: string[]) => Child[]} */
 export function rolloutView(rollout, log, choice, may) {
   const stages = rollout.stages.map((stage, index) => stageCard(rollout, stage, index + 1));
   const nodes = nodesCard(["Stage", "Notes"], rollout.nodes.map(row), choice);
   const activation = rollout.activation ? [activationCard(rollout.activation)] : [];
-  const consensus = [...activation, ...groupCards(rollout.groups)];
+  const consensus = [...activation, ...groupCards(rollout.groups ?? [])];
   return [
     h("header.heading", {}, title(rollout), controls(rollout, may)),
     notice("bad", "Alarms", rollout.alarms),
     notice("warn", "The policy still needs", rollout.approvals.missing),
     h("ol.stages", { "aria-label": "Stages" }, stages),
     notice("warn", "Waiting", rollout.blockers),
-    notice("warn", "Risks", rollout.warnings),
+    notice("warn", "Risks", rollout.warnings ?? []),
     notice(
       "warn",
       "A rollback concerns other fixes",
-      rollout.on_rollback.filter((text) => !rollout.alarms.includes(text)),
+      (rollout.on_rollback ?? []).filter((text) => !rollout.alarms.includes(text)),
     ),
     consensus.length > 0 && h("div.gates", {}, consensus),
     rollout.gates.length > 0 && h("div.gates", {}, rollout.gates.map(gateCard)),
@@ -39,25 +51,26 @@ export function rolloutView(rollout, log, choice, may) {
   ];
 }
 
-/** @param {Rollout} rollout */
+/** @param {RolloutView} rollout */
 function title(rollout) {
   const holders = rollout.nodes.filter((node) => node.unavailable).map((node) => node.name);
   const places = holders.length > 0 && ` · unavailable: ${atMost(3, holders).join(", ")}`;
+  const kind = restarts(rollout.method) ? `full update, ${rollout.class}` : rollout.class;
   return h(
     "div",
     {},
     h("h1", {}, rollout.name, " ", badge(standing(rollout))),
     h("p", {}, rollout.title),
-    h("p.muted", {}, `${coverage(rollout)} · ${rollout.class} · planned `, time(rollout.created), places),
+    h("p.muted", {}, `${coverage(rollout)} · ${kind} · planned `, time(rollout.created), places),
   );
 }
 
-/** @type {(rollout: Rollout, stage: Stage, number: number) => Element} */
+/** @type {(rollout: RolloutView, stage: StageView, number: number) => Element} */
 function stageCard(rollout, stage, number) {
   const members = rollout.nodes.filter((node) => node.stage === number);
   const state = stageState(rollout, number, members);
   const isCurrent = number === rollout.stage && state === rollout.state;
-  const left = isCurrent ? rollout.soak_left : null;
+  const left = isCurrent ? (rollout.soak_left ?? null) : null;
   const soaked = left === null ? Number(state === "passed") : 1 - left / (stage.soak || 1);
   // The server doesn't say how far the soak of a halted stage has come.
   const isHalted = left === null && (state === "paused" || state === "blocked");
@@ -77,7 +90,7 @@ function stageCard(rollout, stage, number) {
   );
 }
 
-/** @type {(rollout: Rollout, number: number, members: Member[]) => string} */
+/** @type {(rollout: RolloutView, number: number, members: MemberView[]) => string} */
 function stageState({ state, stage }, number, members) {
   if (state === "completed" || number < stage) return "passed";
   if (state !== "planned" && number === stage) return state;
@@ -85,7 +98,7 @@ function stageState({ state, stage }, number, members) {
   return state === "rolling-back" ? state : "rolled-back";
 }
 
-/** @param {Member[]} members */
+/** @param {MemberView[]} members */
 function chips(members) {
   return [...Map.groupBy(members, memberState)].flatMap(([state, group]) => {
     const chip = `span.${tone(state)}`;
@@ -94,7 +107,7 @@ function chips(members) {
   });
 }
 
-/** @param {Member} member */
+/** @param {MemberView} member */
 function memberState({ desired, observed, skipped, fixed, gone, exposed }) {
   if (observed === null) return gone ? "gone" : "silent";
   if (fixed) return "fixed";
@@ -106,7 +119,7 @@ function memberState({ desired, observed, skipped, fixed, gone, exposed }) {
   return skipped ? "skipped" : "unpatched";
 }
 
-/** @type {(member: Member) => Row} */
+/** @type {(member: MemberView) => Row} */
 function row(member) {
   const notes = [member.unavailable && "unavailable", member.drained && "drained", member.problem].filter(
     Boolean,
@@ -115,7 +128,7 @@ function row(member) {
   return { name: member.name, state: memberState(member), cells, urgent: notes.length > 0 };
 }
 
-/** @param {Rollout} rollout */
+/** @param {RolloutView} rollout */
 function approvals({ approvals: { present, missing }, bundle, plan }) {
   /** @type {(state: string, texts: string[]) => Element[]} */
   const items = (state, texts) => texts.map((text) => h("li", {}, badge(state), " ", text));

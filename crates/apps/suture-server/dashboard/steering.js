@@ -2,24 +2,26 @@
 
 import { explain, Refusal, send } from "./api.js";
 import { find, h, part, show } from "./dom.js";
-import { capital, words } from "./parts.js";
+import { capital, restarts, words } from "./parts.js";
 
-/** @import { Rollout, State } from "./types.js" */
+/** @import { RolloutView, RolloutState } from "./types.js" */
 
-/** @type {State[]} */
+/** @type {RolloutState[]} */
 const GOING = ["running", "soaking", "activating", "waiting-for-window", "blocked", "completed"];
 
 /**
  * The commands by their names in `Identity.may`. `fits` only dims a button: the server decides.
- * @type {Record<string, { effect: string, fits: (rollout: Rollout) => boolean }>}
+ * @type {Record<string, { effect: string, ofUpdate?: string, fits: (rollout: RolloutView) => boolean }>}
  */
 const COMMANDS = {
   start: {
     effect: "The nodes of the first stage get the patch.",
+    ofUpdate: "The nodes of the first stage install the update, and their services restart in turn.",
     fits: ({ approvals }) => approvals.missing.length === 0,
   },
   pause: {
     effect: "No more nodes get the patch. Patched nodes keep it.",
+    ofUpdate: "No more services restart. Updated nodes keep the new version.",
     fits: ({ state }) => GOING.includes(state),
   },
   resume: {
@@ -37,14 +39,20 @@ const COMMANDS = {
   },
   "roll-back": {
     effect: "The nodes run the old code again. A hole that the patch closed is open again.",
-    fits: ({ state, activation }) =>
-      state !== "planned" && state !== "rolled-back" && activation?.progress !== "active",
+    ofUpdate:
+      "The nodes install the old version, and their services restart in turn. The hole is open again.",
+    fits: ({ state, activation, method }) =>
+      state !== "planned" &&
+      state !== "rolled-back" &&
+      activation?.progress !== "active" &&
+      method !== "migration" &&
+      method !== "update-at-point",
   },
 };
 
 /**
  * Buttons stay while they don't fit, and Pause takes the place of Start. So the focus isn't lost.
- * @type {(rollout: Rollout, may: string[]) => Element}
+ * @type {(rollout: RolloutView, may: string[]) => Element}
  */
 export function controls(rollout, may) {
   const first = rollout.state === "planned" ? "start" : "pause";
@@ -60,7 +68,7 @@ export function controls(rollout, may) {
 
 /**
  * Asks before it sends. The act names the stage that the person saw, also if the rollout moves on.
- * @type {(token: string, rollout: Rollout, name: string) => void}
+ * @type {(token: string, rollout: RolloutView, name: string) => void}
  */
 export function confirm(token, rollout, name) {
   const dialog = find("dialog", HTMLDialogElement);
@@ -100,7 +108,7 @@ function advice(error) {
   return `${capital(explain(error))}.${isRefused ? "" : " The request may have arrived. Sending it again is safe."}`;
 }
 
-/** @type {(rollout: Rollout, name: string) => void} */
+/** @type {(rollout: RolloutView, name: string) => void} */
 function describe(rollout, name) {
   const verb = capital(words(name));
   const scopes = Array.from({ length: Math.max(1, rollout.stage) }, (_, index) =>
@@ -111,7 +119,7 @@ function describe(rollout, name) {
     ),
   );
   show(part("question"), `${verb} ${name === "promote" ? `stage ${rollout.stage} of ` : ""}${rollout.name}?`);
-  show(part("effect"), COMMANDS[name]?.effect);
+  show(part("effect"), (restarts(rollout.method) && COMMANDS[name]?.ofUpdate) || COMMANDS[name]?.effect);
   show(part("from"), scopes);
   show(part("act-error"));
   show(part("cancel"), "Cancel");

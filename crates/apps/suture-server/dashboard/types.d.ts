@@ -1,22 +1,174 @@
-// What the page reads of the server's messages. `suture-fleet-api` defines them.
+// Generated from the OpenAPI document by tests/api/dashboard.rs.
 
-export type Identity = { name: string; roles: string[]; may: string[] };
+export type Action = "tell" | "hold" | "roll-back";
 
-export type Fleet = { leader: string; nodes: Machine[]; rollouts: Summary[] };
-
-export type Machine = {
-  name: string;
-  region: string;
-  labels: Record<string, string>;
-  groups: string[];
-  state: "invited" | "online" | "silent" | "revoked" | "retired";
-  version: string | null;
-  patches: string[];
-  audit: { drift: string[] } | null;
-  cloned?: string;
+export type Activation = {
+  feature: string;
+  group: string;
+  threshold: number;
+  unit: Unit;
+  version: number;
+  wait: number;
 };
 
-export type State =
+export type ActivationView = {
+  activation: Activation;
+  armed_percent?: number | null;
+  at?: number | null;
+  position?: number | null;
+  progress?: Progress | null;
+};
+
+export type Approvals = {
+  missing: Array<string>;
+  present: Array<string>;
+};
+
+export type BandView = {
+  from: number;
+  meaning: string;
+};
+
+export type Class = "local" | "wire" | "replicated";
+
+export type Counts = {
+  exposed: number;
+  fixed: number;
+  patched: number;
+  unknown: number;
+};
+
+export type Desired = "on" | "dark" | "off" | "removed";
+
+export type ExposureView = {
+  vulnerabilities: Array<VulnerabilityView>;
+};
+
+export type FleetView = {
+  leader: string;
+  nodes: Array<NodeView>;
+  pools?: Array<PoolView>;
+  position: Position;
+  rollouts: Array<RolloutSummary>;
+  sources?: Array<Sources>;
+};
+
+export type GateVerdict = "pass" | "wait" | "unsure" | "fail";
+
+export type GateView = {
+  action: Action;
+  name: string;
+  points: Array<Point>;
+  text: string;
+  unit: string;
+  verdict: GateVerdict;
+};
+
+export type GroupView = {
+  away: number;
+  bands: Array<BandView>;
+  members: Array<VoterView>;
+  name: string;
+  patched: number;
+  power: number;
+  quorum: Quorum;
+  timeout_ms?: number | null;
+  tolerated: number;
+};
+
+export type Identity = {
+  may: Array<string>;
+  name: string;
+  roles: Array<string>;
+};
+
+export type LogLine = {
+  at: string;
+  index: number;
+  kind: string;
+  rollout?: string | null;
+  text: string;
+};
+
+export type MemberView = {
+  desired: Desired;
+  drained: boolean;
+  exposed?: boolean;
+  fixed?: boolean;
+  gone?: boolean;
+  name: string;
+  observed?: Observed | null;
+  problem?: string | null;
+  skipped: boolean;
+  stage?: number | null;
+  unavailable: boolean;
+};
+
+export type MemoryAudit = {
+  drift?: Array<string>;
+  id?: string;
+  processes?: number;
+  unchecked?: Array<string>;
+};
+
+export type Method = "live" | "update" | "migration" | "update-at-point";
+
+export type Node = {
+  groups?: Array<string>;
+  labels?: Record<string, string>;
+  name: string;
+  region?: string;
+};
+
+export type NodeState = "invited" | "online" | "silent" | "revoked" | "retired";
+
+export type NodeView = Node & {
+  audit?: MemoryAudit | null;
+  cloned?: string | null;
+  machine?: string | null;
+  patches: Array<string>;
+  state: NodeState;
+  version?: string | null;
+};
+
+export type Observed = "on" | "dark" | "off" | "removed" | "partial";
+
+export type Point = {
+  at: string;
+  bound?: number | null;
+  canary?: number | null;
+  control?: number | null;
+};
+
+export type PoolView = Node & {
+  expires: string;
+  left: number;
+};
+
+export type Position = {
+  seal?: Array<number> | null;
+  size: number;
+  term: Term;
+};
+
+export type ProcessView = {
+  build?: string | null;
+  count: number;
+  name?: string | null;
+  node: string;
+  pids: Array<number>;
+  since?: string | null;
+  state: Protection;
+  why?: string | null;
+};
+
+export type Progress = "arming" | "committed" | "calling-off" | "called-off" | "active";
+
+export type Protection = "exposed" | "unknown" | "patched" | "fixed";
+
+export type Quorum = "majority" | "bft";
+
+export type RolloutState =
   | "planned"
   | "waiting-for-window"
   | "running"
@@ -29,107 +181,80 @@ export type State =
   | "completed"
   | "aborted";
 
-export type Summary = {
-  name: string;
-  title: string;
+export type RolloutSummary = {
   created: string;
-  state: State;
-  stage: number;
-  patched: number;
-  dark: number;
-  targets: number;
-  fixed: number;
-  gone: number;
-  retired: boolean;
-};
-
-export type Rollout = Summary & {
-  bundle: string;
-  plan: string;
-  soak_left: number | null;
-  blockers: string[];
-  alarms: string[];
-  stages: Stage[];
-  gates: Gate[];
-  nodes: Member[];
-  approvals: { present: string[]; missing: string[] };
-  class: "local" | "wire" | "replicated";
-  warnings: string[];
-  on_rollback: string[];
-  groups: Group[];
-  activation: Activation | null;
-};
-
-export type Group = {
+  dark?: number;
+  fixed?: number;
+  gone?: number;
+  method?: Method;
   name: string;
-  quorum: "majority" | "bft";
-  power: number;
-  tolerated: number;
-  away: number;
   patched: number;
-  members: { name: string; power: number; leads: boolean; away: string | null }[];
-  bands: { from: number; meaning: string }[];
+  retired?: boolean;
+  stage: number;
+  state: RolloutState;
+  targets: number;
+  title: string;
 };
 
-export type Activation = {
-  activation: { feature: string; version: number; unit: "height" | "term" | "time"; threshold: number };
-  at: number | null;
-  progress: "arming" | "committed" | "calling-off" | "called-off" | "active" | null;
-  position: number | null;
-  armed_percent: number | null;
+export type RolloutView = RolloutSummary & {
+  activation?: ActivationView | null;
+  alarms: Array<string>;
+  approvals: Approvals;
+  blockers: Array<string>;
+  bundle: string;
+  class?: Class;
+  gates: Array<GateView>;
+  groups?: Array<GroupView>;
+  nodes: Array<MemberView>;
+  on_rollback?: Array<string>;
+  plan: string;
+  soak_left?: number | null;
+  stages: Array<StageView>;
+  warnings?: Array<string>;
+  watch_left?: number | null;
 };
 
-export type Stage = {
+export type SignalKind =
+  | "unknown"
+  | "gauge"
+  | "counts"
+  | {
+      histogram: Array<number>;
+    };
+
+export type Sources = {
+  groups: Array<string>;
+  is_complete: boolean;
+  nodes: Array<string>;
+  signals: Record<string, SignalKind>;
+};
+
+export type StageView = {
+  dark?: boolean;
+  needs_approval: boolean;
+  promoted_by?: string | null;
   scope: string;
   soak: number;
-  needs_approval: boolean;
-  dark: boolean;
-  promoted_by: string | null;
 };
 
-export type Member = {
+export type Term = {
+  epoch: number;
+  timeline: number;
+};
+
+export type Unit = "height" | "term" | "time";
+
+export type VoterView = {
+  away?: string | null;
+  leads: boolean;
   name: string;
-  stage: number | null;
-  desired: "on" | "dark" | "off" | "removed";
-  observed: "on" | "dark" | "off" | "removed" | "partial" | null;
-  unavailable: boolean;
-  skipped: boolean;
-  fixed: boolean;
-  gone: boolean;
-  exposed: boolean;
-  drained: boolean;
-  problem: string | null;
+  power: number;
 };
 
-export type Gate = {
-  name: string;
-  action: "tell" | "hold" | "roll-back";
-  verdict: "pass" | "wait" | "unsure" | "fail";
-  text: string;
-  unit: string;
-  points: Point[];
-};
-
-export type Point = { at: string; canary: number | null; control: number | null; bound: number | null };
-
-export type Vulnerability = {
+export type VulnerabilityView = Counts & {
+  bundles: Array<string>;
   id: string;
+  processes: Array<ProcessView>;
+  rollouts: Array<string>;
   title: string;
-  bundles: string[];
-  rollouts: string[];
-  exposed: number;
-  unknown: number;
-  patched: number;
-  fixed: number;
-  processes: Process[];
 };
-
-export type Process = { node: string; since: string | null; why: string | null };
-
-export type LogLine = { index: number; at: string; kind: string; rollout: string | null; text: string };
-
-export type Update =
-  | { event: "fleet"; data: Fleet }
-  | { event: "rollout"; data: Rollout }
-  | { event: "exposure"; data: { vulnerabilities: Vulnerability[] } }
-  | { event: "log"; data: LogLine[] };

@@ -212,7 +212,7 @@ pub(crate) struct ComparisonArgs {
     /// The old build is the one that was started, the new build has all fixes. Repeat the option for
     /// every patch that the processes have, the oldest first. The new delta contains only what they
     /// lack, and has to be reverted before them.
-    #[arg(long = "base", visible_alias = "on", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    #[arg(long = "base", alias = "on", value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) on: Vec<PathBuf>,
 
     /// Which code is critical for consensus, file formats or protocols [default: ./suture.toml]
@@ -415,7 +415,7 @@ pub(crate) struct TargetArgs {
 #[derive(Debug, Args)]
 pub(crate) struct StopArgs {
     /// How long to try while a thread is in the way, such as 500ms, 10s or 1m30s; 0 tries once
-    #[arg(long = "timeout", visible_alias = "deadline", value_name = "TIME", default_value = "10s", value_parser = duration::timeout)]
+    #[arg(long = "timeout", alias = "deadline", value_name = "TIME", default_value = "10s", value_parser = duration::timeout)]
     pub(crate) deadline: Duration,
 
     /// Stop every thread, even where blocked threads could be left alone

@@ -1,42 +1,78 @@
-//! The topics of `suture help TOPIC`: messages point to them, since an installed program has no
-//! `docs/`.
+//! The topics of `suture help TOPIC`: pages of the manual that messages point to, since an installed
+//! program has no `docs/`.
 
 use std::ffi::OsString;
 use std::fmt::Write as _;
 
-/// A page for a terminal of 100 columns.
+use suture_text::page::{Look, markdown};
+
+/// A page of the manual, or one of its sections.
 pub(crate) struct Topic {
     pub(crate) name: &'static str,
     /// A short description.
     about: &'static str,
-    pub(crate) text: &'static str,
+    path: &'static str,
+    page: &'static str,
+    /// A heading, or empty.
+    section: &'static str,
 }
 
 macro_rules! topics {
-    ($($name:literal: $about:literal,)*) => {
-        &[$(Topic { name: $name, about: $about, text: include_str!(concat!("help/", $name, ".txt")) }),*]
+    ($($name:literal in $path:literal $(# $section:literal)?: $about:literal,)*) => {
+        &[$(Topic {
+            name: $name,
+            about: $about,
+            path: $path,
+            page: include_str!(concat!("../../../../docs/", $path)),
+            section: concat!($($section)?),
+        }),*]
     };
 }
 
 /// All topics, in the order in which they are listed.
 const TOPICS: &[Topic] = topics! {
-    "threads": "what to do if a thread keeps a process from being patched",
-    "limits": "what Suture can't detect, and what a patch does to a process",
-    "relocations": "what to do about `unsupported-relocation`",
-    "formats": "all files that Suture reads and writes",
-    "trust-root-format": "root.toml: people, roles and keys",
-    "policy-format": "the rules that decide which patches may run, and their tests",
-    "server-settings": "server.toml: addresses, database and roles of a fleet",
-    "agent-settings": "agent.toml: which patches the agent keeps in place",
-    "plan-format": "the plan of a rollout: stages, windows and gates",
-    "drill-format": "the scenario of a drill, and the target file of a site",
-    "statement-format": "signed statements, and what each needs",
-    "case-format": "case.toml: the record of a vulnerability",
-    "advisory-format": "advisory.toml: the public text about it",
-    "channel-format": "channel.toml, and the other files of a channel",
-    "fetched-files": "what to do if fetched files have expired or a channel can't be reached",
-    "audit-log": "what to do about unfinished or damaged records",
+    "threads" in "reference/refusals.md" # "Threads": "what to do if a thread keeps a process from being patched",
+    "limits" in "reference/limits.md": "what Suture can't detect, and what a patch does to a process",
+    "relocations" in "reference/relocations.md": "what to do about `unsupported-relocation`",
+    "formats" in "reference/formats/README.md": "all files that Suture reads and writes",
+    "trust-root-format" in "reference/formats/trust-root.md": "root.toml: people, roles and keys",
+    "policy-format" in "reference/formats/policy.md": "the rules that decide which patches may run, and their tests",
+    "server-settings" in "reference/formats/server.md": "server.toml: addresses, database and roles of a fleet",
+    "traffic-settings" in "reference/formats/traffic-and-notifications.md": "server.toml: load balancers, webhooks and mail",
+    "agent-settings" in "reference/formats/agent.md": "agent.toml: which patches the agent keeps in place",
+    "signal-settings" in "reference/formats/signals.md": "agent.toml: what an agent measures",
+    "group-settings" in "reference/formats/groups.md": "agent.toml: the members of consensus groups",
+    "plan-format" in "reference/formats/plan.md": "the plan of a rollout: stages, windows and gates",
+    "drill-format" in "reference/formats/drills.md": "the scenario of a drill, and the target file of a site",
+    "statement-format" in "reference/formats/statements.md": "signed statements, and what each needs",
+    "case-format" in "reference/formats/case.md": "case.toml: the record of a vulnerability",
+    "advisory-format" in "reference/formats/advisory.md": "advisory.toml: the public text about it",
+    "channel-format" in "reference/formats/channel.md": "channel.toml, and the other files of a channel",
+    "fetched-files" in "guides/channel.md" # "Fetched files expire": "what to do if fetched files have expired or a channel can't be reached",
+    "audit-log" in "guides/audit-log.md": "what to do about unfinished or damaged records",
 };
+
+impl Topic {
+    /// Its text for a terminal. A link to another topic names the command that prints it.
+    pub(crate) fn text(&self, look: Look) -> String {
+        let command = |link: &str| {
+            let file = link.split('#').next()?;
+            let mut path: Vec<_> = self.path.split('/').collect();
+            path.pop();
+            for part in file.split('/') {
+                if part == ".." {
+                    path.pop();
+                } else {
+                    path.push(part);
+                }
+            }
+            let topic =
+                TOPICS.iter().find(|topic| topic.section.is_empty() && topic.path == path.join("/"))?;
+            Some(format!("`suture help {}`", topic.name))
+        };
+        markdown::rendered(markdown::section(self.page, self.section), look, &command)
+    }
+}
 
 /// The topic that the command line requests. clap reports it as an unknown subcommand.
 pub(crate) fn asked(arguments: &[OsString]) -> Option<&'static Topic> {
@@ -62,10 +98,12 @@ mod tests {
     fn topics_fit_a_terminal_and_hide_no_command() {
         use clap::CommandFactory as _;
         let command = crate::args::Arguments::command();
-        for Topic { name, text, .. } in TOPICS {
-            assert!(command.find_subcommand(name).is_none(), "{name}");
-            for line in text.lines().chain(list().lines()) {
-                assert!(line.chars().count() <= 100, "{name}: {line}");
+        for topic @ Topic { name, .. } in TOPICS {
+            let text = topic.text(Look::default());
+            assert!(command.find_subcommand(name).is_none() && text.lines().count() > 5, "{name}");
+            // Examples are indented by four, and aren't wrapped.
+            for line in text.lines().filter(|line| !line.starts_with("    ")).chain(list().lines()) {
+                assert!(line.chars().count() <= 100 && !line.contains("]("), "{name}: {line}");
             }
         }
     }

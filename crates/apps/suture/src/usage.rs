@@ -7,6 +7,8 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use serde::Serialize;
 use suture_host::Failure;
 
+use suture_text::page::Look;
+
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::topics::{self, Topic};
@@ -46,12 +48,12 @@ pub(crate) fn explain(mut error: clap::Error) -> Exit {
 struct Document {
     schema: u32,
     topic: &'static str,
-    text: &'static str,
+    text: String,
 }
 
 fn explain_topic(topic: &Topic, console: &Console) -> Exit {
-    let document = Document { schema: 1, topic: topic.name, text: topic.text };
-    match console.answer(&document, |_| topic.text.to_owned()) {
+    let document = Document { schema: 1, topic: topic.name, text: topic.text(Look::default()) };
+    match console.answer(&document, |look| topic.text(*look)) {
         Ok(()) => Exit::Done,
         Err(failure) => console.fail(&failure),
     }

@@ -19,8 +19,12 @@ pub fn classify(report: &Report) -> (Verdict, Vec<String>) {
         return (Verdict::FullUpdate, report.refusals.iter().map(reason).collect());
     }
     let live = if report.notes.iter().any(|note| note.ends_with(TRANSIENT)) { "live " } else { "" };
+    let no = match report.converted.len() {
+        0 => "no".to_owned(),
+        _ => format!("hooks convert {}; no other", report.converted.join(", ")),
+    };
     let mut reasons = vec![format!(
-        "{} replaced, {} new; no {live}layout, no thread-local variable and no start code changes",
+        "{} replaced, {} new; {no} {live}layout, no thread-local variable and no start code changes",
         counted(report.changed.len(), "function"),
         report.new.len(),
     )];

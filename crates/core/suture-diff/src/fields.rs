@@ -5,12 +5,12 @@
 //! there, if it names a symbol, gives the intended referent. Linkers relax GOT and TLS accesses but
 //! keep the old relocation type, so the type alone is never trusted.
 //!
-//! [`suture_elf::relocations::types`] lists the relocation types and their values. Any type that
+//! [`suture_elf::arch::x86_64`] lists the relocation types and their values. Any type that
 //! can't be emitted yields [`Form::Unsupported`], and its function is refused.
 
 use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpKind, Register};
+use suture_elf::arch::x86_64::{self, Stored};
 use suture_elf::relocations::kind;
-use suture_elf::relocations::types::{self, Stored};
 use suture_elf::{Build, Relocation, Slot, SymbolKind};
 
 /// A field.
@@ -175,7 +175,7 @@ impl Scan<'_, '_> {
             goes_on: instruction.flow_control() == FlowControl::Next,
         };
         let place = if taken.contains(&offset) {
-            let is_known = types::find(relocation.kind).is_some_and(|known| known.stored != Stored::Loader);
+            let is_known = x86_64::find(relocation.kind).is_some_and(|known| known.stored != Stored::Loader);
             if is_known { Relocated::Nothing } else { Relocated::Unsupported }
         } else {
             self.place(relocation, operand)
@@ -199,7 +199,7 @@ impl Scan<'_, '_> {
 
     /// The decoded value at a relocation's address.
     fn place(&mut self, relocation: Relocation, operand: Operand) -> Relocated {
-        let Some(known) = types::find(relocation.kind) else { return Relocated::Unsupported };
+        let Some(known) = x86_64::find(relocation.kind) else { return Relocated::Unsupported };
         let is_operand = operand.immediate || operand.displacement;
         let may_be_relaxed = self.tls_symbol.is_some() && operand.goes_on;
         let form = match known.stored {
@@ -271,7 +271,7 @@ enum Relocated {
 
 /// Whether it may have been the call of `__tls_get_addr`.
 fn is_relaxed_call(kind: u32) -> bool {
-    let stored = types::find(kind).map(|known| known.stored);
+    let stored = x86_64::find(kind).map(|known| known.stored);
     matches!(stored, Some(Stored::Distance | Stored::SlotDistance))
 }
 
@@ -303,7 +303,7 @@ fn word(build: &Build<'_>, address: u64, len: u8) -> Option<i64> {
 
 /// Whether the relocated bytes hold the unrelaxed distance to a symbol of the build.
 fn is_plain_distance(build: &Build<'_>, relocation: Relocation) -> bool {
-    let found = types::find(relocation.kind).filter(|known| known.stored == Stored::Distance);
+    let found = x86_64::find(relocation.kind).filter(|known| known.stored == Stored::Distance);
     let value = found.and_then(|known| word(build, relocation.address, known.len));
     let symbol = build.symbols().get(relocation.symbol as usize).filter(|symbol| symbol.section.is_some());
     let meant = symbol.map(|symbol| symbol.address.wrapping_add_signed(relocation.addend));
@@ -313,7 +313,7 @@ fn is_plain_distance(build: &Build<'_>, relocation: Relocation) -> bool {
 /// Decodes a PC-relative or GOT-relative relocation by the formula of its type.
 fn by_formula(build: &Build<'_>, relocation: Relocation) -> Relocated {
     let Relocation { address: place, addend, .. } = relocation;
-    let found = types::find(relocation.kind).and_then(|known| {
+    let found = x86_64::find(relocation.kind).and_then(|known| {
         let value = word(build, place, known.len)?;
         let relative = place.wrapping_add_signed(value);
         let (form, address) = match known.stored {
@@ -358,7 +358,7 @@ pub(crate) fn of_data(build: &Build<'_>, address: u64, size: u64, table: bool) -
 
 /// Decodes the value at a data relocation.
 fn in_data(build: &Build<'_>, relocation: Relocation) -> Relocated {
-    let Some(known) = types::find(relocation.kind) else { return Relocated::Unsupported };
+    let Some(known) = x86_64::find(relocation.kind) else { return Relocated::Unsupported };
     match known.stored {
         Stored::Nothing | Stored::Size => Relocated::Nothing,
         Stored::Address | Stored::Short if is_number(build, relocation.symbol) => Relocated::Nothing,

@@ -24,7 +24,7 @@ pub mod options;
 pub mod ready;
 pub mod types;
 
-mod assembly;
+mod arch;
 mod base_patches;
 mod byte_ownership;
 mod closure_names;
@@ -38,7 +38,6 @@ mod matching;
 mod names;
 mod one_past_end;
 mod pairs;
-mod range_thunk;
 mod referent;
 mod side;
 mod trampoline;

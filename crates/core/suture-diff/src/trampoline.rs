@@ -1,4 +1,4 @@
-//! The patch site in an old function, and the trampoline (`stub`) that tests the switch.
+//! The patch site in an old function, and the trampoline (`stub` in the format) that tests the switch.
 //!
 //! ```text
 //!  stub:   cmpb $0, switch(%rip)
@@ -20,7 +20,7 @@ mod entry;
 
 use iced_x86::{Code, Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic};
 
-use crate::assembly::Assembly;
+use crate::arch::x86_64::assembly::Assembly;
 use crate::emit::Emitter;
 use crate::fields::{self, is_near_branch};
 use crate::names;
@@ -60,7 +60,7 @@ pub(crate) fn site(emitter: &mut Emitter<'_, '_, '_, '_>, old: EntityId, code: u
     let displaced = displaced(side, old, entry.behind())?;
     let entered = entry.entered(emitter, old, code);
     let to = entered.map_or((code, 0), |entered| (entered.symbol, entered.offset));
-    let stub = stub(emitter, old, to, &displaced)?;
+    let stub = trampoline(emitter, old, to, &displaced)?;
     let expected = side.build.read(displaced.jump_address, JUMP_LEN as u64).unwrap_or_default();
     let mut ranges: Vec<Range> = side
         .with_fragments(old)
@@ -159,7 +159,7 @@ fn padding(side: &Side<'_, '_>, end: u64) -> u64 {
     padding
 }
 
-fn stub(
+fn trampoline(
     emitter: &mut Emitter<'_, '_, '_, '_>,
     old: EntityId,
     (new, offset): (u32, u64),
@@ -167,34 +167,34 @@ fn stub(
 ) -> Result<u32, Refusal> {
     let name = emitter.same.old.entity(old).name.to_owned();
     let switch = emitter.reference("suture_switch", Resolution::Switch);
-    let mut stub = Assembly::default();
-    stub.bytes.extend_from_slice(&[0x80, 0x3d, 0, 0, 0, 0, 0]); // cmpb $0, switch(%rip)
-    stub.relocate(2, switch, -5);
-    stub.bytes.extend_from_slice(&[0x0f, 0x85]); // jne
-    stub.pc32(Target::Symbol(new), offset as i64);
+    let mut assembly = Assembly::default();
+    assembly.bytes.extend_from_slice(&[0x80, 0x3d, 0, 0, 0, 0, 0]); // cmpb $0, switch(%rip)
+    assembly.relocate(2, switch, -5);
+    assembly.bytes.extend_from_slice(&[0x0f, 0x85]); // jne
+    assembly.pc32(Target::Symbol(new), offset as i64);
     let entry = emitter.same.old.entity(old).address;
     if let Some(top) = emitter.base.top(entry) {
         let before = emitter.provided(&name, &top.entered);
-        stub.bytes.push(JUMP);
-        stub.pc32(before, top.offset as i64);
+        assembly.bytes.push(JUMP);
+        assembly.pc32(before, top.offset as i64);
     } else if calls_early(displaced) || branches_back(emitter.same.old, old, displaced) {
         let copy = copy(emitter, old)?;
-        stub.bytes.push(JUMP);
-        stub.pc32(Target::Symbol(copy), (displaced.jump_address - entry) as i64);
+        assembly.bytes.push(JUMP);
+        assembly.pc32(Target::Symbol(copy), (displaced.jump_address - entry) as i64);
     } else {
-        moved(emitter, old, displaced, &mut stub)?;
+        moved(emitter, old, displaced, &mut assembly)?;
     }
     let section = format!(".text.suture.stub.{name}");
-    let stub_name = format!("suture_stub.{name}");
+    let symbol_name = format!("suture_stub.{name}");
     let symbol = emitter.reserve(
         &section,
-        &stub_name,
+        &symbol_name,
         SectionKind::Text,
         SymbolKind::Function,
-        stub.bytes.len() as u64,
+        assembly.bytes.len() as u64,
         16,
     );
-    emitter.fill(symbol, stub.bytes, stub.relocations);
+    emitter.fill(symbol, assembly.bytes, assembly.relocations);
     Ok(symbol)
 }
 
@@ -203,7 +203,7 @@ fn moved(
     emitter: &mut Emitter<'_, '_, '_, '_>,
     old: EntityId,
     displaced: &Displaced,
-    stub: &mut Assembly,
+    assembly: &mut Assembly,
 ) -> Result<(), Refusal> {
     let side = emitter.same.old;
     let base = side.entity(old).address;
@@ -219,17 +219,17 @@ fn moved(
             let name = side.entity(old).name;
             let behind = emitter.image(&place_name(side, displaced.end), displaced.end);
             let slot = emitter.new_slot(&format!("return.{name}"), behind, 0);
-            stub.bytes.extend_from_slice(&PUSH_SLOT);
-            stub.pc32(slot, 0);
+            assembly.bytes.extend_from_slice(&PUSH_SLOT);
+            assembly.pc32(slot, 0);
             let target = if is_near_branch(instruction) {
-                stub.bytes.push(JUMP);
+                assembly.bytes.push(JUMP);
                 instruction.near_branch_target()
             } else {
-                stub.bytes.extend_from_slice(&JUMP_THROUGH);
+                assembly.bytes.extend_from_slice(&JUMP_THROUGH);
                 instruction.ip_rel_memory_address()
             };
             let image = emitter.image(&place_name(side, target), target);
-            stub.pc32(image, 0);
+            assembly.pc32(image, 0);
             return Ok(());
         }
         if is_near_branch(instruction) {
@@ -238,28 +238,28 @@ fn moved(
                 let message = "it begins with a branch that has no long form".to_owned();
                 refusal(side, old, RefusalCode::UnreadableCode, message, "restart with the new build")
             })?;
-            stub.bytes.extend_from_slice(&opcode);
+            assembly.bytes.extend_from_slice(&opcode);
             let image = emitter.image(&place_name(side, target), target);
-            stub.pc32(image, 0);
+            assembly.pc32(image, 0);
         } else if instruction.is_ip_rel_memory_operand() {
             let target = instruction.ip_rel_memory_address();
-            let at = stub.bytes.len() + constants.displacement_offset();
+            let at = assembly.bytes.len() + constants.displacement_offset();
             let behind = (instruction.len() - constants.displacement_offset()) as i64;
-            stub.bytes.extend_from_slice(bytes);
-            stub.bytes[at..at + 4].fill(0);
+            assembly.bytes.extend_from_slice(bytes);
+            assembly.bytes[at..at + 4].fill(0);
             let image = emitter.image(&place_name(side, target), target);
-            stub.relocate(at, image, -behind);
+            assembly.relocate(at, image, -behind);
         } else {
-            stub.bytes.extend_from_slice(bytes);
+            assembly.bytes.extend_from_slice(bytes);
         }
     }
     let ends = displaced.instructions.last().is_some_and(|last| {
         matches!(last.mnemonic(), Mnemonic::Ret | Mnemonic::Jmp | Mnemonic::Ud2 | Mnemonic::Hlt)
     });
     if !ends {
-        stub.bytes.push(JUMP);
+        assembly.bytes.push(JUMP);
         let image = emitter.image(&place_name(side, displaced.end), displaced.end);
-        stub.pc32(image, 0);
+        assembly.pc32(image, 0);
     }
     Ok(())
 }

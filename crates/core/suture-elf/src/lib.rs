@@ -5,6 +5,7 @@
 //! panic, and no memory is allocated for what a header merely claims.
 #![forbid(unsafe_code)]
 
+pub mod arch;
 pub mod build;
 mod compressed;
 pub mod debug;

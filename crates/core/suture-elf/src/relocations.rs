@@ -1,8 +1,6 @@
 //! The relocations that the linker left in the file with `--emit-relocs`, and those for the dynamic
 //! loader.
 
-pub mod types;
-
 /// Maximum number of relocations that are read, of either kind.
 pub const RELOCATIONS_MAX: usize = 1 << 27;
 

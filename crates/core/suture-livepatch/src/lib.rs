@@ -10,9 +10,10 @@
 //! Everything that can be known before the process is stopped is computed here from bytes; the
 //! crate `suture-process` fetches the bytes and carries out the effects. Two invariants hold even
 //! if the patcher is killed. A process runs wholly old or wholly new code ([`switch`]), and a
-//! borrowed thread resumes by itself ([`resume_frame`]).
+//! borrowed thread resumes by itself ([`arch::resume_frame`]).
 #![forbid(unsafe_code)]
 
+pub mod arch;
 pub mod constants;
 mod direction;
 pub mod dispatch;
@@ -29,9 +30,7 @@ pub mod operation;
 pub mod outcome;
 pub mod placement;
 pub mod reentrancy;
-pub mod registers;
 pub mod resolve;
-pub mod resume_frame;
 pub mod seccomp;
 pub mod stack_check;
 pub mod switch;

@@ -5,7 +5,7 @@
 //! Documentation/userspace-api/seccomp_filter.rst). Where the kernel would not have accepted a
 //! program, this evaluator does not guess: it answers with the strictest action.
 
-use crate::registers::Registers;
+use crate::arch::registers::Registers;
 
 /// A system call as a filter sees it (`struct seccomp_data`, include/uapi/linux/seccomp.h).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -16,8 +16,8 @@ use std::borrow::Cow;
 use suture_delta::model::Range;
 use thiserror::Error;
 
+use crate::arch::registers::Registers;
 use crate::memory::Memory;
-use crate::registers::Registers;
 use crate::unwind::{End, Frame, Stack, StopReason, Unwinder};
 
 /// Longest part of a stack that is read in one piece, in bytes; a longer stack is unwound first.

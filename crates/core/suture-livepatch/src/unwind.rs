@@ -19,8 +19,8 @@ use std::sync::Arc;
 use suture_delta::model::Range;
 use thiserror::Error;
 
+use crate::arch::registers::Registers;
 use crate::memory::Memory;
-use crate::registers::Registers;
 
 pub use code::call_before;
 use context::Context;

@@ -3,6 +3,7 @@
 //! Pure: the caller passes the terminal's capabilities as a [`Look`]. Names may come from untrusted
 //! files, so [`Page`] escapes control and bidirectional characters in tables and prose.
 
+pub mod markdown;
 mod table;
 
 pub use table::{Cell, Column};

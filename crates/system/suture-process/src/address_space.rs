@@ -7,12 +7,12 @@
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 use suture_delta::model::Range;
+use suture_livepatch::arch::registers::Registers;
 use suture_livepatch::maps::{self, Mapping};
 use suture_livepatch::memory::Paged;
 use suture_livepatch::modules::{self, Module};
 use suture_livepatch::outcome::{FrameText, Refusal};
 use suture_livepatch::reentrancy;
-use suture_livepatch::registers::Registers;
 use suture_livepatch::resolve::ResolveError;
 use suture_livepatch::stack_check::{Forbidden, LiveStack, Own};
 use suture_livepatch::unwind::{ModuleFrames, Stack, Unwinder};

@@ -13,11 +13,12 @@ use suture_livepatch::stack_check::{self, Forbidden, Verdict};
 use suture_livepatch::switch::Write;
 
 use crate::address_space::{self, AddressSpace};
+use crate::arch::stubs;
 use crate::backoff::Backoff;
 use crate::install::{self, Caller, InstallError, Leftovers};
 use crate::journal::{Journal, JournalEntry};
 use crate::proc::ThreadPosition;
-use crate::remote_call::{self, BorrowFrom, BorrowedThread, Called};
+use crate::remote_call::{BorrowFrom, BorrowedThread, Called};
 use crate::stack_check::{StackCheck, StackChecker};
 use crate::stop_the_world::{self, CriticalSection, StepOutBudget, StopError, Stopped};
 use crate::sys::{CpuLatencyGuard, Readiness};
@@ -279,13 +280,13 @@ impl<'p, 'j> Executor<'p, 'j> {
         let start = suture_livepatch::modules::entry_point(&self.target.auxv).ok_or_else(|| {
             Refusal::Unsupported("the kernel does not say where the program begins".to_owned())
         })?;
-        Ok(Range { start, end: start + remote_call::system_call_stub().len() as u64 })
+        Ok(Range { start, end: start + stubs::system_call_stub().len() as u64 })
     }
 
     /// Writes the stub over the entry point, or reuses one left by a killed patcher.
     fn install_stub(&mut self) -> Result<EntryStub, Refusal> {
         let range = self.stub()?;
-        let stub = remote_call::system_call_stub();
+        let stub = stubs::system_call_stub();
         let mut bytes = vec![0; stub.len()];
         let failed = |error: io::Error| access::refused(self.target.pid, &error);
         self.target.memory.read_exact(range.start, &mut bytes).map_err(failed)?;

@@ -12,9 +12,10 @@ use suture_livepatch::maps::Mapping;
 use suture_livepatch::memory::Memory;
 use suture_livepatch::outcome::Refusal;
 
+use crate::arch::stubs;
 use crate::symbol_scope::Scope;
 use crate::target::TargetProcess;
-use crate::{overwrites, proc, remote_call};
+use crate::{overwrites, proc};
 
 impl TargetProcess {
     /// Its mappings when it was examined, ascending.
@@ -54,7 +55,7 @@ impl TargetProcess {
         let scope = Scope::new(self, Some(self.module_of(image).ok_or_else(unloaded)?), &[]);
         let with_copies = overwrites::with_copies(delta, record.bias, &scope)?;
         let delta = with_copies.as_ref().unwrap_or(delta);
-        let prelude = remote_call::prelude();
+        let prelude = stubs::prelude();
         let order = Order {
             delta,
             id: &record.id,

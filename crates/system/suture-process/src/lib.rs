@@ -54,6 +54,7 @@
 
 mod access;
 mod address_space;
+mod arch;
 mod backoff;
 mod cgroup;
 mod cgroup_memory;

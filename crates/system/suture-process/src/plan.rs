@@ -11,10 +11,11 @@ use suture_livepatch::outcome::{End, Outcome, Refusal};
 use suture_livepatch::placement::{self, LOW_SPACE_END, Limits, USER_SPACE_END};
 use suture_livepatch::switch::{self, Direction};
 
+use crate::arch::stubs;
 use crate::request::{Patch, Request, Task};
 use crate::symbol_scope::Scope;
 use crate::target::TargetProcess;
-use crate::{freezer, overwrites, pending_call, remote_call, replacement, static_symbols, sys};
+use crate::{freezer, overwrites, pending_call, replacement, static_symbols, sys};
 
 /// An operation can begin, or it is over already.
 pub(crate) enum Plan {
@@ -235,7 +236,7 @@ fn prepare(
 ) -> Result<Installation, Refusal> {
     check_export_users(target, delta, module, leaving)?;
     let before = before(target, delta, module.bias, leaving)?;
-    let prelude = remote_call::prelude();
+    let prelude = stubs::prelude();
     let uid = sys::effective_uid();
     let user = sys::user_name(uid).unwrap_or_default();
     let errno = errno(target, scope);

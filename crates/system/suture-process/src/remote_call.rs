@@ -5,25 +5,22 @@
 //! killed, the thread restores itself from the frame.
 
 mod function_calls;
-mod stubs;
 
 use std::io;
 use std::time::{Duration, Instant};
 
+use suture_livepatch::arch::registers::{NO_SYSTEM_CALL, Registers};
+use suture_livepatch::arch::resume_frame::{ResumeFrame, ThreadContext};
 use suture_livepatch::dispatch::{self, Dispatch};
 use suture_livepatch::image::{CALL_PENDING_OFFSET, Record};
 use suture_livepatch::memory::Memory as _;
 use suture_livepatch::outcome::Refusal;
-use suture_livepatch::registers::{NO_SYSTEM_CALL, Registers};
-use suture_livepatch::resume_frame::{ResumeFrame, ThreadContext};
 
+use crate::arch::stubs::{self, BLOCK_LEN, Block, CALL_RETURNED_OFFSET, CALL_STUB_OFFSET};
 use crate::memory::RemoteMemory;
 use crate::sys::{self, Alarm};
 use crate::tracee::{self, Stop, Tracee};
 use function_calls::FunctionCalls;
-use stubs::{BLOCK_LEN, Block, CALL_RETURNED_OFFSET, CALL_STUB_OFFSET};
-
-pub(crate) use stubs::{prelude, system_call_stub};
 
 /// Direction, trap and alignment-check flags, which must be clear when a function is entered.
 const FLAGS_NOT_FOR_FUNCTIONS: u64 = 0x400 | 0x100 | 0x4_0000;

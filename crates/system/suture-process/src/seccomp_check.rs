@@ -5,8 +5,8 @@
 
 use std::io;
 
+use suture_livepatch::arch::registers::Registers;
 use suture_livepatch::outcome::Refusal;
-use suture_livepatch::registers::Registers;
 use suture_livepatch::seccomp::{ARCH_X86_64, Action, SeccompData, evaluate};
 
 use crate::syscalls::{SYS_CLOSE, SYS_GETPID, SYS_MEMFD_CREATE, SYS_MMAP, SYS_MUNMAP, SYS_RT_SIGPROCMASK};

@@ -27,7 +27,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use suture_livepatch::registers::Registers;
+use suture_livepatch::arch::registers::Registers;
 
 pub use breakpoints::Readiness;
 pub(crate) use breakpoints::{Breakpoint, harmless_signal};

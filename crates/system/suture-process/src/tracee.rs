@@ -3,8 +3,8 @@
 use std::io;
 use std::time::{Duration, Instant};
 
+use suture_livepatch::arch::registers::Registers;
 use suture_livepatch::outcome::Refusal;
-use suture_livepatch::registers::Registers;
 
 use crate::{proc, seccomp_check, sys};
 

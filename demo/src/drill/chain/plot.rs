@@ -3,19 +3,15 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use plotters::coord::Shift;
+use plotters::prelude::*;
 use serde_json::Value;
 
 use super::validators::Block;
 use crate::Failure;
+use crate::plot::{BLUE, FONT, ORANGE};
 use crate::site::Site;
 
-const WIDTH: f64 = 1000.0;
-const LEFT: f64 = 44.0;
-const TOP: f64 = 84.0;
-const FLOOR: f64 = 250.0;
-const GAP: f64 = 18.0;
-const GOOD: &str = "#0072b2";
-const FAILED: &str = "#d55e00";
 /// What can happen to a node or the chain: the word in the legend, and its sign.
 const MARKS: [(&str, &str); 4] = [("patch on", "▲"), ("patch off", "▼"), ("new rule", "◆"), ("restart", "●")];
 
@@ -77,6 +73,35 @@ impl Panel {
     fn failed_rounds(&self) -> u32 {
         self.intervals().map(|(block, _)| block.round).sum()
     }
+
+    /// Each bar is as wide as it is high: the time since the block before.
+    fn draw(&self, area: &DrawingArea<SVGBackend<'_>, Shift>, highest: f64) -> Result<(), Failure> {
+        let x = |at: Timestamp| seconds(self.blocks[0].time(), at).clamp(0.0, self.duration());
+        let mut chart = ChartBuilder::on(area)
+            .caption(self.title, (FONT.0, FONT.1, FontStyle::Bold))
+            .margin_right(12)
+            .x_label_area_size(44)
+            .y_label_area_size(44)
+            .build_cartesian_2d(0.0..self.duration(), 0.0..highest)?;
+        let summary = format!("{:.0} s, failed rounds: {}", self.duration(), self.failed_rounds());
+        let mut mesh = chart.configure_mesh();
+        mesh.disable_x_mesh().max_light_lines(0).x_labels(0).y_labels(4).label_style(FONT).x_desc(summary);
+        mesh.y_label_formatter(&|time| format!("{time} s")).draw()?;
+        chart.draw_series(self.intervals().map(|(block, time)| {
+            let (end, colour) = (x(block.time()), if block.round == 0 { BLUE } else { ORANGE });
+            Rectangle::new(
+                [(end - time, time), (end - time.min(self.duration() / 300.0), 0.0)],
+                colour.filled(),
+            )
+        }))?;
+        for (word, sign) in MARKS {
+            let marks = self.marks.iter().filter(|(_, own)| *own == word);
+            let mark =
+                |(at, _): &Mark| EmptyElement::at((x(*at), 0.0)) + Text::new(sign, (-4, 5), (FONT.0, 13));
+            chart.draw_series(marks.map(mark))?;
+        }
+        Ok(())
+    }
 }
 
 pub(super) fn table(panels: &[Panel]) -> String {
@@ -88,56 +113,23 @@ pub(super) fn table(panels: &[Panel]) -> String {
     table
 }
 
-pub(super) fn svg(panels: &[Panel]) -> String {
+pub(super) fn svg(panels: &[Panel]) -> Result<String, Failure> {
     let highest = panels.iter().map(Panel::longest).fold(2.0, f64::max).ceil();
-    let y = |time: f64| FLOOR - time / highest * (FLOOR - TOP);
-    let legend = MARKS.map(|(word, sign)| format!("{sign} {word}")).join("\u{2003}");
-    let mut svg = format!(
-        r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {}" font-family="sans-serif" font-size="13">
-<rect width="100%" height="100%" fill="white"/>
-<text x="{LEFT}" y="24" font-size="16" font-weight="bold">Time from block to block, on seven validators under load</text>
-<text x="{LEFT}" y="46"><tspan fill="{GOOD}">■</tspan> decided at once{space}<tspan fill="{FAILED}">■</tspan> after a failed round{space}{legend}</text>
-"#,
-        FLOOR + 48.0,
-        space = '\u{2003}'
-    );
-    for second in (0..=highest as u32).step_by((highest as usize).div_ceil(5)) {
-        let (y, x) = (y(second.into()), LEFT - 6.0);
-        let _ = writeln!(svg, r##"<path d="M{LEFT} {y:.1}H{}" stroke="#ddd"/>"##, WIDTH - GAP);
-        let _ = writeln!(svg, r#"<text x="{x}" y="{:.1}" text-anchor="end">{second} s</text>"#, y + 4.0);
+    let mut text = String::new();
+    let page = SVGBackend::with_string(&mut text, (1200, 360)).into_drawing_area();
+    page.fill(&WHITE)?;
+    let title = "Time from block to block, on seven validators under load";
+    page.draw(&Text::new(title, (48, 12), (FONT.0, 21, FontStyle::Bold)))?;
+    let signs = MARKS.map(|(word, sign)| format!("{sign} {word}")).join("\u{2003}");
+    for (x, words, colour) in
+        [(48, "■ decided at once", BLUE), (210, "■ after a failed round", ORANGE), (400, &signs, BLACK)]
+    {
+        page.draw(&Text::new(words, (x, 40), FONT.into_font().color(&colour)))?;
     }
-    let width = (WIDTH - LEFT) / panels.len() as f64;
-    for (index, panel) in panels.iter().enumerate() {
-        let (left, start) = (LEFT + index as f64 * width, panel.blocks[0].time());
-        let scale = (width - GAP) / panel.duration();
-        let x = |at: Timestamp| left + seconds(start, at) * scale;
-        let _ = writeln!(
-            svg,
-            r#"<text x="{left:.1}" y="{}" font-weight="bold">{}</text>"#,
-            TOP - 10.0,
-            panel.title
-        );
-        for (block, time) in panel.intervals() {
-            let (colour, span) = (if block.round == 0 { GOOD } else { FAILED }, time * scale);
-            let (x, top) = (x(block.time()) - span, y(time));
-            let (span, height) = ((span - 0.8).max(0.4), FLOOR - top);
-            let _ = writeln!(
-                svg,
-                r#"<rect x="{x:.1}" y="{top:.1}" width="{span:.1}" height="{height:.1}" fill="{colour}"/>"#
-            );
-        }
-        for (word, sign) in MARKS {
-            for (at, _) in panel.marks.iter().filter(|(_, own)| *own == word) {
-                let x = x(*at).clamp(left, left + width - GAP);
-                let _ = writeln!(
-                    svg,
-                    r#"<text x="{x:.1}" y="{}" font-size="10" text-anchor="middle">{sign}</text>"#,
-                    FLOOR + 14.0
-                );
-            }
-        }
-        let summary = format!("{:.0} s, failed rounds: {}", panel.duration(), panel.failed_rounds());
-        let _ = writeln!(svg, r##"<text x="{left:.1}" y="{}" fill="#555">{summary}</text>"##, FLOOR + 36.0);
+    for (panel, area) in panels.iter().zip(page.margin(70, 0, 0, 0).split_evenly((1, panels.len()))) {
+        panel.draw(&area, highest)?;
     }
-    svg + "</svg>\n"
+    page.present()?;
+    drop(page);
+    Ok(text)
 }

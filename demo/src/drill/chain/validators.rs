@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use crate::Failure;
 use crate::drill::fleet::process_name;
+use crate::drill::http;
 use crate::drill::network::{Network, succeed};
 use crate::drill::writes::Store;
 use crate::server::Running;
@@ -27,17 +28,13 @@ const CRAFTED: [u8; 3] = [9, 0, 9];
 /// The HTTP API of the validators.
 #[derive(Clone)]
 pub(super) struct Api {
-    client: ureq::Agent,
+    client: reqwest::blocking::Client,
     pub(super) addresses: Vec<String>,
 }
 
 impl Api {
-    fn get(&self, validator: usize, path: &str) -> Result<String, ureq::Error> {
-        self.client
-            .get(format!("http://{}/{path}", self.addresses[validator]))
-            .call()?
-            .body_mut()
-            .read_to_string()
+    fn get(&self, validator: usize, path: &str) -> reqwest::Result<String> {
+        http::text(self.client.get(format!("http://{}/{path}", self.addresses[validator])))
     }
 
     fn json(&self, validator: usize, path: &str) -> Option<Value> {
@@ -47,7 +44,8 @@ impl Api {
 
 impl Store for Api {
     fn put(&self, validator: usize, key: &str) -> bool {
-        self.client.put(format!("http://{}/keys/{key}", self.addresses[validator])).send(key).is_ok()
+        let request = self.client.put(format!("http://{}/keys/{key}", self.addresses[validator]));
+        http::text(request.body(key.to_owned())).is_ok()
     }
 
     fn has(&self, validator: usize, key: &str) -> bool {
@@ -87,11 +85,7 @@ impl<'s> Chain<'s> {
         succeed(&mut site.command(site.builds.join("chain"), &init))?;
         let addresses =
             hosts.iter().enumerate().map(|(index, host)| format!("{host}:{}", PORT + 2 * index + 1));
-        let client = ureq::Agent::config_builder()
-            .timeout_global(Some(ANSWER_MAX))
-            .proxy(None)
-            .max_idle_connections(0);
-        let api = Api { client: client.build().into(), addresses: addresses.collect() };
+        let api = Api { client: http::client(ANSWER_MAX, 0)?, addresses: addresses.collect() };
         let mut chain =
             Self { site, network, api, validators: Vec::new(), absent: None, blocks: BTreeMap::new() };
         for index in 0..VALIDATORS {
@@ -221,7 +215,14 @@ impl<'s> Chain<'s> {
         for index in (proposer..proposer + VALIDATORS).map(|index| index % VALIDATORS) {
             let pid = self.validators[index].pid();
             let url = format!("http://{}/transactions", self.api.addresses[index]);
-            if !matches!(self.api.client.post(url).send(&CRAFTED), Err(ureq::Error::StatusCode(400))) {
+            if !self
+                .api
+                .client
+                .post(url)
+                .body(CRAFTED.to_vec())
+                .send()
+                .is_ok_and(|answer| answer.status() == 400)
+            {
                 self.until("the crash", 5 * ANSWER_MAX, |chain| Ok(chain.validators[index].pid() != pid))?;
                 return self.until_whole().map(|()| true);
             }

@@ -11,6 +11,7 @@ use super::{Group, probe, write_probe};
 use crate::Failure;
 use crate::drill::bundles::Patch;
 use crate::drill::fleet::process_name;
+use crate::drill::http;
 use crate::drill::network::Network;
 use crate::drill::writes::Store;
 use crate::site::{Site, WAIT_MAX};
@@ -43,7 +44,7 @@ const FIX: Patch<'static> = Patch {
 pub(super) struct Nodes(Arc<Client>);
 
 struct Client {
-    http: ureq::Agent,
+    http: reqwest::blocking::Client,
     hosts: Vec<String>,
     ledger: Mutex<Ledger>,
 }
@@ -78,7 +79,7 @@ impl Client {
     fn call(&self, member: usize, method: &str, params: &[Value]) -> Result<Value, Failure> {
         let request = self.http.post(format!("http://{}:{}", self.hosts[member], RPC_PORT + member));
         let body = json!({ "method": method, "params": params }).to_string();
-        let answer = request.header("Authorization", LOGIN).send(body)?.body_mut().read_to_string()?;
+        let answer = http::text(request.header("Authorization", LOGIN).body(body))?;
         Ok(serde_json::from_str::<Value>(&answer)?["result"].take())
     }
 
@@ -152,7 +153,7 @@ impl Group for Nodes {
 
     fn start(site: &Site, network: &Network<'_>) -> Result<Self, Failure> {
         let hosts: Vec<_> = (0..Self::MEMBERS).map(|member| network.host(member)).collect();
-        let http = ureq::Agent::config_builder().timeout_global(Some(ANSWER_MAX)).proxy(None).build().into();
+        let http = http::client(ANSWER_MAX, 3)?;
         let nodes = Self(Arc::new(Client { http, hosts, ledger: Mutex::default() }));
         let client = &nodes.0;
         let address = |member: usize, first: usize| format!("{}:{}", client.hosts[member], first + member);

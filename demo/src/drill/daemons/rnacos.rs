@@ -12,6 +12,7 @@ use super::Group;
 use crate::Failure;
 use crate::drill::bundles::Patch;
 use crate::drill::fleet::process_name;
+use crate::drill::http;
 use crate::drill::network::Network;
 use crate::drill::writes::Store;
 use crate::site::{Site, WAIT_MAX};
@@ -33,7 +34,7 @@ const FIX: Patch<'static> = Patch {
 pub(super) struct Cluster(Arc<Clients>);
 
 struct Clients {
-    http: ureq::Agent,
+    http: reqwest::blocking::Client,
     /// `HOST:PORT` of each member.
     addresses: Vec<String>,
     written: AtomicU64,
@@ -42,14 +43,13 @@ struct Clients {
 
 impl Clients {
     fn get(&self, member: usize, path: &str) -> Option<String> {
-        let answer = self.http.get(format!("http://{}/nacos/v1/{path}", self.addresses[member])).call();
-        answer.ok()?.body_mut().read_to_string().ok()
+        http::text(self.http.get(format!("http://{}/nacos/v1/{path}", self.addresses[member]))).ok()
     }
 
     fn publish(&self, member: usize, key: &str, value: &str) -> bool {
         let request = self.http.post(format!("http://{}/nacos/v1/cs/configs", self.addresses[member]));
-        let answer = request.send_form([("group", "drill"), ("dataId", key), ("content", value)]);
-        answer.is_ok_and(|mut answer| answer.body_mut().read_to_string().is_ok_and(|text| text == "true"))
+        let form = [("group", "drill"), ("dataId", key), ("content", value)];
+        http::text(request.form(&form)).is_ok_and(|text| text == "true")
     }
 
     fn raft(&self, member: usize) -> Option<Value> {
@@ -106,7 +106,7 @@ impl Group for Cluster {
     fn start(site: &Site, network: &Network<'_>) -> Result<Self, Failure> {
         let address =
             |member: usize, above: usize| format!("{}:{}", network.host(member), FIRST_PORT + member + above);
-        let http = ureq::Agent::config_builder().timeout_global(Some(ANSWER_MAX)).proxy(None).build().into();
+        let http = http::client(ANSWER_MAX, 3)?;
         let addresses = (0..Self::MEMBERS).map(|member| address(member, 0)).collect();
         let clients = Arc::new(Clients { http, addresses, written: 0.into(), failed: 0.into() });
         for member in 0..Self::MEMBERS {

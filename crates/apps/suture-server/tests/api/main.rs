@@ -1,5 +1,6 @@
 //! The API over real TLS, with the real clients and a backend that only echoes.
 
 mod connections;
+mod dashboard;
 mod routes;
 mod server;

@@ -36,7 +36,7 @@ pub(crate) enum AuditCommand {
     Prove(ProveArgs),
     Consistency(ConsistencyArgs),
     Witness(WitnessArgs),
-    #[command(name = "add-cosignature", visible_alias = "receive")]
+    #[command(name = "add-cosignature", alias = "receive")]
     Receive(ReceiveArgs),
     Fleet(AuditFleetArgs),
 }
@@ -86,7 +86,7 @@ pub(crate) struct InitArgs {
     /// Use this if the earlier log takes no more entries, for example because its last entry has a
     /// time in the future. The first entry of the new log confirms all entries of the earlier one.
     /// Keep both.
-    #[arg(long = "predecessor", visible_alias = "after", value_name = "DIR", value_hint = ValueHint::DirPath)]
+    #[arg(long = "predecessor", alias = "after", value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) after: Option<PathBuf>,
 }
 

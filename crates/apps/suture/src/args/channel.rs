@@ -153,7 +153,7 @@ pub(crate) struct AddArgs {
     pub(crate) trust: Option<PathBuf>,
 
     /// Forget recorded refusals of this bundle that no known key has signed
-    #[arg(long = "forget-unverifiable", visible_alias = "drop-doubtful", requires = "bundle")]
+    #[arg(long = "forget-unverifiable", alias = "drop-doubtful", requires = "bundle")]
     pub(crate) forget_unverifiable: bool,
 
     /// Encrypt the bundle until this time, such as 2026-11-26T12:00:00Z
@@ -161,7 +161,7 @@ pub(crate) struct AddArgs {
     pub(crate) embargo_until: Option<Timestamp>,
 
     /// Who may read it before that: an `age1…` or `ssh-ed25519 …` public key; can be repeated
-    #[arg(long = "recipient", visible_alias = "to", value_name = "RECIPIENT", requires = "embargo_until")]
+    #[arg(long = "recipient", alias = "to", value_name = "RECIPIENT", requires = "embargo_until")]
     pub(crate) to: Vec<String>,
 
     /// End an embargo earlier than announced, because the vulnerability has become known
@@ -169,7 +169,7 @@ pub(crate) struct AddArgs {
     pub(crate) early: bool,
 
     /// A file with recipients, one on each line
-    #[arg(long = "recipient-file", visible_alias = "to-file", value_name = "FILE", requires = "embargo_until", value_hint = ValueHint::FilePath)]
+    #[arg(long = "recipient-file", alias = "to-file", value_name = "FILE", requires = "embargo_until", value_hint = ValueHint::FilePath)]
     pub(crate) to_file: Vec<PathBuf>,
 }
 
@@ -258,11 +258,11 @@ pub(crate) struct PublishCheckArgs {
     pub(crate) without_case: Vec<Line>,
 
     /// Also search for traces of this case, which has no bundle here; can be repeated
-    #[arg(long = "embargoed-case", visible_alias = "secret", value_name = "CASE")]
+    #[arg(long = "embargoed-case", alias = "secret", value_name = "CASE")]
     pub(crate) secrets: Vec<CaseId>,
 
     /// A term that everybody knows, and that reveals nothing; can be repeated
-    #[arg(long = "allow-term", visible_alias = "known", value_name = "TEXT")]
+    #[arg(long = "allow-term", alias = "known", value_name = "TEXT")]
     pub(crate) known: Vec<Line>,
 }
 

@@ -38,7 +38,7 @@ pub(crate) struct LeakCheckArgs {
     pub(crate) term: Vec<Line>,
 
     /// A term that everybody knows, and that reveals nothing; can be repeated
-    #[arg(long = "allow-term", visible_alias = "known", value_name = "TEXT")]
+    #[arg(long = "allow-term", alias = "known", value_name = "TEXT")]
     pub(crate) known: Vec<Line>,
 
     /// The directory of all cases

@@ -20,7 +20,7 @@ pub(crate) enum PolicyCommand {
     Show(PolicyShowArgs),
     Test(PolicyTestArgs),
     Check(PolicyCheckArgs),
-    #[command(name = "eval", visible_alias = "try")]
+    #[command(name = "eval", alias = "try")]
     Try(PolicyTryArgs),
     Route(PolicyRouteArgs),
 }

@@ -37,7 +37,7 @@ pub(crate) struct ReproduceArgs {
 
     /// A delta that one in the bundle is based on, if the bundle does not contain it; can be
     /// repeated
-    #[arg(long = "base", visible_alias = "on", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    #[arg(long = "base", alias = "on", value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) on: Vec<PathBuf>,
 
     /// The file with the critical code [default: suture.toml in the source tree]
@@ -45,7 +45,7 @@ pub(crate) struct ReproduceArgs {
     pub(crate) critical: Option<PathBuf>,
 
     /// Your role: builder or reviewer
-    #[arg(long = "role", visible_alias = "as", value_name = "ROLE", default_value = "builder")]
+    #[arg(long = "role", alias = "as", value_name = "ROLE", default_value = "builder")]
     pub(crate) role: Role,
 
     #[command(flatten)]

@@ -24,7 +24,7 @@ pub(crate) struct SignArgs {
     pub(crate) files: Vec<PathBuf>,
 
     /// Your role: author, builder, rehearser, reviewer, approver, commander or operator
-    #[arg(long = "role", visible_alias = "as", value_name = "ROLE")]
+    #[arg(long = "role", alias = "as", value_name = "ROLE")]
     pub(crate) role: Role,
 
     /// Sign with this private key
@@ -43,7 +43,7 @@ pub(crate) struct SignArgs {
     pub(crate) statements: Option<PathBuf>,
 
     /// Make another statement than the role's own, such as reproduced, passed or emergency
-    #[arg(long = "statement", visible_alias = "says", value_name = "STATEMENT", value_parser = parse_kind, conflicts_with_all = ["refuse", "withdraw"])]
+    #[arg(long = "statement", alias = "says", value_name = "STATEMENT", value_parser = parse_kind, conflicts_with_all = ["refuse", "withdraw"])]
     pub(crate) says: Option<Kind>,
 
     /// Refuse the file: no machine that trusts your key runs it until you withdraw the refusal
@@ -58,7 +58,7 @@ pub(crate) struct SignArgs {
     ///
     /// Requirements that were skipped have to be met by then. The policy limits the time; the
     /// default rules allow 72 hours.
-    #[arg(long = "duration", visible_alias = "lasts", value_name = "TIME", value_parser = super::duration::span)]
+    #[arg(long = "duration", alias = "lasts", value_name = "TIME", value_parser = super::duration::span)]
     pub(crate) lasts: Option<Duration>,
 
     /// Withdraw your refusals of this file, or only the one with this id

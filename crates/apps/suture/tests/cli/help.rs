@@ -17,9 +17,11 @@ fn commands_and_topics_are_explained() {
     for words in [["help", "case", "new"], ["case", "help", "new"]] {
         assert_eq!(printed(&words), printed(&["case", "new", "--help"]));
     }
-    assert_eq!(printed(&["help", "threads"]), include_str!("../../src/help/threads.txt"));
+    let threads = printed(&["help", "threads"]);
+    insta::assert_snapshot!("a_topic", threads);
+    assert!(printed(&["help", "formats"]).contains("plan (`suture help plan-format`)"));
     let document: serde_json::Value = serde_json::from_str(&printed(&["--json", "help", "threads"])).unwrap();
-    assert_eq!(document["text"], include_str!("../../src/help/threads.txt"));
+    assert_eq!(document["text"], threads);
     insta::assert_snapshot!(transcript(&directory("help"), &["help", "nonsense"]));
 }
 
@@ -63,8 +65,8 @@ fn messages_point_to_topics_that_exist() {
 fn example(topic: &str, begin: &str) -> String {
     let text = printed(&["help", topic]);
     let lines = text.lines().skip_while(|line| !line.trim_start().starts_with(begin));
-    let lines = lines.take_while(|line| line.is_empty() || line.starts_with("  "));
-    lines.map(|line| line.strip_prefix("  ").unwrap_or(line)).collect::<Vec<_>>().join("\n")
+    let lines = lines.take_while(|line| line.is_empty() || line.starts_with("    "));
+    lines.map(|line| line.strip_prefix("    ").unwrap_or(line)).collect::<Vec<_>>().join("\n")
 }
 
 #[test]

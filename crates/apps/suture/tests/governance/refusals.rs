@@ -156,7 +156,7 @@ fn unknown_versions() {
         let at = bytes.windows(10).position(|window| window == b"\"schema\":1").unwrap();
         bytes[at + 9] = b'9';
     });
-    ready.refuses("the bundle has format 9, this suture reads format 1");
+    ready.refuses("the bundle has format 9, this suture reads formats up to 2");
 }
 
 /// Rob signs with an RSA key, and says that it is his.

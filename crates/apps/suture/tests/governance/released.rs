@@ -1,4 +1,4 @@
-//! Files written by version 0.1.0 can still be read. `fixtures/released` has one of each format.
+//! Files written by earlier versions can still be read. `fixtures/released` has one of each format.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -49,4 +49,19 @@ fn a_delta_of_the_released_version_is_applied() {
     }
     process.kill().unwrap();
     process.wait().unwrap();
+}
+
+#[test]
+fn a_stored_update_its_bundle_and_a_delta_of_schema_9_open() {
+    let here = stored("released-update");
+    for arguments in [&["inspect", "service.update"][..], &["bundle", "show", "service.bundle"]] {
+        assert!(done(&here, arguments).contains("build ed176be0abcb → 42b6dc2939a0"));
+    }
+    assert!(done(&here, &["bundle", "verify", "service.bundle"]).contains("the full update can be used"));
+    let delta: serde_json::Value =
+        serde_json::from_str(&done(&here, &["--json", "inspect", "converted.delta"])).unwrap();
+    assert_eq!(
+        (&delta["meta"]["schema"], &delta["meta"]["report"]["converted"][0]),
+        (&9.into(), &"limits".into())
+    );
 }

@@ -159,7 +159,7 @@ fn a_patch_is_rolled_back_when_a_check_fails() {
     assert_old(&mut target);
     let status = agent.bundle_status();
     assert_eq!(status["probation"], "failed", "{status}");
-    assert!(status["why"].as_str().unwrap().contains("exit status: 1"), "{status}");
+    assert!(status["why"].as_str().unwrap().contains("exit status 1"), "{status}");
     // The patch is not retried until a person asks for it.
     std::fs::remove_file(&ill).unwrap();
     let agent = agent.restarted();

@@ -1,7 +1,6 @@
 //! How many of the moments are tried at which a patcher can be killed or a call be interrupted.
 //!
-//! `make every-call` tries all of them, and so does CI after a change of the code that patches.
-//! Otherwise a fifth is tried.
+//! `make test` tries all of them. Otherwise a fifth is tried.
 
 /// One moment in this many is tried. Not a multiple of 2 or 3, which tests use to pick their next
 /// step.

@@ -1,15 +1,15 @@
 //! Handles 32-bit references to library objects that may be out of range.
 //!
 //! The new build has a copy relocation for such an object, but the process does not. See
-//! [`crate::range_thunk`].
+//! [`crate::arch::x86_64::range_thunk`].
 
 use iced_x86::{ConstantOffsets, Decoder, DecoderOptions, Instruction};
 
 use super::Emitter;
-use crate::assembly::Value;
+use crate::arch::x86_64::assembly::Value;
+use crate::arch::x86_64::range_thunk::{self, Fields};
 use crate::fields::Field;
 use crate::frames::OutOfLine;
-use crate::range_thunk::{self, Fields};
 use suture_delta::model::{Relocation, RelocationKind, Resolution, SectionKind, Target};
 
 impl Emitter<'_, '_, '_, '_> {

@@ -1,6 +1,6 @@
 //! Refusals raised during emission. Source locations are added after the comparison.
 
-use suture_elf::relocations::types;
+use suture_elf::arch::x86_64;
 
 use super::Emitter;
 use crate::fields::Field;
@@ -25,7 +25,7 @@ impl Emitter<'_, '_, '_, '_> {
 
     /// Refuses a relocation that the comparison does not carry over.
     pub(super) fn refuse_relocation(&mut self, name: &str, field: &Field, kind: u32) {
-        let kind = types::name(kind);
+        let kind = x86_64::name(kind);
         self.refusals.push(Refusal {
             code: RefusalCode::UnsupportedRelocation,
             symbol: names::demangle(name),

@@ -27,7 +27,7 @@ use suture_delta::model::{Entered, Range, SectionKind, SymbolKind, Target};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::{JUMP, refusal, room_for_jump};
-use crate::assembly::Assembly;
+use crate::arch::x86_64::assembly::Assembly;
 
 /// `endbr64`
 pub(super) const ENDBR64: [u8; 4] = [0xf3, 0x0f, 0x1e, 0xfa];

@@ -320,8 +320,8 @@ fn number(register: Register) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::arch::registers::Registers;
     use crate::memory::Snapshot;
-    use crate::registers::Registers;
 
     const CODE: u64 = 0x40_0000;
     const STACK: u64 = 0x7000_0000;

@@ -2,7 +2,7 @@
 
 use gimli::Register;
 
-use crate::registers::Registers;
+use crate::arch::registers::Registers;
 
 /// Number of registers that unwinding computes with: sixteen general-purpose ones and the return
 /// address.

@@ -3,8 +3,8 @@
 use suture_delta::model::Range;
 
 use super::{FramesError, ModuleFrames, Unwinder};
+use crate::arch::registers::Registers;
 use crate::memory::Snapshot;
-use crate::registers::Registers;
 
 pub(crate) const TABLE: u64 = 0x50_0000;
 pub(crate) const CODE: u64 = 0x40_0000;

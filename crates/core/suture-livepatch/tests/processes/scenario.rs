@@ -11,10 +11,10 @@ use std::process::{Child, Command, Stdio};
 
 use nix::sys::{ptrace, wait};
 use nix::unistd::Pid;
+use suture_livepatch::arch::registers::Registers;
 use suture_livepatch::maps::{self, Mapping};
 use suture_livepatch::memory::{Memory, MemoryError};
 use suture_livepatch::modules::{self, Module};
-use suture_livepatch::registers::Registers;
 use suture_livepatch::unwind::{ModuleFrames, Unwinder};
 use tempfile::TempDir;
 

@@ -3,8 +3,8 @@
 use std::process::Command;
 
 use suture_delta::model::Range;
+use suture_livepatch::arch::registers::Registers;
 use suture_livepatch::memory::Memory;
-use suture_livepatch::registers::Registers;
 use suture_livepatch::stack_check::{Forbidden, LiveStack, Verdict, judge};
 use suture_livepatch::unwind::{End, Stack};
 

@@ -9,8 +9,8 @@
 use std::io;
 use std::time::{Duration, Instant};
 
+use suture_livepatch::arch::registers::Registers;
 use suture_livepatch::memory::Memory as _;
-use suture_livepatch::registers::Registers;
 
 use crate::memory::RemoteMemory;
 use crate::sys;

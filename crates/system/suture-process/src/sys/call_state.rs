@@ -4,8 +4,8 @@
 use std::io;
 use std::time::Duration;
 
+use suture_livepatch::arch::registers::Registers;
 use suture_livepatch::dispatch::Dispatch;
-use suture_livepatch::registers::Registers;
 
 use super::{call, check, ptrace_value, read_pieces};
 

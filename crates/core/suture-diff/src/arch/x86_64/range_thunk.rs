@@ -28,7 +28,7 @@ use iced_x86::{
     OpKind, Register,
 };
 
-use crate::assembly::{Assembly, Value, Values};
+use crate::arch::x86_64::assembly::{Assembly, Value, Values};
 use crate::frames::OutOfLine;
 use suture_delta::model::{Range, Relocation, RelocationKind, Target};
 

@@ -8,8 +8,8 @@
 //! `rt_sigreturn` would do the same in one instruction, but it makes the kernel forget how to go on
 //! with an interrupted wait that counts down a time, and the program would see `EINTR`.
 
+use crate::arch::registers::Registers;
 use crate::dispatch::Dispatch;
-use crate::registers::Registers;
 
 /// The complete saved state of a stopped thread.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -19,15 +19,15 @@
 //! No breakpoint is used: a trap kills a process whose tracer is gone, and resets its `SIGTRAP`
 //! handler.
 
-use suture_livepatch::resume_frame::RESUME_CODE;
+use suture_livepatch::arch::resume_frame::RESUME_CODE;
 
 /// Offset of the call stub in [`prelude`].
-pub(super) const CALL_STUB_OFFSET: u64 = 32;
+pub(crate) const CALL_STUB_OFFSET: u64 = 32;
 /// Offset in the call stub after its `getpid`, where the patcher waits.
-pub(super) const CALL_RETURNED_OFFSET: u64 = CALL.len() as u64;
+pub(crate) const CALL_RETURNED_OFFSET: u64 = CALL.len() as u64;
 /// Length of the block in bytes; the extended state lies right after it, so that this is its
 /// alignment too.
-pub(super) const BLOCK_LEN: u64 = 128;
+pub(crate) const BLOCK_LEN: u64 = 128;
 
 const FUNCTION: u8 = 0;
 const ARGUMENTS: [u8; 2] = [8, 16];
@@ -145,20 +145,20 @@ pub(crate) fn prelude() -> Vec<u8> {
 
 /// The parameters and results of one function call.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Block {
+pub(crate) struct Block {
     /// The function to call, and its arguments.
-    pub(super) function: u64,
-    pub(super) arguments: [u64; 2],
+    pub(crate) function: u64,
+    pub(crate) arguments: [u64; 2],
     /// A function that returns the address of the thread's `errno`, if one is known.
-    pub(super) errno: Option<u64>,
+    pub(crate) errno: Option<u64>,
     /// The stack pointer at which the resume code starts.
-    pub(super) resume_frame: u64,
+    pub(crate) resume_frame: u64,
     /// Address of the flag that marks a pending call.
-    pub(super) pending_flag: u64,
+    pub(crate) pending_flag: u64,
 }
 
 impl Block {
-    pub(super) fn bytes(&self) -> [u8; BLOCK_LEN as usize] {
+    pub(crate) fn bytes(&self) -> [u8; BLOCK_LEN as usize] {
         let mut bytes = [0; BLOCK_LEN as usize];
         let mut put = |at: u8, word: u64| bytes[usize::from(at)..][..8].copy_from_slice(&word.to_le_bytes());
         put(FUNCTION, self.function);
@@ -172,12 +172,12 @@ impl Block {
 }
 
 /// Reads the function's return value from its block.
-pub(super) fn result(block: &[u8; BLOCK_LEN as usize]) -> i64 {
+pub(crate) fn result(block: &[u8; BLOCK_LEN as usize]) -> i64 {
     word(block, RESULT) as i64
 }
 
 /// Where the thread's `errno` is and what it was, from the block of a function that did not return.
-pub(super) fn errno(block: &[u8; BLOCK_LEN as usize]) -> Option<(u64, u32)> {
+pub(crate) fn errno(block: &[u8; BLOCK_LEN as usize]) -> Option<(u64, u32)> {
     let at = word(block, ERRNO_AT);
     (at != 0).then_some((at, word(block, ERRNO_WAS) as u32))
 }
