@@ -81,8 +81,9 @@ fn row(suture: &Path, directory: &Path, source: &str, daemon: &PackageFile) -> R
     let Some(update) = Update::last(&tree, &changelog)? else {
         return Ok(format!("{version} | {twin} | came as a new upstream version | | | |"));
     };
-    let verdict =
-        trial.verdict(daemon, &update.undo(&tree)?).unwrap_or_else(|failure| format!("{failure} | | |"));
+    let verdict = trial
+        .verdict(daemon, &update, &update.undo(&tree)?)
+        .unwrap_or_else(|failure| format!("{failure} | | |"));
     Ok(format!("{version} | {twin} | {update} | {verdict}"))
 }
 
@@ -135,7 +136,7 @@ impl Builds<'_> {
         Ok(files)
     }
 
-    fn verdict(&self, daemon: &PackageFile, undone: &Undone) -> Result<String, Failure> {
+    fn verdict(&self, daemon: &PackageFile, update: &Update, undone: &Undone) -> Result<String, Failure> {
         let undo = undone.leaving(&Part::new())?;
         let files = self.changed(daemon, &undo)?;
         let whole = self.trial(&files, &undo, None)?;
@@ -144,7 +145,7 @@ impl Builds<'_> {
             builds += 1;
             undone.leaving(part).map_or(Ok(Trial::Unbuildable), |fix| self.trial(&files, &undo, Some(&fix)))
         })?;
-        Ok(format!("{} | {builds}", cells(&split)))
+        Ok(format!("{} | {builds}", cells(&split, &update.vulnerabilities)))
     }
 
     /// Compares the build before the update with the one that `fix` makes, or else with the shipped one.
@@ -191,15 +192,14 @@ impl Builds<'_> {
 }
 
 /// How many CVEs go live, which need a restart and why, and how many aren't in the program.
-fn cells(split: &Split) -> String {
-    let named = split.verdicts.iter().any(|verdict| verdict.id.is_some());
-    // Where no patch names its CVE, each patch stands for one.
-    let counted = split.verdicts.iter().filter(|verdict| verdict.id.is_some() == named);
+fn cells(split: &Split, vulnerabilities: &BTreeSet<String>) -> String {
+    let counted =
+        split.verdicts.iter().filter(|own| own.id.as_ref().is_some_and(|id| vulnerabilities.contains(id)));
     let those = |state| counted.clone().filter(move |verdict| verdict.state == state);
     let restarts: Vec<_> = those(State::NeedsRestart)
         .map(|verdict| {
-            let name = verdict.id.clone().unwrap_or_else(|| verdict.patches.concat());
-            format!("{name} ({})", verdict.why.as_deref().unwrap_or_default())
+            let [id, why] = [&verdict.id, &verdict.why].map(|text| text.as_deref().unwrap_or_default());
+            format!("{id} ({why})")
         })
         .collect();
     format!(

@@ -14,7 +14,8 @@ use crate::Failure;
 
 /// The newest changelog entry that names new vulnerabilities, with its patches.
 pub(super) struct Update {
-    vulnerabilities: BTreeSet<String>,
+    entry: String,
+    pub(super) vulnerabilities: BTreeSet<String>,
     /// All patches of the package in their order, and whether each belongs to the update.
     series: Vec<(String, bool)>,
 }
@@ -38,10 +39,8 @@ impl Update {
                 String::from_utf8_lossy(&fs::read(tree.join("debian/patches").join(name))?).into_owned();
             let in_name = Some(cves(name)).filter(|found| !found.is_empty());
             let header = patch.split("\n+++ ").next().unwrap_or_default();
-            series.push((
-                name.to_owned(),
-                !in_name.unwrap_or_else(|| cves(header)).is_disjoint(&vulnerabilities),
-            ));
+            let is_fix = !in_name.unwrap_or_else(|| cves(header)).is_disjoint(&vulnerabilities);
+            series.push((name.to_owned(), is_fix || entry.contains(name)));
         }
         let is_fix = |(_, belongs): &(String, bool)| *belongs;
         if let Some((first, last)) = series.iter().position(is_fix).zip(series.iter().rposition(is_fix)) {
@@ -54,7 +53,7 @@ impl Update {
             // Patches that don't name their vulnerability were added at the end.
             series.iter_mut().rev().take(vulnerabilities.len()).for_each(|(_, belongs)| *belongs = true);
         }
-        Ok(Some(Self { vulnerabilities, series }))
+        Ok(Some(Self { entry: entry.to_owned(), vulnerabilities, series }))
     }
 
     /// Takes the update out of the source. Later patches that don't apply without it go with it.
@@ -83,7 +82,7 @@ impl Update {
         let undo = diff.args(["-ruN", "--no-dereference", "a", "b"]).current_dir(work.path()).output()?;
         fs::write(&patches[0], undo.stdout)?;
         Ok(Undone {
-            series: Series::of_files(&before, &patches[1..])?,
+            series: Series::of_files(&before, &patches[1..])?.with_changelog(&self.entry),
             from_shipped: Series::of_files(&shipped, &patches)?,
         })
     }

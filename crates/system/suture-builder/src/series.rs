@@ -172,6 +172,22 @@ impl Series {
         Ok(Self { patches, named: BTreeSet::new(), unsplit: None, base })
     }
 
+    /// Takes the CVEs from the changelog entries that came with the patches. A patch without one gets those of
+    /// the item that names it.
+    #[must_use]
+    pub fn with_changelog(mut self, news: &str) -> Self {
+        self.named = cves(news);
+        for patch in &mut self.patches {
+            // A description may name an older CVE, whose fix it repairs.
+            patch.cves.retain(|id| self.named.is_empty() || self.named.contains(id));
+            if patch.cves.is_empty() {
+                patch.cves =
+                    news.split("\n  * ").filter(|item| item.contains(&patch.name)).flat_map(cves).collect();
+            }
+        }
+        self
+    }
+
     /// All of its patches.
     pub fn whole(&self) -> Part {
         (0..self.patches.len()).collect()

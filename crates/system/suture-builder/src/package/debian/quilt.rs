@@ -6,7 +6,7 @@ use std::path::Path;
 use super::{CHANGELOG, upstream};
 use crate::error::BuildError;
 use crate::package::distribution::Package;
-use crate::series::{Patch, Series, cves, listed};
+use crate::series::{Patch, Series, listed};
 
 const PATCHES: &str = "debian/patches";
 
@@ -36,17 +36,8 @@ pub(super) fn series(
     let changelog = fs::read(new_tree.join(CHANGELOG)).map_err(BuildError::doing("reading the changelog"))?;
     let known = fs::read(old_tree.join(CHANGELOG)).map_err(BuildError::doing("reading the changelog"))?;
     let news = news(&String::from_utf8_lossy(&changelog), &String::from_utf8_lossy(&known));
-    let named = cves(&news);
-    for patch in &mut added {
-        // A description may name an older CVE, whose fix it repairs.
-        patch.cves.retain(|id| named.is_empty() || named.contains(id));
-        if patch.cves.is_empty() {
-            patch.cves =
-                news.split("\n  * ").filter(|item| item.contains(&patch.name)).flat_map(cves).collect();
-        }
-    }
-    let mut series = Series::new(old_tree, added)?;
-    (series.named, series.unsplit) = (named, unsplit);
+    let mut series = Series::new(old_tree, added)?.with_changelog(&news);
+    series.unsplit = unsplit;
     if let Err(BuildError::PatchDoesNotApply { .. }) = series.fix(&series.whole()) {
         series.patches.clear();
         series.unsplit = Some("the new patches of the update don't apply after the old ones".to_owned());
