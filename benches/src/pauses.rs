@@ -45,24 +45,23 @@ fn row(pair: &Pair, threads: &str, mode: &str, depth: u32, rounds: usize) -> Res
         std::thread::sleep(Duration::from_millis(20));
     }
     let quiet = if mode == "paced" { QUIET_PACED } else { QUIET_SPIN };
-    let (mut applied, mut reverted) = (Vec::new(), Vec::new());
+    let [mut applied, mut reverted, mut quiet_gaps, mut pauses] = [(); 4].map(|()| Vec::new());
     for _ in 0..rounds {
-        for (verb, operations) in [("apply", &mut applied), ("revert", &mut reverted)] {
+        for (verb, longest) in [("apply", &mut applied), ("revert", &mut reverted)] {
             std::thread::sleep(quiet);
-            operations.push(pair.operate(verb, target.child.id())?);
+            let Operation { begin_ns, end_ns, pause_us, .. } = pair.operate(verb, target.child.id())?;
+            // A gap is recorded when it ends, and the target keeps only its latest ones.
+            std::thread::sleep(quiet / 2);
+            let gaps = Gaps::read(&stats)?.ok_or("the target's figures are gone")?;
+            longest.push(gaps.longest_ns(begin_ns, end_ns));
+            // The same window, half a quiet time earlier.
+            let half = quiet.as_nanos() as u64 / 2;
+            quiet_gaps.push(gaps.longest_ns(begin_ns - half, end_ns - half));
+            pauses.push(pause_us);
         }
     }
-    std::thread::sleep(quiet);
-    let gaps = Gaps::read(&stats)?.ok_or("the target's figures are gone")?;
-    let longest = |operations: &[Operation], shift: u64| {
-        let gap = |op: &Operation| gaps.longest_ns(op.begin_ns - shift, op.end_ns - shift);
-        median(operations.iter().map(gap).collect()) as f64 / 1e6
-    };
-    // The same windows, half a quiet time earlier.
-    let half = quiet.as_nanos() as u64 / 2;
-    let all: Vec<Operation> = applied.iter().chain(&reverted).copied().collect();
-    let (baseline, apply, revert) = (longest(&all, half), longest(&applied, 0), longest(&reverted, 0));
-    let stopped = median(all.iter().map(|operation| operation.pause_us).collect()) as f64 / 1e3;
+    let [baseline, apply, revert] = [quiet_gaps, applied, reverted].map(|gaps| median(gaps) as f64 / 1e6);
+    let stopped = median(pauses) as f64 / 1e3;
     // The target does not record very short gaps.
     let ratio = if baseline > 0.0 { format!("{:.2}", apply.max(revert) / baseline) } else { "-".to_owned() };
     println!(
