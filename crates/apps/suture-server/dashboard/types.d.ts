@@ -168,18 +168,7 @@ export type Protection = "exposed" | "unknown" | "patched" | "fixed";
 
 export type Quorum = "majority" | "bft";
 
-export type RolloutState =
-  | "planned"
-  | "waiting-for-window"
-  | "running"
-  | "soaking"
-  | "activating"
-  | "paused"
-  | "blocked"
-  | "rolling-back"
-  | "rolled-back"
-  | "completed"
-  | "aborted";
+export type RolloutState = "planned" | "waiting-for-window" | "running" | "soaking" | "activating" | "paused" | "blocked" | "rolling-back" | "rolled-back" | "completed" | "aborted";
 
 export type RolloutSummary = {
   created: string;
@@ -214,13 +203,9 @@ export type RolloutView = RolloutSummary & {
   watch_left?: number | null;
 };
 
-export type SignalKind =
-  | "unknown"
-  | "gauge"
-  | "counts"
-  | {
-      histogram: Array<number>;
-    };
+export type SignalKind = "unknown" | "gauge" | "counts" | {
+  histogram: Array<number>;
+};
 
 export type Sources = {
   groups: Array<string>;

@@ -76,6 +76,11 @@ impl Distribution for Debian {
         origins: Origins<'_>,
         cache: &Path,
     ) -> Result<(), BuildError> {
+        // A mistake in the user's own files is named before anything is downloaded.
+        buildinfo::find(package, origins)?;
+        for archive in origins.archives {
+            archives::added(archive)?;
+        }
         let other = version.map(|version| other(watch, package, version)).transpose()?;
         let is_kept = |package: &&Package| Root::any_has(cache, &source::place(package));
         let missing: Vec<_> = other.iter().chain([package]).filter(|package| !is_kept(package)).collect();
@@ -115,9 +120,6 @@ impl Distribution for Debian {
         origins: Origins<'_>,
         cache: &Path,
     ) -> Result<Root, BuildError> {
-        for archive in origins.archives {
-            archives::added(archive)?;
-        }
         let record = buildinfo::find(package, origins)?;
         let of_record =
             record.as_ref().map(|record| format!("_{}", hex::encode(&Sha256::digest(record)[..6])));
@@ -316,6 +318,20 @@ fn upstream(version: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_bad_record_is_named_before_sources_are_looked_for() {
+        let here = tempfile::tempdir().unwrap();
+        let (record, cache) = (here.path().join("record"), here.path().join("cache"));
+        fs::write(&record, "Source: other\nVersion: 1\n").unwrap();
+        let [name, source, version, binary_version] = ["web", "web", "1", "1"].map(str::to_owned);
+        let package = Package { name, source, version, binary_version };
+        let origins = Origins { buildinfo: Some(&record), ..Origins::default() };
+        let error =
+            Debian.check_sources(&Watch::begin().unwrap(), &package, None, origins, &cache).unwrap_err();
+        assert!(matches!(error, BuildError::Package(PackageError::BadBuildInfo { .. })), "{error}");
+        assert!(!cache.exists());
+    }
 
     #[test]
     fn a_program_may_know_where_it_was_built() {
