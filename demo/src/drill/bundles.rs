@@ -49,7 +49,11 @@ impl Patch<'_> {
         let answers = include_str!("../../drill/answers.toml");
         site.write(&file, &answers.replace("@TITLE@", title).replace("@MODIFIED@", modified))?;
         site.run(&format!("dossier new {role}.delta --case {role} --from {file} -o {file}"))?;
-        let digest = |file| fs::read(site.builds.join(file)).map(|bytes| hex::encode(Sha256::digest(bytes)));
+        let digest = |file| {
+            let path = site.builds.join(file);
+            let bytes = fs::read(&path).map_err(|error| format!("{}: {error}", path.display()));
+            bytes.map(|bytes| hex::encode(Sha256::digest(bytes)))
+        };
         let mut dossier: toml::Table = site.read(&file)?.parse()?;
         dossier["delta"][0]["platform"] = "the members of the drill".into();
         dossier["delta"][0]["origin"] = toml::Value::try_from(serde_json::json!({
