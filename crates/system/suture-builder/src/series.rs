@@ -228,6 +228,25 @@ impl Series {
         Ok(files.iter().map(diff).collect::<Result<Vec<_>, BuildError>>()?.concat())
     }
 
+    /// The name of the first of `others` that has a file which this series doesn't turn from `old` into `new`.
+    pub(crate) fn first_that_differs(
+        &self,
+        others: Vec<Patch>,
+        old: &Path,
+        new: &Path,
+    ) -> Result<Option<String>, BuildError> {
+        let own = self.files(&self.whole());
+        let patched = self.apply(&self.whole(), &own)?;
+        let differs = |file: &String| {
+            let tree = if own.contains(file) { patched.path() } else { old };
+            fs::read(tree.join(file)).ok() != fs::read(new.join(file)).ok()
+        };
+        Ok(others.into_iter().find_map(|mut patch| {
+            patch.find_files(old);
+            patch.files.iter().any(differs).then_some(patch.name)
+        }))
+    }
+
     fn files(&self, part: &Part) -> BTreeSet<String> {
         part.iter().flat_map(|at| &self.patches[*at].files).cloned().collect()
     }

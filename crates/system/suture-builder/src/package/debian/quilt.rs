@@ -1,5 +1,6 @@
 //! Finds the patches that an update adds to a source package, and the CVEs of each.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
@@ -22,25 +23,33 @@ pub(super) fn series(
             .map(|path| Patch::read(path))
             .collect::<Result<Vec<_>, _>>()
     };
-    let (before, mut added) = (patches(old_tree)?, patches(new_tree)?);
-    let is_among = |patch: &Patch, all: &[Patch]| all.iter().any(|other| other.text == patch.text);
-    let changed = before
-        .iter()
-        .find(|patch| !is_among(patch, &added))
-        .map(|patch| format!("the update changes or drops the patch {}", patch.name));
-    let unsplit = (upstream(&old.version) != upstream(&new.version))
-        .then(|| "the update is another upstream version".to_owned())
-        .or(changed);
-    added.retain(|patch| unsplit.is_none() && !is_among(patch, &before));
+    let (mut before, mut after) = (patches(old_tree)?, patches(new_tree)?);
+    let texts = |all: &[Patch]| all.iter().map(|patch| patch.text.clone()).collect::<BTreeSet<_>>();
+    let kept = &texts(&before) & &texts(&after);
+    for all in [&mut before, &mut after] {
+        all.retain(|patch| !kept.contains(&patch.text));
+    }
+    let (mut changed, mut added): (Vec<_>, Vec<_>) =
+        after.into_iter().partition(|patch| before.iter().any(|other| other.name == patch.name));
+    changed.append(&mut before);
+    let is_release = upstream(&old.version) != upstream(&new.version);
+    added.retain(|_| !is_release);
 
     let changelog = fs::read(new_tree.join(CHANGELOG)).map_err(BuildError::doing("reading the changelog"))?;
     let known = fs::read(old_tree.join(CHANGELOG)).map_err(BuildError::doing("reading the changelog"))?;
     let news = news(&String::from_utf8_lossy(&changelog), &String::from_utf8_lossy(&known));
     let mut series = Series::new(old_tree, added)?.with_changelog(&news);
-    series.unsplit = unsplit;
-    if let Err(BuildError::PatchDoesNotApply { .. }) = series.fix(&series.whole()) {
+    // Maintainers often rewrite the headers and line numbers of old patches. Only their effect counts.
+    series.unsplit = match series.first_that_differs(changed, old_tree, new_tree) {
+        _ if is_release => Some("the update is another upstream version".to_owned()),
+        Ok(patch) => patch.map(|name| format!("the update changes or drops the patch {name}")),
+        Err(BuildError::PatchDoesNotApply { .. }) => {
+            Some("the new patches of the update don't apply after the old ones".to_owned())
+        }
+        Err(error) => return Err(error),
+    };
+    if series.unsplit.is_some() {
         series.patches.clear();
-        series.unsplit = Some("the new patches of the update don't apply after the old ones".to_owned());
     }
     Ok(series)
 }
@@ -101,5 +110,19 @@ mod tests {
 
         let found = series((old.path(), &package("1.0-1")), (new.path(), &package("1.1-1"))).unwrap();
         assert!(found.patches.is_empty() && found.unsplit.is_some() && found.named.len() == 4);
+    }
+
+    #[test]
+    fn an_old_patch_may_get_another_text_but_no_other_effect() {
+        let old = tree(OLD, &[("old", "")]);
+        let new = tree(OLD, &[("old", "Subject: rewritten"), ("CVE-2026-0001", "")]);
+        fs::write(old.path().join("old.c"), "x\n").unwrap();
+        for (content, patches, why) in
+            [("x\n", 1, None), ("y\n", 0, Some("the update changes or drops the patch old"))]
+        {
+            fs::write(new.path().join("old.c"), content).unwrap();
+            let found = series((old.path(), &package("1.0-1")), (new.path(), &package("1.0-2"))).unwrap();
+            assert_eq!((found.patches.len(), found.unsplit.as_deref()), (patches, why));
+        }
     }
 }
