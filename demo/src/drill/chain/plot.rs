@@ -90,7 +90,7 @@ impl Panel {
         chart.draw_series(self.intervals().map(|(block, time)| {
             let (end, colour) = (x(block.time()), if block.round == 0 { BLUE } else { ORANGE });
             Rectangle::new(
-                [(end - time, time), (end - time.min(self.duration() / 300.0), 0.0)],
+                [(end - time, time), (end - time.min(self.duration() / 200.0), 0.0)],
                 colour.filled(),
             )
         }))?;
@@ -132,4 +132,28 @@ pub(super) fn svg(panels: &[Panel]) -> Result<String, Failure> {
     page.present()?;
     drop(page);
     Ok(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_block_is_a_bar_and_a_failed_round_has_another_colour() {
+        let block = |height: i64| {
+            let (round, late) = (u32::from(height == 9), 3 * i64::from(height >= 9));
+            let block = serde_json::json!({"height": height, "round": round, "committed_us": (height + late) * 1_000_000});
+            serde_json::from_value(block).unwrap()
+        };
+        let marks = vec![(Timestamp::from_second(5).unwrap(), "patch on")];
+        let panels = ["one", "two", "three", "four"]
+            .map(|title| Panel::of(title, (0..=20).map(block).collect(), marks.clone()));
+        let svg = svg(&panels).unwrap();
+        let bars =
+            |colour| svg.lines().filter(|line| line.starts_with("<rect") && line.contains(colour)).count();
+        assert_eq!(
+            [bars("#0072B2"), bars("#D55E00"), svg.matches("23 s, failed rounds: 1").count()],
+            [76, 4, 4]
+        );
+    }
 }
