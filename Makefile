@@ -79,7 +79,7 @@ try-install: setup ## makes the package and installs it in a system of its own, 
 	@scripts/try-package
 	@scripts/try-install
 
-try-service: package ## boots a Debian in a container, with the agent as a service there (a minute; needs systemd-container)
+try-service: package ## boots a Debian in a container, with agent and server as services there, and updates nginx (two minutes; needs systemd-container)
 	@scripts/try-service
 
 try-deploy: package ## runs the tarball on Debian 11 and 13, builds and runs the container image, validates the DaemonSet
