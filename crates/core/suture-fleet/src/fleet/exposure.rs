@@ -64,6 +64,10 @@ impl<'a> Remedy<'a> {
         self.rollouts.iter().rev().copied().find(|rollout| covers(rollout))
     }
 
+    fn knows(&self, build: &str) -> bool {
+        self.parts.iter().any(|part| part.old == build || part.new == build)
+    }
+
     /// What the node itself has found.
     fn reported(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
         let finding = group.fixes.get(self.digest)?;
@@ -87,9 +91,8 @@ impl<'a> Remedy<'a> {
     }
 
     fn row(&'a self, group: &'a ProcessGroup, state: Protection, build: Option<&'a str>) -> Row<'a> {
-        let is_known = |build| self.parts.iter().any(|part| part.old == build || part.new == build);
         let (state, why) = match build.filter(|_| self.leaves_open) {
-            Some(build) if is_known(build) => {
+            Some(build) if self.knows(build) => {
                 (Protection::Exposed, Some("it needs a restart, and the server has no full update"))
             }
             Some(_) => (
@@ -120,9 +123,10 @@ impl<'a> Vulnerability<'a> {
     /// The worst that a bundle says about a group. One that the node doesn't have, such as an attempt
     /// that was taken back, counts only for builds that no bundle of the node is about.
     fn of_group(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
-        let reported = || self.remedies.iter().filter_map(|remedy| remedy.reported(group));
+        let counts = |row: &Row<'_>| !row.remedy.leaves_open || !self.has_fix_for(group, row.build);
+        let reported = || self.remedies.iter().filter_map(|remedy| remedy.reported(group)).filter(counts);
         let others = self.remedies.iter().filter(|remedy| !group.fixes.contains_key(remedy.digest));
-        let inferred = others.filter_map(|remedy| remedy.inferred(group));
+        let inferred = others.filter_map(|remedy| remedy.inferred(group)).filter(counts);
         let inferred = inferred.filter(|row| reported().all(|own| own.build != row.build));
         // A process that waits for an update may have its fix as a live patch.
         let is_patched = reported().any(|row| row.state == Protection::Patched);
@@ -130,6 +134,14 @@ impl<'a> Vulnerability<'a> {
             .chain(inferred)
             .filter(|row| !(is_patched && row.remedy.is_update))
             .min_by_key(|row| row.state)
+    }
+
+    /// Whether a bundle that closes it tells about this build of a group.
+    fn has_fix_for(&self, group: &ProcessGroup, build: Option<&str>) -> bool {
+        self.remedies.iter().filter(|remedy| !remedy.leaves_open).any(|remedy| {
+            let compared = group.fixes.get(remedy.digest).map(|finding| finding.build.as_str());
+            build.is_some_and(|build| remedy.knows(build) || compared == Some(build))
+        })
     }
 
     /// The names of the processes that are known to run the program, on any node.
@@ -140,11 +152,16 @@ impl<'a> Vulnerability<'a> {
 
     /// Whether a process that nobody has compared with the bundles may run another build of what they patch.
     fn may_concern(&self, group: &ProcessGroup, names: &BTreeSet<&str>) -> bool {
-        let stem = group.name.split('.').next().unwrap_or_default();
-        let is_its =
-            |program: &String| program == stem || group.name.len() >= NAME_BYTES && program.starts_with(stem);
         let mut parts = self.remedies.iter().flat_map(|remedy| remedy.parts);
-        names.contains(group.name.as_str()) || parts.any(|part| part.program.as_ref().is_none_or(is_its))
+        names.contains(group.name.as_str()) || parts.any(|part| part.program.is_none() || runs(group, part))
+    }
+
+    /// Whether a node compares a group with a bundle. One for another program doesn't count.
+    fn is_compared(&self, node: &str, group: &ProcessGroup) -> bool {
+        let is_for_it = |remedy: &Remedy<'_>| remedy.parts.iter().any(|part| runs(group, part));
+        let is_named = self.remedies.iter().any(is_for_it);
+        let mut remedies = self.remedies.iter().filter(|remedy| !is_named || is_for_it(remedy));
+        remedies.any(|remedy| remedy.rollout(node).and_then(|own| own.assigned(node)).is_some())
     }
 
     fn of_node(
@@ -171,16 +188,12 @@ impl<'a> Vulnerability<'a> {
             let why = machine.cloned.as_deref().unwrap_or("the node doesn't report");
             return rows.extend(remedy.map(|remedy| remedy.unknown(why)));
         };
-        let compares = self
-            .remedies
-            .iter()
-            .any(|remedy| remedy.rollout(node).and_then(|own| own.assigned(node)).is_some());
         for group in report.processes.iter().flatten() {
             let unknown = || {
                 let (remedy, why) = if group.builds.is_empty() {
                     (possible.or_else(|| suspected(group))?, "the agent can't tell which build runs")
                 } else {
-                    (suspected(group).filter(|_| !compares)?, NOT_COMPARED)
+                    (suspected(group).filter(|_| !self.is_compared(node, group))?, NOT_COMPARED)
                 };
                 Some(Row { why: Some(why), ..remedy.row(group, Protection::Unknown, None) })
             };
@@ -207,6 +220,13 @@ impl<'a> Vulnerability<'a> {
             rows.extend(remedy.map(|remedy| remedy.unknown("no process runs a build that the bundle knows")));
         }
     }
+}
+
+/// Whether a group has the name of the program that a part patches.
+fn runs(group: &ProcessGroup, part: &Part) -> bool {
+    let stem = group.name.split('.').next().unwrap_or_default();
+    let is_cut = group.name.len() >= NAME_BYTES;
+    part.program.as_ref().is_some_and(|program| program == stem || is_cut && program.starts_with(stem))
 }
 
 /// The processes in the last report of a machine, however old it is.
@@ -265,10 +285,14 @@ impl Fleet {
             }
         }
         let vulnerability = |((id, _), mut remedies): (_, Vec<Remedy<'a>>)| {
-            if remedies.iter().any(|remedy| !remedy.leaves_open) {
-                remedies.retain(|remedy| !remedy.leaves_open);
-            }
-            remedies.sort_by_key(|remedy| remedy.rollouts.last().map(|rollout| rollout.created));
+            let closing = remedies.iter().filter(|remedy| !remedy.leaves_open);
+            let closed: BTreeSet<_> = closing.flat_map(|remedy| remedy.parts).map(|part| &part.old).collect();
+            remedies.retain(|remedy| {
+                !remedy.leaves_open || remedy.parts.iter().any(|part| !closed.contains(&part.old))
+            });
+            remedies.sort_by_key(|remedy| {
+                (!remedy.leaves_open, remedy.rollouts.last().map(|rollout| rollout.created))
+            });
             Vulnerability { id, remedies }
         };
         all.into_iter().map(vulnerability).collect()

@@ -200,3 +200,21 @@ fn before_its_rollout_a_hole_is_unknown_wherever_the_build_does_not_tell() {
     assert_eq!(states(&world, "CVE-1"), [Exposed, Unknown, Unknown, Unknown]);
     assert!(exposure(&world, "CVE-1")[1].2.contains("its build is not compared"));
 }
+
+#[test]
+fn a_fix_for_one_program_does_not_hide_that_another_stays_open() {
+    let mut world = World::new(&["a"]);
+    world.describe = one_process;
+    world.fix("web", ("old", "new"), "program=web CVE-1 f=1");
+    world.start("web", "").unwrap();
+    world.run(15);
+    world.fix("cache", ("cache-old", "cache-new"), "program=cache CVE-2 open=CVE-1 g=1");
+    world.fleet.uploaded("operator", "cache", Bundle { statements: String::new(), title: String::new() });
+    world.read_bundles();
+    for (build, expected) in [("cache-old", Exposed), ("cache-new", Exposed), ("later", Unknown)] {
+        let cache =
+            ProcessGroup { name: "cache".into(), count: 1, builds: vec![build.into()], ..<_>::default() };
+        world.report("a", |report| report.processes.as_mut().unwrap().push(cache)).unwrap();
+        assert_eq!(states(&world, "CVE-1"), [expected, Patched], "{build}");
+    }
+}

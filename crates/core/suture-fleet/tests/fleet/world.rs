@@ -154,8 +154,10 @@ impl World {
     /// Gives a bundle its fix. `changes` are such as `f=1 g=2`, and may name vulnerabilities, base patches and the program.
     pub(crate) fn fix(&mut self, bundle: &str, (old, new): (&str, &str), changes: &str) {
         let mut part = Part { id: bundle.into(), old: old.into(), new: new.into(), ..Part::default() };
+        let mut fix = Fix { case: Some(format!("case-{bundle}")), ..Fix::default() };
         for word in changes.split_whitespace() {
             match word.split_once('=') {
+                Some(("open", id)) => _ = fix.left_open.insert(id.into()),
                 Some(("program", name)) => part.program = Some(name.into()),
                 Some(("base", base)) => part.bases.push(base.into()),
                 Some((name, version)) => {
@@ -166,10 +168,7 @@ impl World {
                 None => _ = part.footprint.closes.insert(word.into()),
             }
         }
-        self.fixes.insert(
-            bundle.into(),
-            Fix { case: Some(format!("case-{bundle}")), parts: vec![part], ..Fix::default() },
-        );
+        self.fixes.insert(bundle.into(), Fix { parts: vec![part], ..fix });
     }
 
     pub(crate) fn log(&mut self) -> &[Record] {
