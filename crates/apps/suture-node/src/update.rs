@@ -112,7 +112,9 @@ impl Work<'_> {
     }
 
     fn take_back(&self, is_one_way: bool) -> Result<UpdateResult, String> {
-        if !self.installation.has_begun() {
+        // The order began with the old version. So the new one tells of an installation whose mark is lost.
+        let runs_new = |service| self.runs(service, Side::New).is_ok();
+        if !self.installation.has_begun() && !self.services.iter().any(runs_new) {
             return Ok(UpdateResult::Done(Vec::new()));
         }
         self.await_turn()?;

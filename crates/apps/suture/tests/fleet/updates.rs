@@ -39,6 +39,8 @@ fn nodes_restart_one_at_a_time_on_the_way_there_and_back_and_that_is_no_crash() 
     assert_eq!(site.services[0].program().metadata().unwrap().permissions().mode() & 0o777, 0o750);
     site.await_exposure([0, 0, 3]);
 
+    let updates = site.services[0].node.here.join("state/fleet/updates");
+    fs::remove_dir_all(updates.read_dir().unwrap().next().unwrap().unwrap().path()).unwrap();
     site.fleet.steer("fix", Steering::RollBack(1)).unwrap();
     site.fleet.await_state("fix", RolledBack);
     assert_eq!(site.answers(), ["old"; 3]);
