@@ -6,6 +6,8 @@ use suture_delta::report::{Report, Verdict};
 
 /// The end of the note on a changed type that isn't live.
 pub(crate) const TRANSIENT: &str = "no value of it outlives a call";
+/// The middle of the note on a changed type whose live values stay as they are.
+pub(crate) const COMPATIBLE: &str = "compatible, says the author";
 
 /// Returns the verdict for a report. A single refusal requires a full update. For a hot patch, the
 /// reasons summarise replaced functions, critical paths, and functions reached only by pointer.
@@ -19,9 +21,15 @@ pub fn classify(report: &Report) -> (Verdict, Vec<String>) {
         return (Verdict::FullUpdate, report.refusals.iter().map(reason).collect());
     }
     let live = if report.notes.iter().any(|note| note.ends_with(TRANSIENT)) { "live " } else { "" };
-    let no = match report.converted.len() {
-        0 => "no".to_owned(),
-        _ => format!("hooks convert {}; no other", report.converted.join(", ")),
+    let converted =
+        (!report.converted.is_empty()).then(|| format!("hooks convert {}; ", report.converted.join(", ")));
+    let compatible = match report.notes.iter().filter(|note| note.contains(COMPATIBLE)).count() {
+        0 => None,
+        count => Some(format!("{} {COMPATIBLE}; ", counted(count, "changed type"))),
+    };
+    let no = match converted.into_iter().chain(compatible).collect::<String>() {
+        accepted if accepted.is_empty() => "no".to_owned(),
+        accepted => accepted + "no other",
     };
     let mut reasons = vec![format!(
         "{} replaced, {} new; {no} {live}layout, no thread-local variable and no start code changes",

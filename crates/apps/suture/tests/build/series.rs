@@ -127,6 +127,33 @@ fn what_can_go_live_does_and_the_rest_stays_open() {
 }
 
 #[test]
+fn a_fix_that_reaches_into_a_library_is_closed_only_with_a_delta_for_that() {
+    let project = project();
+    let here = project.path();
+    let (_, mut program) =
+        build(here, "--patch patches/0001-Lower-the-limit-CVE-2026-0001.patch -o fix.delta");
+    let mut library = program.clone();
+    library["id"] = json!("0".repeat(64));
+    library["provenance"]["artifact"] = json!("/usr/lib/liblimit.so.1");
+    program["vulnerabilities"] = json!([{"id": "CVE-2026-0001", "state": "live-in-part", "patches": []}]);
+    program["provenance"]["package"] = json!({
+        "package": "server", "source": "server", "version": "1",
+        "also_changed": [{"package": "liblimit1", "file": "/usr/lib/liblimit.so.1"}],
+    });
+    fs::write(here.join("program.json"), program.to_string()).unwrap();
+    fs::write(here.join("library.json"), library.to_string()).unwrap();
+    for (more, is_closed) in [("", false), (" --provenance library.json", true)] {
+        let output = suture(here, &format!("dossier new fix.delta --provenance program.json{more}"));
+        assert!(output.status.success(), "{output:?}");
+        let dossier = fs::read_to_string(here.join("dossier.toml")).unwrap();
+        let dossier: String = dossier.split_whitespace().collect();
+        let lists = |key: &str| dossier.contains(&format!("{key}=[\"CVE-2026-0001\""));
+        assert_eq!([lists("vulnerabilities"), lists("leaves_open")], [is_closed, !is_closed], "{dossier}");
+        fs::remove_file(here.join("dossier.toml")).unwrap();
+    }
+}
+
+#[test]
 fn a_series_that_goes_live_as_a_whole_takes_one_build_and_a_wrong_one_none() {
     let project = project();
     let mut patches: Vec<_> =

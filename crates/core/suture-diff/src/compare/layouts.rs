@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use suture_elf::debug::{DebugError, DebugInfo};
 
 use super::transient::{Life, Search, Transient};
-use crate::classify::TRANSIENT;
+use crate::classify::{COMPATIBLE, TRANSIENT};
 use crate::debug_pair::Debug;
 use crate::equivalence::{Changed, Same};
 use crate::options::Options;
@@ -204,8 +204,7 @@ impl Layouts {
         }
         let reason = options.compatible_types.get(name);
         if let Some(reason) = reason.filter(|_| change.keeps_places) {
-            self.notes
-                .push(format!("type {name}: {}; compatible, says the author: {reason}", change.description));
+            self.notes.push(format!("type {name}: {}; {COMPATIBLE}: {reason}", change.description));
             return;
         }
         let (meaning, mut help) = match change.kind {

@@ -39,6 +39,11 @@ fn unmoved_members_are_compatible_given_a_reason() {
         let found = compared(old, new, Some("all of them are zeroed"));
         let delta = found.delta.unwrap_or_else(|| panic!("{new}: {:?}", found.report.refusals));
         assert!(delta.meta.report.notes.concat().contains("all of them are zeroed"), "{new}");
+        let verdict = &found.report.reasons[0];
+        assert!(
+            verdict.contains("1 changed type is compatible, says the author; no other layout"),
+            "{verdict}"
+        );
     }
 }
 
