@@ -100,7 +100,11 @@ impl Observer {
         if patches.is_empty() && !builds.iter().any(|build| is_wanted(build)) {
             return Look::Unseen;
         }
-        Look::Seen(Process { origin: origin(pid), ..process(pid, builds, patches) })
+        Look::Seen(Process {
+            origin: origin(pid),
+            old_code: target.old_code,
+            ..process(pid, builds, patches)
+        })
     }
 
     /// Whether a process may use a wanted build, judged by its mapped files alone. This saves
@@ -185,6 +189,7 @@ pub(crate) fn process(pid: i32, builds: Vec<String>, patches: Vec<(String, Patch
         units: processes::units(pid),
         builds,
         patches,
+        old_code: None,
         origin: Origin::default(),
     }
 }

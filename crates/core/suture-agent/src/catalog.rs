@@ -127,6 +127,8 @@ pub struct Process {
     pub builds: Vec<String>,
     /// Its patches by their ids.
     pub patches: Vec<(String, PatchState)>,
+    /// The old code that still runs although its patch is on, in words.
+    pub old_code: Option<String>,
     /// How it began.
     pub origin: Origin,
 }

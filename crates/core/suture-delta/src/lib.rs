@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  model     the delta as a value              report, refusal   what the comparison of two builds has found
-//!  format    its file: write, read, validate
+//!  format    its file: write, read, validate   go                what a delta for Go has in addition
 //! ```
 //!
 //! The crate does no I/O.
@@ -10,6 +10,7 @@
 
 mod analysis_gaps;
 pub mod format;
+pub mod go;
 pub mod model;
 pub mod probes;
 pub mod refusal;

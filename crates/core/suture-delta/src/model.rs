@@ -10,9 +10,10 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::go::GoModule;
 use crate::report::Report;
 pub use crate::schema::{
-    SCHEMA, SCHEMA_CONVERTED, SCHEMA_ENTERED, SCHEMA_EXPECTED, SCHEMA_EXPORTS, SCHEMA_FOLLOWED,
+    SCHEMA, SCHEMA_CONVERTED, SCHEMA_ENTERED, SCHEMA_EXPECTED, SCHEMA_EXPORTS, SCHEMA_FOLLOWED, SCHEMA_GO,
     SCHEMA_MARKED, SCHEMA_MARKS_TOLD, SCHEMA_NEWEST, SCHEMA_OWN_UNWINDER,
 };
 
@@ -60,6 +61,9 @@ pub struct Meta {
     /// use them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exports: Vec<Export>,
+    /// What Go's runtime must be told, if the build is a Go program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub go: Option<Box<GoModule<Target>>>,
     /// The report for reviewers: changes, impact and verdict.
     pub report: Report,
 }
@@ -104,7 +108,11 @@ impl Delta {
             matches!(reference.resolution, Resolution::Absent { .. } | Resolution::Chosen { .. })
         };
         let mut relocations = self.sections.iter().flat_map(|section| &section.relocations);
-        if !self.meta.report.converted.is_empty() {
+        if self.meta.go.is_some()
+            || relocations.clone().any(|relocation| relocation.kind == RelocationKind::Module32)
+        {
+            SCHEMA_GO
+        } else if !self.meta.report.converted.is_empty() {
             SCHEMA_CONVERTED
         } else if !self.meta.exports.is_empty() {
             SCHEMA_EXPORTS
@@ -162,7 +170,7 @@ pub enum BuildKind {
 }
 
 /// Half-open range of virtual addresses.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Range {
     /// First address.
     pub start: u64,
@@ -366,6 +374,8 @@ pub enum RelocationKind {
     /// `R_X86_64_GOTOFF64`: S + A - GOT. The table is that of the old build, for which the delta
     /// has a reference named [`OFFSET_TABLE`].
     OffsetTable64,
+    /// `R_X86_64_DTPOFF32`, for lack of a type of its own: S + A - the load bias of the old build.
+    Module32,
 }
 
 /// The target of a relocation.

@@ -20,5 +20,7 @@ pub const SCHEMA_ENTERED: u32 = 7;
 pub const SCHEMA_EXPORTS: u32 = 8;
 /// The version of a delta whose report lists the types that its hooks convert.
 pub const SCHEMA_CONVERTED: u32 = 9;
+/// The version of a delta for a Go program.
+pub const SCHEMA_GO: u32 = 10;
 /// The newest version.
-pub const SCHEMA_NEWEST: u32 = SCHEMA_CONVERTED;
+pub const SCHEMA_NEWEST: u32 = SCHEMA_GO;

@@ -24,6 +24,7 @@
 //! inlined copies match by the names of their original. File patterns match any path suffix of the
 //! compilation unit or of the file that defines the function.
 
+mod follow;
 mod marked;
 mod paths;
 
@@ -31,6 +32,7 @@ use globset::{GlobBuilder, GlobMatcher};
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
 
+pub use follow::{Reach, follow};
 pub use marked::{Marked, unmatched};
 pub use paths::{Start, critical_paths};
 

@@ -1,9 +1,7 @@
 //! Recognizes programs whose runtime keeps tables about their code: Go and the JVM.
 //!
-//! Go's collector looks up each return address in its tables, and ends the process at one of a patch.
+//! Go's collector looks up each return address in its tables, so a Go program takes only deltas that bring theirs.
 //! A JVM makes code and stacks that no unwind table describes.
-
-use std::fmt;
 
 use crate::Build;
 
@@ -16,7 +14,7 @@ const GO_SECTIONS: [&str; 3] = [".go.buildinfo", ".note.go.buildid", ".gopclntab
 /// The entry of a JVM, and that of the library behind its launchers.
 const JVM_ENTRIES: [&str; 2] = ["JNI_CreateJavaVM", "JLI_Launch"];
 
-/// A runtime that Suture can't patch.
+/// A runtime that takes no patch of C, C++ or Rust.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Runtime {
     /// Go, with or without cgo, as a program or a library.
@@ -47,7 +45,7 @@ impl Runtime {
             [0xca, 0xfe, 0xba, 0xbe, _, _, 0, 45..=255, ..] => Some(Self::Jvm),
             [b'P', b'K', 3, 4, ..] => (has(b"META-INF/MANIFEST.MF") || has(b".class")).then_some(Self::Jvm),
             _ => match Build::parse(content).ok()? {
-                build if build.sections().is_empty() => has_go_build_info(content).then_some(Self::Go),
+                build if build.sections().is_empty() => go_build_info_at(content).map(|_| Self::Go),
                 build => Self::of_build(&build),
             },
         }
@@ -55,20 +53,96 @@ impl Runtime {
 
     /// The reason of the refusal. `subject` names the file or the module.
     pub fn reason(self, subject: &str) -> String {
-        format!("{subject} is {self}, which Suture can't patch")
+        match self {
+            Self::Go => {
+                format!("{subject} has Go code, and Suture can then patch only Go code in the program itself")
+            }
+            Self::Jvm => format!("{subject} is part of a JVM or of a Java program, which Suture can't patch"),
+        }
     }
 }
 
-impl fmt::Display for Runtime {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Go => "a Go program",
-            Self::Jvm => "part of a JVM or of a Java program",
-        })
+/// The minor versions of Go whose runtimes the tests patch.
+const GO_TESTED: [u32; 8] = [19, 21, 22, 23, 24, 25, 26, 27];
+
+/// What a Go program records about its build.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct GoBuildInfo<'d> {
+    /// The toolchain, such as `go1.19.8`. Empty before Go 1.18, which stores it elsewhere.
+    pub version: &'d str,
+    /// The lines that `go version -m` prints.
+    pub modules: &'d str,
+}
+
+impl<'d> GoBuildInfo<'d> {
+    /// Finds it in `data`, which must begin at an aligned address. What lies after the end of `data` stays empty.
+    pub fn find(data: &'d [u8]) -> Option<Self> {
+        const HEADER_LEN: usize = 32;
+        const IS_INLINE: u8 = 2;
+        /// The lines stand between two markers of this length.
+        const MARKER_LEN: usize = 16;
+        let at = go_build_info_at(data)?;
+        let mut rest = data
+            .get(at + HEADER_LEN..)
+            .filter(|_| data[at + GO_BUILD_INFO.len()] & IS_INLINE != 0)
+            .unwrap_or_default();
+        let mut text = || {
+            let digits = rest.split_off(..=rest.iter().take(4).position(|byte| *byte < 0x80)?)?;
+            rest.split_off(..digits.iter().rev().fold(0, |len, byte| len << 7 | usize::from(byte & 0x7f)))
+        };
+        let (version, modules) =
+            (text(), text().and_then(|text| text.get(MARKER_LEN..text.len().checked_sub(MARKER_LEN)?)));
+        let [version, modules] = [version, modules]
+            .map(|text| text.and_then(|text| str::from_utf8(text).ok()).unwrap_or_default());
+        Some(Self { version, modules })
+    }
+
+    /// That of a linked build.
+    pub fn of_build(build: &Build<'d>) -> Option<Self> {
+        Self::find(build.section(GO_SECTIONS[0])?.data)
+    }
+
+    /// The refusal of a version that was not tested. `subject` names the file or the module.
+    pub fn untested(&self, subject: &str) -> Option<String> {
+        let minor = self
+            .version
+            .strip_prefix("go1.")
+            .and_then(|rest| rest.split(['.', ' ', '-']).next()?.parse().ok());
+        let version = if self.version.is_empty() {
+            "a Go before 1.18".to_owned()
+        } else {
+            self.version.escape_debug().to_string()
+        };
+        let [first, second, .., last] = GO_TESTED;
+        (!minor.is_some_and(|minor| GO_TESTED.contains(&minor)))
+            .then(|| format!("{subject} was built with {version}, and Suture patches Go 1.{first} and 1.{second} to 1.{last}"))
+    }
+
+    /// Flags and variables of the build, with their values.
+    pub fn settings(&self) -> impl Iterator<Item = (&'d str, &'d str)> + use<'d> {
+        self.modules.lines().filter_map(|line| line.strip_prefix("build\t")?.split_once('='))
+    }
+
+    /// The value of one of them.
+    pub fn setting(&self, name: &str) -> Option<&'d str> {
+        self.settings().find(|(own, _)| *own == name).map(|(_, value)| value)
+    }
+
+    /// The first thing that makes the compiler or the runtime of another build differ.
+    pub fn difference(&self, other: &Self) -> Option<String> {
+        if self.version != other.version {
+            return Some(format!("their toolchains, {} and {}", self.version, other.version));
+        }
+        let names = self.settings().chain(other.settings()).map(|(name, _)| name);
+        let mut names = names.filter(|name| !name.starts_with("vcs") && *name != "-ldflags");
+        names.find(|name| self.setting(name) != other.setting(name)).map(|name| format!("the setting {name}"))
     }
 }
 
-/// Whether `data` holds Go's build information. It must begin at an aligned address.
-pub fn has_go_build_info(data: &[u8]) -> bool {
-    data.chunks_exact(GO_BUILD_INFO_ALIGN).any(|chunk| chunk.starts_with(GO_BUILD_INFO))
+/// The offset of Go's build information in `data`, which must begin at an aligned address.
+pub fn go_build_info_at(data: &[u8]) -> Option<usize> {
+    Some(
+        data.chunks_exact(GO_BUILD_INFO_ALIGN).position(|chunk| chunk.starts_with(GO_BUILD_INFO))?
+            * GO_BUILD_INFO_ALIGN,
+    )
 }

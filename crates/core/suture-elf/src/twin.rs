@@ -12,6 +12,7 @@ use crate::{Build, Section, Symbol, SymbolKind};
 pub use moved::laid_out_as;
 
 const BUILD_ID: &str = ".note.gnu.build-id";
+const GO_BUILD_ID: &str = ".note.go.buildid";
 const DYNAMIC_SYMBOLS: &str = ".dynsym";
 /// Length of a `.dynsym` entry, and the position of its section index.
 const SYMBOL_LEN: usize = 24;
@@ -36,7 +37,7 @@ fn same(shipped: &Build<'_>, twin: &Build<'_>, name: &str) -> bool {
     let placed = (a.address, a.size, a.kind) == (b.address, b.size, b.kind);
     placed
         && match name {
-            BUILD_ID => true,
+            BUILD_ID | GO_BUILD_ID => true,
             DYNAMIC_SYMBOLS => {
                 let [a, b] = [a, b].map(|section| without_padding(twin, section.data));
                 symbols(&a).eq(symbols(&b))
@@ -158,11 +159,14 @@ fn text(shipped: &[u8], twin: &[u8], at: usize) -> Option<(String, usize)> {
 /// Returns the twin's file with the shipped build-id, so that deltas made from it match processes
 /// that run the shipped build. `None` if a build-id is missing or the lengths differ.
 pub fn with_build_id_of(shipped: &Build<'_>, twin: &[u8]) -> Option<Vec<u8>> {
-    let id = shipped.build_id()?;
-    let own = Build::parse(twin).ok()?.build_id()?;
-    let offset = own.as_ptr().addr().checked_sub(twin.as_ptr().addr())?;
-    let mut file = twin.to_vec();
-    let place = file.get_mut(offset..offset.checked_add(own.len())?)?;
-    (place.len() == id.len()).then(|| place.copy_from_slice(id))?;
-    Some(file)
+    let build = Build::parse(twin).ok()?;
+    let mut file = None;
+    for note in [BUILD_ID, GO_BUILD_ID].into_iter().filter_map(|name| shipped.section(name)) {
+        let own = build.section(note.name).filter(|own| own.data.len() == note.data.len())?.data;
+        let offset = own.as_ptr().addr().checked_sub(twin.as_ptr().addr())?;
+        file.get_or_insert_with(|| twin.to_vec())
+            .get_mut(offset..offset + own.len())?
+            .copy_from_slice(note.data);
+    }
+    file
 }

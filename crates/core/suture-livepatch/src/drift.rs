@@ -5,7 +5,7 @@ use std::fmt;
 use suture_delta::model::{JUMP_LEN, Range};
 use suture_elf::Build;
 
-use crate::image::PatchImage;
+use crate::image::{ImageState, PatchImage};
 use crate::memory::Memory;
 use crate::modules::Module;
 
@@ -30,11 +30,16 @@ pub fn find<'p>(
     memory: &impl Memory,
     module: &Module,
     build: &Build<'_>,
-    patches: impl Iterator<Item = &'p PatchImage>,
+    images: impl Iterator<Item = &'p PatchImage>,
 ) -> Option<Drift> {
     let range = |start: u64, len: u64| Range { start, end: start.saturating_add(len) };
     let mut owned_ranges = Vec::new();
-    for PatchImage { record, .. } in patches {
+    for PatchImage { head, record } in images {
+        let filled = record.go.iter().flat_map(|go| &go.filled);
+        owned_ranges.extend(filled.map(|own| range(own.start.wrapping_add(record.bias), own.len())));
+        if head.state != ImageState::Applied {
+            continue;
+        }
         owned_ranges.extend(record.sites.iter().map(|site| range(site.jump_address, JUMP_LEN as u64)));
         owned_ranges.extend(record.overwrites.iter().map(|object| range(object.address, object.size)));
     }

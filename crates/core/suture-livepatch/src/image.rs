@@ -28,7 +28,8 @@
 mod validate;
 
 use serde::{Deserialize, Serialize};
-use suture_delta::model::Range;
+use suture_delta::go::GoModule;
+use suture_delta::model::{JUMP_LEN, Range};
 use thiserror::Error;
 
 use crate::direction::Direction;
@@ -163,6 +164,9 @@ pub struct Record {
     pub errno: Option<u64>,
     /// The functions of the patch, for stacks and maps.
     pub functions: Vec<RecordedFunction>,
+    /// The patch as a module of Go's runtime, if the program is one of Go.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub go: Option<Box<GoModule<u64>>>,
 }
 
 /// The version of [`Record`], and of the code that patch images begin with, that this crate writes.
@@ -240,8 +244,17 @@ impl Record {
     /// When switching on, new functions may already run in threads that a hook has started.
     /// Trampolines and the remote call code stay forbidden, because no stack shows where a thread
     /// continues from there.
+    ///
+    /// In Go, old frames finish in old code. Only the bytes that become a jump are forbidden there.
     pub fn forbidden(&self, direction: Direction) -> Vec<(Range, String)> {
         const OWN: &str = "the code of the patch";
+        if self.go.is_some() {
+            let inside = |site: &RecordedSite| Range {
+                start: site.jump_address + 1,
+                end: site.jump_address + JUMP_LEN as u64,
+            };
+            return self.sites.iter().map(|site| (inside(site), site.name.clone())).collect();
+        }
         let is_free = |function: &&RecordedFunction| {
             direction == Direction::On && !self.sites.iter().any(|site| function.range.contains(site.stub))
         };

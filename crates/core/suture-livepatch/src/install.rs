@@ -32,6 +32,10 @@ impl Installation {
     /// Reuses the retained image at the same address, whose head is `parked`.
     pub fn refill(&mut self, parked: &Head) {
         self.mapped = true;
+        // Go's runtime goes on using the tables and the variables of a patch.
+        if self.image.record.go.is_some() {
+            self.parts.truncate(1);
+        }
         self.image.head.frames_registered = parked.frames_registered;
         if let Some(header) = self.parts.first_mut() {
             header.bytes = image::encode(&self.image);
@@ -189,6 +193,11 @@ fn record(order: &Order<'_>, layout: &ImageLayout, base: u64, found: &[Found]) -
     });
     let hook = |symbol: Option<u32>| symbol.map(at).transpose();
     let symbols = (0..delta.symbols.len() as u32).map(at).collect::<Result<Vec<_>, _>>()?;
+    let place = |target, _| {
+        address(order, &symbols, target)
+            .ok_or_else(|| LinkError::Malformed("a place of its module for Go".to_owned()))
+    };
+    let go = meta.go.as_ref().map(|go| go.try_map(place).map(Box::new)).transpose()?;
     Ok(Record {
         schema: RECORD_SCHEMA,
         id: order.id.to_owned(),
@@ -214,20 +223,29 @@ fn record(order: &Order<'_>, layout: &ImageLayout, base: u64, found: &[Found]) -
         symbols,
         frames: frames(delta, layout, base),
         errno: order.errno,
+        go,
     })
 }
 
-fn exports(order: &Order<'_>, symbols: &[u64]) -> Vec<RecordedExport> {
-    let address = |target: Target| match target {
+/// Where a symbol of the delta, or a place in the old build, is in the process.
+fn address(order: &Order<'_>, symbols: &[u64], target: Target) -> Option<u64> {
+    match target {
         Target::Symbol(symbol) => symbols.get(symbol as usize).copied(),
         Target::Reference(index) => match order.delta.references.get(index as usize)?.resolution {
             Resolution::Image { address } => Some(address.wrapping_add(order.bias)),
             _ => None,
         },
-    };
+    }
+}
+
+fn exports(order: &Order<'_>, symbols: &[u64]) -> Vec<RecordedExport> {
     let exports = order.delta.meta.exports.iter();
     let recorded = exports.filter_map(|Export { name, version, target }| {
-        Some(RecordedExport { name: name.clone(), version: version.clone(), address: address(*target)? })
+        Some(RecordedExport {
+            name: name.clone(),
+            version: version.clone(),
+            address: address(order, symbols, *target)?,
+        })
     });
     recorded.collect()
 }

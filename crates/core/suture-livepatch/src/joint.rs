@@ -185,11 +185,19 @@ fn merge_commits(commits: &[(&PatchImage, &Commit)]) -> Commit {
     if let [(_, only)] = commits {
         return (*only).clone();
     }
-    let mut all =
-        Commit { forbidden: Vec::new(), entries: Vec::new(), expected: Vec::new(), writes: Vec::new() };
+    let mut all = Commit {
+        forbidden: Vec::new(),
+        entries: Vec::new(),
+        expected: Vec::new(),
+        writes: Vec::new(),
+        go: None,
+    };
     for (_, commit) in commits {
         all.forbidden.extend_from_slice(&commit.forbidden);
         all.entries.extend_from_slice(&commit.entries);
+        if let Some(arrivals) = &commit.go {
+            all.go.get_or_insert_default().extend_from_slice(arrivals);
+        }
         for expected in &commit.expected {
             // One patch may take the place of another.
             match all.expected.iter_mut().find(|known| known.address == expected.address) {

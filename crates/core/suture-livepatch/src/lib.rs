@@ -18,6 +18,7 @@ pub mod constants;
 mod direction;
 pub mod dispatch;
 pub mod drift;
+pub mod go;
 pub mod hooks;
 pub mod image;
 pub mod install;

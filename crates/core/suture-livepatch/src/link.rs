@@ -242,7 +242,7 @@ pub fn link(
 ) -> Result<Linked, LinkError> {
     let values = values(delta, layout, base, bias, resolver)?;
     let offset_table = delta.offset_table().map(|address| address.wrapping_add(bias));
-    let linker = Linker { delta, layout, base, values, offset_table };
+    let linker = Linker { delta, layout, base, bias, values, offset_table };
     let text = (layout.text, Protection::ReadExecute, [SectionKind::Text].as_slice());
     let constants =
         (layout.read_only, Protection::ReadOnly, [SectionKind::ReadOnly, SectionKind::Frames].as_slice());
@@ -328,6 +328,7 @@ struct Linker<'a> {
     delta: &'a Delta,
     layout: &'a ImageLayout,
     base: u64,
+    bias: u64,
     values: Vec<Value>,
     /// Address of the module's global offset table, if the delta is relative to it.
     offset_table: Option<u64>,
@@ -362,6 +363,10 @@ impl Linker<'_> {
                 }
                 RelocationKind::Abs32 => (4, sum, u32::try_from(sum).is_ok()),
                 RelocationKind::Abs32Signed => (4, sum, i32::try_from(sum as i64).is_ok()),
+                RelocationKind::Module32 => {
+                    let offset = sum.wrapping_sub(self.bias);
+                    (4, offset, offset < 1 << 31)
+                }
                 RelocationKind::Pc32 => (4, relative, i32::try_from(relative as i64).is_ok()),
             };
             if !fits {

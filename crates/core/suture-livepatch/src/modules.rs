@@ -15,7 +15,7 @@ use crate::maps::Mapping;
 use crate::memory::Memory;
 
 use headers::{ET_EXEC, Headers, PF_X, PT_DYNAMIC, PT_GNU_EH_FRAME, PT_LOAD, PT_NOTE, PT_TLS, Segment};
-pub use runtime::foreign_runtime;
+pub use runtime::{ForeignRuntime, foreign_runtime};
 
 /// One loaded ELF file; all addresses are those of the process.
 #[derive(Debug, Clone, PartialEq, Eq)]

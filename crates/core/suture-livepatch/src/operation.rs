@@ -22,6 +22,7 @@ mod effect;
 
 pub use effect::{Call, Commit, Effect, Expected, Input};
 
+use crate::go::Arrival;
 use crate::hooks::{Hook, Prepared};
 use crate::image::{CHANGED_AT_OFFSET, ImageState, PatchImage, STATE_OFFSET, UNWINDER_OBJECT_OFFSETS};
 use crate::install::Installation;
@@ -329,7 +330,12 @@ impl Operation {
             }))
             .collect();
         let writes = switch::writes(&self.image, direction, now.unix_s);
-        Effect::Commit(Commit { forbidden, entries, expected, writes })
+        let go = record.go.as_ref().map(|module| {
+            Vec::from_iter(
+                (direction == Direction::On).then(|| Arrival { module: module.clone(), bias: record.bias }),
+            )
+        });
+        Effect::Commit(Commit { forbidden, entries, expected, writes, go })
     }
 
     fn switched(&mut self, pause_us: u64, now: Now) -> Effect {

@@ -121,7 +121,10 @@ pub enum Refusal {
         /// A description of the current thread activity.
         why: String,
     },
-    /// The process is still in the dynamic loader.
+    /// Go's runtime is in the middle of something.
+    #[error("Go's runtime was busy at each try: {0}")]
+    RuntimeBusy(String),
+    /// The process is still in the dynamic loader, or Go's runtime is setting itself up.
     #[error("it is being started: the loader has not handed over to the program")]
     Starting,
     /// The cgroup of the process is frozen.
@@ -182,14 +185,9 @@ pub enum Refusal {
     /// The process has something that patching does not handle.
     #[error("{0}")]
     Unsupported(String),
-    /// The process has loaded Go or a JVM.
-    #[error("{}", .runtime.reason(.module))]
-    UnsupportedRuntime {
-        /// Which one.
-        runtime: Runtime,
-        /// Name of the module that brings it.
-        module: String,
-    },
+    /// The process has loaded a JVM, or Go code that the patch is not for.
+    #[error("{0}")]
+    UnsupportedRuntime(String),
     /// The process can't get what the patch needs.
     #[error("the process could not {call}: {error}")]
     NoResources {
@@ -325,7 +323,7 @@ impl Refusal {
         match self {
             Self::WrongBuild { .. } => "wrong-build",
             Self::SomeCopies { .. } => "some-copies",
-            Self::Busy { .. } => "busy",
+            Self::Busy { .. } | Self::RuntimeBusy(_) => "busy",
             Self::UnknownStack { .. } => "unknown-stack",
             Self::Interrupted(_) => "interrupted",
             Self::Unstoppable { .. } => "unstoppable",
@@ -340,7 +338,7 @@ impl Refusal {
             Self::Seccomp { .. } => "seccomp",
             Self::EmulatedCalls { .. } => "emulated-calls",
             Self::Unsupported(_) => "unsupported",
-            Self::UnsupportedRuntime { .. } => Runtime::CODE,
+            Self::UnsupportedRuntime(_) => Runtime::CODE,
             Self::NoResources { .. } | Self::LimitReached { .. } => "no-resources",
             Self::MemoryPolicy { .. } => "memory-policy",
             Self::Unwritable { .. } => "unwritable-memory",
@@ -365,6 +363,7 @@ impl Refusal {
         matches!(
             self,
             Self::Busy { .. }
+                | Self::RuntimeBusy(_)
                 | Self::UnknownStack { .. }
                 | Self::Unstoppable { .. }
                 | Self::NoSafeThread { .. }
@@ -408,6 +407,7 @@ impl Refusal {
                 "try again when the thread has left the kernel, or when fewer threads start"
             }
             Self::NoSafeThread { .. } => "try again with a longer --timeout, when a thread waits for work",
+            Self::RuntimeBusy(_) => "try again, or with a longer --timeout",
             Self::Starting => "try again when it runs, or with a longer --timeout",
             Self::Frozen => "thaw it (unpause the container) and try again",
             Self::SharedMemory { .. } => "try again when that process has ended",
@@ -424,7 +424,7 @@ impl Refusal {
                 "use Linux 6.4 or later, or restart the process with the fixed build"
             }
             Self::Unsupported(_) | Self::NoRoom { .. } => "restart the process with the fixed build",
-            Self::UnsupportedRuntime { .. } => Runtime::HELP,
+            Self::UnsupportedRuntime(_) => Runtime::HELP,
             Self::LimitReached { .. } => "raise the limit named and try again",
             Self::MemoryPolicy { .. } => "change the rule named, or restart the process with the fixed build",
             Self::Unwritable { .. } => "start the program without that kind of memory, with the fixed build",

@@ -6,8 +6,10 @@ use std::time::SystemTime;
 use suture_elf::Build;
 use suture_elf::debug::DebugSections;
 use suture_elf::runtime::Runtime;
+use suture_go::GoBuild;
 
 use crate::error::BuildError;
+use crate::go::{self, Links};
 use crate::scratch::Scratch;
 
 /// When the artifact in the copy was made, if it is there.
@@ -29,6 +31,7 @@ pub(crate) fn take(
     let content =
         std::fs::read(&path).map_err(BuildError::doing(format!("reading {}", artifact.display())))?;
     check_runtime(artifact, &content)?;
+    let content = with_link_map(&scratch.links(), content)?;
     let build = Build::parse(&content)
         .map_err(|error| BuildError::NotABuild { artifact: artifact.to_owned(), why: error.to_string() })?;
     if earlier.is_some() && earlier == made_at(scratch, artifact) {
@@ -42,15 +45,51 @@ pub(crate) fn take(
     }
 }
 
-/// Refuses a file of Go or of a JVM.
+/// Completes a program of Go that one of `links` has made. Any other file stays as it is.
+pub(crate) fn with_link_map(links: &Links, content: Vec<u8>) -> Result<Vec<u8>, BuildError> {
+    if !go::is_go(&content) || check_runtime(Path::new(""), &content).is_err() {
+        return Ok(content);
+    }
+    Ok(links
+        .complete(&content)
+        .map_err(BuildError::doing("making the link map of a Go program"))?
+        .unwrap_or(content))
+}
+
+/// Go doesn't link a program again that is up to date, and then there would be no link map.
+pub(crate) fn remove_if_go(scratch: &Scratch, artifact: &Path) -> Result<(), BuildError> {
+    let path = scratch.tree().join(artifact);
+    let is_inside = || {
+        path.canonicalize()
+            .is_ok_and(|path| scratch.tree().canonicalize().is_ok_and(|tree| path.starts_with(tree)))
+    };
+    if is_inside() && std::fs::read(&path).is_ok_and(|content| go::is_go(&content)) {
+        std::fs::remove_file(&path).map_err(BuildError::doing("removing the program of an earlier build"))?;
+    }
+    Ok(())
+}
+
+/// Refuses a file of a JVM, and one of Go that takes no patch.
 pub(crate) fn check_runtime(artifact: &Path, content: &[u8]) -> Result<(), BuildError> {
-    Runtime::of_file(content).map_or(Ok(()), |runtime| {
-        Err(BuildError::UnsupportedRuntime { artifact: artifact.to_owned(), runtime })
-    })
+    let subject = format!("`{}`", artifact.display());
+    let why = match (Runtime::of_file(content), Build::parse(content)) {
+        (Some(Runtime::Go), Ok(build)) => {
+            suture_go::obstacle(GoBuild { build: &build, file: content }, &subject)
+                .map(|refusal| refusal.message)
+        }
+        (runtime, _) => runtime.map(|runtime| runtime.reason(&subject)),
+    };
+    why.map_or(Ok(()), |why| Err(BuildError::UnsupportedRuntime { why }))
 }
 
 /// Returns the first requirement that a build lacks, and the remedy.
 pub(crate) fn lacking(build: &Build<'_>) -> Option<(&'static str, &'static str)> {
+    if Runtime::of_build(build) == Some(Runtime::Go) {
+        return build.section(suture_go::link_map::SECTION).is_none().then_some((
+            "a link map",
+            "let the command call `go build` or `go install` as `go`, through PATH, and change nothing in the program after that",
+        ));
+    }
     if build.relocations().is_empty() {
         return Some((
             "the relocations of its linker",

@@ -31,13 +31,11 @@ pub enum BuildError {
         /// The path as it was given.
         artifact: PathBuf,
     },
-    /// The program is written in Go, or belongs to a JVM.
-    #[error("{}", runtime.reason(&format!("`{}`", artifact.display())))]
+    /// The program belongs to a JVM, or is one of Go that takes no patch.
+    #[error("{why}")]
     UnsupportedRuntime {
-        /// The program.
-        artifact: PathBuf,
-        /// Which one.
-        runtime: Runtime,
+        /// The reason, which names the program.
+        why: String,
     },
     /// The requested build path is invalid.
     #[error("the source tree can't be mounted at `{}` while it is built", directory.display())]

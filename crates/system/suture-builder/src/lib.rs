@@ -24,6 +24,7 @@ mod command;
 mod crate_hashes;
 mod environment;
 mod error;
+mod go;
 mod interrupt;
 mod package;
 mod package_file;
@@ -152,10 +153,11 @@ impl Builds {
         let environment = order.environment.map_or_else(environment::of_process, Clone::clone);
         environment::check(&environment)?;
 
-        let (scratch, old, provenance) = watch.staged(on_stage, |on_stage| {
+        let (scratch, mut old, provenance) = watch.staged(on_stage, |on_stage| {
             on_stage(Stage::Copying);
             let scratch =
                 Scratch::new(&watch, &source, directory, environment, FlagMode::recorded(order.flags))?;
+            artifact::remove_if_go(&scratch, &artifact)?;
             let earlier = artifact::made_at(&scratch, &artifact);
             patch::check(&watch, &scratch.tree(), &scratch.temporary(), fix)?;
             let provenance = Provenance::capture(&scratch, revision::of(&source), order.run, &artifact);
@@ -164,6 +166,9 @@ impl Builds {
             let old = artifact::take(&scratch, &artifact, earlier)?;
             Ok((scratch, old, provenance))
         })?;
+        if let Some(twin) = order.running.and_then(|running| running::as_twin(&old, running)) {
+            old = twin;
+        }
         if let Some(why) = order.running.and_then(|running| running::difference(&old, running)) {
             return Err(BuildError::NotTheRunningBuild { artifact, why });
         }
@@ -181,6 +186,7 @@ impl Builds {
             patch::apply(watch, &scratch.tree(), &scratch.temporary(), fix)?;
             *applied = Some(fix.to_vec());
             scratch.wrap(scratch.flag_mode().with_fix(fix), Pass::New)?;
+            artifact::remove_if_go(scratch, artifact)?;
             command::run(watch, scratch, run, "with the fix")?;
             artifact::take(scratch, artifact, None)
         })?;

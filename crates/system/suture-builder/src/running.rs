@@ -2,18 +2,27 @@
 
 use std::collections::BTreeSet;
 
-use suture_elf::Build;
 use suture_elf::debug::{DebugInfo, DebugSections};
+use suture_elf::runtime::{GoBuildInfo, Runtime};
+use suture_elf::{Build, notes, twin};
+
+/// A build of Go with the ids of the `running` one, if all else that is loaded is equal.
+/// Its id also depends on paths and on flags that change no code.
+pub(crate) fn as_twin(made: &[u8], running: &[u8]) -> Option<Vec<u8>> {
+    let (build, running) = (Build::parse(made).ok()?, Build::parse(running).ok()?);
+    let is_twin =
+        Runtime::of_build(&build) == Some(Runtime::Go) && twin::differences(&running, &build).is_empty();
+    twin::with_build_id_of(&running, made).filter(|_| is_twin)
+}
 
 /// Describes how the build that was `made` differs from the `running` one. `None` if they match.
 pub(crate) fn difference(made: &[u8], running: &[u8]) -> Option<String> {
     if made == running {
         return None;
     }
+    let [own, its] = [made, running].map(|file| notes::identity(file).and_then(|identity| identity.build_id));
     let Ok(running) = Build::parse(running) else { return Some("it is not a linked program".to_owned()) };
     let made = Build::parse(made).ok()?;
-    let id = |build: &Build<'_>| build.build_id().map(hex::encode);
-    let (own, its) = (id(&made), id(&running));
     if own.is_some() && own == its {
         return None;
     }
@@ -37,13 +46,20 @@ fn sections(made: &Build<'_>, running: &Build<'_>) -> Vec<String> {
     let content = |build: &Build<'_>, name: &str| {
         build.section(name).map(|section| (section.size, section.data.to_vec()))
     };
-    let differs =
-        |name: &String| name != ".note.gnu.build-id" && content(made, name) != content(running, name);
+    let differs = |name: &String| {
+        ![".note.gnu.build-id", ".note.go.buildid"].contains(&name.as_str())
+            && content(made, name) != content(running, name)
+    };
     names.into_iter().filter(differs).collect()
 }
 
 /// Describes a difference in compiler or options, from the debug information.
 fn options(made: &Build<'_>, running: &Build<'_>) -> Option<String> {
+    if let Some((here, there)) = GoBuildInfo::of_build(made).zip(GoBuildInfo::of_build(running)) {
+        return here
+            .difference(&there)
+            .map(|what| format!("the builds differ in {what}, as `go version -m` shows"));
+    }
     let producers = |build: &Build<'_>| {
         let sections = DebugSections::load(build).ok()?;
         DebugInfo::new(&sections).ok()?.producers().ok()

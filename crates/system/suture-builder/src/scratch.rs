@@ -11,6 +11,7 @@ use crate::build_path::Mounting;
 use crate::crate_hashes::Pass;
 use crate::environment::{self, Environment};
 use crate::error::BuildError;
+use crate::go::Links;
 use crate::interrupt::Watch;
 use crate::tree;
 use crate::wrappers::{self, FlagMode};
@@ -77,8 +78,13 @@ impl Scratch {
 
     /// Writes wrappers that add these flags.
     pub(crate) fn wrap(&self, flag_mode: FlagMode, pass: Pass) -> Result<(), BuildError> {
-        wrappers::write(&self.wrappers(), flag_mode, pass)
+        wrappers::write(&self.wrappers(), flag_mode, pass, &self.links())
             .map_err(BuildError::doing("wrapping the compilers"))
+    }
+
+    /// The links that Go has made in this pass.
+    pub(crate) fn links(&self) -> Links {
+        Links::new(Path::new("/"), self.directory.path().join("go"))
     }
 
     /// Which flags are added to the build without the fix.

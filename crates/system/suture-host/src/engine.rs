@@ -55,6 +55,8 @@ pub struct Examined {
     pub modules: Vec<Module>,
     /// Its patches, by the ids of their payloads.
     pub patches: Vec<(String, PatchState)>,
+    /// The old code that still runs although its patch is on, in words.
+    pub old_code: Option<String>,
 }
 
 /// A program or a library in a process.

@@ -5,6 +5,7 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use suture_delta::model::Range;
+use suture_livepatch::go::{self, Runtime};
 use suture_livepatch::image::PatchImage;
 use suture_livepatch::install::Installation;
 use suture_livepatch::operation::{Call, Commit, Expected, Input};
@@ -15,6 +16,7 @@ use suture_livepatch::switch::Write;
 use crate::address_space::{self, AddressSpace};
 use crate::arch::stubs;
 use crate::backoff::Backoff;
+use crate::go::{StackPointers, ThreadChecker};
 use crate::install::{self, Caller, InstallError, Leftovers};
 use crate::journal::{Journal, JournalEntry};
 use crate::proc::ThreadPosition;
@@ -121,7 +123,8 @@ impl<'p, 'j> Executor<'p, 'j> {
     /// Puts a patch image into the process.
     pub(crate) fn install(&mut self, installation: &Installation) -> Result<(), InstallError> {
         let leftovers = Leftovers::find(self.target);
-        self.with_caller(|caller| {
+        let go = Runtime::of(&installation.image.record, &self.target.memory);
+        self.with_caller(go, |caller| {
             caller.clean_up(&leftovers)?;
             caller.install(installation)
         })?;
@@ -165,7 +168,7 @@ impl<'p, 'j> Executor<'p, 'j> {
     fn try_call(&mut self, image: &PatchImage, call: Call) -> Result<Input, Refusal> {
         let record = &image.record;
         let _awake = CpuLatencyGuard::begin();
-        let mut thread = self.borrow(Need::Function, call.what)?;
+        let mut thread = self.borrow(Need::Function, None, call.what)?;
         check_calls(&mut thread, record.text.start)?;
         let called = thread.function(record, call.function, call.arguments, FUNCTION_MAX);
         let tid = thread.tid();
@@ -206,6 +209,27 @@ impl<'p, 'j> Executor<'p, 'j> {
         let next = budget.each * 2;
         self.budget.each = if next > STEP_OUT_EACH_MAX { STEP_OUT_EACH_FIRST } else { next };
         let (stop_all, awaited) = (self.stop_all, self.backoff.take_awaited());
+        if let Some(arrivals) = &commit.go {
+            let stack_pointers = StackPointers::default();
+            let checker = || -> Box<dyn StackCheck> {
+                Box::new(ThreadChecker { forbidden: &commit.forbidden, stack_pointers: &stack_pointers })
+            };
+            let action = |writer: &Writer<'_>, all_stopped: &dyn Fn() -> bool| {
+                let first =
+                    go::before_switch(arrivals, &commit.forbidden, &stack_pointers.all(), &target.memory);
+                write(target, writer, commit, &first.map_err(StopError::Refused)?, all_stopped)
+            };
+            let memory = &target.memory;
+            let section = CriticalSection {
+                memory,
+                budget,
+                awaited: None,
+                checker: &checker,
+                action: &action,
+                prefault: None,
+            };
+            return self.conclude(stop(target.pid, &section), budget);
+        }
         let awaited = awaited.as_ref();
         let passage = self.stub().ok().map(|stub| (stub, RETURNING.to_owned()));
         let address_space = match self.refresh_address_space() {
@@ -222,7 +246,7 @@ impl<'p, 'j> Executor<'p, 'j> {
             if awaited.is_some() {
                 address_space.check_current(target.pid).map_err(StopError::Refused)?;
             }
-            write(target, writer, commit, all_stopped)
+            write(target, writer, commit, &[], all_stopped)
         };
         let prefault = |writer: &Writer<'_>| prefault(target, writer, commit);
         let can_prefault =
@@ -231,8 +255,12 @@ impl<'p, 'j> Executor<'p, 'j> {
         let memory = &target.memory;
         let section =
             CriticalSection { memory, budget, awaited, checker: &checker, action: &action, prefault };
-        let _awake = CpuLatencyGuard::begin();
-        let Stopped { result, took, busy } = stop_the_world::stop(target.pid, &section);
+        let stopped = stop(target.pid, &section);
+        self.conclude(stopped, budget)
+    }
+
+    /// Notes what a stop has found, for the next one.
+    fn conclude(&mut self, Stopped { result, took, busy }: Stopped, budget: StepOutBudget) -> Input {
         self.backoff.note(busy);
         let pause_us = took.as_micros() as u64;
         if let Err(StopError::Refused(Refusal::Busy { thread, .. } | Refusal::UnknownStack { thread, .. })) =
@@ -251,12 +279,13 @@ impl<'p, 'j> Executor<'p, 'j> {
 
     fn with_caller<T>(
         &mut self,
+        go: Option<Runtime<'_>>,
         action: impl FnOnce(&mut Caller<'_, '_>) -> Result<T, InstallError>,
     ) -> Result<T, InstallError> {
         let entry_stub = self.install_stub()?;
         let stub = entry_stub.range.start;
         let _awake = CpuLatencyGuard::begin();
-        let thread = self.borrow(Need::SystemCalls, "system calls");
+        let thread = self.borrow(Need::SystemCalls, go, "system calls");
         let mut thread = match thread.and_then(|mut thread| check_calls(&mut thread, stub).map(|()| thread)) {
             Ok(thread) => thread,
             Err(why) => {
@@ -327,7 +356,12 @@ impl<'p, 'j> Executor<'p, 'j> {
     }
 
     /// A thread that can be borrowed, the first that is found before the deadline.
-    fn borrow(&mut self, need: Need, what: &str) -> Result<BorrowedThread<'p>, Refusal> {
+    fn borrow(
+        &mut self,
+        need: Need,
+        go: Option<Runtime<'_>>,
+        what: &str,
+    ) -> Result<BorrowedThread<'p>, Refusal> {
         let (mut why, begun) = (None, Instant::now());
         for round in 0.. {
             let from = if need == Need::SystemCalls && round >= ROUNDS_WAITING {
@@ -350,7 +384,9 @@ impl<'p, 'j> Executor<'p, 'j> {
                     continue;
                 }
                 let Some(thread) = BorrowedThread::take(&self.target.memory, tid, from)? else { continue };
-                match self.unfit(need, &thread) {
+                let is_cramped = go.is_some_and(|go| !go.has_room(thread.registers().rsp, LEFT_ON_STACK_MAX));
+                let cramped = is_cramped.then(|| format!("thread {tid} is on the stack of a goroutine"));
+                match cramped.or_else(|| self.unfit(need, &thread)) {
                     None => return Ok(thread),
                     Some(reason) => why = Some(reason),
                 }
@@ -409,6 +445,11 @@ impl<'p, 'j> Executor<'p, 'j> {
     }
 }
 
+fn stop(pid: i32, section: &CriticalSection<'_>) -> Stopped {
+    let _awake = CpuLatencyGuard::begin();
+    stop_the_world::stop(pid, section)
+}
+
 /// Refuses a thread on which system calls from `stub` would be filtered or redirected.
 fn check_calls(thread: &mut BorrowedThread<'_>, stub: u64) -> Result<(), Refusal> {
     seccomp_check::check(thread.tid(), stub, thread.is_dispatched())?;
@@ -432,16 +473,17 @@ fn prefault(target: &TargetProcess, writer: &Writer<'_>, commit: &Commit) -> io:
     Ok(())
 }
 
-/// Performs the writes of a commit if the patch sites hold the expected bytes. Continues only while
+/// Performs the writes `first` and those of a commit, if the patch sites hold the expected bytes. Continues only while
 /// `all_stopped` holds.
 fn write(
     target: &TargetProcess,
     writer: &Writer<'_>,
     commit: &Commit,
+    first: &[Write],
     all_stopped: &dyn Fn() -> bool,
 ) -> Result<(), StopError> {
     as_expected(target, commit)?;
-    for write in &commit.writes {
+    for write in first.iter().chain(&commit.writes) {
         if !all_stopped() {
             return Err(StopError::Action(io::Error::other("threads ran before all was written")));
         }

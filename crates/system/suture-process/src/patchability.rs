@@ -1,6 +1,6 @@
 //! Checks, without stopping a process, whether it can be patched at all.
 
-use suture_livepatch::modules;
+use suture_livepatch::modules::{self, ForeignRuntime};
 use suture_livepatch::outcome::Refusal;
 
 use crate::limits::{self, Needs};
@@ -34,14 +34,20 @@ impl TargetProcess {
         static_symbols::lacks(self.pid).unwrap_or_default()
     }
 
-    /// The refusal of a process that has loaded Go or a JVM.
-    pub fn foreign_runtime(&self) -> Option<Refusal> {
-        let (module, runtime) = modules::foreign_runtime(&self.modules, &self.memory)?;
-        Some(Refusal::UnsupportedRuntime { runtime, module: module.name.clone() })
+    /// Go or a JVM, if it has loaded one.
+    pub fn foreign_runtime(&self) -> Option<ForeignRuntime> {
+        modules::foreign_runtime(&self.modules, &self.memory)
+    }
+
+    /// The refusal of a process whose runtime takes no patch at all.
+    pub fn unsupported_runtime(&self) -> Option<Refusal> {
+        self.foreign_runtime()
+            .filter(|runtime| !runtime.is_patchable)
+            .map(|runtime| Refusal::UnsupportedRuntime(runtime.reason))
     }
 
     fn obstacle(&self) -> Option<Refusal> {
-        if let Some(refusal) = self.foreign_runtime() {
+        if let Some(refusal) = self.unsupported_runtime() {
             return Some(refusal);
         }
         if let Some(error) = self.unreadable.first() {

@@ -15,7 +15,7 @@ use crate::arch::stubs;
 use crate::request::{Patch, Request, Task};
 use crate::symbol_scope::Scope;
 use crate::target::TargetProcess;
-use crate::{freezer, overwrites, pending_call, replacement, static_symbols, sys};
+use crate::{freezer, go, overwrites, pending_call, replacement, static_symbols, sys};
 
 /// An operation can begin, or it is over already.
 pub(crate) enum Plan {
@@ -57,10 +57,15 @@ pub(crate) fn plan(
         (None, copies) => copies.first().copied(),
     };
     let found = subject(target, &request.patch, bias);
-    if adds_code(request.goal, found.and_then(|(_, image)| image))
-        && let Some(refusal) = target.foreign_runtime()
+    let image = found.and_then(|(_, image)| image);
+    let is_for_go = match request.patch {
+        Patch::Delta { delta, .. } => delta.meta.go.is_some(),
+        Patch::Id(_) => image.is_some_and(|image| image.record.go.is_some()),
+    };
+    if adds_code(request.goal, image)
+        && let Some(runtime) = target.foreign_runtime().filter(|runtime| !(is_for_go && runtime.is_patchable))
     {
-        return Err(refusal);
+        return Err(Refusal::UnsupportedRuntime(runtime.reason));
     }
     let Some((module, image)) = found else {
         return without_module(target, request);
@@ -84,6 +89,9 @@ pub(crate) fn plan(
             }
             let module = module.ok_or(Refusal::NotApplied)?;
             check_address_range(delta, module)?;
+            if let Some(own) = &delta.meta.go {
+                go::await_start(target, &own.runtime, module.bias, deadline)?;
+            }
             check_base_patches(target, delta, module, leaving, request.beside)?;
             let installation = prepare(target, (id, delta), (module, leaving), image, &scope, unix_s)?;
             Ok(operate(installation.image.clone(), Some(Box::new(installation)), register_frames))
@@ -239,7 +247,8 @@ fn prepare(
     let prelude = stubs::prelude();
     let uid = sys::effective_uid();
     let user = sys::user_name(uid).unwrap_or_default();
-    let errno = errno(target, scope);
+    let is_go = delta.meta.go.is_some();
+    let errno = if is_go { None } else { errno(target, scope) };
     let with_copies = overwrites::with_copies(delta, module.bias, scope)?;
     let delta = with_copies.as_ref().unwrap_or(delta);
     let constants = overwrites::constants(target, delta, module.bias)?;
@@ -263,7 +272,7 @@ fn prepare(
         // An image whose patcher was killed midway has never run.
         let is_new = parked.head.state == ImageState::Installed;
         if again.image.record == parked.record
-            && (is_new || overwrites::may_reinitialize(target, delta, &again)?)
+            && (is_new || is_go || overwrites::may_reinitialize(target, delta, &again)?)
         {
             overwrites::keep(&mut again, &constants);
             again.refill(&parked.head);
@@ -273,6 +282,8 @@ fn prepare(
     let lowest = sys::read_file("/proc/sys/vm/mmap_min_addr").ok();
     let lowest =
         lowest.and_then(|text| String::from_utf8_lossy(&text).trim().parse().ok()).unwrap_or(1 << 16);
+    // Go counts offsets of code and types upwards from those of the program.
+    let lowest = if is_go { module.range.end } else { lowest };
     let highest = if delta.meta.old.kind == BuildKind::Executable { LOW_SPACE_END } else { USER_SPACE_END };
     let image = Range { start: module.range.start, end: module.range.end };
     let near = placement::near(delta, image, module.bias);

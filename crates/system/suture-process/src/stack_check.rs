@@ -6,7 +6,7 @@
 use suture_delta::model::Range;
 use suture_livepatch::outcome::Refusal;
 use suture_livepatch::stack_check::{self, Forbidden, LiveStack, Uncertainty, Verdict};
-use suture_livepatch::unwind::{Stack, Unwinder};
+use suture_livepatch::unwind::{End, Stack, Unwinder};
 
 use crate::address_space::AddressSpace;
 use crate::proc::ThreadPosition;
@@ -30,6 +30,14 @@ pub(crate) struct Obstacle {
     stack: Stack,
     /// The address at which the thread becomes quiescent, if known.
     pub(crate) way_out: Option<u64>,
+}
+
+impl Obstacle {
+    /// A thread that executes in a function, whatever its stack holds.
+    pub(crate) fn in_function(name: &str) -> Self {
+        let stack = Stack { frames: Vec::new(), end: End::Complete };
+        Self { function: Some(name.to_owned()), doubt: None, stack, way_out: None }
+    }
 }
 
 /// Checks the stacks of threads that are not running.

@@ -92,7 +92,7 @@ fn has_started(pid: i32, memory: &RemoteMemory, looked: Duration) -> io::Result<
     Ok(is_old || looked >= RUNTIME_AFTER && has_foreign_runtime(pid, memory, &auxv)?)
 }
 
-/// Go's entry code makes no call. Such a process gets no patch, so there is nothing to wait for.
+/// Go's entry code makes no call. A delta for Go says where its runtime tells that it has started.
 fn has_foreign_runtime(pid: i32, memory: &RemoteMemory, auxv: &[u8]) -> io::Result<bool> {
     let maps = proc::read_text(proc::living_thread(pid), "maps")?;
     let Ok(maps) = maps::parse(&maps) else { return Ok(false) };

@@ -113,7 +113,7 @@ impl TargetProcess {
 
     /// The first byte of a module's code and constants that is neither as in `build` nor patched.
     pub fn drift(&self, module: &Module, build: &Build<'_>) -> Option<Drift> {
-        drift::find(&self.memory, module, build, self.applied())
+        drift::find(&self.memory, module, build, self.images.iter())
     }
 
     /// The name of a patch image in `/proc/PID/maps`, and a symbol file for debuggers and

@@ -86,7 +86,7 @@ fn examined(pid: i32) -> Result<TargetProcess, Failure> {
     let process = TargetProcess::examine(pid).map_err(|refusal| {
         explanation::because(Failure::usage(format!("process {pid} can't be examined")), pid, &refusal)
     })?;
-    let Some(refusal) = process.foreign_runtime() else { return Ok(process) };
+    let Some(refusal) = process.unsupported_runtime() else { return Ok(process) };
     let failure = Failure::not_live_patchable(format!("process {pid} can't be patched"));
     Err(explanation::because(failure.with_code(refusal.code()), pid, &refusal))
 }

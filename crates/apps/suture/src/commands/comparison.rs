@@ -17,6 +17,7 @@ use suture_diff::{DataAction, Earlier, Options};
 use suture_elf::debug::{DebugInfo, DebugSections};
 use suture_elf::runtime::Runtime;
 use suture_elf::{Build, ElfError};
+use suture_go::GoBuild;
 use suture_host::Failure;
 use suture_host::files;
 use suture_text::page::{INDENT, Look, Page, Tone};
@@ -157,6 +158,11 @@ pub(super) fn compare(
         Err(Unusable::Foreign(refusal)) => return Ok(refused(*refusal)),
         Err(Unusable::Malformed(failure)) => return Err(failure),
     };
+    if [&old_build, &new_build].map(Runtime::of_build) == [Some(Runtime::Go); 2] {
+        let [old, new] =
+            [(&old_build, old), (&new_build, new)].map(|(build, own)| GoBuild { build, file: own.content });
+        return Ok(suture_go::compare(old, new, options));
+    }
     let (old_sections, new_sections) = (DebugSections::load(&old_build), DebugSections::load(&new_build));
     let (old_info, new_info) = (debug_info(&old_sections), debug_info(&new_sections));
     let debug = Debug { old: old_info.as_ref().ok(), new: new_info.as_ref().ok() };

@@ -7,7 +7,8 @@ use serde::Serialize;
 use suture_delta::Refusal;
 use suture_diff::ready::{self, Readiness};
 use suture_elf::Build;
-use suture_elf::runtime::Runtime;
+use suture_elf::runtime::{GoBuildInfo, Runtime};
+use suture_go::GoBuild;
 use suture_host::Failure;
 use suture_host::engine::native::explanation;
 use suture_host::files;
@@ -31,6 +32,9 @@ struct Document {
     build_id: Option<String>,
     /// The file's package, which `suture build` can rebuild with everything in `missing`.
     package: Option<String>,
+    /// The toolchain of a Go program.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    go: Option<String>,
     /// The inputs for a delta that the file lacks.
     missing: Vec<Refusal>,
     /// How many functions it has.
@@ -46,7 +50,7 @@ struct Process {
     /// Whether a patch could be applied; `null` if that is unknown without attaching.
     patchable: Option<bool>,
     why: Option<String>,
-    /// Whether it has loaded Go or a JVM.
+    /// Whether it has a runtime that takes no patch.
     #[serde(skip)]
     is_foreign: bool,
 }
@@ -73,11 +77,17 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
     let build = Build::parse(&content);
     let of_process =
         process.as_ref().filter(|process| process.is_foreign).and_then(|process| process.why.clone());
-    let foreign = of_process.or_else(|| Some(Runtime::of_file(&content)?.reason("it")));
+    let (foreign, go) = match (Runtime::of_file(&content), &build) {
+        (Some(Runtime::Go), Ok(build)) => (
+            suture_go::obstacle(GoBuild { build, file: &content }, "it"),
+            GoBuildInfo::of_build(build).map(|info| info.version.to_owned()),
+        ),
+        (runtime, _) => (runtime.map(|runtime| unsupported_runtime(runtime.reason("it"))), None),
+    };
+    let foreign = of_process.map(unsupported_runtime).or(foreign);
     let Readiness { missing, functions, closed } = match (&foreign, &build) {
-        (Some(why), _) => {
-            Readiness { missing: vec![unsupported_runtime(why.clone())], ..Readiness::default() }
-        }
+        (Some(refusal), _) => Readiness { missing: vec![refusal.clone()], ..Readiness::default() },
+        (None, _) if go.is_some() => Readiness::default(),
         (None, Ok(build)) => ready::examine(build),
         (None, Err(error)) => {
             return Err(Failure::usage(format!("`{}` can't be read", path.display()))
@@ -86,7 +96,7 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
         }
     };
     drop(progress);
-    let package = if missing.is_empty() || foreign.is_some() { None } else { package(&path) };
+    let package = if missing.is_empty() && go.is_none() || foreign.is_some() { None } else { package(&path) };
     let can_be_made = missing.is_empty() || package.is_some();
     let is_open = process.as_ref().is_none_or(|process| process.patchable != Some(false));
     let document = Document {
@@ -96,6 +106,7 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
         file: path.display().to_string(),
         build_id: build.ok().and_then(|build| build.build_id().map(hex::encode)),
         package,
+        go,
         missing,
         functions,
         closed,
@@ -120,7 +131,7 @@ fn examined(pid: i32) -> Result<(Process, PathBuf), Failure> {
     };
     let program = target.modules.iter().find(|module| module.is_executable);
     let path = program.map(|module| module.path.trim_end_matches(" (deleted)")).unwrap_or_default();
-    let is_foreign = target.foreign_runtime().is_some();
+    let is_foreign = target.unsupported_runtime().is_some();
     Ok((
         Process { pid, name: suture_os::process::name(pid), patchable, why, is_foreign },
         PathBuf::from(path),
@@ -160,8 +171,16 @@ fn text(document: &Document, look: &Look) -> String {
         );
         page.prose(INDENT, "", Tone::Good, &words);
     }
-    if document.missing.is_empty() {
-        functions(document, &mut page, INDENT);
+    match &document.go {
+        _ if !document.missing.is_empty() => {}
+        Some(version) => {
+            let words = format!(
+                "it was built with {}, and needs no flags: `suture build` builds it again from its source",
+                version.escape_debug()
+            );
+            page.prose(INDENT, "", Tone::Good, &words);
+        }
+        None => functions(document, &mut page, INDENT),
     }
     page.finish()
 }

@@ -99,7 +99,7 @@ fn process(target: &TargetProcess) -> Process {
         Some(Build { name: module.name.clone(), path: module.path.clone(), build_id })
     });
     let patchability = target.patchability();
-    let is_foreign = matches!(patchability, Patchability::Blocked(Refusal::UnsupportedRuntime { .. }));
+    let is_foreign = matches!(patchability, Patchability::Blocked(Refusal::UnsupportedRuntime(_)));
     let (patchable, why) = match patchability {
         Patchability::Clear => (Some(true), None),
         Patchability::Open(why) => (None, Some(why)),
@@ -112,7 +112,7 @@ fn process(target: &TargetProcess) -> Process {
         patches: applied(target),
         patchable,
         why,
-        lacks: if is_foreign { Vec::new() } else { target.lacks() },
+        lacks: if target.foreign_runtime().is_some() { Vec::new() } else { target.lacks() },
         outdated: Vec::new(),
         is_unknown: false,
         is_foreign,
@@ -183,13 +183,22 @@ fn text(processes: &[Process], look: &Look) -> String {
                 patch.by,
             );
             let what = if patch.unfinished { format!("{what}; {UNFINISHED}") } else { what };
-            let tone = if patch.state == PatchState::On { Tone::Good } else { Tone::Plain };
+            let tone = if patch.protects() { Tone::Good } else { Tone::Plain };
             rows.push(vec![
                 cell("", Tone::Plain),
                 cell("patch", Tone::Plain),
                 cell(&short, Tone::Strong),
                 cell(&what, tone),
             ]);
+            for remaining in &patch.old_code {
+                let empty = || cell("", Tone::Plain);
+                rows.push(vec![
+                    empty(),
+                    cell("old code", Tone::Bad),
+                    empty(),
+                    cell(&remaining.to_string(), Tone::Plain),
+                ]);
+            }
         }
     }
     page.table(&[Column::Right, Column::Name, Column::Left, Column::Left], rows);

@@ -130,10 +130,11 @@ fn what_can_go_live_does_and_the_rest_stays_open() {
 fn a_fix_that_reaches_into_a_library_is_closed_only_with_a_delta_for_that() {
     let project = project();
     let here = project.path();
+    let first = fs::read_to_string(here.join("patches/0001-Lower-the-limit-CVE-2026-0001.patch")).unwrap();
+    fs::write(here.join("library.patch"), first.replace("> 50 ? 50", "> 60 ? 60")).unwrap();
     let (_, mut program) =
         build(here, "--patch patches/0001-Lower-the-limit-CVE-2026-0001.patch -o fix.delta");
-    let mut library = program.clone();
-    library["id"] = json!("0".repeat(64));
+    let (_, mut library) = build(here, "--patch library.patch -o library.delta");
     library["provenance"]["artifact"] = json!("/usr/lib/liblimit.so.1");
     program["vulnerabilities"] = json!([{"id": "CVE-2026-0001", "state": "live-in-part", "patches": []}]);
     program["provenance"]["package"] = json!({
@@ -142,7 +143,7 @@ fn a_fix_that_reaches_into_a_library_is_closed_only_with_a_delta_for_that() {
     });
     fs::write(here.join("program.json"), program.to_string()).unwrap();
     fs::write(here.join("library.json"), library.to_string()).unwrap();
-    for (more, is_closed) in [("", false), (" --provenance library.json", true)] {
+    for (more, is_closed) in [("", false), (" library.delta --provenance library.json", true)] {
         let output = suture(here, &format!("dossier new fix.delta --provenance program.json{more}"));
         assert!(output.status.success(), "{output:?}");
         let dossier = fs::read_to_string(here.join("dossier.toml")).unwrap();

@@ -64,4 +64,10 @@ fn a_stored_update_its_bundle_and_a_delta_of_schema_9_open() {
         (&delta["meta"]["schema"], &delta["meta"]["report"]["converted"][0]),
         (&9.into(), &"limits".into())
     );
+    let delta: serde_json::Value =
+        serde_json::from_str(&done(&here, &["--json", "inspect", "go.delta"])).unwrap();
+    assert_eq!(
+        (&delta["meta"]["schema"], &delta["meta"]["go"]["old_code"][0]["name"]),
+        (&10.into(), &"main.greet".into())
+    );
 }

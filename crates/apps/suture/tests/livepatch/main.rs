@@ -17,6 +17,7 @@ mod cpu_hold;
 mod described;
 mod effort;
 mod ends;
+mod go;
 mod interposition;
 mod kernel;
 mod killed;

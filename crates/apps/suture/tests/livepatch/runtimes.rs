@@ -1,4 +1,4 @@
-//! Go programs and JVMs are refused by name, as files and as processes, and go on running.
+//! JVMs, and Go code that takes no patch, are refused by name, as files and as processes, and go on running.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::support::{Pair, Target, finish, root, run};
 
 const CODE: &str = "unsupported-runtime";
-const GO: &str = "a Go program";
+const GO: &str = "has Go code";
 const JVM: &str = "a JVM";
 
 /// A directory with the sources, and a delta for a library in C.
@@ -69,32 +69,29 @@ fn with_library(pair: &Pair, program: &str) -> Target {
 }
 
 #[test]
-fn go_programs_however_they_are_linked() {
+fn a_go_program_takes_no_patch_for_c_however_it_is_linked() {
     let pair = site("gcc -O2 -shared -fPIC");
     for how in [
-        "echo.go",
-        "-ldflags='-s -w -buildid=' echo.go",
-        "-buildmode=pie -ldflags=-s echo.go",
-        "-ldflags='-buildid= -linkmode=external -extldflags=-Wl,--emit-relocs' echo.go cgo.go",
+        "-ldflags='-s -w -buildid=' echo.go cgo.go",
+        "-buildmode=pie -ldflags='-linkmode=external -extldflags=-Wl,--emit-relocs' echo.go cgo.go",
     ] {
         run(&mut shell(&pair, &format!("rm -f echo; go build -o echo {how}")));
-        file_is_refused(&pair, "echo", GO);
         let mut target = with_library(&pair, "./echo");
-        process_is_refused(&pair, &target, GO);
+        for verb in [&["apply"][..], &["apply", "--dark"]] {
+            assert_eq!(pair.operate(verb, &target, &[]).code(), CODE, "{how}");
+        }
         assert_eq!(target.ask("after"), "after");
     }
 }
 
 #[test]
-fn a_build_of_go_source_ends_with_the_refusal() {
+fn a_version_of_go_that_was_not_tested_is_refused_by_name() {
     let pair = site("gcc -O2 -shared -fPIC");
-    run(&mut shell(
-        &pair,
-        "sed s/each/every/ echo.go | diff -u --label a/echo.go --label b/echo.go echo.go - > ../fix || true",
-    ));
-    let arguments =
-        ["build", "--source", ".", "--patch", "../fix", "--run", "go build echo.go", "--artifact", "echo"];
-    assert!(refused(&pair, &arguments, 3, GO).contains(CODE));
+    run(&mut shell(&pair, r"go build echo.go; sed -i 's/go1\.[12][0-9]\./go1.20./g' echo"));
+    file_is_refused(&pair, "echo", "go1.20.");
+    let mut target = with_library(&pair, "./echo");
+    process_is_refused(&pair, &target, "go1.20.");
+    assert_eq!(target.ask("after"), "after");
 }
 
 #[test]

@@ -85,6 +85,13 @@ impl Pair {
         Self { directory, old, new, delta }
     }
 
+    /// The files that `suture build --keep` has written for the program `name`.
+    pub(crate) fn kept(directory: TempDir, name: &str) -> Self {
+        let [old, new, delta] =
+            ["old", "new", "delta"].map(|which| directory.path().join(format!("{name}.{which}")));
+        Self { directory, old, new, delta }
+    }
+
     /// Compiles `fixtures/SOURCE` with rustc and `options` twice: as it is, and with `--cfg fix`.
     pub(crate) fn build_rust(source: &str, options: &str) -> Self {
         Self::build_crates(source, None, options)

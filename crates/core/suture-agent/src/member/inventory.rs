@@ -54,14 +54,18 @@ impl<'a> View<'a> {
     fn findings(self) -> impl Iterator<Item = (i32, Finding)> {
         let named = self.concerned().chain(self.fixed()).filter_map(move |(bundle, known)| {
             let process = &known.process;
+            let is_on = self.agent.protects(bundle, process) && self.is_in_effect();
+            let old_code = process.old_code.as_ref().filter(|_| is_on);
+            let why =
+                old_code.map(|code| short(&format!("the patch is on, but old code still runs: {code}")));
             let state = match () {
                 () if bundle.is_fixed_in(process) || bundle.method.is_update() && bundle.runs_in(process) => {
                     Protection::Fixed
                 }
-                () if self.agent.protects(bundle, process) && self.is_in_effect() => Protection::Patched,
+                () if is_on && why.is_none() => Protection::Patched,
                 () => Protection::Exposed,
             };
-            Some((process.pid, Finding { state, build: bundle.build_in(process)?.to_owned(), why: None }))
+            Some((process.pid, Finding { state, build: bundle.build_in(process)?.to_owned(), why }))
         });
         named.chain(self.other_builds().map(|(process, finding)| (process.pid, finding.clone())))
     }

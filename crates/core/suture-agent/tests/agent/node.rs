@@ -157,8 +157,15 @@ impl Node {
             units: Vec::new(),
             builds,
             patches: Vec::new(),
+            old_code: None,
             origin: suture_agent::Origin::default(),
         };
+        self.processes.insert(pid, process.clone());
+        self.input(Input::Seen(vec![process]));
+    }
+
+    pub(crate) fn set_old_code(&mut self, pid: i32, old_code: Option<&str>) {
+        let process = Process { old_code: old_code.map(str::to_owned), ..self.processes[&pid].clone() };
         self.processes.insert(pid, process.clone());
         self.input(Input::Seen(vec![process]));
     }

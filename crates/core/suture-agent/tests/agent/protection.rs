@@ -35,6 +35,7 @@ fn release(pid: i32, state: Protection) -> Inspected {
         units: Vec::new(),
         builds,
         patches: Vec::new(),
+        old_code: None,
         origin: Origin::default(),
     };
     let finding =
@@ -54,6 +55,15 @@ fn independent_fixes_both_run_and_each_goes_without_the_other() {
     assert_eq!(["a", "b", "d"].map(|bundle| states(&node, bundle)), [[(Patched, 2)]; 3]);
     node.order(&[("a", 1, On), ("d", 2, Off), ("b", 1, On)]);
     assert_eq!((node.running(1).as_str(), states(&node, "d")), ("b", vec![(Exposed, 2)]));
+}
+
+#[test]
+fn a_process_is_exposed_while_old_code_goes_on_under_its_patch() {
+    let mut node = with_a();
+    for (old_code, state) in [(Some("1 goroutine in main.serve"), Exposed), (None, Patched)] {
+        node.set_old_code(1, old_code);
+        assert_eq!(states(&node, "a"), [(state, 1)]);
+    }
 }
 
 #[test]

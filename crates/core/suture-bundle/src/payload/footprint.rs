@@ -47,6 +47,10 @@ pub(super) fn of(delta: &Delta, closes: &[String]) -> Footprint {
         |file: &String| format!("the code of {}", if file.is_empty() { "an unnamed file" } else { file });
     affects.extend(report.changed.iter().map(|function| unit(&function.file)));
     relies_on.extend(files().filter(|_| calls_own_build).map(unit));
+    // Two patches of Go would each bring a copy of a new type, and the runtime would tell them apart.
+    for names in [&mut affects, &mut relies_on] {
+        names.extend(meta.go.as_ref().map(|_| "the tables of Go's runtime".to_owned()));
+    }
     Footprint {
         closes: closes.iter().cloned().collect(),
         changes,

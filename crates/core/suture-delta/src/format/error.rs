@@ -343,6 +343,9 @@ pub enum Rule {
     /// A name and version mean one symbol.
     #[error("the symbol is exported twice")]
     ExportedTwice,
+    /// The patcher writes only to variables of the delta that are large enough, and runs no hook in Go.
+    #[error("what it says about Go's runtime doesn't fit the delta")]
+    GoModule,
     /// A reference into another delta names a base patch.
     #[error("the delta that it refers to is not a base patch of this one")]
     NotOnThatDelta,

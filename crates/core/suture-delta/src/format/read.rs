@@ -259,6 +259,7 @@ fn read_relocation(
         RelocationKind::Pc32,
         RelocationKind::Pc64,
         RelocationKind::OffsetTable64,
+        RelocationKind::Module32,
     ];
     let kind = kinds.into_iter().find(|kind| write::relocation_type(*kind) == record.kind);
     let index = (record.symbol as usize).checked_sub(1).ok_or("a relocation has no symbol")?;

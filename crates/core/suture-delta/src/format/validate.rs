@@ -11,7 +11,7 @@ use super::{
     error::{DeltaPart, Invalid, Rule},
 };
 use crate::model::{
-    BuildRef, Delta, Expected, INSTRUCTION_LEN_MAX, JUMP_LEN, Overwrite, Range, Reference, Relocation,
+    BuildRef, Delta, Expected, Hooks, INSTRUCTION_LEN_MAX, JUMP_LEN, Overwrite, Range, Reference, Relocation,
     RelocationKind, Resolution, Section, SectionKind, Site, Symbol, SymbolKind, Target,
 };
 use crate::report::Verdict;
@@ -55,6 +55,7 @@ impl Delta {
         self.check_templates_apart()?;
         self.check_exports()?;
         self.check_hooks()?;
+        self.check_go().map_err(|rule| Invalid { place: DeltaPart::Meta("go"), rule })?;
         self.check_writes_apart()
     }
 
@@ -341,6 +342,33 @@ impl Delta {
         Ok(())
     }
 
+    /// Checks that the patcher writes only into the delta's own variables and into the old build.
+    fn check_go(&self) -> Result<(), Rule> {
+        let Some(go) = &self.meta.go else { return Ok(()) };
+        let has_room = go.itabs.is_empty() || go.itab_table.is_some();
+        if !go.runtime.has_plausible_layouts() || !has_room || self.meta.hooks != Hooks::default() {
+            return Err(Rule::GoModule);
+        }
+        go.addresses().try_for_each(|address| check_inside(self.meta.old.image, address, 0))?;
+        go.old_code.iter().try_for_each(|code| check_name(&code.name))?;
+        let check = |target, written: u64| match target {
+            Target::Symbol(index) => {
+                let symbol = self.symbol(index)?;
+                let is_writable =
+                    matches!(self.section(symbol.section)?.kind, SectionKind::Data | SectionKind::Bss);
+                (written == 0 || is_writable && written <= symbol.size).then_some(()).ok_or(Rule::GoModule)
+            }
+            Target::Reference(index) => {
+                match self.references.get(index as usize).map(|own| &own.resolution) {
+                    Some(Resolution::Image { .. }) if written == 0 => Ok(()),
+                    Some(_) => Err(Rule::GoModule),
+                    None => Err(Rule::NoReference(index)),
+                }
+            }
+        };
+        go.try_map(check).map(drop)
+    }
+
     /// Checks that patch sites, with their expected bytes, and overwritten objects do not overlap.
     fn check_writes_apart(&self) -> Result<(), Invalid> {
         let sites = self.meta.sites.iter().enumerate().map(|(index, site)| {
@@ -382,7 +410,7 @@ impl RelocationKind {
     pub fn width(self) -> u64 {
         match self {
             Self::Abs64 | Self::Pc64 | Self::OffsetTable64 => 8,
-            Self::Abs32 | Self::Abs32Signed | Self::Pc32 => 4,
+            Self::Abs32 | Self::Abs32Signed | Self::Pc32 | Self::Module32 => 4,
         }
     }
 }

@@ -75,6 +75,7 @@ pub(super) fn relocation_type(kind: RelocationKind) -> u32 {
         RelocationKind::Abs32Signed => elf::R_X86_64_32S.0,
         RelocationKind::Pc32 => elf::R_X86_64_PC32.0,
         RelocationKind::Pc64 => elf::R_X86_64_PC64.0,
+        RelocationKind::Module32 => elf::R_X86_64_DTPOFF32.0,
         RelocationKind::OffsetTable64 => elf::R_X86_64_GOTOFF64.0,
     }
 }

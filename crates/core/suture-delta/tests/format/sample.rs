@@ -64,6 +64,7 @@ fn everything_meta() -> Meta {
         }],
         hooks: Hooks { pre_apply: Some(0), ..Hooks::default() },
         register_frames: None,
+        go: None,
         exports: Vec::new(),
         report: Report { verdict: Verdict::Hot, changed: vec![changed], ..Report::default() },
     }

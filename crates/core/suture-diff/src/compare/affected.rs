@@ -5,19 +5,16 @@
 
 use std::collections::BTreeSet;
 
-use suture_elf::debug::{DebugInfo, Inlined};
-
 use super::Work;
 use super::emission::Emitted;
-use crate::critical::{self, Marked, Start};
+use crate::critical::{self, Reach, Start};
 use crate::data::Overwritten;
 use crate::equivalence::{Changed, Same};
-use crate::impact::CallGraph;
 use crate::names;
 use crate::options::Options;
 use crate::side::{EntityId, EntityKind, Side};
 use crate::xrefs::{Found, References};
-use suture_delta::report::{EdgeKind, Impact, Readers, Report};
+use suture_delta::report::{Readers, Report};
 
 /// Adds to `report`:
 /// - the users of changed data
@@ -36,38 +33,9 @@ pub(super) fn touched(
         added_functions(same, emitted).map(|id| Start { address: same.new.entity(id).address, reads: None }),
     );
     report.readers = readers([&old, &new]);
-    let graph = CallGraph::new(same.old.build);
-    let addresses: BTreeSet<u64> = old.starts.iter().map(|start| start.address).collect();
-    report.impact = addresses.into_iter().filter_map(|address| graph.impact(address)).collect();
-    report.impact.sort_by(|a: &Impact, b| a.function.cmp(&b.function));
-    report.none_critical = options.marks.none().map(str::to_owned);
-    if options.marks.is_empty() {
-        return;
-    }
-    report.marked = options.marks.groups();
-    report.followed = vec![EdgeKind::Calls, EdgeKind::New, EdgeKind::Data];
-    let inlined = [&old, &new].map(|touched| touched.inlined(same, options));
-    if inlined.iter().all(Option::is_some) {
-        report.followed.push(EdgeKind::Inlined);
-    }
-    let mut found = Vec::new();
-    for (touched, inlined) in [old, new].iter().zip(inlined) {
-        let inlined = inlined.unwrap_or_default();
-        let graph = CallGraph::with_inlined(touched.side.build, &inlined);
-        let files_of = |address: u64| {
-            let function = touched.debug(same).and_then(|debug| debug.function_at(address));
-            function.map(|function| function.source_files()).unwrap_or_default()
-        };
-        let marked = Marked::find(&graph, &inlined, &options.marks, &files_of);
-        report.critical.extend(critical::critical_paths(&graph, &marked, &touched.starts));
-        found.push(marked);
-    }
-    report.unmatched = critical::unmatched(&found);
-    let order = |path: &suture_delta::report::CriticalPath| {
-        (path.function.clone(), path.mark.clone(), path.path.clone(), path.reads.clone())
-    };
-    report.critical.sort_by_cached_key(order);
-    report.critical.dedup();
+    let old = Reach { build: same.old.build, debug: same.debug.old, starts: &old.starts };
+    let new = Reach { build: same.new.build, debug: same.debug.new, starts: &new.starts };
+    critical::follow([old, new], &options.marks, report);
 }
 
 /// The functions that count as changed in one build.
@@ -103,19 +71,6 @@ impl<'s, 'b, 'd> Touched<'s, 'b, 'd> {
             touched.readers.push((object, found));
         }
         touched
-    }
-
-    fn debug<'a>(&self, same: &Same<'a, '_, 'd>) -> Option<&'a DebugInfo<'d>> {
-        if std::ptr::eq(self.side, same.old) { same.debug.old } else { same.debug.new }
-    }
-
-    /// Inlined copies of marked functions, or `None` if any changed function lacks debug
-    /// information.
-    fn inlined(&self, same: &Same<'_, '_, 'd>, options: &Options) -> Option<Inlined> {
-        let debug = self.debug(same)?;
-        let is_known = |start: &Start| matches!(debug.knows_types_at(start.address), Ok(true));
-        let inlined = debug.inlined(&|function| options.marks.has_inlined(function)).ok()?;
-        self.starts.iter().all(is_known).then_some(inlined)
     }
 }
 

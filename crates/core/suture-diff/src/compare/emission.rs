@@ -93,6 +93,7 @@ fn emit_with(
         hooks,
         register_frames,
         exports,
+        go: None,
         report,
     };
     let carried = emitter.carried();

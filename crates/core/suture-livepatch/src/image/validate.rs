@@ -5,6 +5,7 @@
 //! lengths are bounded.
 
 use suture_delta::format::{EXPORTS_MAX, STACK_MAX, SYMBOLS_MAX};
+use suture_delta::go::GoModule;
 use suture_delta::model::{INSTRUCTION_LEN_MAX, JUMP_LEN, Range};
 
 use super::{BODY_LEN_MAX, HEAD_LEN, IMAGE_LEN_MAX, Record, RecordedOverwrite, RecordedSite};
@@ -45,8 +46,18 @@ pub(super) fn check(record: &Record, base: u64) -> Result<(), &'static str> {
         ),
         (hooks(record).all(|hook| text.contains(hook)), "a hook is outside its code"),
         (record.frames.is_none_or(|frames| image.contains(frames)), "its unwind table is outside it"),
+        (record.go.as_ref().is_none_or(|go| is_module(go, *image)), "its module for Go is invalid"),
     ];
     checks.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, what)| Err(what))
+}
+
+fn is_module(go: &GoModule<u64>, image: Range) -> bool {
+    let fits = |start: u64, written: u64| {
+        (written == 0 || is_in(Range { start, end: start.saturating_add(written) }, image))
+            .then_some(())
+            .ok_or(())
+    };
+    go.runtime.has_plausible_layouts() && image.contains(go.descriptor) && go.try_map(fits).is_ok()
 }
 
 fn hooks(record: &Record) -> impl Iterator<Item = u64> {

@@ -2,6 +2,7 @@
 
 use suture_delta::model::Range;
 
+use crate::go::Arrival;
 use crate::install::Installation;
 use crate::outcome::{Fault, Outcome, Refusal};
 use crate::switch::Write;
@@ -53,6 +54,8 @@ pub struct Commit {
     pub expected: Vec<Expected>,
     /// The writes, in order.
     pub writes: Vec<Write>,
+    /// For a Go program: the patches that are switched on, which its runtime must know before.
+    pub go: Option<Vec<Arrival>>,
 }
 
 /// The bytes that a patch site may hold before it is written.

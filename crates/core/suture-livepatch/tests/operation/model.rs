@@ -257,6 +257,7 @@ pub(crate) fn record(sites: u64, hooks: RecordedHooks) -> Record {
         symbols: Vec::new(),
         frames: None,
         errno: None,
+        go: None,
         functions: Vec::new(),
     }
 }

@@ -84,6 +84,7 @@ fn processes(host: &Host) -> Vec<Process> {
         units: Vec::new(),
         builds,
         patches,
+        old_code: None,
         origin: suture_agent::Origin::default(),
     };
     host.has_process().then_some(process).into_iter().collect()

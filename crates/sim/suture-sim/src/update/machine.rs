@@ -191,6 +191,7 @@ impl Machine {
             units: Vec::new(),
             builds,
             patches: Vec::new(),
+            old_code: None,
             origin: Origin::default(),
         })
     }

@@ -26,7 +26,7 @@ use super::tool;
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::series::Series;
-use crate::{tree, wrappers};
+use crate::{artifact, go, tree, wrappers};
 use buildinfo::BuildInfo;
 pub use changelog::update_cves;
 pub use updates::{Installed, Waiting, installed};
@@ -218,10 +218,10 @@ impl Distribution for Debian {
             variables.join(" "),
             self.command(),
         );
+        let links = toolchain::wrap_go(root).map_err(BuildError::doing("wrapping the compilers"))?;
         root.run(watch, &script, which, timeout)?;
         let failed = || BuildError::doing("keeping the results of the build");
         let tree = root.inside(&root.build_path);
-        tree::remove(&tree).map_err(failed())?;
         for entry in fs::read_dir(tree.parent().unwrap_or(&tree)).map_err(failed())?.flatten() {
             let file = entry.file_name().to_string_lossy().into_owned();
             if let Some((package, _)) = file.strip_suffix(".deb").and_then(|file| file.split_once('_')) {
@@ -232,7 +232,17 @@ impl Distribution for Debian {
                 fs::remove_file(entry.path()).map_err(failed())?;
             }
         }
-        Ok(())
+        // Packages that Go has linked may lie in the tree.
+        if let Some(links) = links {
+            for path in tree::files(watch, into).map_err(failed())?.into_iter().map(|path| into.join(path)) {
+                let content = fs::read(&path).map_err(failed())?;
+                if go::is_go(&content) {
+                    fs::write(&path, artifact::with_link_map(&links, content)?).map_err(failed())?;
+                }
+            }
+            links.forget().map_err(failed())?;
+        }
+        tree::remove(&tree).map_err(failed())
     }
 }
 

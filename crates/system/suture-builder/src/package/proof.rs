@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use suture_elf::runtime::Runtime;
 use suture_elf::{Build, twin};
 
 use super::distribution::Package;
@@ -13,7 +14,7 @@ use crate::error::{BuildError, PackageError, TwinDifference};
 pub(super) fn parse<'d>(file: &Path, content: &'d [u8]) -> Result<Build<'d>, BuildError> {
     let not_a_build = |why: String| BuildError::NotABuild { artifact: file.to_owned(), why };
     let build = Build::parse(content).map_err(|error| not_a_build(error.to_string()))?;
-    if build.build_id().is_none() {
+    if build.build_id().is_none() && Runtime::of_build(&build).is_none() {
         return Err(not_a_build("it has no build-id".to_owned()));
     }
     Ok(build)

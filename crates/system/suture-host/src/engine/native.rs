@@ -116,8 +116,12 @@ fn examined(target: &TargetProcess) -> Examined {
         applied::PatchState::Off | applied::PatchState::Dark => PatchState::Off,
         applied::PatchState::Partly => PatchState::Partly,
     };
-    let patches = applied::applied(target).iter().map(|patch| (patch.id.clone(), state(patch))).collect();
-    Examined { pid: target.pid, modules: modules.collect(), patches }
+    let applied = applied::applied(target);
+    let patches = applied.iter().map(|patch| (patch.id.clone(), state(patch))).collect();
+    let old_code: Vec<_> =
+        applied.iter().flat_map(|patch| &patch.old_code).map(ToString::to_string).collect();
+    let old_code = (!old_code.is_empty()).then(|| suture_text::page::listed(&old_code, 3));
+    Examined { pid: target.pid, modules: modules.collect(), patches, old_code }
 }
 
 /// The worst end of all processes.

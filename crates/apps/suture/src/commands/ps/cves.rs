@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use suture_host::Failure;
-use suture_host::engine::native::applied::PatchState;
 use suture_host::trust::permission;
 use suture_text::page::{counted, listed};
 
@@ -70,7 +69,7 @@ impl Fix {
     fn is_whole_in(&self, process: &Process) -> bool {
         self.deltas.iter().all(|(id, build)| {
             process.builds.iter().all(|loaded| loaded.build_id != *build)
-                || process.patches.iter().any(|patch| patch.id == *id && patch.state == PatchState::On)
+                || process.patches.iter().any(|patch| patch.id == *id && patch.protects())
         })
     }
 }

@@ -32,7 +32,16 @@ impl Simulation {
     fn begin(&mut self, pid: i32, origin: Origin) {
         let (name, program) = ("server".to_owned(), "/usr/bin/server".to_owned());
         let builds = vec![OLD.to_owned()];
-        let process = Process { pid, name, program, units: Vec::new(), builds, patches: Vec::new(), origin };
+        let process = Process {
+            pid,
+            name,
+            program,
+            units: Vec::new(),
+            builds,
+            patches: Vec::new(),
+            old_code: None,
+            origin,
+        };
         self.processes.insert(pid, process.clone());
         self.give(Input::Seen(vec![process]));
     }

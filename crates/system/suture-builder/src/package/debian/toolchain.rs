@@ -2,7 +2,9 @@
 
 use std::fs;
 use std::io;
+use std::path::Path;
 
+use crate::go::Links;
 use crate::package::root::Root;
 use crate::wrappers;
 
@@ -51,4 +53,18 @@ pub(super) fn wrap(root: &Root) -> io::Result<()> {
         root.write_script(&format!("usr/bin/{name}"), wrappers::STRIP)?;
     }
     root.write_script("usr/sbin/uname", UNAME)
+}
+
+/// Makes Go keep its links in the next build, and its cache from build to build, if the root has it.
+pub(super) fn wrap_go(root: &Root) -> io::Result<Option<Links>> {
+    const GO: &str = "/usr/bin/go";
+    if root.inside(GO).symlink_metadata().is_err() {
+        return Ok(None);
+    }
+    let links = Links::new(root.directory(), "/suture/go".into());
+    root.write_script(
+        "usr/sbin/go",
+        &format!("export GOCACHE=/suture/gocache\n{}", links.begin(Path::new(GO))?),
+    )?;
+    Ok(Some(links))
 }

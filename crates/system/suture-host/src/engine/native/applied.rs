@@ -4,7 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 use suture_livepatch::image::PatchImage;
-use suture_process::TargetProcess;
+use suture_process::{Remaining, TargetProcess};
+use suture_text::page::counted;
 
 /// Which code runs where a patch is applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -55,6 +56,50 @@ pub struct Applied {
     pub by: String,
     /// The functions that it replaces.
     pub functions: Vec<String>,
+    /// The old code that can still run although it is on. Only a Go program has any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub old_code: Vec<OldCode>,
+}
+
+/// A function of the old build that can still run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct OldCode {
+    /// Its name. `None` if the process can't be read, and nothing was counted.
+    pub function: Option<String>,
+    /// How many goroutines are in it.
+    pub goroutines: u64,
+    /// How many closures lead to it, with those that the collector has yet to free.
+    pub closures: u64,
+}
+
+impl fmt::Display for OldCode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(function) = &self.function else { return f.write_str("its goroutines can't be read") };
+        let counts = [(self.goroutines, "goroutine"), (self.closures, "closure")]
+            .into_iter()
+            .filter(|(count, _)| *count > 0);
+        let counts: Vec<_> = counts.map(|(count, what)| counted(count as usize, what)).collect();
+        write!(f, "{} in {}", counts.join(" and "), function.escape_debug())
+    }
+}
+
+impl Applied {
+    /// Whether only new code can run.
+    pub fn protects(&self) -> bool {
+        self.state == PatchState::On && self.old_code.is_empty()
+    }
+}
+
+fn old_code(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
+    let known = |Remaining { function, goroutines, closures }| OldCode {
+        function: Some(function),
+        goroutines,
+        closures,
+    };
+    match target.old_code(image) {
+        Ok(remaining) => remaining.into_iter().map(known).collect(),
+        Err(_) => vec![OldCode { function: None, goroutines: 0, closures: 0 }],
+    }
 }
 
 /// Lists each patch once, even if it is in several copies of its module.
@@ -91,6 +136,7 @@ fn patch(target: &TargetProcess, images: &[&PatchImage]) -> Applied {
         changed_at: head.changed_at,
         by: if head.by.is_empty() { head.by_uid.to_string() } else { head.by.clone() },
         functions: image.record.sites.iter().map(|site| site.name.clone()).collect(),
+        old_code: old_code(target, image),
     }
 }
 

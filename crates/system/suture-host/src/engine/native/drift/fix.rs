@@ -213,6 +213,9 @@ fn referent(build: &Build<'_>, address: u64, gap: &Relocation) -> Option<u64> {
     match gap.kind {
         RelocationKind::Pc32 => Some(place.wrapping_add_signed(value)),
         RelocationKind::Abs32 | RelocationKind::Abs32Signed => Some(value as u64),
-        RelocationKind::Abs64 | RelocationKind::Pc64 | RelocationKind::OffsetTable64 => None,
+        RelocationKind::Abs64
+        | RelocationKind::Pc64
+        | RelocationKind::OffsetTable64
+        | RelocationKind::Module32 => None,
     }
 }

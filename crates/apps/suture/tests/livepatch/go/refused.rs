@@ -1,0 +1,126 @@
+//! Changes of Go programs that a process would get wrong, or that would leave it as it is.
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::{DEBIAN, INSTALLED, shell};
+use crate::support::{Ran, finish};
+
+/// Builds a program in which each `«old|new»` is a change.
+fn built(version: &str, source: &str, options: &str) -> Ran {
+    let here = tempfile::tempdir().unwrap();
+    for (side, directory) in ["a", "b"].into_iter().enumerate() {
+        let parts = source.split(['«', '»']).enumerate();
+        let text: String = parts
+            .map(|(at, part)| if at % 2 == 0 { part } else { part.split('|').nth(side).unwrap() })
+            .collect();
+        fs::create_dir(here.path().join(directory)).unwrap();
+        fs::write(
+            here.path().join(directory).join("main.go"),
+            text.replace("\nfunc ", "\n//go:noinline\nfunc "),
+        )
+        .unwrap();
+    }
+    let build = r#"exec "$SUTURE" --json build --source a --patch fix --run 'go build -trimpath main.go' --artifact main"#;
+    finish(&mut shell(
+        here.path(),
+        version,
+        &format!("diff -u a/main.go b/main.go > fix || true; {build} {options}"),
+    ))
+}
+
+fn listed(ran: &Ran, list: &str, keys: &[&str]) -> Vec<String> {
+    let line = |own: &Value| keys.iter().map(|key| own[key].as_str().unwrap()).collect::<Vec<_>>().join(" ");
+    let mut all: Vec<_> =
+        ran.json[list].as_array().unwrap_or_else(|| panic!("{ran:?}")).iter().map(line).collect();
+    all.sort();
+    all
+}
+
+const STATE: &str = r#"package main
+type limits struct { size int«|; depth int» }
+type holder struct { limits limits; name string }
+type state int
+const ( idle state = iota; «|waiting;» running )
+type closer interface { Close() }
+type file struct{ n int }
+func (f *file) Open() {}
+«|func (f *file) Close() {}»
+var held holder
+var maximum = «10|20»
+var name = "«a|b»"
+var table [«4|8»]int
+var kind «int64|float64»
+var computed = compute()
+var registered bool
+var anything any = &file{}
+func compute() int { return «1|2» }
+func init() { registered = «true|len(name) > 1» }
+func use(s state) {
+	_, closes := anything.(closer)
+	held.limits.size++; maximum++; name += "x"; table[maximum&3]++; kind++; computed++
+	println(closes, s == running, registered)
+}
+func main() { use(idle) }
+"#;
+
+#[test]
+fn state_that_the_process_keeps() {
+    let expected = [
+        "data-resized main.held",
+        "data-resized main.table",
+        "init-changed main.compute",
+        "init-changed main.init.0",
+        "initialiser-changed main.maximum",
+        "initialiser-changed main.name",
+        "type-layout-changed main.kind",
+        "type-layout-changed main.limits",
+        "type-layout-changed main.state",
+        "vtable-changed *main.file",
+    ];
+    for version in [DEBIAN, INSTALLED] {
+        assert_eq!(
+            listed(&built(version, STATE, ""), "refusals", &["code", "symbol"]),
+            expected,
+            "{version}"
+        );
+    }
+}
+
+/// The two handlers have other numbers in the new build.
+const CODE: &str = r"package main
+var handlers []func() int
+func register() {
+	«|handlers = append(handlers, func() int { return 0 })»
+	handlers = append(handlers, func() int { return 1 })
+	handlers = append(handlers, func() int { return «2|3» })
+}
+func serve(requests chan int) { for { println(<-requests + «1|2») } }
+func main() { register(); go serve(nil); println(handlers[0]() + «1|2») }
+";
+
+#[test]
+fn old_code_that_would_never_end_or_can_not_be_counted() {
+    let expected =
+        ["never-returns main.main", "never-returns main.serve", "unresolved-reference main.register.func2"];
+    assert_eq!(listed(&built(INSTALLED, CODE, ""), "refusals", &["code", "symbol"]), expected);
+}
+
+const DECIDED: &str = r#"package main
+import "runtime"
+var maximum = «10|20»
+var name = "«a|b»"
+func between(«low, high|high, low» int) int { return high - low }
+func results(n int) (int, error) { «defer runtime.GC(); if n > 0 { return 0, nil };|» return n, nil }
+func use() { maximum++; name += "x"; n, _ := results(between(«1, 2|2, 1»)); println(n); runtime.GC() }
+func main() { use() }
+"#;
+
+#[test]
+fn the_author_decides_on_initial_values_and_swapped_parameters_make_a_new_function() {
+    let ran = built(DEBIAN, DECIDED, "--data main.maximum=overwrite --data main.name=keep");
+    assert_eq!(listed(&ran, "data", &["name", "action"]), ["main.maximum overwrite", "main.name keep"]);
+    let functions = ["changed", "new", "removed"].map(|list| listed(&ran, list, &["name"]));
+    assert_eq!(functions, [&["main.results", "main.use"][..], &["main.between"], &["main.between"]]);
+}

@@ -1,0 +1,243 @@
+//! What a delta for a Go program has in addition: how to make the runtime know it, and how to find old code.
+//!
+//! `P` is a place: a [`Target`](crate::model::Target) in a delta, and an address in the record of a patch
+//! image. Plain addresses are link-time addresses of the old build.
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::Range;
+
+/// The most modules of a process, and the length of a slice with them.
+pub const MODULES_MAX: u64 = 1024;
+/// The length of [`GoModule::module_list`].
+pub const MODULE_LIST_LEN: u64 = 24 + 8 * MODULES_MAX;
+/// The most entries of the runtime's table of itabs.
+pub const ITABS_MAX: u64 = 1 << 17;
+/// The length of [`GoModule::itab_table`].
+pub const ITAB_TABLE_LEN: u64 = 16 + 8 * ITABS_MAX;
+/// The highest offset in a struct of the runtime.
+const OFFSET_MAX: u64 = 1 << 16;
+
+/// A patch as a module of Go's runtime.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GoModule<P> {
+    /// The runtime of the old build.
+    pub runtime: GoRuntime,
+    /// The patch's `moduledata`.
+    pub descriptor: P,
+    /// A place after all its types.
+    pub types_end: P,
+    /// Room for a longer list of modules, if the collector or reflection must know this one.
+    pub module_list: Option<P>,
+    /// Room for a copy of the table of itabs, if it has any.
+    pub itab_table: Option<P>,
+    /// Its itabs.
+    pub itabs: Vec<Itab<P>>,
+    /// Methods of old types that the linker has left out.
+    pub methods: Vec<Method<P>>,
+    /// The constants of the old build that these methods are written to. They stay so after a revert.
+    pub filled: Vec<Range>,
+    /// Whether a signal can have preempted a goroutine inside the bytes of a jump.
+    pub is_preemptible: bool,
+    /// The functions of the old build that the new one doesn't have in this form.
+    pub old_code: Vec<OldCode>,
+}
+
+/// The methods of one type for one interface.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Itab<P> {
+    /// The patch's copy.
+    pub place: P,
+    /// The words that hold its address. They get that of the runtime's own, if it has made one.
+    pub uses: Vec<P>,
+}
+
+/// A method of an old type.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Method<P> {
+    /// The type.
+    pub of_type: u64,
+    /// The method's record in it.
+    pub record: u64,
+    /// The method's name.
+    pub name: String,
+    /// The method's type.
+    pub signature: Option<P>,
+    /// Its code for itabs.
+    pub through_interface: Option<P>,
+    /// Its code for reflection.
+    pub through_reflection: Option<P>,
+}
+
+/// A function that must have ended before a process is protected.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OldCode {
+    /// Its name.
+    pub name: String,
+    /// Its code.
+    pub range: Range,
+    /// The most bytes of a closure on the heap that still leads to it, or 0.
+    pub closure_size: u64,
+}
+
+/// The variables and layouts of a runtime. Each field is named after what it is for, and says its name in Go.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GoRuntime {
+    /// Such as `go1.19.8`.
+    pub version: String,
+    /// The code of Go.
+    pub text: Range,
+    /// The start of the types.
+    pub types: u64,
+    /// `firstmoduledata`.
+    pub first_module: u64,
+    /// `lastmoduledatap`, unless nothing uses it.
+    pub last_module: Option<u64>,
+    /// `modulesSlice`.
+    pub module_list: u64,
+    /// `itabTable`.
+    pub itab_table: u64,
+    /// `itabLock`.
+    pub itab_lock: u64,
+    /// `unreachableMethod`.
+    pub unreachable_method: u64,
+    /// `gcphase`.
+    pub collecting: u64,
+    /// `mainStarted`.
+    pub started: u64,
+    /// `allgs`.
+    pub goroutines: u64,
+    /// `allm`.
+    pub threads: u64,
+    /// `mheap_.allspans`.
+    pub spans: u64,
+    /// `moduledata`.
+    pub module: ModuleLayout,
+    /// `g`, which begins with the bounds of its stack.
+    pub goroutine: GoroutineLayout,
+    /// `m`.
+    pub thread: ThreadLayout,
+    /// `mspan`.
+    pub span: SpanLayout,
+}
+
+/// Offsets in `moduledata`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ModuleLayout {
+    /// `next`.
+    pub next: u64,
+    /// `etypes`.
+    pub types_end: u64,
+    /// `pctab`.
+    pub values: u64,
+    /// `pclntable`.
+    pub records: u64,
+    /// `ftab`.
+    pub entries: u64,
+    /// `text`.
+    pub text: u64,
+    /// `pcsp`, in the record of a function.
+    pub frames: u64,
+}
+
+/// Offsets in `g`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GoroutineLayout {
+    /// `atomicstatus`.
+    pub status: u64,
+    /// `sched.sp`.
+    pub sp: u64,
+    /// `sched.pc`.
+    pub pc: u64,
+    /// `syscallsp`.
+    pub system_call_sp: u64,
+    /// `syscallpc`.
+    pub system_call_pc: u64,
+    /// `asyncSafePoint`.
+    pub preempted: u64,
+}
+
+/// Offsets in `m`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ThreadLayout {
+    /// `alllink`.
+    pub next: u64,
+    /// `g0`.
+    pub system: u64,
+    /// `gsignal`.
+    pub signals: u64,
+}
+
+/// Offsets in `mspan`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpanLayout {
+    /// `startAddr`.
+    pub start: u64,
+    /// `limit`.
+    pub end: u64,
+    /// `state`.
+    pub state: u64,
+    /// `elemsize`.
+    pub object_size: u64,
+    /// `freeindex`.
+    pub first_free: u64,
+    /// `allocBits`.
+    pub allocated: u64,
+}
+
+impl GoRuntime {
+    /// Whether all offsets are small.
+    pub fn has_plausible_layouts(&self) -> bool {
+        let Self { module: m, goroutine: g, thread: t, span: s, .. } = self;
+        let module = [m.next, m.types_end, m.values, m.records, m.entries, m.text, m.frames];
+        let goroutine = [g.status, g.sp, g.pc, g.system_call_sp, g.system_call_pc, g.preempted];
+        let others =
+            [t.next, t.system, t.signals, s.start, s.end, s.state, s.object_size, s.first_free, s.allocated];
+        module.into_iter().chain(goroutine).chain(others).all(|offset| offset < OFFSET_MAX)
+    }
+}
+
+impl<P: Copy> GoModule<P> {
+    /// The same with other places. `place` also gets how many bytes the patcher may write there.
+    pub fn try_map<Q, E>(&self, place: impl Fn(P, u64) -> Result<Q, E>) -> Result<GoModule<Q>, E> {
+        let optional = |own: Option<P>, len| own.map(|own| place(own, len)).transpose();
+        let itab = |itab: &Itab<P>| {
+            let uses = itab.uses.iter().map(|word| place(*word, 8)).collect::<Result<_, _>>()?;
+            Ok(Itab { place: place(itab.place, 0)?, uses })
+        };
+        let method = |method: &Method<P>| {
+            Ok(Method {
+                of_type: method.of_type,
+                record: method.record,
+                name: method.name.clone(),
+                signature: optional(method.signature, 0)?,
+                through_interface: optional(method.through_interface, 0)?,
+                through_reflection: optional(method.through_reflection, 0)?,
+            })
+        };
+        Ok(GoModule {
+            runtime: self.runtime.clone(),
+            descriptor: place(self.descriptor, 0)?,
+            types_end: place(self.types_end, 0)?,
+            module_list: optional(self.module_list, MODULE_LIST_LEN)?,
+            itab_table: optional(self.itab_table, ITAB_TABLE_LEN)?,
+            itabs: self.itabs.iter().map(itab).collect::<Result<_, _>>()?,
+            methods: self.methods.iter().map(method).collect::<Result<_, _>>()?,
+            filled: self.filled.clone(),
+            is_preemptible: self.is_preemptible,
+            old_code: self.old_code.clone(),
+        })
+    }
+
+    /// The addresses of the old build that the patcher reads or writes.
+    pub fn addresses(&self) -> impl Iterator<Item = u64> {
+        let own = &self.runtime;
+        let written = [own.first_module, own.module_list, own.itab_table].into_iter().chain(own.last_module);
+        let read =
+            [own.types, own.itab_lock, own.collecting, own.started, own.goroutines, own.threads, own.spans];
+        let ranges =
+            self.filled.iter().chain(self.old_code.iter().map(|code| &code.range)).chain([&own.text]);
+        let methods = self.methods.iter().flat_map(|method| [method.of_type, method.record]);
+        written.chain(read).chain(methods).chain(ranges.flat_map(|range| [range.start, range.end]))
+    }
+}

@@ -1,0 +1,67 @@
+//! Follows a change to its callers and to marked code.
+
+use std::collections::BTreeSet;
+
+use suture_delta::report::{CriticalPath, EdgeKind, Report};
+use suture_elf::Build;
+use suture_elf::debug::{DebugInfo, Inlined};
+
+use super::{Marked, Marks, Start, critical_paths, unmatched};
+use crate::impact::CallGraph;
+
+/// One build, and its functions that count as changed.
+#[derive(Clone, Copy)]
+pub struct Reach<'r, 'd> {
+    /// The build.
+    pub build: &'r Build<'d>,
+    /// Its debug information, which has the files and the inlined copies.
+    pub debug: Option<&'r DebugInfo<'d>>,
+    /// Where paths begin.
+    pub starts: &'r [Start],
+}
+
+impl Reach<'_, '_> {
+    /// The inlined copies of marked functions. `None` if a changed function has no debug information.
+    fn inlined(&self, marks: &Marks) -> Option<Inlined> {
+        let debug = self.debug?;
+        let is_known = |start: &Start| matches!(debug.knows_types_at(start.address), Ok(true));
+        let inlined = debug.inlined(&|function| marks.has_inlined(function)).ok()?;
+        self.starts.iter().all(is_known).then_some(inlined)
+    }
+}
+
+/// Adds to `report` the callers in the old build, and the marked functions on a call path in either build.
+pub fn follow(builds: [Reach<'_, '_>; 2], marks: &Marks, report: &mut Report) {
+    let graph = CallGraph::new(builds[0].build);
+    let addresses: BTreeSet<u64> = builds[0].starts.iter().map(|start| start.address).collect();
+    report.impact = addresses.into_iter().filter_map(|address| graph.impact(address)).collect();
+    report.impact.sort_by(|a, b| a.function.cmp(&b.function));
+    report.none_critical = marks.none().map(str::to_owned);
+    if marks.is_empty() {
+        return;
+    }
+    report.marked = marks.groups();
+    report.followed = vec![EdgeKind::Calls, EdgeKind::New, EdgeKind::Data];
+    let inlined = builds.map(|reach| reach.inlined(marks));
+    if inlined.iter().all(Option::is_some) {
+        report.followed.push(EdgeKind::Inlined);
+    }
+    let mut found = Vec::new();
+    for (reach, inlined) in builds.iter().zip(inlined) {
+        let inlined = inlined.unwrap_or_default();
+        let graph = CallGraph::with_inlined(reach.build, &inlined);
+        let files_of = |address: u64| {
+            let function = reach.debug.and_then(|debug| debug.function_at(address));
+            function.map(|function| function.source_files()).unwrap_or_default()
+        };
+        let marked = Marked::find(&graph, &inlined, marks, &files_of);
+        report.critical.extend(critical_paths(&graph, &marked, reach.starts));
+        found.push(marked);
+    }
+    report.unmatched = unmatched(&found);
+    let order = |path: &CriticalPath| {
+        (path.function.clone(), path.mark.clone(), path.path.clone(), path.reads.clone())
+    };
+    report.critical.sort_by_cached_key(order);
+    report.critical.dedup();
+}

@@ -1,0 +1,268 @@
+//! Reads and writes the x86-64 code of Go functions.
+
+use std::ops::Range;
+
+use iced_x86::{Code, Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpKind, Register};
+use petgraph::algo::kosaraju_scc;
+use petgraph::graph::DiGraph;
+use suture_delta::model::JUMP_LEN;
+
+/// The byte between functions.
+pub(crate) const PADDING: u8 = 0xcc;
+
+fn instructions(code: &[u8], address: u64) -> impl Iterator<Item = Instruction> {
+    Decoder::with_ip(64, code, address, DecoderOptions::NONE).into_iter()
+}
+
+fn branch(instruction: &Instruction) -> Option<u64> {
+    (instruction.op0_kind() == OpKind::NearBranch64).then(|| instruction.near_branch_target())
+}
+
+/// How control can flow in a function.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Flow {
+    /// Whether it returns, or jumps to another function.
+    pub(crate) ends: bool,
+    /// The instructions that are part of a loop.
+    pub(crate) loops: Vec<Range<usize>>,
+    /// Whether it jumps to one of the bytes that a patch overwrites, after the first.
+    pub(crate) enters_jump: bool,
+}
+
+pub(crate) fn flow(code: &[u8]) -> Flow {
+    let (mut flow, all) = (Flow::default(), instructions(code, 0).collect::<Vec<_>>());
+    let mut edges = Vec::new();
+    for (index, instruction) in (0_u32..).zip(&all) {
+        let kind = instruction.flow_control();
+        flow.ends |= kind == FlowControl::Return;
+        if !matches!(kind, FlowControl::Return | FlowControl::UnconditionalBranch | FlowControl::Interrupt) {
+            edges.push((index, index + 1));
+        }
+        // The jump to the entry only repeats the check of the stack.
+        let Some(to) = branch(instruction).filter(|to| kind != FlowControl::Call && *to != 0) else {
+            continue;
+        };
+        flow.ends |= to >= code.len() as u64;
+        flow.enters_jump |= to < JUMP_LEN as u64;
+        edges.push((index, all.partition_point(|own| own.ip() < to) as u32));
+    }
+    let graph = DiGraph::<(), ()>::from_edges(edges);
+    let parts = kosaraju_scc(&graph)
+        .into_iter()
+        .filter(|part| part.len() > 1 || graph.contains_edge(part[0], part[0]));
+    let members = parts.flatten().filter_map(|node| all.get(node.index()));
+    flow.loops = members.map(|own| own.ip() as usize..own.next_ip() as usize).collect();
+    flow
+}
+
+/// An instruction without its addresses.
+#[derive(Debug, Clone)]
+pub(crate) struct Step {
+    instruction: Instruction,
+    /// Its place in the function, and that of the instruction that it jumps to.
+    pub(crate) bytes: Range<usize>,
+    pub(crate) jump: Option<usize>,
+}
+
+/// The instructions of a function that do something.
+pub(crate) fn steps(code: &[u8]) -> Vec<Step> {
+    let step = |mut instruction: Instruction| {
+        let (bytes, jump) = (instruction.ip() as usize..instruction.next_ip() as usize, branch(&instruction));
+        if jump.is_some() || instruction.is_ip_rel_memory_operand() {
+            instruction.set_memory_displacement64(0);
+            instruction.as_near_branch();
+        }
+        Step { instruction, bytes, jump: jump.map(|to| to as usize) }
+    };
+    instructions(code, 0).filter(|instruction| instruction.mnemonic() != Mnemonic::Nop).map(step).collect()
+}
+
+impl Step {
+    pub(crate) fn does_as(&self, other: &Self) -> bool {
+        self.instruction == other.instruction
+    }
+
+    /// Whether it can only be part of making or leaving a frame: it stores nothing outside the stack.
+    pub(crate) fn is_of_frame(&self) -> bool {
+        self.instruction.op0_kind() != OpKind::Memory || self.instruction.memory_base() == Register::RSP
+    }
+}
+
+/// The code with which Go 1.19 allocates an error and stores it in a variable.
+pub(crate) struct NewErrorCode {
+    /// The length of its text.
+    pub(crate) len: u64,
+}
+
+impl NewErrorCode {
+    pub(crate) const LEN: usize = Self::STARTS.len();
+    /// The first bytes of each instruction.
+    const STARTS: [&[u8]; 13] = [
+        &[0x48, 0x8d, 0x05],       // lea type, %rax
+        &[0xe8],                   // call runtime.newobject
+        &[0x48, 0xc7, 0x40, 0x08], // movq $len, 8(%rax)
+        &[0x48, 0x8d, 0x0d],       // lea text, %rcx
+        &[0x48, 0x89, 0x08],       // mov %rcx, (%rax)
+        &[0x48, 0x8d, 0x0d],       // lea itab, %rcx
+        &[0x48, 0x89, 0x0d],       // mov %rcx, variable
+        &[0x83, 0x3d],             // cmpl $0, runtime.writeBarrier
+        &[0x75],                   // jne
+        &[0x48, 0x89, 0x05],       // mov %rax, variable+8
+        &[0xeb],                   // jmp
+        &[0x48, 0x8d, 0x3d],       // lea variable+8, %rdi
+        &[0xe8],                   // call runtime.gcWriteBarrier
+    ];
+
+    pub(crate) fn find<'s>(code: &[u8], steps: impl Iterator<Item = &'s Step> + Clone) -> Option<Self> {
+        let is_it =
+            steps.clone().zip(Self::STARTS).all(|(step, start)| code[step.bytes.clone()].starts_with(start));
+        Some(Self { len: steps.into_iter().nth(2).filter(|_| is_it)?.instruction.immediate32().into() })
+    }
+}
+
+/// Whether the field at an offset belongs to a direct call or jump.
+pub(crate) fn is_call(code: &[u8], field: usize) -> bool {
+    matches!(code.get(..field), Some([.., 0xe8 | 0xe9]))
+}
+
+/// Turns `lea REGISTER, [rip + field]` into a load from there. Returns whether it was one.
+pub(crate) fn load_instead(code: &mut [u8], field: usize) -> bool {
+    let Some([.., 0x48 | 0x4c, opcode @ 0x8d, _]) = code.get_mut(..field) else { return false };
+    *opcode = 0x8b;
+    true
+}
+
+/// Whether two functions differ at most in addresses. `is_address` says whether a number may be one.
+pub(crate) fn are_alike(old: (&[u8], u64), new: (&[u8], u64), is_address: impl Fn(u64) -> bool) -> bool {
+    let plain = |(code, address): (&[u8], u64)| {
+        let inside = address..address + code.len() as u64;
+        let plain = |mut instruction: Instruction| {
+            if let Some(to) = branch(&instruction) {
+                instruction.set_near_branch64(if inside.contains(&to) { to - address } else { 0 });
+            } else if instruction.is_ip_rel_memory_operand()
+                || is_address(instruction.memory_displacement64())
+            {
+                instruction.set_memory_displacement64(0);
+            }
+            let is_wide = |kind| matches!(kind, OpKind::Immediate32 | OpKind::Immediate32to64);
+            if instruction.op_kinds().any(is_wide) && is_address(instruction.immediate32().into()) {
+                instruction.set_immediate32(0);
+            }
+            instruction
+        };
+        instructions(code, address).map(plain).collect::<Vec<_>>()
+    };
+    plain(old) == plain(new)
+}
+
+/// Where a field of a trampoline leads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Destination {
+    Switch,
+    NewCode,
+    /// An address in the old build.
+    Old(u64),
+}
+
+/// Code that goes to the new function if the switch is on, and else does what the old one's first bytes did.
+///
+/// It changes only the flags, which no Go function gets from its caller.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Trampoline {
+    pub(crate) code: Vec<u8>,
+    /// The offset of each relative field, where it leads, and how many bytes of its instruction follow it.
+    pub(crate) fields: Vec<(usize, Destination, usize)>,
+    /// Where each piece ends, and the offset in the old function whose frame it has.
+    pub(crate) origins: Vec<(u32, u32)>,
+}
+
+impl Trampoline {
+    /// `None` if the first bytes can't run elsewhere.
+    pub(crate) fn of(code: &[u8], address: u64) -> Option<Self> {
+        let mut own = Self::default();
+        own.push(&[0x80, 0x3d], Destination::Switch, &[0], 0);
+        own.push(&[0x0f, 0x85], Destination::NewCode, &[], 0);
+        let mut decoder = Decoder::with_ip(64, code, address, DecoderOptions::NONE);
+        while decoder.position() < JUMP_LEN {
+            let (offset, instruction) = (decoder.position(), decoder.decode());
+            let bytes =
+                code.get(offset..decoder.position()).filter(|_| instruction.code() != Code::INVALID)?;
+            match (instruction.flow_control(), branch(&instruction)) {
+                (FlowControl::Call | FlowControl::IndirectCall, _) => return None,
+                (FlowControl::UnconditionalBranch, Some(to)) => {
+                    own.push(&[0xe9], Destination::Old(to), &[], offset);
+                    return Some(own);
+                }
+                (_, Some(to)) => match bytes {
+                    [short @ 0x70..=0x7f, _] => {
+                        own.push(&[0x0f, short + 0x10], Destination::Old(to), &[], offset);
+                    }
+                    [0x0f, near @ 0x80..=0x8f, ..] => {
+                        own.push(&[0x0f, *near], Destination::Old(to), &[], offset);
+                    }
+                    _ => return None,
+                },
+                _ if instruction.is_ip_rel_memory_operand() => {
+                    let at = decoder.get_constant_offsets(&instruction).displacement_offset();
+                    own.push(
+                        &bytes[..at],
+                        Destination::Old(instruction.ip_rel_memory_address()),
+                        &bytes[at + 4..],
+                        offset,
+                    );
+                }
+                _ => {
+                    own.code.extend(bytes);
+                    own.origins.push((own.code.len() as u32, offset as u32));
+                }
+            }
+            if matches!(instruction.flow_control(), FlowControl::Return | FlowControl::IndirectBranch) {
+                return Some(own);
+            }
+        }
+        own.push(&[0xe9], Destination::Old(decoder.ip()), &[], decoder.position());
+        Some(own)
+    }
+
+    fn push(&mut self, before: &[u8], to: Destination, after: &[u8], origin: usize) {
+        self.fields.push((self.code.len() + before.len(), to, after.len()));
+        self.code.extend([before, &[0; 4], after].concat());
+        self.origins.push((self.code.len() as u32, origin as u32));
+    }
+}
+
+/// The offsets of the instructions that begin inside the jump of a patch.
+pub(crate) fn starts_inside_jump(code: &[u8]) -> impl Iterator<Item = u32> {
+    instructions(code, 0)
+        .skip(1)
+        .map(|instruction| instruction.ip() as u32)
+        .take_while(|offset| *offset < JUMP_LEN as u32)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trampoline_repeats_the_check_of_the_stack_with_a_far_jump() {
+        let trampoline = Trampoline::of(&[0x49, 0x3b, 0x66, 0x10, 0x76, 0x20, 0x55], 0x1000).unwrap();
+        assert_eq!(trampoline.code[13..], [0x49, 0x3b, 0x66, 0x10, 0x0f, 0x86, 0, 0, 0, 0, 0xe9, 0, 0, 0, 0]);
+        assert_eq!(
+            trampoline.fields[2..],
+            [(19, Destination::Old(0x1026), 0), (24, Destination::Old(0x1006), 0)]
+        );
+    }
+
+    #[test]
+    fn a_jump_backwards_is_no_loop_unless_it_comes_again() {
+        assert!(flow(&[0x90, 0xeb, 0x01, 0xc3, 0x90, 0xeb, 0xfc]).loops.is_empty());
+        let endless = flow(&[0x90, 0x90, 0xeb, 0xfd]);
+        assert_eq!((endless.loops.len(), endless.ends, endless.enters_jump), (2, false, true));
+    }
+
+    #[test]
+    fn a_call_can_not_be_moved_and_a_return_ends_the_trampoline() {
+        assert!(Trampoline::of(&[0x55, 0xe8, 0, 0, 0, 0], 0).is_none());
+        assert_eq!(Trampoline::of(&[0x31, 0xc0, 0xc3], 0).unwrap().code[13..], [0x31, 0xc0, 0xc3]);
+    }
+}

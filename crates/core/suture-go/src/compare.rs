@@ -1,0 +1,165 @@
+//! The comparison of two builds: what changed, whether it can go live, and the delta if it can.
+
+mod describe;
+mod foreign;
+mod old_code;
+pub(crate) mod pairs;
+pub(crate) mod start;
+pub(crate) mod types;
+mod variables;
+
+use suture_delta::model::{BuildKind, BuildRef, Range};
+use suture_delta::refusal::{Refusal, RefusalCode};
+use suture_delta::report::Report;
+use suture_diff::classify::classify;
+use suture_diff::{Comparison, Options};
+use suture_elf::Build;
+use suture_elf::runtime::{GoBuildInfo, Runtime};
+
+use crate::emit::{self, Order};
+use crate::link_map::SECTION;
+use crate::program::{Program, refusal};
+use pairs::Pairs;
+
+const RESTART: &str = "restart with the new build";
+
+/// A build, and the file that it was read from.
+#[derive(Debug, Clone, Copy)]
+pub struct GoBuild<'b, 'd> {
+    /// The parsed file.
+    pub build: &'b Build<'d>,
+    /// The content of the file.
+    pub file: &'d [u8],
+}
+
+/// Why no delta can be made for a build that has Go code, even from a complete copy. `subject` names it.
+pub fn obstacle(GoBuild { build, file }: GoBuild<'_, '_>, subject: &str) -> Option<Refusal> {
+    let unsupported =
+        |message: &str| Some(refusal("", RefusalCode::UnsupportedRuntime, message, Runtime::HELP));
+    let info = GoBuildInfo::of_build(build).filter(|_| build.kind() != suture_elf::BuildKind::SharedLibrary);
+    let Some(info) = info else { return unsupported(&Runtime::Go.reason(subject)) };
+    if let Some(why) = info.untested(subject) {
+        return unsupported(&why);
+    }
+    if let Some(flag) =
+        ["-race", "-msan", "-asan", "-cover"].into_iter().find(|flag| info.setting(flag) == Some("true"))
+    {
+        let message = format!("{subject} was built with {flag}, whose data knows nothing of a patch");
+        return Some(refusal("", RefusalCode::InstrumentedBuild, &message, "build it without that flag"));
+    }
+    if info.setting("-buildmode").is_some_and(|mode| !["exe", "pie"].contains(&mode))
+        || info.setting("-linkshared").is_some()
+    {
+        return unsupported(&Runtime::Go.reason(subject));
+    }
+    build_id(file).is_none().then(|| {
+        let message = format!("{subject} has no build-id, so no process can be recognized as running it");
+        refusal("", RefusalCode::NoBuildId, &message, "link it without `-buildid=`")
+    })
+}
+
+fn build_id(file: &[u8]) -> Option<String> {
+    suture_elf::notes::identity(file)?.build_id
+}
+
+/// Compares two builds of one program.
+pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options) -> Comparison {
+    let mut report = Report::default();
+    let delta = match programs(old, new, options) {
+        Ok([before, after]) => changes(&before, &after, options, &mut report),
+        Err(refusal) => Err(vec![*refusal]),
+    };
+    let parts = delta.map_err(|refusals| report.refusals = refusals).ok();
+    (report.verdict, report.reasons) = classify(&report);
+    let builds = || [build_ref(old, &options.names.0), build_ref(new, &options.names.1)];
+    Comparison { delta: parts.map(|parts| parts.into_delta(builds(), report.clone())), report }
+}
+
+fn programs<'b, 'd>(
+    old: GoBuild<'b, 'd>,
+    new: GoBuild<'b, 'd>,
+    options: &Options,
+) -> Result<[Program<'b, 'd>; 2], Box<Refusal>> {
+    const WITH_BUILD: &str =
+        "make the delta with `suture build`; with --keep it also writes two builds for `suture diff`";
+    let whole = |code, message: &str, help| Box::new(refusal("", code, message, help));
+    let sides = [(old, "the old build"), (new, "the new build")];
+    if let Some(found) = sides.iter().find_map(|(build, subject)| obstacle(*build, subject)) {
+        return Err(Box::new(found));
+    }
+    if let Some((_, subject)) = sides.iter().find(|(own, _)| own.build.section(SECTION).is_none()) {
+        let message =
+            format!("{subject} is a Go program without a link map, which Go's linker doesn't write");
+        return Err(whole(RefusalCode::NoRelocations, &message, WITH_BUILD));
+    }
+    let infos = [old, new].map(|own| GoBuildInfo::of_build(own.build).unwrap_or_default());
+    if let Some(what) = infos[0].difference(&infos[1]) {
+        let help = "build both with the toolchain and the settings of the running program";
+        return Err(whole(RefusalCode::UnlikeBuilds, &format!("the builds differ in {what}"), help));
+    }
+    if !options.below.is_empty() {
+        let help = "make one delta with all fixes, and apply it with --replace";
+        return Err(whole(
+            RefusalCode::StackMismatch,
+            "a patch of a Go program can't have a base patch",
+            help,
+        ));
+    }
+    let [before, after] = sides.map(|(own, subject)| {
+        Program::read(own.build).map_err(|error| {
+            whole(RefusalCode::InconsistentBuild, &format!("{subject} can't be read: {error}"), WITH_BUILD)
+        })
+    });
+    Ok([before?, after?])
+}
+
+fn changes(
+    old: &Program<'_, '_>,
+    new: &Program<'_, '_>,
+    options: &Options,
+    report: &mut Report,
+) -> Result<emit::Parts, Vec<Refusal>> {
+    let pairs = Pairs::find(old, new, options);
+    let (types, variables) = (types::compare(&pairs), variables::compare(&pairs, options));
+    let (start, old_code) = (start::compare(&pairs, options), old_code::find(&pairs, options));
+    let mut refusals =
+        [types.refusals, variables.refusals, start.refusals, foreign::compare(old, new)].concat();
+    // Another refusal explains why a function can't be redirected.
+    refusals.extend(old_code.refusals.into_iter().filter(|_| refusals.is_empty()).collect::<Vec<_>>());
+    report.notes = [start.notes, old_code.notes].concat();
+    report.data = variables.changes;
+    let replaced = pairs.replaced();
+    if refusals.is_empty() && replaced.is_empty() && variables.overwritten.is_empty() {
+        let help = "check that the new build has the fixed source, and that the program links the fixed code";
+        refusals.push(refusal("", RefusalCode::NoDifference, "the two builds do the same", help));
+    }
+    let order = Order {
+        pairs: &pairs,
+        replaced: &replaced,
+        overwritten: &variables.overwritten,
+        revived: &types.revived,
+        errors: &start.errors,
+        old_code: &old_code.functions,
+    };
+    let parts = if refusals.is_empty() { emit::emit(order) } else { Err(refusals) };
+    describe::describe(order, parts.as_ref().ok().map(|parts| &parts.carried[..]), options, report);
+    parts
+}
+
+fn build_ref(GoBuild { build, file }: GoBuild<'_, '_>, name: &str) -> BuildRef {
+    let loaded = || build.segments().iter().filter(|segment| segment.kind == object::elf::PT_LOAD.0);
+    let start = loaded().map(|segment| segment.address).min().unwrap_or(0);
+    let build_id = build_id(file).unwrap_or_default();
+    let is_gnu = build.build_id().is_some_and(|id| hex::encode(id) == build_id);
+    let of_go = || build.section(".note.go.buildid").map(|note| note.address);
+    BuildRef {
+        build_id_address: build.build_id_address().filter(|_| is_gnu).or_else(of_go).unwrap_or(start),
+        build_id,
+        name: name.to_owned(),
+        kind: if build.kind() == suture_elf::BuildKind::Pie { BuildKind::Pie } else { BuildKind::Executable },
+        image: Range {
+            start,
+            end: loaded().map(|segment| segment.address + segment.size).max().unwrap_or(0),
+        },
+    }
+}

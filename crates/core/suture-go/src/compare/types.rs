@@ -1,0 +1,227 @@
+//! Checks that new code can use the values, the types and the itabs that the process has.
+
+use std::collections::{BTreeMap, HashSet};
+
+use suture_delta::refusal::{Refusal, RefusalCode};
+
+use super::RESTART;
+use super::pairs::Pairs;
+use crate::bytes::equal_outside;
+use crate::debug::Layout;
+use crate::descriptor::{COUNTS, Descriptor, EQUAL, Method, POINTER};
+use crate::link_map::{Id, Kind, Reference};
+use crate::names;
+use crate::program::{Program, refusal};
+
+#[derive(Default)]
+pub(super) struct Types<'d> {
+    pub(super) refusals: Vec<Refusal>,
+    pub(super) revived: Vec<Revived<'d>>,
+}
+
+/// A method that the linker has left out of an old type, and that new code may call.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Revived<'d> {
+    pub(crate) old_type: Id,
+    pub(crate) old: Method<'d>,
+    pub(crate) new: Method<'d>,
+}
+
+pub(super) fn compare<'d>(pairs: &Pairs<'_, 'd>) -> Types<'d> {
+    let (old, new) = (pairs.old, pairs.new);
+    let mut found = Types { refusals: layouts(old, new), ..Types::default() };
+    // Each type that holds a changed one has changed too.
+    let is_explained = !found.refusals.is_empty();
+    let required = [required(old), required(new)];
+    for (id, symbol) in new.symbols().filter(|(_, symbol)| symbol.kind == Kind::Type) {
+        let Some(namesake) = old.namesake(symbol) else { continue };
+        let (before, after) = (Descriptor::of(old, namesake), Descriptor::of(new, id));
+        if has_same_layout(pairs, &before, &after) {
+            found.methods(pairs, (namesake, &before, &after), &required);
+        } else if !is_explained {
+            let what = if after.required().is_empty() { "its fields or their tags" } else { "its methods" };
+            found.refusals.push(changed(names::of_type(symbol.name), &format!("{what} have changed")));
+        }
+    }
+    found.refusals.extend(renumbered(old, new));
+    found.refusals.extend(constants(old, new));
+    found.refusals.sort_by(|a, b| a.symbol.cmp(&b.symbol));
+    found
+}
+
+fn changed(name: &str, what: &str) -> Refusal {
+    let message = format!("{what}, so new code would misread live values in the process");
+    let help = format!("keep the type as it is, and put new fields into a table beside it, or {RESTART}");
+    refusal(name, RefusalCode::TypeLayoutChanged, &message, &help)
+}
+
+/// The innermost types whose layouts differ. Debug information also has those without a descriptor.
+fn layouts(old: &Program<'_, '_>, new: &Program<'_, '_>) -> Vec<Refusal> {
+    let pair = |(name, after)| {
+        Some((name, (old.facts.layouts.get(name)?, after))).filter(|(_, (before, _))| *before != after)
+    };
+    let all: BTreeMap<&String, (&Layout, &Layout)> = new.facts.layouts.iter().filter_map(pair).collect();
+    let describe = |(name, (before, after)): (&&String, &(&Layout, &Layout))| {
+        let lacking = |own: &Layout, other: &Layout| {
+            let is_there = |name: &String, kind: &String| {
+                other.members.iter().any(|own| (&own.0, &own.2) == (name, kind))
+            };
+            own.members
+                .iter()
+                .find(|(name, _, kind)| !is_there(name, kind))
+                .map(|(name, _, kind)| format!("`{}`", format!("{name} {kind}").trim()))
+        };
+        let holds_changed = || after.members.iter().any(|(_, _, kind)| all.contains_key(kind));
+        let what = match (lacking(after, before), lacking(before, after)) {
+            // The linker makes these for maps and channels.
+            _ if name.contains('<') || name.starts_with("noalg.") => return None,
+            (Some(added), Some(removed)) => format!("it has {added} in place of {removed}"),
+            (Some(added), None) => format!("it has the new field {added}"),
+            (None, Some(removed)) => format!("it has lost the field {removed}"),
+            (None, None) if holds_changed() => return None,
+            (None, None) if after.members.len() == 1 => "it has another underlying type".to_owned(),
+            (None, None) => "its fields have moved".to_owned(),
+        };
+        Some(changed(name, &what))
+    };
+    all.iter().filter_map(describe).collect()
+}
+
+/// Whether two descriptors are equal up to their methods.
+fn has_same_layout(pairs: &Pairs<'_, '_>, before: &Descriptor<'_, '_>, after: &Descriptor<'_, '_>) -> bool {
+    let [(was, old_bytes), (is, new_bytes)] = [before, after].map(|own| {
+        let len = own.uncommon().map_or(own.bytes.len(), |(_, methods)| methods.start);
+        let counts = |reference: &&Reference| {
+            ![EQUAL, POINTER].contains(&(reference.offset as usize)) && (reference.offset as usize) < len
+        };
+        (own.symbol.references.iter().filter(counts).collect::<Vec<_>>(), &own.bytes[..len])
+    });
+    let mut fields: Vec<_> = is.iter().filter_map(|reference| reference.field()).collect();
+    fields.extend([(EQUAL, EQUAL + 8), (POINTER, POINTER + 4)]);
+    fields.extend(after.uncommon().map(|(at, _)| (at + COUNTS.start, at + COUNTS.end)));
+    fields.sort_unstable();
+    (was.len(), old_bytes.len()) == (is.len(), new_bytes.len())
+        && equal_outside(old_bytes, new_bytes, fields.into_iter())
+        && was.iter().zip(&is).all(|(was, is)| {
+            (was.offset, was.addend) == (is.offset, is.addend) && pairs.are_same(was.target, is.target, 0)
+        })
+}
+
+/// The name and the signature of each method that an interface asks for.
+type Required<'d> = HashSet<(&'d [u8], &'d str)>;
+
+fn required<'d>(program: &Program<'_, 'd>) -> Required<'d> {
+    let types = program.symbols().filter(|(_, symbol)| symbol.kind == Kind::Type);
+    let methods = types.flat_map(|(id, _)| Descriptor::of(program, id).required());
+    methods.map(|(name, signature)| (name, program.symbol(signature).name)).collect()
+}
+
+impl<'d> Types<'d> {
+    /// The process keeps its descriptor. So the type must implement the same interfaces as in the new build.
+    fn methods(
+        &mut self,
+        pairs: &Pairs<'_, 'd>,
+        (old_type, before, after): (Id, &Descriptor<'_, 'd>, &Descriptor<'_, 'd>),
+        required: &[Required<'d>; 2],
+    ) {
+        let mut methods = BTreeMap::<(&[u8], usize), [Option<Method<'d>>; 2]>::new();
+        for (side, descriptor) in [before, after].into_iter().enumerate() {
+            // Unexported methods of several packages may share a name.
+            for namesakes in descriptor.methods().chunk_by(|a, b| a.name == b.name) {
+                for (number, method) in namesakes.iter().enumerate() {
+                    methods.entry((method.name, number)).or_default()[side] = Some(*method);
+                }
+            }
+        }
+        for ((name, _), [was, is]) in methods {
+            let signatures = [(pairs.old, was), (pairs.new, is)].map(|(program, method)| {
+                method.and_then(|method| Some(program.symbol(method.signature?).name))
+            });
+            let is_required = signatures
+                .iter()
+                .zip(required)
+                .any(|(own, all)| own.is_some_and(|own| all.contains(&(name, own))));
+            let what = match (was, is, signatures) {
+                (Some(_), Some(_), [Some(before), Some(after)]) if before != after => "has another signature",
+                (Some(old), Some(_), _)
+                    if let Some(why) = old.code[0].and_then(|code| pairs.left_behind(code)?) =>
+                {
+                    why.cause()
+                }
+                (Some(old), Some(new), _) => {
+                    let parts = |method: Method<'_>| [method.signature, method.code[0], method.code[1]];
+                    if parts(old).iter().zip(parts(new)).any(|(was, is)| was.is_none() && is.is_some()) {
+                        self.revived.push(Revived { old_type, old, new });
+                    }
+                    continue;
+                }
+                (None, ..) => "is new",
+                (_, None, _) => "is gone",
+            };
+            if is_required {
+                let name = String::from_utf8_lossy(name);
+                let message = format!(
+                    "its method {name} {what}, and an interface asks for it, but live values keep their methods"
+                );
+                let help = format!(
+                    "keep the methods that interfaces ask for, and give the fix a new type or a function, or {RESTART}"
+                );
+                self.refusals.push(refusal(
+                    names::of_type(after.symbol.name),
+                    RefusalCode::VtableChanged,
+                    &message,
+                    &help,
+                ));
+            }
+        }
+    }
+}
+
+/// A type that is declared in a function is known by a number, which the compiler counts in its package.
+fn renumbered(old: &Program<'_, '_>, new: &Program<'_, '_>) -> Vec<Refusal> {
+    let lost = |own: &Program<'_, '_>, other: &Program<'_, '_>| -> HashSet<String> {
+        let types = own.symbols().map(|(_, symbol)| symbol).filter(|symbol| symbol.kind == Kind::Type);
+        let numbered = types
+            .filter(|symbol| other.namesake(symbol).is_none())
+            .filter_map(|symbol| symbol.name.rsplit_once('·'));
+        numbered
+            .filter(|(_, number)| number.parse::<u32>().is_ok())
+            .map(|(name, _)| names::of_type(name).to_owned())
+            .collect()
+    };
+    let message =
+        "it is declared in a function, and has got another number, so live values would have another type";
+    let help = "declare new types outside of functions, and remove none from a function";
+    let (before, after) = (lost(old, new), lost(new, old));
+    let both = before.intersection(&after).filter(|name| !name.starts_with(['*', '[']));
+    both.map(|name| refusal(name, RefusalCode::TypeIdentityChanged, message, help)).collect()
+}
+
+/// Constants of a package's own type that have passed a value on to another, as after an insertion under `iota`.
+fn constants(old: &Program<'_, '_>, new: &Program<'_, '_>) -> Vec<Refusal> {
+    let package = |name: &'_ str| name.rsplit_once('.').map(|(package, _)| package.to_owned());
+    let has = |program: &Program<'_, '_>, constant: &(String, i64)| {
+        program.facts.constants.values().any(|own| own == constant)
+    };
+    let mut found = BTreeMap::new();
+    for (name, after) in &new.facts.constants {
+        let Some(before) = old.facts.constants.get(name).filter(|before| before.1 != after.1) else {
+            continue;
+        };
+        if package(&after.0) == package(name) && (has(old, after) || has(new, before)) {
+            found.entry(&after.0).and_modify(|first: &mut &String| *first = name.min(first)).or_insert(name);
+        }
+    }
+    let refused = |(kind, name): (&String, &String)| {
+        let message = format!(
+            "{name} has another value, so what the process has stored has another meaning for new code"
+        );
+        refusal(
+            kind,
+            RefusalCode::TypeLayoutChanged,
+            &message,
+            &format!("give new constants values that were free, or {RESTART}"),
+        )
+    };
+    found.into_iter().map(refused).collect()
+}

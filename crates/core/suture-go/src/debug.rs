@@ -1,0 +1,242 @@
+//! What a build's debug information says: layouts, signatures and constants.
+
+use std::collections::HashMap;
+
+use gimli::{AttributeValue, DwTag, EndianSlice, LittleEndian, SectionId};
+use suture_elf::Build;
+
+use crate::error::GoError;
+
+type Slice<'s> = EndianSlice<'s, LittleEndian>;
+/// The offset of an entry in `.debug_info`.
+type Entry = usize;
+
+/// A struct, or another name for a type.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Layout {
+    pub(crate) size: u64,
+    /// Name, offset and type of each member. A type that is no struct has one member, with its kind as the offset.
+    pub(crate) members: Vec<(String, u64, String)>,
+}
+
+/// A parameter or a result.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Parameter<'f> {
+    pub(crate) name: &'f str,
+    pub(crate) kind: &'f str,
+    pub(crate) is_result: bool,
+}
+
+/// The facts of one build.
+#[derive(Debug, Default)]
+pub(crate) struct Facts {
+    pub(crate) layouts: HashMap<String, Layout>,
+    /// The type and the value of each integer constant.
+    pub(crate) constants: HashMap<String, (String, i64)>,
+    /// The type of each variable.
+    pub(crate) variables: HashMap<String, String>,
+    type_names: HashMap<Entry, String>,
+    parameters: HashMap<Entry, Attributes>,
+    /// The parameters of the function at each address.
+    functions: HashMap<u64, Vec<Entry>>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Attributes {
+    name: String,
+    kind: Option<Entry>,
+    origin: Option<Entry>,
+    address: Option<u64>,
+    /// A size, an offset or a value.
+    number: i64,
+    /// Such as an integer or a float of some size.
+    go_kind: u64,
+    is_result: bool,
+}
+
+/// Entries whose types have no names yet.
+#[derive(Default)]
+struct Pending {
+    layouts: Vec<(Attributes, Vec<Attributes>)>,
+    constants: Vec<Attributes>,
+    variables: Vec<Attributes>,
+}
+
+impl Facts {
+    pub(crate) fn read(build: &Build<'_>) -> Result<Self, GoError> {
+        let load = |id: SectionId| match id {
+            SectionId::DebugAbbrev | SectionId::DebugAddr | SectionId::DebugInfo | SectionId::DebugStr => {
+                build.section_data(id.name())
+            }
+            _ => Ok((&[][..]).into()),
+        };
+        let damaged =
+            |why: &dyn std::fmt::Display| GoError::Damaged(format!("its debug information ({why})"));
+        let sections = gimli::DwarfSections::load(load).map_err(|error| damaged(&error))?;
+        let dwarf = sections.borrow(|section| Slice::new(section, LittleEndian));
+        let (mut facts, mut pending) = (Self::default(), Pending::default());
+        let mut units = dwarf.units();
+        while let Some(header) = units.next().map_err(|error| damaged(&error))? {
+            facts.read_unit(&dwarf, &header, &mut pending).map_err(|error| damaged(&error))?;
+        }
+        for (own, members) in pending.layouts {
+            let member = |member: Attributes| {
+                let kind = facts.type_name(member.kind).to_owned();
+                (member.name, member.number as u64, kind)
+            };
+            let layout =
+                Layout { size: own.number as u64, members: members.into_iter().map(member).collect() };
+            // Each struct has a second entry, which only gives it its name.
+            if !matches!(&layout.members[..], [(name, _, kind)] if name.is_empty() && *kind == own.name) {
+                facts.layouts.insert(own.name, layout);
+            }
+        }
+        for constant in pending.constants {
+            let kind = facts.type_name(constant.kind).to_owned();
+            facts.constants.insert(constant.name, (kind, constant.number));
+        }
+        for variable in pending.variables {
+            let kind = facts.type_name(variable.kind).to_owned();
+            facts.variables.insert(variable.name, kind);
+        }
+        Ok(facts)
+    }
+
+    fn read_unit(
+        &mut self,
+        dwarf: &gimli::Dwarf<Slice<'_>>,
+        header: &gimli::UnitHeader<Slice<'_>>,
+        pending: &mut Pending,
+    ) -> gimli::Result<()> {
+        let abbreviations = dwarf.abbreviations(header)?;
+        let mut entries = header.entries_raw(&abbreviations, None)?;
+        let base = header.debug_info_offset().map_or(0, |offset| offset.0);
+        let (mut outer, mut function) = (gimli::DW_TAG_null, None);
+        let mut addresses = gimli::DebugAddrBase(0);
+        while !entries.is_empty() {
+            let (depth, entry) = (entries.next_depth(), base + entries.next_offset().0);
+            let Some(abbreviation) = entries.read_abbreviation()? else { continue };
+            let tag = abbreviation.tag();
+            outer = if depth == 1 { tag } else { outer };
+            if !is_wanted(depth, tag, outer) {
+                entries.skip_attributes(abbreviation.attributes())?;
+                continue;
+            }
+            let mut own = Attributes::default();
+            for specification in abbreviation.attributes() {
+                let attribute = entries.read_attribute(*specification)?;
+                match (attribute.name(), attribute.value()) {
+                    // C has names and types of its own.
+                    (gimli::DW_AT_language, AttributeValue::Language(language))
+                        if language != gimli::DW_LANG_Go =>
+                    {
+                        return Ok(());
+                    }
+                    (_, AttributeValue::DebugAddrBase(base)) => addresses = base,
+                    (gimli::DW_AT_name, AttributeValue::String(name)) => {
+                        own.name = name.to_string_lossy().into();
+                    }
+                    (gimli::DW_AT_type, AttributeValue::DebugInfoRef(to)) => own.kind = Some(to.0),
+                    (gimli::DW_AT_abstract_origin, AttributeValue::DebugInfoRef(to)) => {
+                        own.origin = Some(to.0);
+                    }
+                    (gimli::DW_AT_low_pc, AttributeValue::Addr(address)) => own.address = Some(address),
+                    (gimli::DW_AT_low_pc, AttributeValue::DebugAddrIndex(index)) => {
+                        own.address = Some(dwarf.debug_addr.get_address(8, addresses, index)?);
+                    }
+                    (GO_KIND, value) if tag == gimli::DW_TAG_base_type => {
+                        own.go_kind = value.udata_value().unwrap_or(0);
+                    }
+                    (gimli::DW_AT_variable_parameter, AttributeValue::Flag(flag)) => own.is_result = flag,
+                    (
+                        gimli::DW_AT_byte_size | gimli::DW_AT_data_member_location | gimli::DW_AT_const_value,
+                        value,
+                    ) => {
+                        let unsigned = value.udata_value().map(u64::cast_signed);
+                        own.number = unsigned.or_else(|| value.sdata_value()).unwrap_or(0);
+                    }
+                    _ => {}
+                }
+            }
+            match tag {
+                gimli::DW_TAG_compile_unit => {}
+                gimli::DW_TAG_variable => pending.variables.push(own),
+                gimli::DW_TAG_subprogram => function = own.address,
+                gimli::DW_TAG_formal_parameter => {
+                    if let Some(address) = function {
+                        self.functions.entry(address).or_default().push(entry);
+                    }
+                    self.parameters.insert(entry, own);
+                }
+                gimli::DW_TAG_member => {
+                    if let Some((_, members)) = pending.layouts.last_mut() {
+                        members.push(own);
+                    }
+                }
+                gimli::DW_TAG_constant => pending.constants.push(own),
+                _ => {
+                    self.type_names.insert(entry, own.name.clone());
+                    let underlying = Attributes {
+                        kind: own.kind,
+                        number: own.go_kind.cast_signed(),
+                        ..Attributes::default()
+                    };
+                    match (depth, tag) {
+                        (1, gimli::DW_TAG_structure_type) => pending.layouts.push((own, Vec::new())),
+                        (1, _) if tag != gimli::DW_TAG_subroutine_type => {
+                            pending.layouts.push((own, vec![underlying]));
+                        }
+                        _ => {}
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn type_name(&self, entry: Option<Entry>) -> &str {
+        entry.and_then(|entry| self.type_names.get(&entry)).map_or("", String::as_str)
+    }
+
+    /// The parameters and results of the function at an address. Assembly has none.
+    pub(crate) fn signature(&self, address: u64) -> Vec<Parameter<'_>> {
+        let parameter = |entry: &Entry| {
+            let own = self.parameters.get(entry)?;
+            let own = own.origin.map_or(Some(own), |origin| self.parameters.get(&origin))?;
+            Some(Parameter { name: &own.name, kind: self.type_name(own.kind), is_result: own.is_result })
+        };
+        let mut all = Vec::new();
+        // In a function with `defer`, the compiler lists unnamed results twice.
+        for parameter in self.functions.get(&address).into_iter().flatten().filter_map(parameter) {
+            all.extend((parameter.name == "_" || !all.contains(&parameter)).then_some(parameter));
+        }
+        all
+    }
+
+    /// A struct of the runtime.
+    pub(crate) fn layout(&self, name: &str) -> Result<&Layout, GoError> {
+        let name = format!("runtime.{name}");
+        self.layouts.get(&name).filter(|layout| layout.size <= LAYOUT_LEN_MAX).ok_or(GoError::NoLayout(name))
+    }
+
+    /// The offset of a member of a struct of the runtime. Versions of Go spell some of them in other cases.
+    pub(crate) fn offset(&self, name: &str, member: &str) -> Result<u64, GoError> {
+        let layout = self.layout(name)?;
+        let found = layout.members.iter().find(|(own, ..)| own.eq_ignore_ascii_case(member));
+        let offset = found.map(|(_, offset, _)| *offset).filter(|offset| *offset < layout.size);
+        offset.ok_or_else(|| GoError::NoLayout(format!("runtime.{name}.{member}")))
+    }
+}
+
+const GO_KIND: gimli::DwAt = gimli::DwAt(0x2900);
+/// The largest struct of the runtime, `mheap`, is much smaller.
+const LAYOUT_LEN_MAX: u64 = 1 << 24;
+
+fn is_wanted(depth: isize, tag: DwTag, outer: DwTag) -> bool {
+    match (depth, tag) {
+        (0 | 1, _) | (2, gimli::DW_TAG_typedef) => true,
+        (2, gimli::DW_TAG_member) => outer == gimli::DW_TAG_structure_type,
+        (2, gimli::DW_TAG_formal_parameter) => outer == gimli::DW_TAG_subprogram,
+        _ => false,
+    }
+}

@@ -1,0 +1,416 @@
+//! Makes the delta: the changed functions, all that they need and the process lacks, and a module that describes both.
+//!
+//! The runtime counts offsets of types and code from the start of a module's types and code. The patch's module
+//! shares both starts with the old build, so that old and new types can name each other.
+
+mod object;
+mod runtime;
+mod tables;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use suture_delta::Delta;
+use suture_delta::go::{GoModule, Itab, Method, OldCode};
+use suture_delta::model::{
+    self, BuildRef, Hooks, JUMP_LEN, Meta, Overwrite, Range, RelocationKind, Site, Target,
+};
+use suture_delta::refusal::{Refusal, RefusalCode};
+use suture_delta::report::Report;
+
+use crate::arch::{self, Destination};
+use crate::compare::pairs::Pairs;
+use crate::compare::start::NewError;
+use crate::compare::types::Revived;
+use crate::descriptor::{Descriptor, ITAB_METHODS};
+use crate::error::GoError;
+use crate::link_map::{Form, Id, Kind, Reference};
+use crate::module::{UNSAFE, UNSAFE_POINTS};
+use crate::program::{Program, refusal};
+use object::{Object, Part};
+use tables::Tables;
+
+/// What the comparison has found.
+#[derive(Clone, Copy)]
+pub(crate) struct Order<'o, 'd> {
+    pub(crate) pairs: &'o Pairs<'o, 'd>,
+    pub(crate) replaced: &'o [(Id, Id, bool)],
+    pub(crate) overwritten: &'o [(Id, Id)],
+    pub(crate) revived: &'o [Revived<'d>],
+    pub(crate) errors: &'o [NewError],
+    pub(crate) old_code: &'o [(Id, OldCode)],
+}
+
+/// A delta without its builds and its report.
+pub(crate) struct Parts {
+    object: Object,
+    sites: Vec<Site>,
+    overwrites: Vec<Overwrite>,
+    module: GoModule<Target>,
+    /// The symbols of the new build that it has.
+    pub(crate) carried: Vec<Id>,
+}
+
+impl Parts {
+    pub(crate) fn into_delta(self, [old, new]: [BuildRef; 2], report: Report) -> Delta {
+        let meta = Meta {
+            schema: model::SCHEMA_GO,
+            tool: format!("suture {}", env!("CARGO_PKG_VERSION")),
+            old,
+            new,
+            on: Vec::new(),
+            sites: self.sites,
+            overwrites: self.overwrites,
+            hooks: Hooks::default(),
+            register_frames: None,
+            exports: Vec::new(),
+            go: Some(Box::new(self.module)),
+            report,
+        };
+        self.object.into_delta(meta)
+    }
+}
+
+struct Emitter<'o, 'd> {
+    order: Order<'o, 'd>,
+    old: &'o Program<'o, 'd>,
+    new: &'o Program<'o, 'd>,
+    object: Object,
+    /// The symbol of the delta for each carried one.
+    placed: HashMap<Id, u32>,
+    /// The new itabs that the runtime may have made already, each with the words that hold its address.
+    shared: BTreeMap<Id, Vec<u32>>,
+    slots: HashMap<Id, u32>,
+}
+
+pub(crate) fn emit(order: Order<'_, '_>) -> Result<Parts, Vec<Refusal>> {
+    let carried = needed(order)?;
+    let (old, new) = (order.pairs.old, order.pairs.new);
+    let is_shared = |id: &&Id| {
+        let symbol = new.symbol(**id);
+        symbol.kind == Kind::Itab
+            && symbol.references.iter().take(2).all(|own| order.pairs.old_of(own.target).is_some())
+    };
+    let shared = carried.iter().filter(is_shared).map(|id| (*id, Vec::new())).collect();
+    let emitter = Emitter {
+        order,
+        old,
+        new,
+        object: Object::new(),
+        placed: HashMap::new(),
+        shared,
+        slots: HashMap::new(),
+    };
+    emitter.emit(carried).map_err(|error| {
+        let message = format!("the builds can't be linked into a delta: {error}");
+        vec![refusal(
+            "",
+            RefusalCode::InconsistentBuild,
+            &message,
+            "make both builds again with `suture build`",
+        )]
+    })
+}
+
+/// Whether a reference must lead into the delta, even if the process has an equal target.
+fn is_own(new: &Program<'_, '_>, owner: Id, reference: &Reference, replaced: &BTreeSet<Id>) -> bool {
+    matches!(reference.form, Form::FunctionData | Form::FromConstants)
+        || new.is_inside_function(new.symbol(owner), reference) && replaced.contains(&reference.target)
+}
+
+/// The symbols of the new build that the delta has to carry, in the order of their addresses.
+fn needed(order: Order<'_, '_>) -> Result<Vec<Id>, Vec<Refusal>> {
+    let (pairs, new) = (order.pairs, order.pairs.new);
+    let replaced: BTreeSet<Id> = order.replaced.iter().map(|(_, after, _)| *after).collect();
+    let methods = order.revived.iter().flat_map(|own| [own.new.signature, own.new.code[0], own.new.code[1]]);
+    let mut open: Vec<Id> =
+        methods.flatten().filter(|id| pairs.old_of(*id).is_none()).chain(replaced.iter().copied()).collect();
+    let (mut all, mut refusals) = (BTreeSet::new(), Vec::new());
+    while let Some(id) = open.pop() {
+        if !all.insert(id) {
+            continue;
+        }
+        let values = order
+            .errors
+            .iter()
+            .filter(|error| error.variable == id)
+            .flat_map(|error| [error.itab, error.text]);
+        open.extend(values.filter(|id| pairs.old_of(*id).is_none()));
+        for reference in &new.symbol(id).references {
+            let (target, former) = (new.symbol(reference.target), pairs.old_of(reference.target));
+            if target.kind == Kind::Foreign && former.is_none_or(|own| pairs.old.symbol(own).address == 0) {
+                let message = format!(
+                    "it refers to {}, which belongs to C and has no place in the old build",
+                    target.name
+                );
+                refusals.push(new.refusal(
+                    id,
+                    RefusalCode::UnresolvedReference,
+                    &message,
+                    "restart with the new build",
+                ));
+            } else if former.is_none() || is_own(new, id, reference, &replaced) {
+                open.push(reference.target);
+            }
+        }
+    }
+    let mut all: Vec<Id> = all.into_iter().collect();
+    all.sort_by_key(|id| new.symbol(*id).address);
+    if refusals.is_empty() { Ok(all) } else { Err(refusals) }
+}
+
+impl Emitter<'_, '_> {
+    fn emit(mut self, carried: Vec<Id>) -> Result<Parts, GoError> {
+        let (old, new) = (self.old, self.new);
+        // Reflection searches these by name, and Go 1.27 wants them one after the other.
+        let mut listed: Vec<Id> = carried.iter().copied().filter(|id| new.symbol(*id).is_listed).collect();
+        listed.sort_by_key(|id| Descriptor::of(new, *id).text());
+        let mut pointers = Vec::new();
+        for id in listed.iter().chain(carried.iter().filter(|id| !new.symbol(**id).is_listed)) {
+            self.place(*id, &mut pointers)?;
+        }
+        let replaced = self.order.replaced.iter().map(|(_, after, _)| *after).collect();
+        let mut tables = Tables::new(new.module.layout);
+        for id in &carried {
+            self.relocate(*id, &replaced);
+            if new.symbol(*id).kind == Kind::Function {
+                tables.add_function(&mut self.object, new, *id, &self.placed)?;
+            }
+        }
+        self.set_errors();
+        let sites =
+            self.order.replaced.iter().map(|(before, after, _)| self.site(*before, *after, &mut tables));
+        let sites = sites.collect::<Result<_, _>>()?;
+        let listed: Vec<u32> = listed.iter().map(|id| self.placed[id]).collect();
+        let tables = tables.finish(&mut self.object, old.module.text);
+        let described = runtime::describe(&mut self.object, old, &tables, &pointers, &listed)?;
+        let is_itab = |id: &&Id| new.symbol(**id).kind == Kind::Itab;
+        let itab = |id: &Id| Itab {
+            place: Target::Symbol(self.placed[id]),
+            uses: self.shared.get(id).into_iter().flatten().map(|word| Target::Symbol(*word)).collect(),
+        };
+        let itabs: Vec<_> = carried.iter().filter(is_itab).map(itab).collect();
+        let module = GoModule {
+            runtime: runtime::of(old)?,
+            descriptor: Target::Symbol(described.descriptor),
+            types_end: Target::Symbol(described.types_end),
+            module_list: described
+                .is_listed
+                .then(|| self.object.room("list of modules", suture_delta::go::MODULE_LIST_LEN)),
+            itab_table: (!itabs.is_empty())
+                .then(|| self.object.room("table of itabs", suture_delta::go::ITAB_TABLE_LEN)),
+            itabs,
+            methods: self.order.revived.iter().map(|revived| self.method(revived)).collect(),
+            filled: self.filled(),
+            is_preemptible: self.order.replaced.iter().any(|(before, ..)| is_preemptible(old, *before)),
+            old_code: self.order.old_code.iter().map(|(_, code)| code.clone()).collect(),
+        };
+        let overwrites = self.order.overwritten.iter().map(|(before, after)| {
+            let (symbol, size) = (new.symbol(*after), new.symbol(*after).size.into());
+            let content = self.object.template(symbol.name, new.bytes(symbol), size);
+            Overwrite {
+                name: symbol.name.to_owned(),
+                address: old.symbol(*before).address,
+                content,
+                size,
+                writable: true,
+                expected: None,
+            }
+        });
+        let overwrites = overwrites.collect();
+        Ok(Parts { object: self.object, sites, overwrites, module, carried })
+    }
+
+    /// Copies a symbol. `pointers` says for each word of the scanned variables whether it is one.
+    fn place(&mut self, id: Id, pointers: &mut Vec<bool>) -> Result<(), GoError> {
+        let (new, symbol) = (self.new, self.new.symbol(id));
+        let (bytes, size) = (new.bytes(symbol), u64::from(symbol.size));
+        let part = match symbol.kind {
+            Kind::Function => Part::Text,
+            Kind::Variable if new.module.is_scanned(symbol.address) && size > 0 => Part::Scanned,
+            Kind::Variable if bytes.is_empty() => Part::Zeros,
+            Kind::Variable => Part::Unscanned,
+            // The patcher writes to it.
+            _ if symbol.references.iter().any(|reference| self.shared.contains_key(&reference.target)) => {
+                Part::Unscanned
+            }
+            _ => Part::Constants,
+        };
+        let align = if symbol.kind == Kind::Type {
+            8
+        } else {
+            1 << symbol.address.trailing_zeros().min(object::ALIGN.ilog2())
+        };
+        let placed = self.object.add(part, symbol.name, bytes, size, align);
+        if part == Part::Scanned {
+            pointers.resize(self.object.offset(placed) as usize / 8, false);
+            pointers.extend(
+                new.module
+                    .pointers(new.build, symbol.address, size)
+                    .ok_or_else(|| GoError::damaged("its GC program"))?,
+            );
+        }
+        self.placed.insert(id, placed);
+        Ok(())
+    }
+
+    /// Where new code finds a symbol of the new build. A replaced function is called at its old entry, which follows the switch.
+    fn target(&mut self, id: Id) -> Target {
+        match self.order.pairs.old_of(id).map(|own| self.old.symbol(own)) {
+            Some(symbol) => self.object.outside(symbol.name, symbol.address),
+            None => Target::Symbol(self.placed[&id]),
+        }
+    }
+
+    fn relocate(&mut self, id: Id, replaced: &BTreeSet<Id>) {
+        let (new, module, owner) = (self.new, &self.old.module, self.placed[&id]);
+        for reference in &new.symbol(id).references {
+            let offset = u64::from(reference.offset);
+            let (kind, addend) = match reference.form {
+                Form::FunctionData => continue,
+                Form::Address => (RelocationKind::Abs64, 0),
+                Form::Address32 => (RelocationKind::Abs32Signed, 0),
+                Form::Relative => (RelocationKind::Pc32, 4),
+                Form::FromText => (RelocationKind::Module32, module.text),
+                Form::FromTypes | Form::FromConstants => (RelocationKind::Module32, module.types.start),
+            };
+            let mut target = if is_own(new, id, reference, replaced) {
+                Target::Symbol(self.placed[&reference.target])
+            } else {
+                self.target(reference.target)
+            };
+            // Interfaces are compared by the addresses of their itabs. To read from an itab, the copy is as good.
+            if self.shared.contains_key(&reference.target) && reference.addend == 0 {
+                if reference.form == Form::Address {
+                    let word = self.object.label("address of an itab", owner, offset, 8);
+                    self.shared.entry(reference.target).or_default().push(word);
+                } else if arch::load_instead(self.object.bytes_mut(owner), reference.offset as usize) {
+                    target = Target::Symbol(self.slot(reference.target));
+                }
+            }
+            self.object.relocate(owner, offset, kind, target, reference.addend.wrapping_sub_unsigned(addend));
+        }
+    }
+
+    fn slot(&mut self, itab: Id) -> u32 {
+        *self.slots.entry(itab).or_insert_with(|| {
+            let slot = self.object.add(
+                Part::Unscanned,
+                &format!("address of {}", self.new.symbol(itab).name),
+                &[],
+                8,
+                8,
+            );
+            self.object.relocate(slot, 0, RelocationKind::Abs64, Target::Symbol(self.placed[&itab]), 0);
+            self.shared.entry(itab).or_default().push(slot);
+            slot
+        })
+    }
+
+    /// Gives new errors the values that the initialiser would have given them.
+    fn set_errors(&mut self) {
+        for error in self.order.errors {
+            let Some(variable) = self.placed.get(&error.variable).copied() else { continue };
+            let content = [[0; 8], error.len.to_le_bytes()].concat();
+            let value = self.object.add(
+                Part::Unscanned,
+                &format!("value of {}", self.new.symbol(error.variable).name),
+                &content,
+                16,
+                8,
+            );
+            let [itab, text] = [error.itab, error.text].map(|id| self.target(id));
+            for (owner, offset, target) in
+                [(value, 0, text), (variable, 0, itab), (variable, 8, Target::Symbol(value))]
+            {
+                self.object.relocate(owner, offset, RelocationKind::Abs64, target, 0);
+            }
+            if let Some(uses) = self.shared.get_mut(&error.itab) {
+                uses.push(self.object.label("address of an itab", variable, 0, 8));
+            }
+        }
+    }
+
+    fn site(&mut self, before: Id, after: Id, tables: &mut Tables) -> Result<Site, GoError> {
+        let (symbol, code) = (self.old.symbol(before), self.placed[&after]);
+        let damaged = || GoError::damaged(symbol.name);
+        let trampoline = self.order.pairs.trampoline(before).ok_or_else(damaged)?;
+        let name = format!("suture.trampoline.{}", symbol.name);
+        let stub = self.object.add(Part::Text, &name, &trampoline.code, trampoline.code.len() as u64, 16);
+        for (offset, destination, behind) in &trampoline.fields {
+            let (target, distance) = match *destination {
+                Destination::Switch => (self.object.switch(), 0),
+                Destination::NewCode => (Target::Symbol(code), 0),
+                Destination::Old(address) => {
+                    (self.object.outside(symbol.name, symbol.address), address.wrapping_sub(symbol.address))
+                }
+            };
+            let addend = distance.cast_signed().wrapping_sub(4 + *behind as i64);
+            self.object.relocate(stub, *offset as u64, RelocationKind::Pc32, target, addend);
+        }
+        tables.add_trampoline(
+            &self.object,
+            stub,
+            symbol.name,
+            &self.old.function(before).ok_or_else(damaged)?,
+            &trampoline,
+        );
+        let len = u64::from(symbol.size).max(JUMP_LEN as u64);
+        Ok(Site {
+            name: symbol.name.to_owned(),
+            symbol: symbol.name.to_owned(),
+            address: symbol.address,
+            jump_address: symbol.address,
+            expected: hex::encode(self.old.build.read(symbol.address, JUMP_LEN as u64).ok_or_else(damaged)?),
+            ranges: vec![Range { start: symbol.address, end: symbol.address + len }],
+            below: Vec::new(),
+            code,
+            entered: None,
+            stub,
+        })
+    }
+
+    fn method(&mut self, Revived { old_type, old, new }: &Revived<'_>) -> Method<Target> {
+        let of_type = self.old.symbol(*old_type).address;
+        let [signature, through_interface, through_reflection] =
+            [new.signature, new.code[0], new.code[1]].map(|part| part.map(|id| self.target(id)));
+        let name = String::from_utf8_lossy(old.name).into_owned();
+        Method {
+            of_type,
+            record: of_type + old.offset as u64,
+            name,
+            signature,
+            through_interface,
+            through_reflection,
+        }
+    }
+
+    /// The constants of the old build that revived methods are written to.
+    fn filled(&self) -> Vec<Range> {
+        let old = self.old;
+        let mut filled = BTreeSet::new();
+        for revived in self.order.revived {
+            let start = old.symbol(revived.old_type).address + revived.old.offset as u64;
+            filled.insert(Range { start: start + 4, end: start + 16 });
+            for itab in old
+                .users(revived.old_type)
+                .iter()
+                .map(|user| old.symbol(*user))
+                .filter(|user| user.kind == Kind::Itab)
+            {
+                let Some(interface) = itab.reference_at(0) else { continue };
+                let required = Descriptor::of(old, interface.target).required();
+                let index = required.iter().position(|(name, _)| *name == revived.old.name);
+                let start = index.map(|index| itab.address + (ITAB_METHODS + 8 * index) as u64);
+                filled.extend(start.map(|start| Range { start, end: start + 8 }));
+            }
+        }
+        filled.into_iter().collect()
+    }
+}
+
+/// Whether a signal can have preempted a goroutine inside the bytes that become the jump.
+fn is_preemptible(old: &Program<'_, '_>, id: Id) -> bool {
+    let points = old.function(id).map(|function| function.numbered_table(UNSAFE_POINTS));
+    arch::starts_inside_jump(old.bytes(old.symbol(id)))
+        .any(|offset| points.is_none_or(|points| points.value(offset) != UNSAFE))
+}

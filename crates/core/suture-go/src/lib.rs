@@ -1,0 +1,29 @@
+//! Compares two builds of a Go program, and makes the delta.
+//!
+//! ```text
+//!  package archives ─┐
+//!                    ├─► link map ─► program ─┐                ┌─► report, refusals
+//!  linked build ─────┘        (twice)         ├─► compare ─────┤
+//!                             debug facts ────┘                └─► emit ─► delta with Go's tables
+//! ```
+//!
+//! Go's linker keeps no relocations, and no symbols for strings, types and temporaries. The
+//! [link map](link_map) has both, so nothing is recognized by its look.
+//!
+//! Pure: bytes and values in, values out.
+#![forbid(unsafe_code)]
+
+mod arch;
+mod bytes;
+mod compare;
+mod debug;
+mod descriptor;
+mod emit;
+mod error;
+pub mod link_map;
+mod module;
+mod names;
+mod program;
+
+pub use compare::{GoBuild, compare, obstacle};
+pub use error::GoError;

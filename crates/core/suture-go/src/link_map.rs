@@ -1,0 +1,187 @@
+//! The link map of a build: each symbol that Go's linker has placed, with its references.
+//!
+//! It is to Go what `--emit-relocs` is to C. [`add`] makes it from the packages that a build was
+//! linked from, and appends it as the section `.suture.go`, which is not loaded.
+
+mod archive;
+mod section;
+mod trace;
+
+use suture_elf::Build;
+
+use crate::bytes::Reader;
+use crate::debug::Facts;
+use crate::error::GoError;
+use crate::module::Module;
+
+/// The name of the section.
+pub const SECTION: &str = ".suture.go";
+const MAGIC: &[u8] = b"suture-go 1\n";
+
+/// The index of a symbol in its map.
+pub(crate) type Id = u32;
+
+/// All symbols of a build.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct LinkMap<'d> {
+    /// SHA-256 of the objects that a C compiler has made for its packages.
+    pub(crate) foreign_digest: [u8; 32],
+    pub(crate) symbols: Vec<Symbol<'d>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Symbol<'d> {
+    pub(crate) name: &'d str,
+    pub(crate) address: u64,
+    pub(crate) size: u32,
+    pub(crate) kind: Kind,
+    /// Whether its name means the same in another build. Otherwise only its content and its users tell what it is.
+    pub(crate) is_named: bool,
+    /// Whether it is a function with the calling convention of assembly. Another may have the same name.
+    pub(crate) is_abi0: bool,
+    /// Whether it is a type that reflection looks up before it makes an equal one.
+    pub(crate) is_listed: bool,
+    /// Ascending by offset, followed by a function's data.
+    pub(crate) references: Vec<Reference>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Kind {
+    Function,
+    Variable,
+    Constant,
+    Type,
+    /// The methods of one type for one interface.
+    Itab,
+    /// What C or the linker has made. Only its name and place are known.
+    Foreign,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Reference {
+    pub(crate) offset: u32,
+    pub(crate) form: Form,
+    pub(crate) target: Id,
+    pub(crate) addend: i64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Form {
+    Address,
+    Address32,
+    /// From the end of the field.
+    Relative,
+    /// From the start of the module's code, types or constants.
+    FromText,
+    FromTypes,
+    FromConstants,
+    /// No field: `offset` is the index of one of a function's data, such as a stack map.
+    FunctionData,
+}
+
+const KINDS: [Kind; 6] =
+    [Kind::Function, Kind::Variable, Kind::Constant, Kind::Type, Kind::Itab, Kind::Foreign];
+const FORMS: [Form; 7] = [
+    Form::Address,
+    Form::Address32,
+    Form::Relative,
+    Form::FromText,
+    Form::FromTypes,
+    Form::FromConstants,
+    Form::FunctionData,
+];
+
+impl Reference {
+    /// Where its field begins and ends.
+    pub(crate) fn field(&self) -> Option<(usize, usize)> {
+        let len = match self.form {
+            Form::FunctionData => return None,
+            Form::Address => 8,
+            _ => 4,
+        };
+        Some((self.offset as usize, self.offset as usize + len))
+    }
+}
+
+impl Symbol<'_> {
+    /// The reference in the field at an offset.
+    pub(crate) fn reference_at(&self, offset: usize) -> Option<&Reference> {
+        let at = self.references.partition_point(|own| own.field().is_some_and(|(start, _)| start < offset));
+        self.references.get(at).filter(|own| own.field().is_some_and(|(start, _)| start == offset))
+    }
+}
+
+/// The archive of one package, as the linker has got it.
+#[derive(Debug, Clone, Copy)]
+pub struct Package<'d> {
+    /// Its import path.
+    pub path: &'d str,
+    /// The content of the file.
+    pub archive: &'d [u8],
+}
+
+/// Returns the build `file` with its link map. If it was linked with `-s` or `-w`, `whole` is a link without them.
+pub fn add(file: &[u8], whole: Option<&[u8]>, packages: &[Package<'_>]) -> Result<Vec<u8>, GoError> {
+    let damaged = || GoError::damaged("the file");
+    let lacking = |whole| section::lacking(&Build::parse(file).ok()?, whole);
+    let lacking = whole.map_or(Some(Vec::new()), lacking).ok_or_else(damaged)?;
+    let file = section::append(file, lacking).ok_or_else(damaged)?;
+    let build = Build::parse(&file).map_err(|_| damaged())?;
+    let module = Module::read(&build, &Facts::read(&build)?)?;
+    let map = trace::trace(&build, &module, &archive::Objects::read(packages)?)?;
+    section::append(&file, vec![section::Added::new(SECTION, map.encode())]).ok_or_else(damaged)
+}
+
+impl<'d> LinkMap<'d> {
+    fn encode(&self) -> Vec<u8> {
+        let mut bytes = [MAGIC, &self.foreign_digest].concat();
+        for symbol in &self.symbols {
+            let flags =
+                u8::from(symbol.is_named) | u8::from(symbol.is_abi0) << 1 | u8::from(symbol.is_listed) << 2;
+            bytes.extend(symbol.address.to_le_bytes());
+            bytes.extend(symbol.size.to_le_bytes());
+            bytes.extend([symbol.kind as u8, flags]);
+            bytes.extend((symbol.name.len() as u32).to_le_bytes());
+            bytes.extend(symbol.name.as_bytes());
+            bytes.extend((symbol.references.len() as u32).to_le_bytes());
+            for reference in &symbol.references {
+                bytes.extend(reference.offset.to_le_bytes());
+                bytes.push(reference.form as u8);
+                bytes.extend(reference.target.to_le_bytes());
+                bytes.extend(reference.addend.to_le_bytes());
+            }
+        }
+        bytes
+    }
+
+    /// Reads a map in which each reference lies inside its symbol, and leads to a symbol.
+    pub(crate) fn decode(bytes: &'d [u8]) -> Option<Self> {
+        let mut reader = Reader(bytes.strip_prefix(MAGIC)?);
+        let mut map = Self { foreign_digest: reader.take(32)?.try_into().ok()?, symbols: Vec::new() };
+        while !reader.0.is_empty() {
+            map.symbols.push(symbol(&mut reader)?);
+        }
+        let mut references = map.symbols.iter().flat_map(|symbol| &symbol.references);
+        references.all(|reference| (reference.target as usize) < map.symbols.len()).then_some(map)
+    }
+}
+
+fn symbol<'d>(reader: &mut Reader<'d>) -> Option<Symbol<'d>> {
+    let (address, size) = (reader.u64().filter(|address| *address < 1 << 47)?, reader.u32()?);
+    let (kind, flags) = (*KINDS.get(usize::from(reader.u8()?))?, reader.u8()?);
+    let name_len = reader.u32()?;
+    let name = std::str::from_utf8(reader.take(name_len as usize)?).ok()?;
+    let (mut references, mut free) = (Vec::new(), 0);
+    for _ in 0..reader.u32()? {
+        let (offset, form) = (reader.u32()?, *FORMS.get(usize::from(reader.u8()?))?);
+        let reference =
+            Reference { offset, form, target: reader.u32()?, addend: reader.u64()?.cast_signed() };
+        free = match reference.field() {
+            Some((start, end)) => (free <= start && end <= size as usize).then_some(end)?,
+            None => usize::MAX,
+        };
+        references.push(reference);
+    }
+    let [is_named, is_abi0, is_listed] = [1, 2, 4].map(|flag| flags & flag != 0);
+    Some(Symbol { name, address, size, kind, is_named, is_abi0, is_listed, references })
+}

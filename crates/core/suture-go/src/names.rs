@@ -1,0 +1,93 @@
+//! What the names of Go's compiler say about a symbol.
+
+/// The words before the number of a function without a name of its own.
+const NUMBERED: [&str; 4] = ["func", "gowrap", "deferwrap", ""];
+
+/// Whether a function is known only by a number, which changes when another is added before it.
+pub(crate) fn is_numbered_function(name: &str) -> bool {
+    parent(name).is_some()
+}
+
+/// The function with a name of its own that a closure is part of.
+pub(crate) fn stem(mut name: &str) -> &str {
+    while let Some(outer) = parent(name) {
+        name = outer;
+    }
+    name
+}
+
+fn parent(name: &str) -> Option<&str> {
+    let rest = name.trim_end_matches(|c: char| c.is_ascii_digit());
+    let rest = (rest.len() < name.len()).then_some(rest)?;
+    rest.strip_suffix("-range")
+        .or_else(|| NUMBERED.iter().find_map(|word| rest.strip_suffix(word)?.strip_suffix('.')))
+}
+
+/// Whether data is a temporary, a cache or a jump table of the compiler, or the value of a function.
+pub(crate) fn is_numbered_data(name: &str) -> bool {
+    let rest = name.trim_end_matches(|c: char| c.is_ascii_digit());
+    let marks = ["..stmp_", "..gobytes.", "..typeAssert.", "..interfaceSwitch.", ".jump"];
+    rest.len() < name.len() && marks.iter().any(|mark| rest.ends_with(mark)) || is_function_value(name)
+}
+
+pub(crate) fn is_function_value(name: &str) -> bool {
+    name.ends_with("·f")
+}
+
+/// Whether a variable lists the functions that initialise its package.
+pub(crate) fn is_init_task(name: &str) -> bool {
+    name.ends_with("..inittask")
+}
+
+/// Whether a function initialises a package or one of its maps.
+pub(crate) fn is_init(name: &str) -> bool {
+    let rest = name.trim_end_matches(|c: char| c.is_ascii_digit());
+    let package = rest.strip_suffix(".init.").or_else(|| name.strip_suffix(".init"));
+    let last = package.and_then(|package| package.trim_end_matches(".map").rsplit('/').next());
+    last.is_some_and(|last| !last.contains(['.', ']']))
+}
+
+/// A type as its source calls it.
+pub(crate) fn of_type(name: &str) -> &str {
+    name.get("type:".len()..).unwrap_or(name)
+}
+
+/// Whether a type is the memory of a closure.
+pub(crate) fn is_closure_type(name: &str) -> bool {
+    of_type(name).trim_start_matches("noalg.").starts_with("struct { F uintptr;")
+}
+
+/// The prefix of a package's symbols (`PathToPrefix` in `cmd/internal/objabi`).
+pub(crate) fn prefix_of(path: &str) -> String {
+    let last = path.rfind('/').unwrap_or(0);
+    let escaped = |(at, byte): (usize, u8)| match byte {
+        ..=b' ' | b'%' | b'"' | 0x7f.. => format!("%{byte:02x}"),
+        b'.' if at >= last => "%2e".to_owned(),
+        _ => char::from(byte).to_string(),
+    };
+    path.bytes().enumerate().map(escaped).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_closure_belongs_to_the_function_with_a_name() {
+        for (name, expected) in [
+            ("net/http.(*conn).serve.func1.2", "net/http.(*conn).serve"),
+            ("main.run.gowrap3", "main.run"),
+            ("main.walk-range1.deferwrap1", "main.walk"),
+            ("main.glob..func4", "main.glob."),
+            ("crypto/sha256.Sum256", "crypto/sha256.Sum256"),
+            ("main.myfunc1", "main.myfunc1"),
+        ] {
+            assert_eq!(stem(name), expected);
+        }
+    }
+
+    #[test]
+    fn only_the_last_part_of_a_path_has_its_dots_escaped() {
+        assert_eq!(prefix_of("gopkg.in/yaml.v2"), "gopkg.in/yaml%2ev2");
+    }
+}

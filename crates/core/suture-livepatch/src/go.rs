@@ -1,0 +1,175 @@
+//! Go's runtime in a process: what a stop has to check and write, and which old code still runs.
+//!
+//! No code runs in the process for that. The delta says where the runtime keeps its state.
+
+mod frames;
+mod goroutines;
+mod heap;
+mod register;
+
+use suture_delta::go::{GoModule, GoRuntime};
+use suture_delta::model::Range;
+
+use crate::image::Record;
+use crate::memory::{Memory, MemoryError, Paged};
+use crate::outcome::Refusal;
+use crate::switch::Write;
+pub use goroutines::{Found, OldFrames};
+
+/// The most threads and modules that are followed. A longer list has a loop.
+const LIST_LEN_MAX: usize = 1 << 16;
+
+/// A runtime in the memory of a process.
+#[derive(Clone, Copy)]
+pub struct Runtime<'r> {
+    layout: &'r GoRuntime,
+    bias: u64,
+    memory: &'r dyn Memory,
+}
+
+/// A patch that a stop switches on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Arrival {
+    /// Its module.
+    pub module: Box<GoModule<u64>>,
+    /// The load bias of the program.
+    pub bias: u64,
+}
+
+impl<'r> Runtime<'r> {
+    /// The runtime of a program that is loaded at `bias`.
+    pub fn new(layout: &'r GoRuntime, bias: u64, memory: &'r dyn Memory) -> Self {
+        Self { layout, bias, memory }
+    }
+
+    /// That of the program which a patch is for, if it is one of Go.
+    pub fn of(record: &'r Record, memory: &'r dyn Memory) -> Option<Self> {
+        record.go.as_ref().map(|module| Self::new(&module.runtime, record.bias, memory))
+    }
+
+    /// Whether it has checked its tables, and has set up its threads.
+    pub fn has_started(&self) -> bool {
+        self.number::<1>(self.at(self.layout.started), 0).is_ok_and(|started| started != 0)
+    }
+
+    /// Whether `len` bytes below `rsp` belong to a thread's system stack. A goroutine's stack may have no room.
+    pub fn has_room(&self, rsp: u64, len: u64) -> bool {
+        let stacks = self.thread_stacks(self.layout.thread.system).unwrap_or_default();
+        stacks.iter().any(|stack| stack.contains(rsp) && rsp - stack.start >= len)
+    }
+
+    /// An address of the build in the process.
+    fn at(&self, address: u64) -> u64 {
+        address.wrapping_add(self.bias)
+    }
+
+    fn word(&self, address: u64, offset: u64) -> Result<u64, MemoryError> {
+        self.number::<8>(address, offset)
+    }
+
+    fn number<const LEN: usize>(&self, address: u64, offset: u64) -> Result<u64, MemoryError> {
+        let mut bytes = [0; 8];
+        self.memory.read(address.wrapping_add(offset), &mut bytes[..LEN])?;
+        Ok(u64::from_le_bytes(bytes))
+    }
+
+    fn words(&self, address: u64, count: u64) -> Result<Vec<u64>, MemoryError> {
+        let bytes = self.memory.read_vec(address, count.saturating_mul(8))?;
+        Ok(bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes).collect())
+    }
+
+    /// The elements of a slice of pointers.
+    fn slice(&self, address: u64) -> Result<Vec<u64>, MemoryError> {
+        let head = self.words(address, 2)?;
+        self.words(head[0], head[1])
+    }
+
+    /// A linked list, whose elements have the address of the next at an offset.
+    fn list(&self, first: u64, next: u64) -> Result<Vec<u64>, MemoryError> {
+        let (mut all, mut element) = (Vec::new(), first);
+        while element != 0 {
+            if all.len() == LIST_LEN_MAX {
+                return Err(MemoryError { address: element, len: 8 });
+            }
+            all.push(element);
+            element = self.word(element, next)?;
+        }
+        Ok(all)
+    }
+
+    fn modules(&self) -> Result<Vec<u64>, MemoryError> {
+        self.list(self.at(self.layout.first_module), self.layout.module.next)
+    }
+
+    /// One stack of each thread: that of the goroutine at an offset in `m`.
+    fn thread_stacks(&self, offset: u64) -> Result<Vec<Range>, MemoryError> {
+        let mut stacks = Vec::new();
+        for thread in self.list(self.word(self.at(self.layout.threads), 0)?, self.layout.thread.next)? {
+            let goroutine = self.word(thread, offset)?;
+            if goroutine != 0 {
+                let bounds = self.words(goroutine, 2)?;
+                stacks.push(Range { start: bounds[0], end: bounds[1] });
+            }
+        }
+        Ok(stacks)
+    }
+
+    /// The first of `ranges` that a word of a stack points into.
+    fn find_in<'n>(
+        &self,
+        stack: Range,
+        ranges: &'n [(Range, String)],
+    ) -> Result<Option<&'n str>, MemoryError> {
+        let start = stack.start & !7;
+        let words = self.words(start, stack.end.saturating_sub(start) / 8)?;
+        let found = words.iter().find_map(|word| ranges.iter().find(|(range, _)| range.contains(*word)));
+        Ok(found.map(|(_, name)| name.as_str()))
+    }
+}
+
+/// The writes that a stopped process needs before patches are switched on, or why it has to run on first.
+///
+/// No thread is in `forbidden`. `stack_pointers` are those of all threads.
+pub fn before_switch(
+    arrivals: &[Arrival],
+    forbidden: &[(Range, String)],
+    stack_pointers: &[u64],
+    memory: &dyn Memory,
+) -> Result<Vec<Write>, Refusal> {
+    let (mut writes, memory) = (Vec::new(), Paged::new(memory));
+    for Arrival { module, bias } in arrivals {
+        let runtime = Runtime::new(&module.runtime, *bias, &memory);
+        // The kernel keeps the place that a signal has interrupted on the stack of its handler.
+        for stack in runtime.thread_stacks(module.runtime.thread.signals)? {
+            for rsp in stack_pointers.iter().filter(|rsp| stack.contains(**rsp)) {
+                if let Some(function) = runtime.find_in(Range { start: *rsp, ..stack }, forbidden)? {
+                    return Err(Refusal::RuntimeBusy(format!(
+                        "a signal has interrupted the first bytes of {function}"
+                    )));
+                }
+            }
+        }
+        if module.is_preemptible
+            && let Some(function) = goroutines::preempted_in(&runtime, forbidden, stack_pointers)?
+        {
+            return Err(Refusal::RuntimeBusy(format!(
+                "a goroutine may go on in the first bytes of {function}"
+            )));
+        }
+        let own = register::writes(&runtime, module)?;
+        // Each list is made for the memory as it is now.
+        if !writes.is_empty() && !own.is_empty() {
+            return Err(Refusal::Unsupported(
+                "two new patches of a Go program can't be switched on together".to_owned(),
+            ));
+        }
+        writes.extend(own);
+    }
+    Ok(writes)
+}
+
+impl From<MemoryError> for Refusal {
+    fn from(error: MemoryError) -> Self {
+        Self::RuntimeBusy(format!("its tables are not as expected: {error}"))
+    }
+}

@@ -1,0 +1,133 @@
+//! Looks at the stacks of goroutines.
+
+use std::collections::BTreeSet;
+
+use suture_delta::go::OldCode;
+use suture_delta::model::Range;
+
+use super::Runtime;
+use crate::memory::{MemoryError, Paged};
+
+/// States of a goroutine (`runtime/runtime2.go`), without the flag that the collector sets while it scans.
+const SCANNED: u64 = 0x1000;
+const RUNNING: u64 = 2;
+const MOVING: u64 = 8;
+/// Not yet set up, ended, and kept for calls from C.
+const UNUSED: [u64; 3] = [0, 6, 11];
+
+/// What a goroutine's `g` says.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Goroutine {
+    status: u64,
+    stack: Range,
+    /// Its stack pointer and its next instruction, if it stands still.
+    place: Option<(u64, u64)>,
+    is_preempted: bool,
+}
+
+impl Runtime<'_> {
+    /// The addresses of all goroutines, also of ended ones.
+    pub fn goroutines(&self) -> Result<Vec<u64>, MemoryError> {
+        self.slice(self.at(self.layout.goroutines))
+    }
+
+    fn goroutine(&self, address: u64) -> Result<Option<Goroutine>, MemoryError> {
+        let layout = self.layout.goroutine;
+        let offsets = [
+            layout.status,
+            layout.sp,
+            layout.pc,
+            layout.system_call_sp,
+            layout.system_call_pc,
+            layout.preempted,
+        ];
+        let bytes = self.memory.read_vec(address, offsets.into_iter().fold(8, u64::max) + 8)?;
+        let word =
+            |offset: u64| bytes[offset as usize..].first_chunk().copied().map_or(0, u64::from_le_bytes);
+        let (status, stack) =
+            (word(layout.status) & u64::from(u32::MAX) & !SCANNED, Range { start: word(0), end: word(8) });
+        let places = [(layout.system_call_sp, layout.system_call_pc), (layout.sp, layout.pc)];
+        let place =
+            places.map(|(sp, pc)| (word(sp), word(pc))).into_iter().find(|(sp, _)| stack.contains(*sp));
+        let place = place.filter(|_| ![RUNNING, MOVING].contains(&status));
+        let is_preempted = bytes[layout.preempted as usize] != 0;
+        Ok((!UNUSED.contains(&status)).then_some(Goroutine { status, stack, place, is_preempted }))
+    }
+}
+
+/// The function in `forbidden` at which a goroutine of a stopped process may go on.
+///
+/// Only a signal can stop one there. It is marked after that, and counts as running until then.
+pub(super) fn preempted_in<'n>(
+    runtime: &Runtime<'_>,
+    forbidden: &'n [(Range, String)],
+    stack_pointers: &[u64],
+) -> Result<Option<&'n str>, MemoryError> {
+    for address in runtime.goroutines()? {
+        let Some(own) = runtime.goroutine(address)?.filter(|own| own.is_preempted || own.status == RUNNING)
+        else {
+            continue;
+        };
+        let of_thread = stack_pointers.iter().copied().find(|rsp| own.stack.contains(*rsp));
+        let start = of_thread.or(own.place.map(|(sp, _)| sp)).unwrap_or(own.stack.start);
+        if let Some(function) = runtime.find_in(Range { start, ..own.stack }, forbidden)? {
+            return Ok(Some(function));
+        }
+    }
+    Ok(None)
+}
+
+/// Finds frames of old code in a process that runs.
+pub struct OldFrames<'r> {
+    runtime: Runtime<'r>,
+    /// The runtime's tables don't change, so they are read once.
+    tables: Paged<'r>,
+    /// Ascending, each with its index in the patch's list.
+    code: Vec<(Range, usize)>,
+}
+
+/// The old functions on one stack, by their indexes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Found {
+    /// It has frames of these.
+    pub functions: BTreeSet<usize>,
+    /// Whether it moved while it was read. Words of frames that have ended then count too.
+    pub is_doubtful: bool,
+}
+
+impl<'r> OldFrames<'r> {
+    /// Looks for these functions.
+    pub fn new(runtime: Runtime<'r>, old_code: &[OldCode]) -> Self {
+        let range =
+            |code: &OldCode| Range { start: runtime.at(code.range.start), end: runtime.at(code.range.end) };
+        let mut code: Vec<_> = old_code.iter().map(range).zip(0..).collect();
+        code.sort_unstable();
+        Self { runtime, tables: Paged::new(runtime.memory), code }
+    }
+
+    fn functions(&self, addresses: impl IntoIterator<Item = u64>) -> BTreeSet<usize> {
+        let function = |address| {
+            let (range, index) =
+                self.code[..self.code.partition_point(|(range, _)| range.start <= address)].last()?;
+            range.contains(address).then_some(*index)
+        };
+        addresses.into_iter().filter_map(function).collect()
+    }
+
+    /// Looks at the goroutine whose `g` is at an address.
+    pub fn of(&self, address: u64) -> Result<Found, MemoryError> {
+        let Some(own) = self.runtime.goroutine(address)? else { return Ok(Found::default()) };
+        let (start, pc) = own.place.unwrap_or((own.stack.start, 0));
+        let stack = self.runtime.words(start, own.stack.end.saturating_sub(start) / 8)?;
+        let candidates = self.functions(stack.iter().copied().chain([pc]));
+        let is_still = self.runtime.goroutine(address)? == Some(own);
+        if candidates.is_empty() {
+            return Ok(Found { functions: candidates, is_doubtful: !is_still });
+        }
+        let tables = Runtime { memory: &self.tables, ..self.runtime };
+        Ok(match own.place.filter(|_| is_still).and_then(|_| tables.frames(pc, &stack)) {
+            Some(frames) => Found { functions: self.functions(frames), is_doubtful: false },
+            None => Found { functions: candidates, is_doubtful: true },
+        })
+    }
+}

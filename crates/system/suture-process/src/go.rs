@@ -1,0 +1,125 @@
+//! What a process of Go needs beside one of C: another check of its threads, and a count of the old code that goes on.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use suture_delta::go::GoRuntime;
+use suture_delta::model::Range;
+use suture_livepatch::go::{OldFrames, Runtime};
+use suture_livepatch::image::PatchImage;
+use suture_livepatch::memory::MemoryError;
+use suture_livepatch::outcome::Refusal;
+
+use crate::stack_check::{Obstacle, OffCpu, StackCheck};
+use crate::target::TargetProcess;
+use crate::tracee::Tracee;
+use crate::{deadline, proc};
+
+const RETRY: Duration = Duration::from_millis(1);
+/// How often a goroutine that runs is looked at. The runtime preempts it after 10 to 20 ms.
+const LOOKS_MAX: usize = 40;
+
+/// Waits until the runtime has started. Before that it would reject a new module, and its entry code may not have run.
+pub(crate) fn await_start(
+    target: &TargetProcess,
+    layout: &GoRuntime,
+    bias: u64,
+    until: Instant,
+) -> Result<(), Refusal> {
+    while !Runtime::new(layout, bias, &target.memory).has_started() {
+        if deadline::is_over(until) || proc::has_exited(target.pid) {
+            return Err(Refusal::Starting);
+        }
+        std::thread::sleep(RETRY);
+    }
+    Ok(())
+}
+
+/// The stack pointer of each stopped thread.
+#[derive(Default)]
+pub(crate) struct StackPointers(Mutex<BTreeMap<i32, u64>>);
+
+impl StackPointers {
+    pub(crate) fn all(&self) -> Vec<u64> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).values().copied().collect()
+    }
+}
+
+/// Old frames may finish in old code, so only the next instruction of a thread matters.
+pub(crate) struct ThreadChecker<'c> {
+    pub(crate) forbidden: &'c [(Range, String)],
+    pub(crate) stack_pointers: &'c StackPointers,
+}
+
+impl StackCheck for ThreadChecker<'_> {
+    fn check(&mut self, tracees: &[&Tracee]) -> Vec<Option<Obstacle>> {
+        let mut known = self.stack_pointers.0.lock().unwrap_or_else(PoisonError::into_inner);
+        known.extend(tracees.iter().map(|tracee| (tracee.tid, tracee.registers.rsp)));
+        let obstacle = |tracee: &&Tracee| {
+            let (_, function) =
+                self.forbidden.iter().find(|(range, _)| range.contains(tracee.registers.rip))?;
+            Some(Obstacle::in_function(function))
+        };
+        tracees.iter().map(obstacle).collect()
+    }
+
+    fn are_clear(&mut self, off_cpu: &[OffCpu]) -> Vec<bool> {
+        vec![false; off_cpu.len()]
+    }
+
+    fn refusal(&self, tracee: &Tracee, _: Obstacle) -> Refusal {
+        Refusal::RuntimeBusy(format!("thread {} is in the first bytes of a replaced function", tracee.tid))
+    }
+}
+
+/// Old code that can still run although its patch is on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Remaining {
+    /// The function.
+    pub function: String,
+    /// How many goroutines are in it.
+    pub goroutines: u64,
+    /// How many closures lead to it.
+    pub closures: u64,
+}
+
+impl TargetProcess {
+    /// Counts the old code of a patch of Go that is on, without stopping the process. In doubt it counts too much.
+    ///
+    /// # Errors
+    /// The runtime's tables can't be read.
+    pub fn old_code(&self, image: &PatchImage) -> Result<Vec<Remaining>, MemoryError> {
+        let Some(module) = image.record.go.as_ref().filter(|_| image.head.switch) else {
+            return Ok(Vec::new());
+        };
+        let runtime = Runtime::new(&module.runtime, image.record.bias, &self.memory);
+        let (frames, mut goroutines) =
+            (OldFrames::new(runtime, &module.old_code), vec![0; module.old_code.len()]);
+        let mut open = runtime.goroutines()?;
+        for look in 1..=LOOKS_MAX {
+            for goroutine in std::mem::take(&mut open) {
+                match frames.of(goroutine) {
+                    Ok(found) if !found.is_doubtful || look == LOOKS_MAX => {
+                        found.functions.into_iter().for_each(|function| goroutines[function] += 1);
+                    }
+                    Err(error) if look == LOOKS_MAX => return Err(error),
+                    _ => open.push(goroutine),
+                }
+            }
+            if open.is_empty() {
+                break;
+            }
+            std::thread::sleep(RETRY);
+        }
+        let counts = goroutines.into_iter().zip(runtime.closures(&module.old_code)?);
+        let remaining = module.old_code.iter().zip(counts).filter(|(_, counts)| *counts != (0, 0));
+        Ok(remaining
+            .map(|(code, (goroutines, closures))| Remaining {
+                function: code.name.clone(),
+                goroutines,
+                closures,
+            })
+            .collect())
+    }
+}
