@@ -1,11 +1,11 @@
 //! What a delta for a Go program has in addition: how to make the runtime know it, and how to find old code.
 //!
-//! `P` is a place: a [`Target`](crate::model::Target) in a delta, and an address in the record of a patch
+//! `P` is a place: a `Target` in a delta, and an address in the record of a patch
 //! image. Plain addresses are link-time addresses of the old build.
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::Range;
+use crate::range::Range;
 
 /// The most modules of a process, and the length of a slice with them.
 pub const MODULES_MAX: u64 = 1024;

@@ -13,6 +13,7 @@ pub mod format;
 pub mod go;
 pub mod model;
 pub mod probes;
+mod range;
 pub mod refusal;
 pub mod report;
 mod schema;

@@ -11,6 +11,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::go::GoModule;
+pub use crate::range::Range;
 use crate::report::Report;
 pub use crate::schema::{
     SCHEMA, SCHEMA_CONVERTED, SCHEMA_ENTERED, SCHEMA_EXPECTED, SCHEMA_EXPORTS, SCHEMA_FOLLOWED, SCHEMA_GO,
@@ -167,15 +168,6 @@ pub enum BuildKind {
     Pie,
     /// `ET_DYN` that other programs load.
     SharedLibrary,
-}
-
-/// Half-open range of virtual addresses.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Range {
-    /// First address.
-    pub start: u64,
-    /// One past the last.
-    pub end: u64,
 }
 
 /// One function of the old build whose entry is redirected to new code.
@@ -464,21 +456,4 @@ pub struct TlsAnchor {
     pub address: u64,
     /// The offset in the TLS segment that the slot's relocation names.
     pub offset: u64,
-}
-
-impl Range {
-    /// Whether `address` lies inside.
-    pub fn contains(self, address: u64) -> bool {
-        (self.start..self.end).contains(&address)
-    }
-
-    /// Length in bytes.
-    pub fn len(self) -> u64 {
-        self.end.saturating_sub(self.start)
-    }
-
-    /// Whether nothing lies inside.
-    pub fn is_empty(self) -> bool {
-        self.end <= self.start
-    }
 }

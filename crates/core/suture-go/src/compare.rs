@@ -1,13 +1,5 @@
 //! The comparison of two builds: what changed, whether it can go live, and the delta if it can.
 
-mod describe;
-mod foreign;
-mod old_code;
-pub(crate) mod pairs;
-pub(crate) mod start;
-pub(crate) mod types;
-mod variables;
-
 use suture_delta::model::{BuildKind, BuildRef, Range};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::Report;
@@ -16,12 +8,11 @@ use suture_diff::{Comparison, Options};
 use suture_elf::Build;
 use suture_elf::runtime::{GoBuildInfo, Runtime};
 
-use crate::emit::{self, Order};
+use crate::changes::Changes;
+use crate::describe::describe;
+use crate::emit;
 use crate::link_map::SECTION;
 use crate::program::{Program, refusal};
-use pairs::Pairs;
-
-const RESTART: &str = "restart with the new build";
 
 /// A build, and the file that it was read from.
 #[derive(Debug, Clone, Copy)]
@@ -65,11 +56,11 @@ fn build_id(file: &[u8]) -> Option<String> {
 /// Compares two builds of one program.
 pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options) -> Comparison {
     let mut report = Report::default();
-    let delta = match programs(old, new, options) {
-        Ok([before, after]) => changes(&before, &after, options, &mut report),
+    let made = match programs(old, new, options) {
+        Ok([before, after]) => delta(&Changes::find(&before, &after, options), options, &mut report),
         Err(refusal) => Err(vec![*refusal]),
     };
-    let parts = delta.map_err(|refusals| report.refusals = refusals).ok();
+    let parts = made.map_err(|refusals| report.refusals = refusals).ok();
     (report.verdict, report.reasons) = classify(&report);
     let builds = || [build_ref(old, &options.names.0), build_ref(new, &options.names.1)];
     Comparison { delta: parts.map(|parts| parts.into_delta(builds(), report.clone())), report }
@@ -113,36 +104,13 @@ fn programs<'b, 'd>(
     Ok([before?, after?])
 }
 
-fn changes(
-    old: &Program<'_, '_>,
-    new: &Program<'_, '_>,
+fn delta(
+    changes: &Changes<'_, '_>,
     options: &Options,
     report: &mut Report,
 ) -> Result<emit::Parts, Vec<Refusal>> {
-    let pairs = Pairs::find(old, new, options);
-    let (types, variables) = (types::compare(&pairs), variables::compare(&pairs, options));
-    let (start, old_code) = (start::compare(&pairs, options), old_code::find(&pairs, options));
-    let mut refusals =
-        [types.refusals, variables.refusals, start.refusals, foreign::compare(old, new)].concat();
-    // Another refusal explains why a function can't be redirected.
-    refusals.extend(old_code.refusals.into_iter().filter(|_| refusals.is_empty()).collect::<Vec<_>>());
-    report.notes = [start.notes, old_code.notes].concat();
-    report.data = variables.changes;
-    let replaced = pairs.replaced();
-    if refusals.is_empty() && replaced.is_empty() && variables.overwritten.is_empty() {
-        let help = "check that the new build has the fixed source, and that the program links the fixed code";
-        refusals.push(refusal("", RefusalCode::NoDifference, "the two builds do the same", help));
-    }
-    let order = Order {
-        pairs: &pairs,
-        replaced: &replaced,
-        overwritten: &variables.overwritten,
-        revived: &types.revived,
-        errors: &start.errors,
-        old_code: &old_code.functions,
-    };
-    let parts = if refusals.is_empty() { emit::emit(order) } else { Err(refusals) };
-    describe::describe(order, parts.as_ref().ok().map(|parts| &parts.carried[..]), options, report);
+    let parts = if changes.refusals.is_empty() { emit::emit(changes) } else { Err(changes.refusals.clone()) };
+    describe(changes, parts.as_ref().ok().map(|parts| &parts.carried[..]), options, report);
     parts
 }
 

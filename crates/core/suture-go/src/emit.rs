@@ -10,7 +10,7 @@ mod tables;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use suture_delta::Delta;
-use suture_delta::go::{GoModule, Itab, Method, OldCode};
+use suture_delta::go::{GoModule, Itab, Method};
 use suture_delta::model::{
     self, BuildRef, Hooks, JUMP_LEN, Meta, Overwrite, Range, RelocationKind, Site, Target,
 };
@@ -18,9 +18,7 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::Report;
 
 use crate::arch::{self, Destination};
-use crate::compare::pairs::Pairs;
-use crate::compare::start::NewError;
-use crate::compare::types::Revived;
+use crate::changes::{Changes, Revived};
 use crate::descriptor::{Descriptor, ITAB_METHODS};
 use crate::error::GoError;
 use crate::link_map::{Form, Id, Kind, Reference};
@@ -28,17 +26,6 @@ use crate::module::{UNSAFE, UNSAFE_POINTS};
 use crate::program::{Program, refusal};
 use object::{Object, Part};
 use tables::Tables;
-
-/// What the comparison has found.
-#[derive(Clone, Copy)]
-pub(crate) struct Order<'o, 'd> {
-    pub(crate) pairs: &'o Pairs<'o, 'd>,
-    pub(crate) replaced: &'o [(Id, Id, bool)],
-    pub(crate) overwritten: &'o [(Id, Id)],
-    pub(crate) revived: &'o [Revived<'d>],
-    pub(crate) errors: &'o [NewError],
-    pub(crate) old_code: &'o [(Id, OldCode)],
-}
 
 /// A delta without its builds and its report.
 pub(crate) struct Parts {
@@ -71,7 +58,7 @@ impl Parts {
 }
 
 struct Emitter<'o, 'd> {
-    order: Order<'o, 'd>,
+    changes: &'o Changes<'o, 'd>,
     old: &'o Program<'o, 'd>,
     new: &'o Program<'o, 'd>,
     object: Object,
@@ -82,17 +69,17 @@ struct Emitter<'o, 'd> {
     slots: HashMap<Id, u32>,
 }
 
-pub(crate) fn emit(order: Order<'_, '_>) -> Result<Parts, Vec<Refusal>> {
-    let carried = needed(order)?;
-    let (old, new) = (order.pairs.old, order.pairs.new);
+pub(crate) fn emit(changes: &Changes<'_, '_>) -> Result<Parts, Vec<Refusal>> {
+    let carried = needed(changes)?;
+    let (old, new) = (changes.pairs.old, changes.pairs.new);
     let is_shared = |id: &&Id| {
         let symbol = new.symbol(**id);
         symbol.kind == Kind::Itab
-            && symbol.references.iter().take(2).all(|own| order.pairs.old_of(own.target).is_some())
+            && symbol.references.iter().take(2).all(|own| changes.pairs.old_of(own.target).is_some())
     };
     let shared = carried.iter().filter(is_shared).map(|id| (*id, Vec::new())).collect();
     let emitter = Emitter {
-        order,
+        changes,
         old,
         new,
         object: Object::new(),
@@ -118,10 +105,11 @@ fn is_own(new: &Program<'_, '_>, owner: Id, reference: &Reference, replaced: &BT
 }
 
 /// The symbols of the new build that the delta has to carry, in the order of their addresses.
-fn needed(order: Order<'_, '_>) -> Result<Vec<Id>, Vec<Refusal>> {
-    let (pairs, new) = (order.pairs, order.pairs.new);
-    let replaced: BTreeSet<Id> = order.replaced.iter().map(|(_, after, _)| *after).collect();
-    let methods = order.revived.iter().flat_map(|own| [own.new.signature, own.new.code[0], own.new.code[1]]);
+fn needed(changes: &Changes<'_, '_>) -> Result<Vec<Id>, Vec<Refusal>> {
+    let (pairs, new) = (&changes.pairs, changes.pairs.new);
+    let replaced: BTreeSet<Id> = changes.replaced.iter().map(|(_, after, _)| *after).collect();
+    let methods =
+        changes.revived.iter().flat_map(|own| [own.new.signature, own.new.code[0], own.new.code[1]]);
     let mut open: Vec<Id> =
         methods.flatten().filter(|id| pairs.old_of(*id).is_none()).chain(replaced.iter().copied()).collect();
     let (mut all, mut refusals) = (BTreeSet::new(), Vec::new());
@@ -129,7 +117,7 @@ fn needed(order: Order<'_, '_>) -> Result<Vec<Id>, Vec<Refusal>> {
         if !all.insert(id) {
             continue;
         }
-        let values = order
+        let values = changes
             .errors
             .iter()
             .filter(|error| error.variable == id)
@@ -168,7 +156,7 @@ impl Emitter<'_, '_> {
         for id in listed.iter().chain(carried.iter().filter(|id| !new.symbol(**id).is_listed)) {
             self.place(*id, &mut pointers)?;
         }
-        let replaced = self.order.replaced.iter().map(|(_, after, _)| *after).collect();
+        let replaced = self.changes.replaced.iter().map(|(_, after, _)| *after).collect();
         let mut tables = Tables::new(new.module.layout);
         for id in &carried {
             self.relocate(*id, &replaced);
@@ -178,7 +166,7 @@ impl Emitter<'_, '_> {
         }
         self.set_errors();
         let sites =
-            self.order.replaced.iter().map(|(before, after, _)| self.site(*before, *after, &mut tables));
+            self.changes.replaced.iter().map(|(before, after, _)| self.site(*before, *after, &mut tables));
         let sites = sites.collect::<Result<_, _>>()?;
         let listed: Vec<u32> = listed.iter().map(|id| self.placed[id]).collect();
         let tables = tables.finish(&mut self.object, old.module.text);
@@ -199,12 +187,12 @@ impl Emitter<'_, '_> {
             itab_table: (!itabs.is_empty())
                 .then(|| self.object.room("table of itabs", suture_delta::go::ITAB_TABLE_LEN)),
             itabs,
-            methods: self.order.revived.iter().map(|revived| self.method(revived)).collect(),
+            methods: self.changes.revived.iter().map(|revived| self.method(revived)).collect(),
             filled: self.filled(),
-            is_preemptible: self.order.replaced.iter().any(|(before, ..)| is_preemptible(old, *before)),
-            old_code: self.order.old_code.iter().map(|(_, code)| code.clone()).collect(),
+            is_preemptible: self.changes.replaced.iter().any(|(before, ..)| is_preemptible(old, *before)),
+            old_code: self.changes.old_code.iter().map(|(_, code)| code.clone()).collect(),
         };
-        let overwrites = self.order.overwritten.iter().map(|(before, after)| {
+        let overwrites = self.changes.overwritten.iter().map(|(before, after)| {
             let (symbol, size) = (new.symbol(*after), new.symbol(*after).size.into());
             let content = self.object.template(symbol.name, new.bytes(symbol), size);
             Overwrite {
@@ -255,7 +243,7 @@ impl Emitter<'_, '_> {
 
     /// Where new code finds a symbol of the new build. A replaced function is called at its old entry, which follows the switch.
     fn target(&mut self, id: Id) -> Target {
-        match self.order.pairs.old_of(id).map(|own| self.old.symbol(own)) {
+        match self.changes.pairs.old_of(id).map(|own| self.old.symbol(own)) {
             Some(symbol) => self.object.outside(symbol.name, symbol.address),
             None => Target::Symbol(self.placed[&id]),
         }
@@ -308,7 +296,7 @@ impl Emitter<'_, '_> {
 
     /// Gives new errors the values that the initialiser would have given them.
     fn set_errors(&mut self) {
-        for error in self.order.errors {
+        for error in &self.changes.errors {
             let Some(variable) = self.placed.get(&error.variable).copied() else { continue };
             let content = [[0; 8], error.len.to_le_bytes()].concat();
             let value = self.object.add(
@@ -333,7 +321,7 @@ impl Emitter<'_, '_> {
     fn site(&mut self, before: Id, after: Id, tables: &mut Tables) -> Result<Site, GoError> {
         let (symbol, code) = (self.old.symbol(before), self.placed[&after]);
         let damaged = || GoError::damaged(symbol.name);
-        let trampoline = self.order.pairs.trampoline(before).ok_or_else(damaged)?;
+        let trampoline = self.changes.pairs.trampoline(before).ok_or_else(damaged)?;
         let name = format!("suture.trampoline.{}", symbol.name);
         let stub = self.object.add(Part::Text, &name, &trampoline.code, trampoline.code.len() as u64, 16);
         for (offset, destination, behind) in &trampoline.fields {
@@ -388,7 +376,7 @@ impl Emitter<'_, '_> {
     fn filled(&self) -> Vec<Range> {
         let old = self.old;
         let mut filled = BTreeSet::new();
-        for revived in self.order.revived {
+        for revived in &self.changes.revived {
             let start = old.symbol(revived.old_type).address + revived.old.offset as u64;
             filled.insert(Range { start: start + 4, end: start + 16 });
             for itab in old

@@ -3,7 +3,7 @@
 //! ```text
 //!  package archives ─┐
 //!                    ├─► link map ─► program ─┐                ┌─► report, refusals
-//!  linked build ─────┘        (twice)         ├─► compare ─────┤
+//!  linked build ─────┘        (twice)         ├─► changes ─────┤
 //!                             debug facts ────┘                └─► emit ─► delta with Go's tables
 //! ```
 //!
@@ -15,8 +15,10 @@
 
 mod arch;
 mod bytes;
+mod changes;
 mod compare;
 mod debug;
+mod describe;
 mod descriptor;
 mod emit;
 mod error;
@@ -24,6 +26,7 @@ pub mod link_map;
 mod module;
 mod names;
 mod program;
+mod sources;
 
 pub use compare::{GoBuild, compare, obstacle};
 pub use error::GoError;

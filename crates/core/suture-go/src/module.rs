@@ -31,8 +31,16 @@ pub(crate) struct FunctionLayout {
     pub(crate) table_count: usize,
     pub(crate) unit: usize,
     pub(crate) data_count: usize,
-    /// The length of an entry of an inline tree, and the offset of its name.
-    pub(crate) inlined: (usize, usize),
+    pub(crate) inlined: InlinedLayout,
+}
+
+/// An entry of an inline tree.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct InlinedLayout {
+    pub(crate) len: usize,
+    pub(crate) name: usize,
+    /// It holds the offset of an instruction that belongs to the call.
+    pub(crate) caller: usize,
 }
 
 /// The first module of a build.
@@ -185,7 +193,11 @@ impl FunctionLayout {
             table_count: at("npcdata")?,
             unit: at("cuOffset")?,
             data_count: at("nfuncdata")?,
-            inlined: (facts.layout("inlinedCall")?.size as usize, inlined as usize),
+            inlined: InlinedLayout {
+                len: facts.layout("inlinedCall")?.size as usize,
+                name: inlined as usize,
+                caller: facts.offset("inlinedCall", "parentPc")? as usize,
+            },
         };
         let words = [
             layout.name,
@@ -196,8 +208,8 @@ impl FunctionLayout {
             layout.table_count,
             layout.unit,
         ];
-        let fits =
-            words.iter().all(|word| word + 4 <= layout.len()) && layout.inlined.1 + 4 <= layout.inlined.0;
+        let fits = words.iter().all(|word| word + 4 <= layout.len())
+            && layout.inlined.name + 4 <= layout.inlined.len;
         fits.then_some(layout).ok_or_else(|| GoError::NoLayout("runtime._func".to_owned()))
     }
 

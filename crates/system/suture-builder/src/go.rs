@@ -75,6 +75,15 @@ exec {real} "$@"
         ))
     }
 
+    /// Puts the wrapper among those of the compilers, if `PATH` has Go.
+    pub(crate) fn wrap(&self, directory: &Path) -> io::Result<()> {
+        let Some(real) = wrappers::find("go") else { return Ok(()) };
+        // The other wrappers would change its C code, which must be that of the running program.
+        let own = quoted(directory);
+        let unwrap = format!("case $PATH in *{own}:*) PATH=${{PATH%%{own}:*}}${{PATH#*{own}:}} ;; esac\n");
+        wrappers::script(&directory.join("go"), &(unwrap + &self.begin(&real)?))
+    }
+
     pub(crate) fn forget(&self) -> io::Result<()> {
         crate::tree::remove(&self.outside(&self.directory))
     }

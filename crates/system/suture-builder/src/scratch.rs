@@ -78,7 +78,8 @@ impl Scratch {
 
     /// Writes wrappers that add these flags.
     pub(crate) fn wrap(&self, flag_mode: FlagMode, pass: Pass) -> Result<(), BuildError> {
-        wrappers::write(&self.wrappers(), flag_mode, pass, &self.links())
+        wrappers::write(&self.wrappers(), flag_mode, pass)
+            .and_then(|()| self.links().wrap(&self.wrappers()))
             .map_err(BuildError::doing("wrapping the compilers"))
     }
 

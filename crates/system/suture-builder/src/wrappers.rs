@@ -13,7 +13,6 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::crate_hashes::{self, Pass};
-use crate::go::Links;
 
 /// Compiler flags: one section per function and object, and debug information.
 const COMPILER_FLAGS: &str = "-g -ffunction-sections -fdata-sections";
@@ -74,18 +73,12 @@ pub(crate) const CARGO_WRAPPER: &str = "rustc-for-cargo";
 const COMPILERS: [&str; 8] = ["cc", "c++", "gcc", "g++", "clang", "clang++", "c99", "c11"];
 
 /// Writes a wrapper for each compiler in `PATH` into `directory`, or writes them anew.
-pub(crate) fn write(directory: &Path, flag_mode: FlagMode, pass: Pass, links: &Links) -> io::Result<()> {
+pub(crate) fn write(directory: &Path, flag_mode: FlagMode, pass: Pass) -> io::Result<()> {
     for (name, real) in compilers(directory) {
         script(&directory.join(name), &compiler(&real, flag_mode))?;
     }
     if let Some(rustc) = find("rustc") {
         script(&directory.join("rustc"), &rust_compiler(&quoted(&rustc), flag_mode))?;
-    }
-    if let Some(go) = find("go") {
-        // Its C code is compiled as it was for the running program.
-        let own = quoted(directory);
-        let unwrap = format!("case $PATH in *{own}:*) PATH=${{PATH%%{own}:*}}${{PATH#*{own}:}} ;; esac\n");
-        script(&directory.join("go"), &(unwrap + &links.begin(&go)?))?;
     }
     let chained = std::env::var_os("RUSTC_WRAPPER").map(|wrapper| quoted(Path::new(&wrapper)));
     let hashes = crate_hashes::lines(&quoted(&directory.join("crates")), pass);
@@ -234,7 +227,7 @@ fn is_cache(path: &Path) -> bool {
     real.file_name().and_then(|name| name.to_str()).is_some_and(|name| CACHES.contains(&name))
 }
 
-fn find(name: &str) -> Option<PathBuf> {
+pub(crate) fn find(name: &str) -> Option<PathBuf> {
     search_path().into_iter().map(|directory| directory.join(name)).find(|path| path.is_file())
 }
 

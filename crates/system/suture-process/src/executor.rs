@@ -1,5 +1,7 @@
 //! Executes the effects of an operation on the target process.
 
+mod writes;
+
 use std::collections::VecDeque;
 use std::io;
 use std::time::{Duration, Instant};
@@ -8,7 +10,7 @@ use suture_delta::model::Range;
 use suture_livepatch::go::{self, Runtime};
 use suture_livepatch::image::PatchImage;
 use suture_livepatch::install::Installation;
-use suture_livepatch::operation::{Call, Commit, Expected, Input};
+use suture_livepatch::operation::{Call, Commit, Input};
 use suture_livepatch::outcome::{Fault, Refusal};
 use suture_livepatch::stack_check::{self, Forbidden, Verdict};
 use suture_livepatch::switch::Write;
@@ -26,7 +28,8 @@ use crate::stop_the_world::{self, CriticalSection, StepOutBudget, StopError, Sto
 use crate::sys::{CpuLatencyGuard, Readiness};
 use crate::target::TargetProcess;
 use crate::writer::{self, Writer};
-use crate::{access, deadline, pages, proc, seccomp_check, sys};
+use crate::{access, deadline, pages, proc, seccomp_check};
+use writes::{prefault, write};
 
 /// The executor of one operation.
 pub(crate) struct Executor<'p, 'j> {
@@ -454,77 +457,4 @@ fn stop(pid: i32, section: &CriticalSection<'_>) -> Stopped {
 fn check_calls(thread: &mut BorrowedThread<'_>, stub: u64) -> Result<(), Refusal> {
     seccomp_check::check(thread.tid(), stub, thread.is_dispatched())?;
     thread.check_dispatch(stub)
-}
-
-/// Rewrites the current bytes wherever the commit will write, which makes the pages resident and
-/// private. It writes only patching's own data and code that has the expected bytes.
-fn prefault(target: &TargetProcess, writer: &Writer<'_>, commit: &Commit) -> io::Result<()> {
-    for write in &commit.writes {
-        let Write::Bytes { address, bytes } = write else { continue };
-        let mut found = vec![0; bytes.len()];
-        target.memory.read_exact(*address, &mut found)?;
-        // Do not write back a breakpoint that another tool is just removing.
-        let mut here = commit.expected.iter().filter(|expected| expected.address == *address);
-        if here.any(|expected| expected.any_of.iter().all(|bytes| found != bytes)) {
-            return Err(io::Error::other("a patch site holds unexpected bytes"));
-        }
-        writer.write(*address, &found)?;
-    }
-    Ok(())
-}
-
-/// Performs the writes `first` and those of a commit, if the patch sites hold the expected bytes. Continues only while
-/// `all_stopped` holds.
-fn write(
-    target: &TargetProcess,
-    writer: &Writer<'_>,
-    commit: &Commit,
-    first: &[Write],
-    all_stopped: &dyn Fn() -> bool,
-) -> Result<(), StopError> {
-    as_expected(target, commit)?;
-    for write in first.iter().chain(&commit.writes) {
-        if !all_stopped() {
-            return Err(StopError::Action(io::Error::other("threads ran before all was written")));
-        }
-        match write {
-            Write::Bytes { address, bytes } => {
-                writer.write(*address, bytes).map_err(StopError::Action)?;
-            }
-            Write::Copy { from, to, len } => {
-                let mut bytes = vec![0; *len as usize];
-                target.memory.read_exact(*from, &mut bytes).map_err(StopError::Action)?;
-                writer.write(*to, &bytes).map_err(StopError::Action)?;
-            }
-        }
-    }
-    Ok(())
-}
-
-fn as_expected(target: &TargetProcess, commit: &Commit) -> Result<(), StopError> {
-    let addresses: Vec<u64> = commit.expected.iter().map(|expected| expected.address).collect();
-    let found = target
-        .memory
-        .through(|thread| sys::read_pieces::<5>(thread, &addresses))
-        .map_err(StopError::Action)?;
-    for (expected, found) in commit.expected.iter().zip(found) {
-        if !expected.any_of.contains(&found) {
-            return Err(StopError::Refused(foreign(expected, found)));
-        }
-    }
-    Ok(())
-}
-
-fn foreign(expected: &Expected, found: [u8; 5]) -> Refusal {
-    Refusal::ForeignCode {
-        function: expected.function.clone(),
-        address: expected.address,
-        expected: expected
-            .any_of
-            .iter()
-            .map(|bytes| hex::encode(bytes.as_slice()))
-            .collect::<Vec<_>>()
-            .join(" or "),
-        found: hex::encode(found),
-    }
 }

@@ -129,8 +129,8 @@ scenarios! {
     the_oldest_go: DEBIAN, STRIPPED, repeats(20);
     the_oldest_go_with_c: DEBIAN, "-ldflags='-s -linkmode=external'", 2;
     the_installed_go: INSTALLED, STRIPPED, repeats(20);
+    the_installed_go_with_c: INSTALLED, "-buildmode=pie -ldflags='-w -linkmode=external'", 2;
     deep_pie_1_19: DEBIAN, "-buildmode=pie", 10;
-    deep_pie_with_c: INSTALLED, "-buildmode=pie -ldflags='-w -linkmode=external'", 10;
     deep_static_with_c: INSTALLED, "-ldflags='-linkmode=external -extldflags=-static'", 10;
     deep_1_21: "1.21.13", STRIPPED, 10;
     deep_1_22: "1.22.12", STRIPPED, 10;
@@ -232,22 +232,28 @@ fn the_other_commands_take_a_go_program() {
     );
     run(&mut shell(pair.directory(), INSTALLED, &again));
     assert_eq!(pair.inspect()["meta"]["schema"], 10);
+}
 
-    fs::write(
-        pair.directory().join("marks.toml"),
-        "[critical]\nfunctions = ['main.inlined']\n[critical.protocol]\nfiles = ['errors/*']",
-    )
-    .unwrap();
-    let marked = suture("diff --old cases.old --new cases.new --critical marks.toml").json;
-    let paths: Vec<_> = marked["critical"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|path| (path["mark"].clone(), path["path"].clone()))
-        .collect();
-    assert!(paths.contains(&(json!("consensus"), json!(["main.panics", "main.inlined"]))), "{paths:?}");
-    assert!(paths.iter().any(|(mark, path)| mark == "protocol" && path[0] == "main.newType"), "{paths:?}");
-    assert_eq!(marked["followed"], json!(["calls", "new", "data", "inlined"]));
+#[test]
+fn marks_find_the_names_and_files_of_inlined_functions() {
+    for version in [DEBIAN, INSTALLED] {
+        let pair = cases(version, STRIPPED);
+        let marks = "[critical]\nfunctions = ['main.inlined']\n[critical.protocol]\nfiles = ['errors/wrap.go']\n\
+                     [critical.own]\nfiles = ['cases.go']";
+        fs::write(pair.directory().join("marks.toml"), marks).unwrap();
+        let words = "--json diff --old cases.old --new cases.new --critical marks.toml".split(' ');
+        let marked = finish(pair.suture().current_dir(pair.directory()).args(words)).json;
+        let paths = marked["critical"].as_array().unwrap();
+        for (mark, path) in [
+            ("consensus", json!(["main.panics", "main.inlined"])),
+            ("protocol", json!(["main.newType", "errors.Is"])),
+            ("own", json!(["main.panics"])),
+            ("own", json!(["main.panics", "main.inlined"])),
+        ] {
+            assert!(paths.iter().any(|own| own["mark"] == mark && own["path"] == path), "{mark} in {marked}");
+        }
+        assert_eq!(marked["followed"], json!(["calls", "new", "data", "inlined"]));
+    }
 }
 
 /// The second patch brings its own copies of the new types, and finds the itabs and methods of the first.

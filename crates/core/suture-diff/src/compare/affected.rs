@@ -33,8 +33,8 @@ pub(super) fn touched(
         added_functions(same, emitted).map(|id| Start { address: same.new.entity(id).address, reads: None }),
     );
     report.readers = readers([&old, &new]);
-    let old = Reach { build: same.old.build, debug: same.debug.old, starts: &old.starts };
-    let new = Reach { build: same.new.build, debug: same.debug.new, starts: &new.starts };
+    let old = Reach { build: same.old.build, sources: &same.debug.old, starts: &old.starts };
+    let new = Reach { build: same.new.build, sources: &same.debug.new, starts: &new.starts };
     critical::follow([old, new], &options.marks, report);
 }
 

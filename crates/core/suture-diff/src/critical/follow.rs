@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use suture_delta::report::{CriticalPath, EdgeKind, Report};
 use suture_elf::Build;
-use suture_elf::debug::{DebugInfo, Inlined};
+use suture_elf::debug::{DebugInfo, FunctionInfo, Inlined};
 
 use super::{Marked, Marks, Start, critical_paths, unmatched};
 use crate::impact::CallGraph;
@@ -14,19 +14,31 @@ use crate::impact::CallGraph;
 pub struct Reach<'r, 'd> {
     /// The build.
     pub build: &'r Build<'d>,
-    /// Its debug information, which has the files and the inlined copies.
-    pub debug: Option<&'r DebugInfo<'d>>,
+    /// Its files and its inlined copies.
+    pub sources: &'r dyn Sources,
     /// Where paths begin.
     pub starts: &'r [Start],
 }
 
-impl Reach<'_, '_> {
-    /// The inlined copies of marked functions. `None` if a changed function has no debug information.
-    fn inlined(&self, marks: &Marks) -> Option<Inlined> {
-        let debug = self.debug?;
+/// Knows where the code of a build comes from.
+pub trait Sources {
+    /// The source files of the function at `address`.
+    fn files_at(&self, address: u64) -> Vec<String>;
+
+    /// The inlined copies of the functions that `is_wanted` accepts. `None` if they are unknown for one of `starts`.
+    fn copies(&self, starts: &[Start], is_wanted: &dyn Fn(&FunctionInfo) -> bool) -> Option<Inlined>;
+}
+
+impl Sources for Option<&DebugInfo<'_>> {
+    fn files_at(&self, address: u64) -> Vec<String> {
+        let function = self.and_then(|debug| debug.function_at(address));
+        function.map(|function| function.source_files()).unwrap_or_default()
+    }
+
+    fn copies(&self, starts: &[Start], is_wanted: &dyn Fn(&FunctionInfo) -> bool) -> Option<Inlined> {
+        let debug = (*self)?;
         let is_known = |start: &Start| matches!(debug.knows_types_at(start.address), Ok(true));
-        let inlined = debug.inlined(&|function| marks.has_inlined(function)).ok()?;
-        self.starts.iter().all(is_known).then_some(inlined)
+        debug.inlined(is_wanted).ok().filter(|_| starts.iter().all(is_known))
     }
 }
 
@@ -42,7 +54,8 @@ pub fn follow(builds: [Reach<'_, '_>; 2], marks: &Marks, report: &mut Report) {
     }
     report.marked = marks.groups();
     report.followed = vec![EdgeKind::Calls, EdgeKind::New, EdgeKind::Data];
-    let inlined = builds.map(|reach| reach.inlined(marks));
+    let inlined =
+        builds.map(|reach| reach.sources.copies(reach.starts, &|function| marks.has_inlined(function)));
     if inlined.iter().all(Option::is_some) {
         report.followed.push(EdgeKind::Inlined);
     }
@@ -50,11 +63,7 @@ pub fn follow(builds: [Reach<'_, '_>; 2], marks: &Marks, report: &mut Report) {
     for (reach, inlined) in builds.iter().zip(inlined) {
         let inlined = inlined.unwrap_or_default();
         let graph = CallGraph::with_inlined(reach.build, &inlined);
-        let files_of = |address: u64| {
-            let function = reach.debug.and_then(|debug| debug.function_at(address));
-            function.map(|function| function.source_files()).unwrap_or_default()
-        };
-        let marked = Marked::find(&graph, &inlined, marks, &files_of);
+        let marked = Marked::find(&graph, &inlined, marks, &|address| reach.sources.files_at(address));
         report.critical.extend(critical_paths(&graph, &marked, reach.starts));
         found.push(marked);
     }

@@ -6,7 +6,7 @@ use super::DebugInfo;
 use super::entry::EntryId;
 
 /// A function and where it is declared.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct FunctionInfo {
     /// Name as in the source, without its scope.
     pub name: String,

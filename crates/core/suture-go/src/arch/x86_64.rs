@@ -145,7 +145,9 @@ pub(crate) fn are_alike(old: (&[u8], u64), new: (&[u8], u64), is_address: impl F
                 instruction.set_memory_displacement64(0);
             }
             let is_wide = |kind| matches!(kind, OpKind::Immediate32 | OpKind::Immediate32to64);
-            if instruction.op_kinds().any(is_wide) && is_address(instruction.immediate32().into()) {
+            // The offset of a thread-local variable that nothing defines is an address with a minus.
+            let value = instruction.immediate32().cast_signed().unsigned_abs();
+            if instruction.op_kinds().any(is_wide) && is_address(value.into()) {
                 instruction.set_immediate32(0);
             }
             instruction

@@ -11,7 +11,9 @@ use crate::arch::Trampoline;
 use crate::bytes::Reader;
 use crate::error::GoError;
 use crate::link_map::{Form, Id};
-use crate::module::{Function, FunctionLayout, INLINE_INDEXES, INLINE_TREE, NONE, Table, UNSAFE};
+use crate::module::{
+    Function, FunctionLayout, INLINE_INDEXES, INLINE_TREE, InlinedLayout, NONE, Table, UNSAFE,
+};
 use crate::program::Program;
 
 /// The search for a function begins at the first of each such stretch of code.
@@ -138,7 +140,7 @@ impl Tables {
         new: &Program<'_, '_>,
         function: &Function<'_, '_>,
     ) -> Option<u32> {
-        let (len, name) = self.layout.inlined;
+        let InlinedLayout { len, name, .. } = self.layout.inlined;
         let size = function.numbered_table(INLINE_INDEXES).count() * len;
         let mut tree = new.build.read(function.data_address(INLINE_TREE)?, size as u64)?.to_vec();
         for call in tree.chunks_exact_mut(len) {

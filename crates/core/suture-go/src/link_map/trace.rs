@@ -135,7 +135,10 @@ impl<'d> Tracer<'_, 'd> {
             (start.saturating_sub(before), start + usize::from(relocation.size))
         };
         let linked = self.build.read(address, definition.size.into()).unwrap_or_default();
-        u64::from(definition.size) <= section.size - (address - section.address)
+        // A variable of C is declared in Go as one byte, and lies outside of Go's variables.
+        let is_of_c = definition.size > 0 && linked.is_empty() && !self.module.is_variable(address);
+        !is_of_c
+            && u64::from(definition.size) <= section.size - (address - section.address)
             && (definition.size == 0 || section.is_code() == definition.is_function())
             && equal_outside(definition.data, linked, definition.relocations().into_iter().map(field))
     }

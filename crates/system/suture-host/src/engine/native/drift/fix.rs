@@ -126,6 +126,10 @@ impl<'d> Piece<'d> {
         match places.into_iter().find(is_here) {
             // In the larger code models, the delta has distances of the old build in place of gaps.
             None if self.delta.offset_table().is_some() => REWRITTEN,
+            // In Go, it may load the address of an itab that the build names directly.
+            None if self.delta.meta.go.iter().flat_map(|go| &go.itabs).any(|itab| !itab.uses.is_empty()) => {
+                REWRITTEN
+            }
             None => Proof::Absent,
             // The old function may differ only in what its gaps lead to.
             Some(address) if has_old_size && !self.has_names(build, address) => {

@@ -3,7 +3,7 @@
 //! If the initialiser is otherwise the same, the delta gives them their values as data, as later compilers do.
 
 use crate::arch::{self, NewErrorCode, Step};
-use crate::compare::pairs::Pairs;
+use crate::changes::pairs::Pairs;
 use crate::link_map::{Id, Kind, Reference};
 use crate::names;
 use crate::program::Program;

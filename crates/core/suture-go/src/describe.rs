@@ -5,17 +5,22 @@ use std::collections::{BTreeSet, HashSet};
 use suture_delta::report::{ChangedFunction, DataChange, FunctionRef, Readers, Report};
 use suture_diff::Options;
 use suture_diff::critical::{self, Reach, Start};
-use suture_elf::debug::{DebugInfo, DebugSections};
 
 use crate::arch;
-use crate::emit::Order;
+use crate::changes::Changes;
 use crate::link_map::{Id, Kind};
 use crate::program::Program;
 
 /// `carried` are the symbols of the new build in the delta, if there is one.
-pub(super) fn describe(order: Order<'_, '_>, carried: Option<&[Id]>, options: &Options, report: &mut Report) {
-    let (old, new) = (order.pairs.old, order.pairs.new);
-    for (before, after, is_alike) in order.replaced {
+pub(crate) fn describe(
+    changes: &Changes<'_, '_>,
+    carried: Option<&[Id]>,
+    options: &Options,
+    report: &mut Report,
+) {
+    let (old, new) = (changes.pairs.old, changes.pairs.new);
+    (report.notes, report.data) = (changes.notes.clone(), changes.data.clone());
+    for (before, after, is_alike) in &changes.replaced {
         let FunctionRef { name, symbol, file, line, size } = function(new, *after);
         let why = if *is_alike { "what it refers to" } else { "code" }.to_owned();
         let old_size = old.symbol(*before).size.into();
@@ -25,11 +30,11 @@ pub(super) fn describe(order: Order<'_, '_>, carried: Option<&[Id]>, options: &O
         Some(carried) => carried.to_vec(),
         None => new.symbols().map(|(id, _)| id).collect(),
     };
-    let unpaired = || unpaired.iter().copied().filter(|id| order.pairs.old_of(*id).is_none());
+    let unpaired = || unpaired.iter().copied().filter(|id| changes.pairs.old_of(*id).is_none());
     let added: Vec<Id> = unpaired().filter(|id| new.symbol(*id).kind == Kind::Function).collect();
     report.new = added.iter().map(|id| function(new, *id)).collect();
-    let replaced: HashSet<Id> = order.replaced.iter().map(|(before, ..)| *before).collect();
-    let left = || order.old_code.iter().map(|(id, _)| *id);
+    let replaced: HashSet<Id> = changes.replaced.iter().map(|(before, ..)| *before).collect();
+    let left = || changes.old_code.iter().map(|(id, _)| *id);
     report.removed = left().filter(|id| !replaced.contains(id)).map(|id| function(old, id)).collect();
     for functions in [&mut report.new, &mut report.removed] {
         functions.sort_by(|a, b| a.name.cmp(&b.name));
@@ -50,10 +55,10 @@ pub(super) fn describe(order: Order<'_, '_>, carried: Option<&[Id]>, options: &O
     let start =
         |program: &Program<'_, '_>, id: Id| Start { address: program.symbol(id).address, reads: None };
     let in_old = left().filter(|id| replaced.contains(id) || new.namesake(old.symbol(*id)).is_some());
-    let in_new = order.replaced.iter().map(|(_, after, _)| *after).chain(added);
+    let in_new = changes.replaced.iter().map(|(_, after, _)| *after).chain(added);
     let mut starts: [Vec<_>; 2] =
         [in_old.map(|id| start(old, id)).collect(), in_new.map(|id| start(new, id)).collect()];
-    for (before, after) in order.overwritten {
+    for (before, after) in &changes.overwritten {
         let object = new.symbol(*after).name;
         let mut functions = BTreeSet::new();
         for ((program, id), starts) in [(old, before), (new, after)].into_iter().zip(&mut starts) {
@@ -74,15 +79,8 @@ pub(super) fn describe(order: Order<'_, '_>, carried: Option<&[Id]>, options: &O
 }
 
 fn follow(programs: [&Program<'_, '_>; 2], starts: &[Vec<Start>; 2], options: &Options, report: &mut Report) {
-    // Only marks need the files and the inlined copies.
-    let sections = programs
-        .map(|own| (!options.marks.is_empty()).then(|| DebugSections::load(own.build).ok()).flatten());
-    let debug = sections.each_ref().map(|sections| DebugInfo::new(sections.as_ref()?).ok());
-    let reach = |side: usize| Reach {
-        build: programs[side].build,
-        debug: debug[side].as_ref(),
-        starts: &starts[side],
-    };
+    let reach =
+        |side: usize| Reach { build: programs[side].build, sources: programs[side], starts: &starts[side] };
     critical::follow([reach(0), reach(1)], &options.marks, report);
     let old = programs[0];
     let addresses = starts[0].iter().map(|start| start.address).collect::<HashSet<_>>();

@@ -1,0 +1,66 @@
+//! What has changed between two builds, and why that can't go live if it can't.
+
+mod foreign;
+mod old_code;
+mod pairs;
+mod start;
+mod types;
+mod variables;
+
+use suture_delta::go::OldCode;
+use suture_delta::refusal::{Refusal, RefusalCode};
+use suture_delta::report::DataChange;
+use suture_diff::Options;
+
+use crate::link_map::Id;
+use crate::program::{Program, refusal};
+pub(crate) use pairs::Pairs;
+pub(crate) use start::NewError;
+pub(crate) use types::Revived;
+
+const RESTART: &str = "restart with the new build";
+
+pub(crate) struct Changes<'p, 'd> {
+    pub(crate) pairs: Pairs<'p, 'd>,
+    /// The functions whose old entries will lead to new code: old, new, and whether only their references differ.
+    pub(crate) replaced: Vec<(Id, Id, bool)>,
+    /// The variables that get their new initial values, old and new.
+    pub(crate) overwritten: Vec<(Id, Id)>,
+    pub(crate) revived: Vec<Revived<'d>>,
+    pub(crate) errors: Vec<NewError>,
+    pub(crate) old_code: Vec<(Id, OldCode)>,
+    pub(crate) data: Vec<DataChange>,
+    pub(crate) notes: Vec<String>,
+    pub(crate) refusals: Vec<Refusal>,
+}
+
+impl<'p, 'd> Changes<'p, 'd> {
+    pub(crate) fn find(old: &'p Program<'p, 'd>, new: &'p Program<'p, 'd>, options: &Options) -> Self {
+        let pairs = Pairs::find(old, new, options);
+        let (types, variables) = (types::compare(&pairs), variables::compare(&pairs, options));
+        let (start, old_code) = (start::compare(&pairs, options), old_code::find(&pairs, options));
+        let mut refusals =
+            [types.refusals, variables.refusals, start.refusals, foreign::compare(old, new)].concat();
+        // These mostly follow from the others.
+        if refusals.is_empty() {
+            refusals = old_code.refusals;
+        }
+        let replaced = pairs.replaced();
+        if refusals.is_empty() && replaced.is_empty() && variables.overwritten.is_empty() {
+            let help =
+                "check that the new build has the fixed source, and that the program links the fixed code";
+            refusals.push(refusal("", RefusalCode::NoDifference, "the two builds do the same", help));
+        }
+        Self {
+            pairs,
+            replaced,
+            overwritten: variables.overwritten,
+            revived: types.revived,
+            errors: start.errors,
+            old_code: old_code.functions,
+            data: variables.changes,
+            notes: [start.notes, old_code.notes].concat(),
+            refusals,
+        }
+    }
+}
