@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-deep build-tests test-pause real real-clients demo agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-deep build-tests test-pause real real-clients demo etcd-demo agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -84,6 +84,9 @@ try-service: package ## boots a Debian in a container, with agent and server as 
 
 try-deploy: package ## runs the tarball on Debian 11 and 13, builds and runs the container image, validates the DaemonSet
 	@scripts/try-deploy
+
+etcd-demo: setup ## rolls a security fix over three stock etcd members under load, and takes a bad patch back (needs root; twenty minutes, the first time)
+	@demo/run --etcd good-patch bad-patch
 
 agent-demo: setup ## the agent on a redis that is restarted and given a bad fix (five minutes, the first time)
 	@demo/run --agent
@@ -177,7 +180,7 @@ fuzz: ## ten minutes for each fuzz target (needs cargo-fuzz and a nightly toolch
 	cd fuzz && for target in $$($(CARGO) fuzz list); do $(CARGO) fuzz run --features libfuzzer $$target -- -max_total_time=600; done
 
 fuzz-stable: ## half a million changed inputs for each parser, with a stable toolchain (about an hour)
-	SUTURE_MUTANTS=500000 $(CARGO) test --release --package suture-fuzz --test corpus
+	SUTURE_MUTANTS=500000 $(CARGO) test --release --package suture-fuzz --package suture-go --test corpus --test mutants
 
 clean-cache: ## forgets fetched sources and what was built of them
 	rm -rf $(CACHE)

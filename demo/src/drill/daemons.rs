@@ -1,6 +1,7 @@
 //! The drills on daemons that people run, with their real security fixes and the default policy.
 
 mod corosync;
+mod etcd;
 mod litecoind;
 mod redis;
 mod rnacos;
@@ -24,6 +25,8 @@ use crate::site::{Site, WAIT_MAX};
 pub(crate) enum Kind {
     /// A ring of three members
     Corosync,
+    /// A Raft group of three members, as Debian ships it
+    Etcd,
     /// Three nodes of a private network
     Litecoind,
     /// A cluster of three masters and three replicas
@@ -36,6 +39,8 @@ pub(crate) enum Kind {
 trait Group: Store + Sized {
     /// The builds are `PROGRAM.old` and those that the patches name.
     const PROGRAM: &str;
+    /// The build that the members run: the old one, or the shipped program whose twin that is.
+    const RUNS: &str = "old";
     const MEMBERS: usize;
     /// Each with the name of its build.
     const PATCHES: &[(&str, Patch<'static>)];
@@ -51,6 +56,11 @@ trait Group: Store + Sized {
 
     /// The keys of a member's `[[group]]`.
     fn preset(&self, _member: usize) -> Option<String> {
+        None
+    }
+
+    /// The keys of a member's `[[patch.check]]`.
+    fn check(&self, _: &Site, _member: usize) -> Option<String> {
         None
     }
 
@@ -92,6 +102,7 @@ pub(crate) fn run(
 ) -> Result<(), Failure> {
     match kind {
         Kind::Corosync => run_on::<corosync::Ring>(suture, builds, &out.join("corosync"), chosen),
+        Kind::Etcd => run_on::<etcd::Cluster>(suture, builds, &out.join("etcd"), chosen),
         Kind::Litecoind => run_on::<litecoind::Nodes>(suture, builds, &out.join("litecoind"), chosen),
         Kind::Redis => run_on::<redis::Cluster>(suture, builds, &out.join("redis-cluster"), chosen),
         Kind::Rnacos => run_on::<rnacos::Cluster>(suture, builds, &out.join("rnacos"), chosen),
@@ -104,20 +115,23 @@ fn run_on<G: Group>(suture: &Path, builds: &Path, out: &Path, chosen: &[String])
     let network = &Network::new(site, G::MEMBERS)?;
     let old = site.builds.join(format!("{}.old", G::PROGRAM));
     for member in 0..G::MEMBERS {
-        std::os::unix::fs::symlink(&old, site.path(&fleet::process_name(member)))?;
+        std::os::unix::fs::symlink(old.with_extension(G::RUNS), site.path(&fleet::process_name(member)))?;
     }
     let group = Arc::new(G::start(site, network)?);
     let mut target: toml::Table = include_str!("../../drill/daemons/target.toml").parse()?;
     target.insert("bundles".into(), release::<G>(site, &old)?.into());
     fleet::start(site, network, |member| {
-        let preset = group.preset(member);
-        preset.map(|preset| format!("[[group]]\nname = '{}'\n{preset}", G::PROGRAM)).unwrap_or_default()
+        let check = group.check(site, member).map(|check| format!("[[patch.check]]\n{check}\n"));
+        let preset =
+            group.preset(member).map(|preset| format!("[[group]]\nname = '{}'\n{preset}", G::PROGRAM));
+        check.into_iter().chain(preset).collect()
     })?;
     say("start", &format!("{} members of {}, with an agent each", G::MEMBERS, G::PROGRAM));
 
     let files = [
         ("staged", include_str!("../../drill/daemons/staged.toml")),
         ("good-patch", include_str!("../../drill/daemons/good-patch.toml")),
+        ("bad-patch", include_str!("../../drill/daemons/bad-patch.toml")),
         ("near-timeout", include_str!("../../drill/daemons/near-timeout.toml")),
     ];
     let mut scenarios = Scenarios::new(site, target, &files)?;
@@ -147,7 +161,7 @@ fn release<G: Group>(site: &Site, old: &Path) -> Result<toml::Table, Failure> {
     bundles::trust(site, |_| true)?;
     site.write("suture.toml", &format!("[critical.protocol]\nfiles = ['{}']\n", G::PROTOCOL))?;
     fs::create_dir(site.path("rehearsal"))?;
-    fs::copy(old, site.path("rehearsal").join(G::PROGRAM))?;
+    fs::copy(old.with_extension(G::RUNS), site.path("rehearsal").join(G::PROGRAM))?;
     G::prepare_rehearsal(site)?;
     let mut files = toml::Table::new();
     for (build, patch) in G::PATCHES {
