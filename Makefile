@@ -107,6 +107,7 @@ bench: setup ## the figures that the documents quote (about forty minutes; the f
 	  $$bench bundle; \
 	  $$bench authorization; \
 	  $$bench calls; \
+	  $$bench go; \
 	  $$bench statements; \
 	  $$bench pauses; \
 	  $$bench cycles --count 200; \

@@ -1,7 +1,6 @@
 //! Measures the overhead of calling a patched function.
 
 use std::io::{BufRead as _, BufReader};
-use std::path::Path;
 use std::process::{ChildStdout, Stdio};
 
 use crate::Failure;
@@ -11,8 +10,7 @@ use crate::program::Pair;
 const MEASUREMENTS: usize = 8;
 
 /// Prints nanoseconds for each call, without the patch and with it.
-pub(crate) fn measure(suture: &Path) -> Result<(), Failure> {
-    let pair = Pair::build(suture)?;
+pub(crate) fn measure(pair: &Pair) -> Result<(), Failure> {
     let mut target = pair.start(&["0", "call"], 0, Stdio::piped())?;
     let mut lines = BufReader::new(target.child.stdout.take().ok_or("the target has no output")?);
     let before = fastest(&mut lines, "v1")?;

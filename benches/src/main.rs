@@ -12,6 +12,7 @@ mod calls;
 mod cycles;
 mod diffs;
 mod fleet;
+mod go;
 mod packages;
 mod pauses;
 mod program;
@@ -51,6 +52,8 @@ enum What {
     Fleet(fleet::Options),
     /// What a call through a patched function costs
     Calls,
+    /// How long a Go program is stopped, and what a call costs there
+    Go,
     /// Time to read and check a bundle of ten megabytes
     Bundle,
     /// Time to verify a bundle with ten statements and to decide by the default policy
@@ -106,7 +109,8 @@ fn main() -> ExitCode {
         What::Pauses { rounds, mode } => pauses::measure(suture, *rounds, mode.as_deref()),
         What::Agent => agent::measure(suture),
         What::Fleet(options) => fleet::measure(suture, options),
-        What::Calls => calls::measure(suture),
+        What::Calls => program::Pair::build(suture).and_then(|pair| calls::measure(&pair)),
+        What::Go => go::measure(suture),
         What::Bundle => bundles::measure(suture),
         What::Authorization => authorization::measure(suture),
         What::Diff { builds } => diffs::measure(suture, &builds[0], &builds[1]),

@@ -63,6 +63,23 @@ impl Pair {
         Ok(pair)
     }
 
+    /// The same for the target in Go, with a fix that replaces one text of its source.
+    pub(crate) fn build_go(suture: &Path, before: &str, after: &str) -> Result<Self, Failure> {
+        let pair = Self { suture: suture.canonicalize()?, directory: tempfile::tempdir()? };
+        let source = include_str!("../go-target/main.go");
+        std::fs::create_dir(pair.path("source"))?;
+        std::fs::write(pair.path("source/go.mod"), include_str!("../go-target/go.mod"))?;
+        std::fs::write(pair.path("source/main.go"), source)?;
+        std::fs::write(pair.path("fixed.go"), source.replace(before, after))?;
+        let words = "-u --label a/main.go --label b/main.go source/main.go fixed.go".split(' ');
+        let fix = Command::new("diff").args(words).current_dir(pair.directory()).output()?.stdout;
+        std::fs::write(pair.path("fix"), fix)?;
+        let words = "build --source source --patch fix --artifact server --keep . -o delta --run".split(' ');
+        pair.run(&words.chain(["go build -trimpath"]).collect::<Vec<_>>())?;
+        std::fs::rename(pair.path("server.old"), pair.path("old"))?;
+        Ok(pair)
+    }
+
     /// Where both are, with the delta beside them.
     pub(crate) fn directory(&self) -> &Path {
         self.directory.path()

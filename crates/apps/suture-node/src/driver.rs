@@ -359,7 +359,13 @@ impl Driver {
         for (pid, look) in looked {
             let is_known = self.knows(pid);
             match look {
-                Look::Seen(process) => seen.push(process),
+                Look::Seen(process) => {
+                    // No event tells when old code has ended.
+                    if process.old_code.is_some() && self.looks.iter().all(|(_, own)| *own != pid) {
+                        self.looks.push((self.now() + PROCESSES_EVERY, pid));
+                    }
+                    seen.push(process);
+                }
                 Look::Gone => self.lose(pid),
                 // It may still have a patch, so the server must not be told that it has none.
                 Look::Unseen if is_known && self.fleet.is_some() && self.observer.is_unexamined(pid) => {

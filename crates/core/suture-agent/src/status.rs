@@ -154,7 +154,10 @@ impl Agent {
                 Some(format!("`suture agent retry {}` tries it again", bundle.file)),
             ),
             Some(refusal) => (Some(refusal.why.clone()), refusal.help.clone()),
-            None if self.protects(bundle, process) => (None, None),
+            None if self.protects(bundle, process) => process
+                .why_exposed()
+                .map(|why| (why, "close its old connections, or restart it".to_owned()))
+                .unzip(),
             None => self.overlap(bundle, known).map(|overlap| (overlap.text(), overlap.help())).unzip(),
         };
         ProcessStatus {

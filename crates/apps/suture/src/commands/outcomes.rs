@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use suture_host::Failure;
+use suture_host::engine::native::applied::OldCode;
 use suture_host::engine::native::explanation::Explanation;
 use suture_host::engine::native::operate::Operated;
 use suture_host::engine::native::patch_name::Part;
@@ -48,6 +49,8 @@ struct Line<'a> {
     replaced: Vec<&'a str>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     dropped: &'a [Replaced],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    old_code: &'a [OldCode],
 }
 
 const INDENT: usize = 4;
@@ -133,6 +136,7 @@ fn line(row: &Row) -> Line<'_> {
         stack: refusal.map_or(&[], Refusal::stack),
         replaced: row.replaced.iter().map(|patch| patch.id.as_str()).collect(),
         dropped: &row.replaced,
+        old_code: &row.old_code,
     }
 }
 
@@ -155,9 +159,26 @@ fn text(rows: &[Row], unexamined: &Unexamined, nobody: &str, look: &Look) -> Str
     page.table(&columns, cells.collect());
     for row in rows {
         reason(row, &mut page);
+        old_code(row, &mut page);
     }
     dropped(rows, &mut page);
     page.finish()
+}
+
+fn old_code(row: &Row, page: &mut Page) {
+    if row.old_code.is_empty() {
+        return;
+    }
+    page.heading(&format!("{} is not protected yet", row.pid));
+    for remaining in &row.old_code {
+        page.prose(INDENT, "old code:", Tone::Bad, &remaining.to_string());
+    }
+    page.prose(
+        INDENT,
+        "help:",
+        Tone::Good,
+        "close its old connections, or restart it; `suture ps` shows what remains",
+    );
 }
 
 /// Names each replaced patch once, with the fixes that are gone for certain and those that may be.
@@ -232,6 +253,7 @@ mod tests {
             name: "server".to_owned(),
             patch: String::new(),
             replaced: Vec::new(),
+            old_code: Vec::new(),
             outcome: Outcome { end, pause_us, hooks_ms: None, attempts },
             explanation: None,
         };

@@ -160,12 +160,13 @@ fn old_code_is_named_beforehand_and_counted_until_it_has_ended() {
         [target.ask("connect"), target.ask("drop"), target.ask("keep")],
         ["old session, old text", "dropped", "old2"]
     );
-    done(&pair, &["apply"], &target);
+    let applied = pair.operate(&["apply"], &target, &LONG);
     assert_eq!([target.ask("request"), target.ask("call")], ["old session, new text", "old2"]);
     let old_code = |target: &Target| pair.ps(target)["patches"][0]["old_code"].clone();
     let session = json!({"function": "main.session", "goroutines": 1, "closures": 0});
     let closure = json!({"function": "main.greeter.func1", "goroutines": 0, "closures": 1});
     assert_eq!(old_code(&target), json!([session, closure]));
+    assert_eq!(applied.json["results"][0]["old_code"], old_code(&target));
     assert_eq!(target.ask("drop"), "dropped");
     assert_eq!(old_code(&target), json!([session]));
     assert_eq!(

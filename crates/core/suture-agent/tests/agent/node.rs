@@ -144,6 +144,10 @@ impl Node {
         self.member.processes(&self.agent)
     }
 
+    pub(crate) fn status(&self) -> suture_agent::Status {
+        self.agent.status()
+    }
+
     pub(crate) fn groups(&self) -> Vec<Membership> {
         self.member.groups()
     }

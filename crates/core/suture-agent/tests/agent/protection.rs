@@ -63,6 +63,10 @@ fn a_process_is_exposed_while_old_code_goes_on_under_its_patch() {
     for (old_code, state) in [(Some("1 goroutine in main.serve"), Exposed), (None, Patched)] {
         node.set_old_code(1, old_code);
         assert_eq!(states(&node, "a"), [(state, 1)]);
+        let status = node.status();
+        let why =
+            &status.bundles.iter().flat_map(|bundle| &bundle.processes).find(|own| own.is_on()).unwrap().why;
+        assert_eq!(*why, old_code.map(|code| format!("the patch is on, but old code still runs: {code}")));
     }
 }
 

@@ -14,6 +14,9 @@ const RUNNING: u64 = 2;
 const MOVING: u64 = 8;
 /// Not yet set up, ended, and kept for calls from C.
 const UNUSED: [u64; 3] = [0, 6, 11];
+/// One read spans no gap that could hide a page which is not mapped, and no more than `RUN_MAX` bytes.
+const GAP_MAX: u64 = 4096;
+const RUN_MAX: u64 = 1 << 16;
 
 /// What a goroutine's `g` says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,17 +34,32 @@ impl Runtime<'_> {
         self.slice(self.at(self.layout.goroutines))
     }
 
+    /// How many bytes of a `g` have all that is needed.
+    fn goroutine_len(&self) -> u64 {
+        let own = self.layout.goroutine;
+        let offsets = [own.status, own.sp, own.pc, own.system_call_sp, own.system_call_pc, own.preempted];
+        offsets.into_iter().fold(8, u64::max) + 8
+    }
+
     fn goroutine(&self, address: u64) -> Result<Option<Goroutine>, MemoryError> {
+        Ok(self.goroutine_in(&self.memory.read_vec(address, self.goroutine_len())?))
+    }
+
+    /// Those that are preempted or run. Neighbours in memory are read together, because the process is stopped.
+    fn preempted(&self) -> Result<Vec<Goroutine>, MemoryError> {
+        let (mut addresses, mut found) = (self.goroutines()?, Vec::new());
+        addresses.sort_unstable();
+        for run in addresses.chunk_by(|a, b| b - a <= GAP_MAX && a / RUN_MAX == b / RUN_MAX) {
+            let bytes = self.memory.read_vec(run[0], run[run.len() - 1] - run[0] + self.goroutine_len())?;
+            let all =
+                run.iter().filter_map(|address| self.goroutine_in(&bytes[(address - run[0]) as usize..]));
+            found.extend(all.filter(|own| own.is_preempted || own.status == RUNNING));
+        }
+        Ok(found)
+    }
+
+    fn goroutine_in(&self, bytes: &[u8]) -> Option<Goroutine> {
         let layout = self.layout.goroutine;
-        let offsets = [
-            layout.status,
-            layout.sp,
-            layout.pc,
-            layout.system_call_sp,
-            layout.system_call_pc,
-            layout.preempted,
-        ];
-        let bytes = self.memory.read_vec(address, offsets.into_iter().fold(8, u64::max) + 8)?;
         let word =
             |offset: u64| bytes[offset as usize..].first_chunk().copied().map_or(0, u64::from_le_bytes);
         let (status, stack) =
@@ -51,7 +69,7 @@ impl Runtime<'_> {
             places.map(|(sp, pc)| (word(sp), word(pc))).into_iter().find(|(sp, _)| stack.contains(*sp));
         let place = place.filter(|_| ![RUNNING, MOVING].contains(&status));
         let is_preempted = bytes[layout.preempted as usize] != 0;
-        Ok((!UNUSED.contains(&status)).then_some(Goroutine { status, stack, place, is_preempted }))
+        (!UNUSED.contains(&status)).then_some(Goroutine { status, stack, place, is_preempted })
     }
 }
 
@@ -63,11 +81,7 @@ pub(super) fn preempted_in<'n>(
     forbidden: &'n [(Range, String)],
     stack_pointers: &[u64],
 ) -> Result<Option<&'n str>, MemoryError> {
-    for address in runtime.goroutines()? {
-        let Some(own) = runtime.goroutine(address)?.filter(|own| own.is_preempted || own.status == RUNNING)
-        else {
-            continue;
-        };
+    for own in runtime.preempted()? {
         let of_thread = stack_pointers.iter().copied().find(|rsp| own.stack.contains(*rsp));
         let start = of_thread.or(own.place.map(|(sp, _)| sp)).unwrap_or(own.stack.start);
         if let Some(function) = runtime.find_in(Range { start, ..own.stack }, forbidden)? {

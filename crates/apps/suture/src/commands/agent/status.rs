@@ -26,7 +26,7 @@ pub(super) fn text(running: &Running, look: &Look) -> String {
             page.prose(INDENT, "help:", Tone::Good, help);
         }
         let rows = bundle.processes.iter().map(|process| {
-            let tone = if process.is_on() { Tone::Good } else { Tone::Plain };
+            let tone = if process.is_on() && process.why.is_none() { Tone::Good } else { Tone::Plain };
             vec![
                 cell(&process.pid.to_string(), Tone::Strong),
                 cell(&process.name, Tone::Plain),

@@ -6,6 +6,7 @@ use suture_livepatch::operation::Goal;
 use suture_livepatch::outcome::{End, Outcome, Refusal};
 use suture_process::{Patch, Request, TargetProcess};
 
+use super::applied::OldCode;
 use super::entries::{concerned, entries};
 use super::explanation::explain_for;
 use super::patch_name::{Part, PatchName};
@@ -130,8 +131,10 @@ fn operate(request: OperationRequest<'_>, parts: &[Part<'_>], pid: i32, stop: St
             (End::Refused(refusal), Some(part)) => Some(explain_for(pid, part, refusal)),
             _ => None,
         };
+        let is_go = matches!(part, Some(Part::Delta(delta, _)) if delta.meta.go.is_some());
+        let old_code = if is_go { old_code(pid, patch) } else { Vec::new() };
         let name = name.clone();
-        Row { pid, name, patch: patch.to_owned(), replaced: Vec::new(), outcome, explanation }
+        Row { pid, name, patch: patch.to_owned(), replaced: Vec::new(), old_code, outcome, explanation }
     };
     let is_every = matches!(parts, [Part::Every]);
     // The applied patches are needed only to revert all of them or to replace some.
@@ -174,6 +177,11 @@ fn operate(request: OperationRequest<'_>, parts: &[Part<'_>], pid: i32, stop: St
         }
         Err((which, outcome)) => vec![row(requests[which].patch.id(), outcome)],
     }
+}
+
+fn old_code(pid: i32, id: &str) -> Vec<OldCode> {
+    let patches = TargetProcess::examine(pid).map(|target| super::applied::applied(&target));
+    patches.into_iter().flatten().filter(|patch| patch.id == id).flat_map(|patch| patch.old_code).collect()
 }
 
 /// The patches of a process, each before its base patches.

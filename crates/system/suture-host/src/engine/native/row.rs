@@ -3,6 +3,7 @@
 use serde::Serialize;
 use suture_livepatch::outcome::{Outcome, Refusal};
 
+use super::applied::OldCode;
 use super::explanation::{Explanation, explain};
 
 /// One process that was operated on.
@@ -16,6 +17,8 @@ pub struct Row {
     pub patch: String,
     /// The patches that it replaced.
     pub replaced: Vec<Replaced>,
+    /// The old code that still runs although the patch is on.
+    pub old_code: Vec<OldCode>,
     /// How it ended.
     pub outcome: Outcome,
     /// Why it was refused, in view of the patch that was named.
