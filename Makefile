@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-deep build-tests test-pause real real-clients demo etcd-demo agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates go-fixes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -88,6 +88,9 @@ try-deploy: package ## runs the tarball on Debian 11 and 13, builds and runs the
 etcd-demo: setup ## rolls a security fix over three stock etcd members under load, and takes a bad patch back (needs root; twenty minutes, the first time)
 	@demo/run --etcd good-patch bad-patch
 
+cometbft-demo: setup ## rolls a security fix over four CometBFT validators, and changes a rule at one height (ten minutes, the first time)
+	@demo/run --cometbft good-patch rule-activation
+
 agent-demo: setup ## the agent on a redis that is restarted and given a bad fix (five minutes, the first time)
 	@demo/run --agent
 
@@ -152,6 +155,9 @@ packages: ## tries twenty daemons of the distribution: can they be patched as sh
 
 updates: ## tries security fixes of Rust crates in small daemons: do they go live by `cargo update` (ten minutes); ONLY="bytes h2"
 	@programs=$$(scripts/build suture suture-bench); $$programs/suture-bench --suture $$programs/suture updates --directory $(CACHE)/updates $(ONLY)
+
+go-fixes: ## tries security fixes of Go modules: do they go live by `suture build --module` (an hour); ONLY="net geth"
+	@programs=$$(scripts/build suture suture-bench); $$programs/suture-bench --suture $$programs/suture go-fixes --directory $(CACHE)/go-fixes $(ONLY)
 
 kernels: ## patches services on the oldest and the newest kernel of the Debian archives, and under their restrictions (some minutes)
 	$(CARGO) build --quiet --release --package suture

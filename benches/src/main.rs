@@ -1,7 +1,7 @@
 //! Measures the figures in the documentation.
 //!
 //! The machine is shared, so each figure is printed beside a baseline from the same run. Only the
-//! leak check (`cycles`), `updates` and the restarts of `fleet` assert anything.
+//! leak check (`cycles`), `updates`, `go-fixes` and the restarts of `fleet` assert anything.
 #![expect(clippy::cast_precision_loss, reason = "times that people read have no 53 bits")]
 
 mod agent;
@@ -13,6 +13,7 @@ mod cycles;
 mod diffs;
 mod fleet;
 mod go;
+mod go_fixes;
 mod packages;
 mod pauses;
 mod program;
@@ -88,6 +89,14 @@ enum What {
         /// Only these crates
         names: Vec<String>,
     },
+    /// Which security fixes of Go modules go live
+    GoFixes {
+        /// Where sources and builds stay
+        #[arg(long)]
+        directory: PathBuf,
+        /// Only these programs or advisories
+        names: Vec<String>,
+    },
     /// Apply and revert again and again on a loaded target, and see that nothing is lost
     Cycles {
         /// How often
@@ -118,6 +127,7 @@ fn main() -> ExitCode {
         What::Audit { directory } => audit::measure(suture, directory),
         What::Packages { directory, names } => packages::measure(suture, directory, names),
         What::Updates { directory, names } => updates::measure(suture, directory, names),
+        What::GoFixes { directory, names } => go_fixes::measure(suture, directory, names),
         What::Cycles { count, mode } => cycles::measure(suture, *count, mode.as_deref()),
     };
     match measured {

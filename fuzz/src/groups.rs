@@ -2,7 +2,9 @@
 
 use serde_json::Value;
 use suture_agent::GroupMetrics;
-use suture_signals::groups::{MEMBERS_MAX, corosync, etcd, metrics, redis_cluster, redis_sentinel};
+use suture_signals::groups::{
+    MEMBERS_MAX, cometbft, corosync, etcd, metrics, nats, redis_cluster, redis_sentinel,
+};
 use suture_signals::resp::Reply;
 
 /// Reads the bytes as the answers of each preset. A line `%` separates them.
@@ -16,7 +18,16 @@ pub fn texts(mut bytes: &[u8]) {
     let json = |text| serde_json::from_str::<Value>(text).ok();
     let [id, master, sentinels, replicas, info] =
         [(); 5].map(|()| Reply::read(&mut bytes).unwrap_or(Reply::List(Vec::new())));
+    let [one, two, three] = [first, second, third].map(|text| json(text).unwrap_or_default());
+    let chain = cometbft::Answers {
+        status: one.clone(),
+        state: two.clone(),
+        validators: vec![three.clone()],
+        commits: vec![three.clone()],
+    };
     let groups = [
+        cometbft::membership(&chain, std::time::Duration::MAX, jiff::Timestamp::MAX),
+        nats::membership(&nats::Pages { server: one, jetstream: two, routes: three, is_healthy: true }),
         corosync::membership(first, second),
         etcd::Metrics::read(second)
             .and_then(|before| etcd::membership(json(first).as_ref(), &before, &etcd::Metrics::read(third)?)),

@@ -21,11 +21,15 @@
 
 extern crate alloc;
 
+mod point;
+
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use core::hint;
 use core::ptr::NonNull;
 use core::sync::atomic::{AtomicBool, Ordering};
+
+pub use point::Point;
 
 /// Runs a `fn() -> Result<(), i32>` before the new code is switched on; other threads run old code.
 #[macro_export]

@@ -1,5 +1,6 @@
 //! The drills on daemons that people run, with their real security fixes and the default policy.
 
+mod cometbft;
 mod corosync;
 mod etcd;
 mod litecoind;
@@ -23,6 +24,8 @@ use crate::site::{Site, WAIT_MAX};
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub(crate) enum Kind {
+    /// A chain of four validators
+    Cometbft,
     /// A ring of three members
     Corosync,
     /// A Raft group of three members, as Debian ships it
@@ -48,8 +51,10 @@ trait Group: Store + Sized {
     const PROTOCOL: &str;
     /// For a group without a preset, which the plans declare: the time after which a silent member counts as lost.
     const TIMEOUT: Option<&str> = None;
+    /// For a group with blocks: the files with its rules, and the plan that activates a new one.
+    const RULES: Option<[&str; 2]> = None;
 
-    /// Writes `rehearsal/rehearsal.toml`, and the files beside the program that it names.
+    /// Writes `rehearsal/rehearsal.toml` and the files that it names. A patch may have its own, `rehearsal/ROLE.toml`.
     fn prepare_rehearsal(site: &Site) -> Result<(), Failure>;
 
     fn start(site: &Site, network: &Network<'_>) -> Result<Self, Failure>;
@@ -71,6 +76,11 @@ trait Group: Store + Sized {
     fn history(&self, network: &Network<'_>) -> Result<String, Failure>;
 
     fn is_vulnerable(&self, network: &Network<'_>, member: usize) -> Result<bool, Failure>;
+
+    /// The lines of the probe `chain`.
+    fn blocks(&self, _from: u64) -> Vec<String> {
+        Vec::new()
+    }
 
     /// What its own clients have seen in all drills.
     fn summary(&self, _: &Network<'_>) -> Result<Option<String>, Failure> {
@@ -101,6 +111,7 @@ pub(crate) fn run(
     chosen: &[String],
 ) -> Result<(), Failure> {
     match kind {
+        Kind::Cometbft => run_on::<cometbft::Chain>(suture, builds, &out.join("cometbft"), chosen),
         Kind::Corosync => run_on::<corosync::Ring>(suture, builds, &out.join("corosync"), chosen),
         Kind::Etcd => run_on::<etcd::Cluster>(suture, builds, &out.join("etcd"), chosen),
         Kind::Litecoind => run_on::<litecoind::Nodes>(suture, builds, &out.join("litecoind"), chosen),
@@ -134,6 +145,16 @@ fn run_on<G: Group>(suture: &Path, builds: &Path, out: &Path, chosen: &[String])
         ("bad-patch", include_str!("../../drill/daemons/bad-patch.toml")),
         ("near-timeout", include_str!("../../drill/daemons/near-timeout.toml")),
     ];
+    if let Some([_, plan]) = G::RULES {
+        site.write("activation.toml", plan)?;
+        let more: toml::Table = include_str!("../../drill/daemons/with-blocks.toml").parse()?;
+        for (key, value) in more {
+            match (target.get_mut(&key), value) {
+                (Some(toml::Value::Table(known)), toml::Value::Table(own)) => known.extend(own),
+                (_, value) => drop(target.insert(key, value)),
+            }
+        }
+    }
     let mut scenarios = Scenarios::new(site, target, &files)?;
     if let Some(timeout) = G::TIMEOUT {
         let members: toml::Table = (0..G::MEMBERS).map(|member| (format!("v{member}"), 1.into())).collect();
@@ -159,7 +180,8 @@ fn run_on<G: Group>(suture: &Path, builds: &Path, out: &Path, chosen: &[String])
 /// Takes each patch from its builds to a rehearsed and approved bundle. Returns the files by role.
 fn release<G: Group>(site: &Site, old: &Path) -> Result<toml::Table, Failure> {
     bundles::trust(site, |_| true)?;
-    site.write("suture.toml", &format!("[critical.protocol]\nfiles = ['{}']\n", G::PROTOCOL))?;
+    let rules = G::RULES.map(|[files, _]| format!("[critical]\nfiles = ['{files}']\n")).unwrap_or_default();
+    site.write("suture.toml", &format!("{rules}[critical.protocol]\nfiles = ['{}']\n", G::PROTOCOL))?;
     fs::create_dir(site.path("rehearsal"))?;
     fs::copy(old.with_extension(G::RUNS), site.path("rehearsal").join(G::PROGRAM))?;
     G::prepare_rehearsal(site)?;
@@ -171,8 +193,9 @@ fn release<G: Group>(site: &Site, old: &Path) -> Result<toml::Table, Failure> {
             &["--old", &old.to_string_lossy(), "--new", &new.to_string_lossy()],
         )?;
         patch.bundle(site)?;
+        let settings = if site.path(&format!("rehearsal/{role}.toml")).exists() { role } else { "rehearsal" };
         let rehearsal =
-            site.json(&format!("rehearse {role}.bundle --settings rehearsal/rehearsal.toml --key bot"))?;
+            site.json(&format!("rehearse {role}.bundle --settings rehearsal/{settings}.toml --key bot"))?;
         let pause = rehearsal["longest_pause_us"].as_f64().ok_or("the rehearsal names no pause")? / 1000.0;
         say("rehearsed", &format!("{}: it holds a member for {pause:.1} ms", patch.title));
         patch.sign(site)?;
@@ -198,6 +221,7 @@ impl<G: Group> Stage for Daemons<'_, G> {
                 let answers = (0..G::MEMBERS).map(|member| group.is_vulnerable(network, member));
                 answers.collect::<Result<Vec<_>, _>>()?.contains(&true)
             }
+            ["chain", from] => return Ok((true, group.blocks(from.parse()?))),
             ["steady"] => group.history(network)? == self.history,
             ["writes"] => self.writer.are_all_there(site, 0..G::MEMBERS, || Ok(())),
             ["reset"] => {

@@ -25,6 +25,7 @@ mod messages;
 mod metrics;
 mod observe;
 mod permit;
+mod point;
 mod problems;
 mod releases;
 mod run;

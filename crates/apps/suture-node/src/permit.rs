@@ -13,6 +13,8 @@ use suture_host::trust::permission::{self, Terms};
 use suture_host::trust::statement_file::StatementFile;
 use suture_host::trust::{freshness, trust_dir};
 use suture_patch::Class;
+use suture_patch::POINT_SYMBOL;
+use suture_rollout::Decider;
 use suture_text::page::listed;
 
 use crate::others_may_write;
@@ -126,21 +128,35 @@ impl<'a> Question<'a> {
                 .with_code("no-point")
                 .help("ship a version that changes its rule at a point, and name that in the dossier's `activates_at`"));
         }
+        if self.points() > usize::from(is_replicated) {
+            return Err(Failure::refused(
+                "the patch asks for a point of activation that no rollout would name",
+            )
+            .with_code("no-point")
+            .help("give it the class `replicated`, and write the points of earlier rules as constants"));
+        }
         self.require(&answer)?;
         Ok(is_replicated && self.patch.method.is_live())
     }
 
+    /// The most points that it asks an agent for in one program.
+    fn points(&self) -> usize {
+        self.patch.payloads.iter().map(|(payload, _)| payload.points()).max().unwrap_or(0)
+    }
+
     /// Requires all that a `replicated` patch needs to go on, except for the signed point.
     fn admit_at_point(&self) -> Result<(), Failure> {
-        if let Some(facts) = undecided(self.patch, DECISION_SYMBOL) {
+        if let Some(facts) =
+            undecided(self.patch, if self.points() > 0 { POINT_SYMBOL } else { DECISION_SYMBOL })
+        {
             let changed: Vec<_> = facts.functions.iter().map(|function| function.name.clone()).collect();
             return Err(Failure::refused(format!(
-                "the patch of `{}` is `replicated`, but never calls `{DECISION_SYMBOL}`",
+                "the patch of `{}` is `replicated`, but never calls `{DECISION_SYMBOL}`, nor asks for its point",
                 facts.program
             ))
             .with_code("no-decision")
             .why(&format!("{} would change the rule at once, on this node alone", listed(&changed, 4)))
-            .help("ask that function where the old and the new rule differ, and make the bundle again"));
+            .help("ask where the old and the new rule differ, and make the bundle again"));
         }
         self.require(&self.ask(&Use::ActivateAtPoint)?)
     }
@@ -167,7 +183,11 @@ pub(crate) fn switch_on(patch: &Patch, file: &Path, settings: &Trust) -> Result<
     }
     let question = Question::new(patch, file, settings)?;
     Ok(if question.admit()? {
-        SwitchOn::Activation { refusal: question.admit_at_point().err().map(|failure| failure.in_one_line()) }
+        let refusal = question.admit_at_point().err().map(|failure| failure.in_one_line());
+        SwitchOn::Activation {
+            refusal,
+            decider: if question.points() > 0 { Decider::Server } else { Decider::Group },
+        }
     } else {
         SwitchOn::Stages
     })

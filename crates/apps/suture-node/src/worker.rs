@@ -190,7 +190,13 @@ fn bundle(file: &Path, request: &Prepare) -> Bundle {
 /// reported for every process.
 fn operate(operation: &Operation, ready: Option<Ready>) -> Vec<Outcome> {
     let Operation { goal, pids, beside, .. } = operation;
-    let request = engine::Operation { goal: *goal, pids, beside, timeout: OPERATION_TIMEOUT };
+    let request = engine::Operation {
+        goal: *goal,
+        pids,
+        beside,
+        timeout: OPERATION_TIMEOUT,
+        awaits_point: operation.trust.in_fleet,
+    };
     engine().operate(&request, Box::new(|| authorize(operation, ready))).unwrap_or_else(|failure| {
         pids.iter().map(|pid| Outcome::new(*pid, Some(failure.refusal()))).collect()
     })

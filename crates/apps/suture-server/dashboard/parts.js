@@ -7,7 +7,7 @@ import { h } from "./dom.js";
 /** The colour of each state. All others are grey. */
 const TONES = Object.entries({
   good: ["completed", "online", "pass", "passed", "patched", "present", "active", "closed", "fixed"],
-  busy: ["running", "soaking", "patching", "activating", "arming", "committed"],
+  busy: ["running", "soaking", "patching", "activating", "arming", "committed", "decided"],
   warn: [
     ...["paused", "blocked", "waiting-for-window", "unsure", "silent", "partial", "missing", "reverting"],
     ...["away", "calling-off", "called-off", "unknown", "gone", "incomplete"],

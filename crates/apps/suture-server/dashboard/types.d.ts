@@ -3,6 +3,7 @@
 export type Action = "tell" | "hold" | "roll-back";
 
 export type Activation = {
+  decided_by?: Decider;
   feature: string;
   group: string;
   threshold: number;
@@ -37,6 +38,8 @@ export type Counts = {
   patched: number;
   unknown: number;
 };
+
+export type Decider = "group" | "server";
 
 export type Desired = "on" | "dark" | "off" | "removed";
 
@@ -162,7 +165,7 @@ export type ProcessView = {
   why?: string | null;
 };
 
-export type Progress = "arming" | "committed" | "calling-off" | "called-off" | "active";
+export type Progress = "arming" | "committed" | "decided" | "calling-off" | "called-off" | "active";
 
 export type Protection = "exposed" | "unknown" | "patched" | "fixed";
 

@@ -24,6 +24,8 @@ pub(crate) enum Exit {
     TargetRefused = 4,
     /// A policy or a signature refuses.
     PolicyRefused = 5,
+    /// The patch is on, but old code still runs.
+    NotProtected = 6,
 }
 
 impl Exit {
@@ -41,8 +43,9 @@ impl Exit {
     /// The worst exit code of all processes.
     pub(crate) fn of_rows(rows: &[Row]) -> Self {
         let codes = rows.iter().map(|row| match row.outcome.end {
-            End::Failed(_) => (2, Self::Failed),
-            End::Refused(_) => (1, Self::TargetRefused),
+            End::Failed(_) => (3, Self::Failed),
+            End::Refused(_) => (2, Self::TargetRefused),
+            End::Done | End::Already if !row.old_code.is_empty() => (1, Self::NotProtected),
             End::Done | End::Already => (0, Self::Done),
         });
         codes.max_by_key(|(weight, _)| *weight).map_or(Self::Done, |(_, exit)| exit)
@@ -51,7 +54,7 @@ impl Exit {
     /// Converts the exit code to an outcome for the audit log. `code` is the cause, if known.
     pub(crate) fn outcome(self, code: Option<&str>) -> Outcome {
         match self {
-            Self::Done => Outcome { code: code.map(str::to_owned), ..Outcome::done() },
+            Self::Done | Self::NotProtected => Outcome { code: code.map(str::to_owned), ..Outcome::done() },
             Self::Failed => Outcome::failed(code.unwrap_or("unexpected")),
             Self::Usage => Outcome::failed(code.unwrap_or("bad-input")),
             Self::NotHot => Outcome::refused(code.unwrap_or("not-hot")),

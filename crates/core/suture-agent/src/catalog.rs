@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 pub use suture_patch::PatchState;
 use suture_patch::{Method, Part, Relation, relate};
+use suture_rollout::Decider;
 
 /// A bundle, or a single delta, that could be applied.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +41,9 @@ pub enum SwitchOn {
     Activation {
         /// Why it may not go on even then.
         refusal: Option<String>,
+        /// Whose outcome the patch asks for.
+        #[serde(default, skip_serializing_if = "Decider::is_group")]
+        decider: Decider,
     },
 }
 

@@ -18,6 +18,7 @@ mod hand_over;
 mod inventory;
 mod messages;
 mod progress;
+mod telling;
 mod update;
 mod view;
 
@@ -34,6 +35,7 @@ pub use self::messages::{
     Answers, Baseline, Checkpoint, DataJob, DataResult, Event, Files, Questions, Service, Task, UpdateJob,
     UpdateResult, UpdateStep,
 };
+pub use self::telling::Telling;
 use self::view::View;
 use crate::machine::{Agent, Harm};
 use crate::messages::{Effect, Goal, Input, Report};

@@ -28,6 +28,8 @@ pub struct SignalSettings {
 pub enum SignalSource {
     /// The usual metrics of an HTTP service, at this URL.
     HttpPreset(String),
+    /// The metrics of a CometBFT node, at this URL.
+    CometBftPreset(String),
     /// An access log of nginx.
     NginxPreset(PathBuf),
     /// The statistics of a Redis server.
@@ -100,6 +102,9 @@ impl Table {
     fn preset(&mut self, preset: &str) -> Result<SignalSource, &'static str> {
         Ok(match preset {
             "http" => SignalSource::HttpPreset(self.url.take().ok_or("give the `url` of the metrics")?),
+            "cometbft" => {
+                SignalSource::CometBftPreset(self.url.take().ok_or("give the `url` of the metrics")?)
+            }
             "nginx" => SignalSource::NginxPreset(self.log.take().ok_or("give the access log as `log`")?),
             "redis" if self.user.is_some() && self.password_file.is_none() => {
                 return Err("give the user's `password_file`");
@@ -109,7 +114,7 @@ impl Table {
                 user: self.user.take(),
                 password_file: self.password_file.take(),
             },
-            _ => return Err("the presets are `http`, `nginx` and `redis`"),
+            _ => return Err("the presets are `http`, `nginx`, `redis` and `cometbft`"),
         })
     }
 

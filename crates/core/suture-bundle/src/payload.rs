@@ -75,6 +75,11 @@ impl Payload {
         self.delta().is_some_and(|delta| refers_to(delta, text))
     }
 
+    /// How many points of activation it asks its agent for.
+    pub fn points(&self) -> usize {
+        self.delta().map_or(0, |delta| delta.points().count())
+    }
+
     /// What it does to each build, if its dossier says that it `closes` these vulnerabilities.
     pub fn parts(&self, facts: &Facts, closes: &[String]) -> Vec<Part> {
         let program = |name: &str, is_library: bool| {

@@ -41,6 +41,22 @@ pub struct GoModule<P> {
     pub is_preemptible: bool,
     /// The functions of the old build that the new one doesn't have in this form.
     pub old_code: Vec<OldCode>,
+    /// The functions that no goroutine may be in during a switch.
+    #[serde(default = "Vec::new", skip_serializing_if = "Vec::is_empty")]
+    pub awaited: Vec<Awaited<P>>,
+}
+
+/// A function that keeps an object on its stack, whose address the code on the other side of a switch may keep.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Awaited<P> {
+    /// Its name.
+    pub name: String,
+    /// Its code.
+    pub start: P,
+    /// The length of that.
+    pub len: u64,
+    /// Whether it is old code, which has to end before the patch goes on. New code has to end before it goes off.
+    pub is_old: bool,
 }
 
 /// The methods of one type for one interface.
@@ -197,6 +213,15 @@ impl GoRuntime {
     }
 }
 
+impl GoModule<u64> {
+    /// The functions that no goroutine may be in when the patch goes on, or off.
+    pub fn awaited_before(&self, goes_on: bool) -> Vec<(Range, String)> {
+        let own = self.awaited.iter().filter(|own| own.is_old == goes_on);
+        own.map(|own| (Range { start: own.start, end: own.start.saturating_add(own.len) }, own.name.clone()))
+            .collect()
+    }
+}
+
 impl<P: Copy> GoModule<P> {
     /// The same with other places. `place` also gets how many bytes the patcher may write there.
     pub fn try_map<Q, E>(&self, place: impl Fn(P, u64) -> Result<Q, E>) -> Result<GoModule<Q>, E> {
@@ -215,6 +240,14 @@ impl<P: Copy> GoModule<P> {
                 through_reflection: optional(method.through_reflection, 0)?,
             })
         };
+        let awaited = |own: &Awaited<P>| {
+            Ok(Awaited {
+                name: own.name.clone(),
+                start: place(own.start, 0)?,
+                len: own.len,
+                is_old: own.is_old,
+            })
+        };
         Ok(GoModule {
             runtime: self.runtime.clone(),
             descriptor: place(self.descriptor, 0)?,
@@ -226,6 +259,7 @@ impl<P: Copy> GoModule<P> {
             filled: self.filled.clone(),
             is_preemptible: self.is_preemptible,
             old_code: self.old_code.clone(),
+            awaited: self.awaited.iter().map(awaited).collect::<Result<_, _>>()?,
         })
     }
 

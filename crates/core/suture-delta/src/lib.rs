@@ -12,6 +12,7 @@ mod analysis_gaps;
 pub mod format;
 pub mod go;
 pub mod model;
+pub mod point;
 pub mod probes;
 mod range;
 pub mod refusal;

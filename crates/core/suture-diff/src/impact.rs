@@ -2,7 +2,7 @@
 //!
 //! Direct calls and jumps are decoded exactly, also through PLT stubs and GOT slots. An
 //! address-taken function may be called from anywhere. Those callers are unknown, so no call path
-//! goes through a pointer.
+//! goes through a pointer unless the user of the graph adds it.
 //!
 //! Inlined copies can be nodes too. The function that contains a copy is its *host*. The host
 //! counts as calling the copy, and the copy makes the calls in its code. Caller queries return
@@ -74,11 +74,11 @@ impl Edges {
 impl<'d> CallGraph<'d> {
     /// Reads the code of `build`.
     pub fn new(build: &Build<'d>) -> Self {
-        Self::with_inlined(build, &Inlined::default())
+        Self::with(build, &Inlined::default(), &[])
     }
 
-    /// The same with copies of inlined functions as nodes.
-    pub fn with_inlined(build: &Build<'d>, inlined: &Inlined) -> Self {
+    /// The same with copies of inlined functions as nodes, and with more calls between the functions at these addresses.
+    pub fn with(build: &Build<'d>, inlined: &Inlined, more: &[(u64, u64)]) -> Self {
         let (functions, aliases, extents) = functions(build);
         let mut graph = Self {
             functions,
@@ -92,6 +92,7 @@ impl<'d> CallGraph<'d> {
         graph.copies = copies;
         let Scan { mut calls, taken } = scan::scan(build, &graph);
         calls.extend(insides);
+        calls.extend(more.iter().filter_map(|(caller, callee)| graph.at(*caller).zip(graph.at(*callee))));
         for function in taken {
             if let Some(function) = graph.functions.get_mut(function as usize) {
                 function.address_taken = true;

@@ -74,6 +74,17 @@ pub struct GoBuildInfo<'d> {
     pub modules: &'d str,
 }
 
+/// A module that a Go program was built from.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct GoModuleVersion<'d> {
+    /// Its path, or for a replacement a directory.
+    pub path: &'d str,
+    /// Its version.
+    pub version: &'d str,
+    /// The digest of its files. Empty if they came from a directory.
+    pub sum: &'d str,
+}
+
 impl<'d> GoBuildInfo<'d> {
     /// Finds it in `data`, which must begin at an aligned address. What lies after the end of `data` stays empty.
     pub fn find(data: &'d [u8]) -> Option<Self> {
@@ -116,6 +127,31 @@ impl<'d> GoBuildInfo<'d> {
         let [first, second, .., last] = GO_TESTED;
         (!minor.is_some_and(|minor| GO_TESTED.contains(&minor)))
             .then(|| format!("{subject} was built with {version}, and Suture patches Go 1.{first} and 1.{second} to 1.{last}"))
+    }
+
+    /// The name under which Go fetches its toolchain.
+    pub fn toolchain(&self) -> &'d str {
+        self.version.split([' ', '-']).next().unwrap_or_default()
+    }
+
+    /// The import path of the main package.
+    pub fn package(&self) -> Option<&'d str> {
+        self.modules.lines().find_map(|line| line.strip_prefix("path\t"))
+    }
+
+    /// Its modules, the main one first, each with its replacement.
+    pub fn module_versions(&self) -> Vec<(GoModuleVersion<'d>, Option<GoModuleVersion<'d>>)> {
+        let mut all: Vec<(_, Option<_>)> = Vec::new();
+        for mut words in self.modules.lines().map(|line| line.split('\t')) {
+            let [kind, path, version, sum] = [(); 4].map(|()| words.next().unwrap_or_default());
+            let module = GoModuleVersion { path, version, sum };
+            match (kind, all.last_mut()) {
+                ("mod" | "dep", _) => all.push((module, None)),
+                ("=>", Some((_, replacement))) => *replacement = Some(module),
+                _ => {}
+            }
+        }
+        all
     }
 
     /// Flags and variables of the build, with their values.

@@ -1,5 +1,6 @@
 //! What has changed between two builds, and why that can't go live if it can't.
 
+mod escapes;
 mod foreign;
 mod old_code;
 mod pairs;
@@ -29,6 +30,8 @@ pub(crate) struct Changes<'p, 'd> {
     pub(crate) revived: Vec<Revived<'d>>,
     pub(crate) errors: Vec<NewError>,
     pub(crate) old_code: Vec<(Id, OldCode)>,
+    /// The functions of the old and of the new build that have to end before a switch to the other.
+    pub(crate) awaited: [Vec<Id>; 2],
     pub(crate) data: Vec<DataChange>,
     pub(crate) notes: Vec<String>,
     pub(crate) refusals: Vec<Refusal>,
@@ -51,6 +54,17 @@ impl<'p, 'd> Changes<'p, 'd> {
                 "check that the new build has the fixed source, and that the program links the fixed code";
             refusals.push(refusal("", RefusalCode::NoDifference, "the two builds do the same", help));
         }
+        let awaited = escapes::find(&pairs, old_code.functions.iter().map(|(id, _)| *id));
+        let note = |(program, id, switch): (&Program<'_, '_>, &Id, &str)| {
+            format!(
+                "{} has an object on its stack that the other build has on the heap: the patch goes {switch} only while no \
+                 goroutine is in it, and that pause grows with the number of goroutines",
+                program.symbol(*id).name
+            )
+        };
+        let sides =
+            awaited[0].iter().map(|id| (old, id, "on")).chain(awaited[1].iter().map(|id| (new, id, "off")));
+        let notes = [start.notes, old_code.notes, sides.map(note).collect()].concat();
         Self {
             pairs,
             replaced,
@@ -59,7 +73,8 @@ impl<'p, 'd> Changes<'p, 'd> {
             errors: start.errors,
             old_code: old_code.functions,
             data: variables.changes,
-            notes: [start.notes, old_code.notes].concat(),
+            awaited,
+            notes,
             refusals,
         }
     }

@@ -1,23 +1,21 @@
 //! The descriptor of a type (`internal/abi/type.go`). Its head is the same in all tested versions.
 
+use crate::abi::{HEAD_LEN, INTERFACE, REQUIRED, REQUIRED_LEN, kind, name_in};
 use crate::bytes::Reader;
 use crate::link_map::{Id, Symbol};
 use crate::program::Program;
 
 const FLAGS: usize = 20;
-const KIND: usize = 23;
 pub(crate) const EQUAL: usize = 24;
 const NAME: usize = 40;
 /// The offset of the type that points to this one. The linker leaves that out if nothing else needs it.
 pub(crate) const POINTER: usize = 44;
-const HEAD_LEN: usize = 48;
 /// The part after the head that a type with a name or with methods has, and the place of its counts.
 const UNCOMMON_LEN: usize = 16;
 pub(crate) const COUNTS: std::ops::Range<usize> = 4..8;
 const METHOD_LEN: usize = 16;
 const HAS_UNCOMMON: u8 = 1;
 const HAS_EXTRA_STAR: u8 = 2;
-const INTERFACE: u8 = 20;
 const MAP: u8 = 21;
 /// Offset of the first method in an itab.
 pub(crate) const ITAB_METHODS: usize = 24;
@@ -49,10 +47,6 @@ impl<'p, 'd> Descriptor<'p, 'd> {
         self.bytes.get(offset).copied().unwrap_or(0)
     }
 
-    fn kind(&self) -> u8 {
-        self.byte(KIND) & 31
-    }
-
     /// The size of a value.
     pub(crate) fn size(&self) -> u64 {
         Reader(self.bytes).u64().unwrap_or(0)
@@ -62,11 +56,9 @@ impl<'p, 'd> Descriptor<'p, 'd> {
         self.symbol.reference_at(offset).map(|reference| reference.target)
     }
 
-    /// The name that a field refers to: flags, a length and the text.
+    /// The name that a field refers to.
     fn name(&self, offset: usize) -> Option<&'d [u8]> {
-        let mut name = Reader::at(self.program.bytes(self.program.symbol(self.target(offset)?)), 1);
-        let len = name.varint()?;
-        name.take(len as usize)
+        name_in(self.program.bytes(self.program.symbol(self.target(offset)?)))
     }
 
     /// What reflection calls it.
@@ -85,7 +77,7 @@ impl<'p, 'd> Descriptor<'p, 'd> {
             (distance as usize >= UNCOMMON_LEN && methods.end == self.bytes.len())
                 .then_some((HEAD_LEN + len, methods))
         };
-        match self.kind() {
+        match kind(self.bytes) {
             _ if self.byte(FLAGS) & HAS_UNCOMMON == 0 => None,
             // Its own part has grown with the versions.
             MAP => (40..=128).step_by(8).find_map(at),
@@ -110,10 +102,10 @@ impl<'p, 'd> Descriptor<'p, 'd> {
 
     /// The name and the signature of each method of an interface, in the order of its itabs.
     pub(crate) fn required(&self) -> Vec<(&'d [u8], Id)> {
-        const METHODS: usize = HEAD_LEN + 8;
-        let first = self.symbol.reference_at(METHODS).filter(|_| self.kind() == INTERFACE);
-        let records =
-            first.into_iter().flat_map(|first| (first.addend as usize..self.bytes.len()).step_by(8));
+        let first = self.symbol.reference_at(REQUIRED).filter(|_| kind(self.bytes) == INTERFACE);
+        let records = first
+            .into_iter()
+            .flat_map(|first| (first.addend as usize..self.bytes.len()).step_by(REQUIRED_LEN));
         records.filter_map(|offset| Some((self.name(offset)?, self.target(offset + 4)?))).collect()
     }
 }

@@ -10,7 +10,7 @@ mod tables;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use suture_delta::Delta;
-use suture_delta::go::{GoModule, Itab, Method};
+use suture_delta::go::{Awaited, GoModule, Itab, Method};
 use suture_delta::model::{
     self, BuildRef, Hooks, JUMP_LEN, Meta, Overwrite, Range, RelocationKind, Site, Target,
 };
@@ -191,6 +191,7 @@ impl Emitter<'_, '_> {
             filled: self.filled(),
             is_preemptible: self.changes.replaced.iter().any(|(before, ..)| is_preemptible(old, *before)),
             old_code: self.changes.old_code.iter().map(|(_, code)| code.clone()).collect(),
+            awaited: self.awaited(),
         };
         let overwrites = self.changes.overwritten.iter().map(|(before, after)| {
             let (symbol, size) = (new.symbol(*after), new.symbol(*after).size.into());
@@ -370,6 +371,23 @@ impl Emitter<'_, '_> {
             through_interface,
             through_reflection,
         }
+    }
+
+    fn awaited(&mut self) -> Vec<Awaited<Target>> {
+        let [before, after] = &self.changes.awaited;
+        let old = before.iter().map(|id| self.old.symbol(*id));
+        let old = old.map(|symbol| (symbol, self.object.outside(symbol.name, symbol.address), true));
+        let new = after
+            .iter()
+            .filter_map(|id| Some((self.new.symbol(*id), Target::Symbol(*self.placed.get(id)?), false)));
+        let all = old.chain(new);
+        all.map(|(own, start, is_old)| Awaited {
+            name: own.name.to_owned(),
+            start,
+            len: own.size.into(),
+            is_old,
+        })
+        .collect()
     }
 
     /// The constants of the old build that revived methods are written to.

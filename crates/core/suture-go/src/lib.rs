@@ -13,6 +13,7 @@
 //! Pure: bytes and values in, values out.
 #![forbid(unsafe_code)]
 
+mod abi;
 mod arch;
 mod bytes;
 mod changes;
@@ -22,6 +23,7 @@ mod describe;
 mod descriptor;
 mod emit;
 mod error;
+mod indirect;
 pub mod link_map;
 mod module;
 mod names;

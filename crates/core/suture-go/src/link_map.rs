@@ -4,6 +4,7 @@
 //! linked from, and appends it as the section `.suture.go`, which is not loaded.
 
 mod archive;
+mod interfaces;
 mod section;
 mod trace;
 
@@ -27,6 +28,15 @@ pub(crate) struct LinkMap<'d> {
     /// SHA-256 of the objects that a C compiler has made for its packages.
     pub(crate) foreign_digest: [u8; 32],
     pub(crate) symbols: Vec<Symbol<'d>>,
+    pub(crate) interfaces: Vec<Interface<'d>>,
+}
+
+/// An interface through which functions call. The build may lack its type.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Interface<'d> {
+    pub(crate) name: &'d str,
+    /// The name of each method, and the functions that call it.
+    pub(crate) methods: Vec<(&'d str, Vec<Id>)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -135,15 +145,29 @@ pub fn add(file: &[u8], whole: Option<&[u8]>, packages: &[Package<'_>]) -> Resul
 impl<'d> LinkMap<'d> {
     fn encode(&self) -> Vec<u8> {
         let mut bytes = [MAGIC, &self.foreign_digest].concat();
+        let count = |bytes: &mut Vec<u8>, count: usize| bytes.extend((count as u32).to_le_bytes());
+        let text = |bytes: &mut Vec<u8>, text: &str| {
+            count(bytes, text.len());
+            bytes.extend(text.as_bytes());
+        };
+        count(&mut bytes, self.interfaces.len());
+        for Interface { name, methods } in &self.interfaces {
+            text(&mut bytes, name);
+            count(&mut bytes, methods.len());
+            for (name, callers) in methods {
+                text(&mut bytes, name);
+                count(&mut bytes, callers.len());
+                bytes.extend(callers.iter().flat_map(|id| id.to_le_bytes()));
+            }
+        }
         for symbol in &self.symbols {
             let flags =
                 u8::from(symbol.is_named) | u8::from(symbol.is_abi0) << 1 | u8::from(symbol.is_listed) << 2;
             bytes.extend(symbol.address.to_le_bytes());
             bytes.extend(symbol.size.to_le_bytes());
             bytes.extend([symbol.kind as u8, flags]);
-            bytes.extend((symbol.name.len() as u32).to_le_bytes());
-            bytes.extend(symbol.name.as_bytes());
-            bytes.extend((symbol.references.len() as u32).to_le_bytes());
+            text(&mut bytes, symbol.name);
+            count(&mut bytes, symbol.references.len());
             for reference in &symbol.references {
                 bytes.extend(reference.offset.to_le_bytes());
                 bytes.push(reference.form as u8);
@@ -157,20 +181,35 @@ impl<'d> LinkMap<'d> {
     /// Reads a map in which each reference lies inside its symbol, and leads to a symbol.
     pub(crate) fn decode(bytes: &'d [u8]) -> Option<Self> {
         let mut reader = Reader(bytes.strip_prefix(MAGIC)?);
-        let mut map = Self { foreign_digest: reader.take(32)?.try_into().ok()?, symbols: Vec::new() };
+        let foreign_digest = reader.take(32)?.try_into().ok()?;
+        let mut map = Self { foreign_digest, symbols: Vec::new(), interfaces: list(&mut reader, interface)? };
         while !reader.0.is_empty() {
             map.symbols.push(symbol(&mut reader)?);
         }
-        let mut references = map.symbols.iter().flat_map(|symbol| &symbol.references);
-        references.all(|reference| (reference.target as usize) < map.symbols.len()).then_some(map)
+        let targets = map.symbols.iter().flat_map(|symbol| &symbol.references).map(|own| &own.target);
+        let callers = map.interfaces.iter().flat_map(|own| &own.methods).flat_map(|(_, callers)| callers);
+        targets.chain(callers).all(|id| (*id as usize) < map.symbols.len()).then_some(map)
     }
+}
+
+fn list<'d, T>(reader: &mut Reader<'d>, item: impl Fn(&mut Reader<'d>) -> Option<T>) -> Option<Vec<T>> {
+    (0..reader.u32()?).map(|_| item(reader)).collect()
+}
+
+fn text<'d>(reader: &mut Reader<'d>) -> Option<&'d str> {
+    let len = reader.u32()?;
+    std::str::from_utf8(reader.take(len as usize)?).ok()
+}
+
+fn interface<'d>(reader: &mut Reader<'d>) -> Option<Interface<'d>> {
+    let method = |reader: &mut Reader<'d>| Some((text(reader)?, list(reader, Reader::u32)?));
+    Some(Interface { name: text(reader)?, methods: list(reader, method)? })
 }
 
 fn symbol<'d>(reader: &mut Reader<'d>) -> Option<Symbol<'d>> {
     let (address, size) = (reader.u64().filter(|address| *address < 1 << 47)?, reader.u32()?);
     let (kind, flags) = (*KINDS.get(usize::from(reader.u8()?))?, reader.u8()?);
-    let name_len = reader.u32()?;
-    let name = std::str::from_utf8(reader.take(name_len as usize)?).ok()?;
+    let name = text(reader)?;
     let (mut references, mut free) = (Vec::new(), 0);
     for _ in 0..reader.u32()? {
         let (offset, form) = (reader.u32()?, *FORMS.get(usize::from(reader.u8()?))?);

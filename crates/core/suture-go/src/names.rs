@@ -57,6 +57,15 @@ pub(crate) fn is_closure_type(name: &str) -> bool {
     of_type(name).trim_start_matches("noalg.").starts_with("struct { F uintptr;")
 }
 
+/// Whether a name belongs to the standard library, or to the language.
+pub(crate) fn is_standard(name: &str) -> bool {
+    const ROOTS: &str = "archive bufio bytes cmp compress container context crypto database debug embed encoding error errors \
+        expvar flag fmt go hash html image index internal io iter log maps math mime net os path plugin reflect regexp runtime \
+        slices sort strconv strings sync syscall testing text time unicode unique vendor weak";
+    let first = name.split_once('/').or_else(|| name.split_once('.')).map_or(name, |(first, _)| first);
+    ROOTS.split(' ').any(|root| root == first)
+}
+
 /// The prefix of a package's symbols (`PathToPrefix` in `cmd/internal/objabi`).
 pub(crate) fn prefix_of(path: &str) -> String {
     let last = path.rfind('/').unwrap_or(0);
@@ -84,6 +93,12 @@ mod tests {
         ] {
             assert_eq!(stem(name), expected);
         }
+    }
+
+    #[test]
+    fn the_standard_library_is_known_by_its_first_directories() {
+        assert!(["error", "io.Writer", "net/http.Handler"].into_iter().all(is_standard));
+        assert!(!["main.rule", "go.etcd.io/raft/v3.Storage", "node/io.Sink"].into_iter().any(is_standard));
     }
 
     #[test]

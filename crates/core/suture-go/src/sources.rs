@@ -20,6 +20,11 @@ impl Sources for Program<'_, '_> {
         self.module.function(address).map(|function| function.place().0.to_owned()).into_iter().collect()
     }
 
+    fn indirect_calls(&self) -> Vec<(u64, u64)> {
+        let calls = crate::indirect::calls(self).into_iter();
+        calls.map(|(caller, callee)| (self.symbol(caller).address, self.symbol(callee).address)).collect()
+    }
+
     fn copies(&self, _: &[Start], is_wanted: &dyn Fn(&FunctionInfo) -> bool) -> Option<Inlined> {
         let (mut found, mut numbers) = (Inlined::default(), HashMap::new());
         for (id, symbol) in self.symbols().filter(|(_, symbol)| symbol.kind == Kind::Function) {

@@ -13,7 +13,7 @@ use suture_delta::model::Range;
 use crate::image::Record;
 use crate::memory::{Memory, MemoryError, Paged};
 use crate::outcome::Refusal;
-use crate::switch::Write;
+use crate::switch::{Direction, Write};
 pub use goroutines::{Found, OldFrames};
 
 /// The most threads and modules that are followed. A longer list has a loop.
@@ -27,13 +27,15 @@ pub struct Runtime<'r> {
     memory: &'r dyn Memory,
 }
 
-/// A patch that a stop switches on.
+/// A patch that a stop switches.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Arrival {
+pub struct GoSwitch {
     /// Its module.
     pub module: Box<GoModule<u64>>,
     /// The load bias of the program.
     pub bias: u64,
+    /// Whether it goes on or off.
+    pub direction: Direction,
 }
 
 impl<'r> Runtime<'r> {
@@ -127,27 +129,39 @@ impl<'r> Runtime<'r> {
     }
 }
 
-/// The writes that a stopped process needs before patches are switched on, or why it has to run on first.
+/// The writes that a stopped process needs before patches are switched, or why it has to run on first.
 ///
 /// No thread is in `forbidden`. `stack_pointers` are those of all threads.
 pub fn before_switch(
-    arrivals: &[Arrival],
+    switches: &[GoSwitch],
     forbidden: &[(Range, String)],
     stack_pointers: &[u64],
     memory: &dyn Memory,
 ) -> Result<Vec<Write>, Refusal> {
     let (mut writes, memory) = (Vec::new(), Paged::new(memory));
-    for Arrival { module, bias } in arrivals {
-        let runtime = Runtime::new(&module.runtime, *bias, &memory);
+    for GoSwitch { module, bias, direction } in switches {
+        let (runtime, awaited) = (
+            Runtime::new(&module.runtime, *bias, &memory),
+            module.awaited_before(*direction == Direction::On),
+        );
+        if *direction == Direction::Off && awaited.is_empty() {
+            continue;
+        }
         // The kernel keeps the place that a signal has interrupted on the stack of its handler.
         for stack in runtime.thread_stacks(module.runtime.thread.signals)? {
             for rsp in stack_pointers.iter().filter(|rsp| stack.contains(**rsp)) {
                 if let Some(function) = runtime.find_in(Range { start: *rsp, ..stack }, forbidden)? {
-                    return Err(Refusal::RuntimeBusy(format!(
-                        "a signal has interrupted the first bytes of {function}"
-                    )));
+                    return Err(Refusal::RuntimeBusy(format!("a signal has interrupted {function}")));
                 }
             }
+        }
+        if let Some(function) = goroutines::frame_in(&runtime, &awaited, stack_pointers)? {
+            return Err(Refusal::RuntimeBusy(format!(
+                "a goroutine is in {function}, which has to return before the switch"
+            )));
+        }
+        if *direction == Direction::Off {
+            continue;
         }
         if module.is_preemptible
             && let Some(function) = goroutines::preempted_in(&runtime, forbidden, stack_pointers)?

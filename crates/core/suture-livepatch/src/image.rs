@@ -167,6 +167,9 @@ pub struct Record {
     /// The patch as a module of Go's runtime, if the program is one of Go.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub go: Option<Box<GoModule<u64>>>,
+    /// The variables through which the patch asks for its point of activation.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub points: Vec<u64>,
 }
 
 /// The version of [`Record`], and of the code that patch images begin with, that this crate writes.
@@ -248,12 +251,13 @@ impl Record {
     /// In Go, old frames finish in old code. Only the bytes that become a jump are forbidden there.
     pub fn forbidden(&self, direction: Direction) -> Vec<(Range, String)> {
         const OWN: &str = "the code of the patch";
-        if self.go.is_some() {
+        if let Some(go) = &self.go {
             let inside = |site: &RecordedSite| Range {
                 start: site.jump_address + 1,
                 end: site.jump_address + JUMP_LEN as u64,
             };
-            return self.sites.iter().map(|site| (inside(site), site.name.clone())).collect();
+            let jumps = self.sites.iter().map(|site| (inside(site), site.name.clone()));
+            return jumps.chain(go.awaited_before(direction == Direction::On)).collect();
         }
         let is_free = |function: &&RecordedFunction| {
             direction == Direction::On && !self.sites.iter().any(|site| function.range.contains(site.stub))

@@ -220,6 +220,7 @@ fn record(order: &Order<'_>, layout: &ImageLayout, base: u64, found: &[Found]) -
             post_revert: hook(meta.hooks.post_revert)?,
         },
         functions: functions(delta, &symbols),
+        points: delta.points().map(|index| symbols[index]).collect(),
         symbols,
         frames: frames(delta, layout, base),
         errno: order.errno,

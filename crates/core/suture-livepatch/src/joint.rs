@@ -195,8 +195,8 @@ fn merge_commits(commits: &[(&PatchImage, &Commit)]) -> Commit {
     for (_, commit) in commits {
         all.forbidden.extend_from_slice(&commit.forbidden);
         all.entries.extend_from_slice(&commit.entries);
-        if let Some(arrivals) = &commit.go {
-            all.go.get_or_insert_default().extend_from_slice(arrivals);
+        if let Some(switches) = &commit.go {
+            all.go.get_or_insert_default().extend_from_slice(switches);
         }
         for expected in &commit.expected {
             // One patch may take the place of another.

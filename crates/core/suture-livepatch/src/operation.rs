@@ -22,7 +22,7 @@ mod effect;
 
 pub use effect::{Call, Commit, Effect, Expected, Input};
 
-use crate::go::Arrival;
+use crate::go::GoSwitch;
 use crate::hooks::{Hook, Prepared};
 use crate::image::{CHANGED_AT_OFFSET, ImageState, PatchImage, STATE_OFFSET, UNWINDER_OBJECT_OFFSETS};
 use crate::install::Installation;
@@ -330,11 +330,7 @@ impl Operation {
             }))
             .collect();
         let writes = switch::writes(&self.image, direction, now.unix_s);
-        let go = record.go.as_ref().map(|module| {
-            Vec::from_iter(
-                (direction == Direction::On).then(|| Arrival { module: module.clone(), bias: record.bias }),
-            )
-        });
+        let go = record.go.clone().map(|module| vec![GoSwitch { module, bias: record.bias, direction }]);
         Effect::Commit(Commit { forbidden, entries, expected, writes, go })
     }
 

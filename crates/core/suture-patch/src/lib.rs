@@ -13,6 +13,7 @@ mod fix;
 mod marks;
 mod method;
 mod operation;
+mod point;
 mod relation;
 
 pub use class::Class;
@@ -20,4 +21,5 @@ pub use fix::{Change, Fix, Footprint, Part};
 pub use marks::{CriticalPath, Marks};
 pub use method::{Installer, Method};
 pub use operation::{Goal, Outcome, PatchState, Refusal};
+pub use point::{Heeded, POINT_SYMBOL, Told};
 pub use relation::{Relation, relate};

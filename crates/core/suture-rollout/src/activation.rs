@@ -21,6 +21,27 @@ pub struct Activation {
     pub threshold: u8,
     /// The waiting period between the approval and the point, in `unit`.
     pub wait: u64,
+    /// Who says whether the rule changes at a point.
+    #[serde(default, skip_serializing_if = "Decider::is_group")]
+    pub decided_by: Decider,
+}
+
+/// Who decides the outcome of an activation.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Decider {
+    /// The members, in their blocks. The program links `suture-activation`.
+    #[default]
+    Group,
+    /// The server, when half of the waiting period is over. The patch asks its agent for the outcome.
+    Server,
+}
+
+impl Decider {
+    /// Whether it is the default.
+    pub fn is_group(&self) -> bool {
+        *self == Self::Group
+    }
 }
 
 /// What a point of activation counts.
@@ -69,6 +90,8 @@ pub enum Progress {
     Arming,
     /// It is approved, and happens unless it is called off in time.
     Committed,
+    /// The server has decided that it happens, and it can't be called off.
+    Decided,
     /// It was approved, and the group has yet to confirm the call-off.
     CallingOff,
     /// It doesn't happen.
@@ -80,7 +103,12 @@ pub enum Progress {
 impl Progress {
     /// Whether the group applies the new rule, or may come to.
     pub fn may_activate(self) -> bool {
-        matches!(self, Self::Committed | Self::CallingOff | Self::Active)
+        matches!(self, Self::Committed | Self::Decided | Self::CallingOff | Self::Active)
+    }
+
+    /// Whether nothing can keep the new rule from taking effect.
+    pub fn is_certain(self) -> bool {
+        matches!(self, Self::Decided | Self::Active)
     }
 }
 

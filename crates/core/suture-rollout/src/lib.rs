@@ -25,7 +25,7 @@ mod state;
 mod status;
 mod window;
 
-pub use activation::{Activation, Class, Point, Progress, Readiness, Standing, Unit};
+pub use activation::{Activation, Class, Decider, Point, Progress, Readiness, Standing, Unit};
 pub use event::{Alarm, Event, Lapse};
 pub use generation::{Generation, Term};
 pub use group::{Absence, Group, Membership, Peer, Quorum, Roster, Seat, Voter};

@@ -106,6 +106,7 @@ pub(crate) fn event(event: &Event) -> Option<String> {
             let progress = match point.progress {
                 Progress::Arming => "being armed",
                 Progress::Committed => "approved",
+                Progress::Decided => "decided",
                 Progress::CallingOff => "being called off",
                 Progress::CalledOff => "called off",
                 Progress::Active => "active",

@@ -118,8 +118,15 @@ fn a_gate_without_enough_requests_never_lets_the_plan_finish() {
 #[test]
 fn a_new_rule_protects_only_from_its_point_and_needs_a_group_with_a_margin() {
     let (group, feature) = ("chain".to_owned(), "keys".to_owned());
-    let activation =
-        Some(Activation { group, feature, version: 3, unit: Unit::Height, threshold: 95, wait: 200 });
+    let activation = Some(Activation {
+        group,
+        feature,
+        version: 3,
+        unit: Unit::Height,
+        threshold: 95,
+        wait: 200,
+        decided_by: suture_rollout::Decider::Group,
+    });
     let all = |is_dark| stage(Scope::Percent(100), 0, is_dark);
     let plan =
         Plan { activation, stages: vec![stage(Scope::Count(1), 20, true), all(true), all(false)], ..plan() };

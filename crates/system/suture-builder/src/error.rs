@@ -1,5 +1,6 @@
 //! Build errors.
 
+mod go;
 mod package;
 
 use std::io;
@@ -9,6 +10,7 @@ use suture_elf::runtime::Runtime;
 use thiserror::Error;
 
 use crate::Stage;
+pub use go::GoError;
 pub use package::{PackageError, TwinDifference};
 
 /// Why the pair of builds could not be made. The source tree is unchanged.
@@ -124,10 +126,15 @@ pub enum BuildError {
         artifact: PathBuf,
         /// The difference.
         why: String,
+        /// The command, if the program is one of Go.
+        go_command: Option<String>,
     },
     /// A package of the distribution can't be built again.
     #[error(transparent)]
     Package(#[from] PackageError),
+    /// A Go program can't be built from what it records.
+    #[error(transparent)]
+    Go(#[from] GoError),
     /// The fix changed nothing in the artifact.
     #[error("`{}` is the same without and with the patch", artifact.display())]
     SameArtifact {
@@ -181,12 +188,17 @@ impl BuildError {
                      does not call its compiler by name, so tell it: {cure}"
                 )
             }
+            Self::NotTheRunningBuild { go_command: Some(command), .. } => format!(
+                "with -trimpath, Go doesn't record -ldflags; without it, the build needs the paths of the release. \
+                 Correct this command, and give it with --run: {command}"
+            ),
             Self::NotTheRunningBuild { .. } => {
                 "build from the source of the release, with its compiler, its path and its options; release with `-g -ffunction-sections \
                  -fdata-sections -Wl,--emit-relocs`"
                     .to_owned()
             }
             Self::Package(error) => error.help(),
+            Self::Go(error) => error.help(),
             Self::SameArtifact { .. } => {
                 "see that the build compiles what the fix changes and links it into this program; another program or library may have \
                  the hole"

@@ -1,5 +1,9 @@
 //! Gives builds of Go their link maps. A wrapper of `go` keeps what each link was made from, and changes no result.
 
+pub(crate) mod modules;
+pub(crate) mod recipe;
+pub(crate) mod versions;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,9 +17,14 @@ use crate::wrappers::{self, quoted};
 /// Runs a tool for `go -toolexec`. After a link it keeps the program, the list of packages, and a link with symbols.
 const TOOL: &str = r#"case ${1##*/}:$2 in
   link:-V=*) exec "$@" ;;
-  link:*) "$@" || exit ;;
+  link:*) ;;
   *) exec "$@" ;;
 esac
+# Go 1.23 has no weak pointers yet, and would refuse the two functions that shadow fields take from its runtime.
+case $("$1" -V) in
+  *' go1.23'*) linker=$1; shift; set -- "$linker" -checklinkname=0 "$@" ;;
+esac
+"$@" || exit
 kept=$(mktemp -d "${0%/*}/links/XXXXXXXX") || exit
 option= stripped=
 for argument; do

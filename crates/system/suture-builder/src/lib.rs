@@ -38,7 +38,9 @@ mod tree;
 pub mod update;
 mod wrappers;
 
-pub use error::{BuildError, PackageError, TwinDifference};
+pub use error::{BuildError, GoError, PackageError, TwinDifference};
+pub use go::recipe::Recipe;
+pub use go::versions::ModuleChange;
 pub use package::{
     Fix, Installed, Origins, PackageOrder, Program, Waiting, build_package, installed, package_series,
     prepare_package, program_of, update_cves,
@@ -50,6 +52,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate_hashes::Pass;
+use go::modules::Copies;
 use interrupt::Watch;
 use scratch::Scratch;
 use wrappers::FlagMode;
@@ -137,6 +140,7 @@ pub struct Builds {
     provenance: Provenance,
     /// The fix that the copy has now.
     applied: Option<Vec<u8>>,
+    modules: Copies,
 }
 
 impl Builds {
@@ -159,7 +163,13 @@ impl Builds {
                 Scratch::new(&watch, &source, directory, environment, FlagMode::recorded(order.flags))?;
             artifact::remove_if_go(&scratch, &artifact)?;
             let earlier = artifact::made_at(&scratch, &artifact);
+            let mut modules = Copies::default();
+            modules.add(&watch, &scratch.tree(), fix)?;
+            if !modules.is_empty() && !scratch.has_namespace() {
+                return Err(GoError::NoNamespace.into());
+            }
             patch::check(&watch, &scratch.tree(), &scratch.temporary(), fix)?;
+            modules.remove()?;
             let provenance = Provenance::capture(&scratch, revision::of(&source), order.run, &artifact);
             on_stage(Stage::BuildingOld);
             command::run(&watch, &scratch, order.run, "without the fix")?;
@@ -170,24 +180,27 @@ impl Builds {
             old = twin;
         }
         if let Some(why) = order.running.and_then(|running| running::difference(&old, running)) {
-            return Err(BuildError::NotTheRunningBuild { artifact, why });
+            let go_command = go::is_go(&old).then(|| order.run.to_owned());
+            return Err(BuildError::NotTheRunningBuild { artifact, why, go_command });
         }
-        Ok(Self { scratch, watch, run: order.run.to_owned(), artifact, old, provenance, applied: None })
+        let (run, modules) = (order.run.to_owned(), Copies::default());
+        Ok(Self { scratch, watch, run, artifact, old, provenance, applied: None, modules })
     }
 
     /// Takes the last fix out, and builds with this one.
     pub fn with(&mut self, fix: &[u8], on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {
-        let Self { scratch, watch, run, artifact, old, provenance, applied } = self;
+        let Self { scratch, watch, run, artifact, old, provenance, applied, modules } = self;
         let new = watch.staged(on_stage, |on_stage| {
             on_stage(Stage::BuildingNew);
             applied
                 .take()
                 .map_or(Ok(()), |last| patch::undo(watch, &scratch.tree(), &scratch.temporary(), &last))?;
+            modules.add(watch, &scratch.tree(), fix)?;
             patch::apply(watch, &scratch.tree(), &scratch.temporary(), fix)?;
             *applied = Some(fix.to_vec());
             scratch.wrap(scratch.flag_mode().with_fix(fix), Pass::New)?;
             artifact::remove_if_go(scratch, artifact)?;
-            command::run(watch, scratch, run, "with the fix")?;
+            command::run(watch, scratch, &modules.around(run), "with the fix")?;
             artifact::take(scratch, artifact, None)
         })?;
         if *old == new {

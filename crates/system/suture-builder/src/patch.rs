@@ -2,14 +2,19 @@
 //! of Windows shells.
 
 use std::io::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
+use std::time::Duration;
+
+use suture_os::command::{Leftovers, Run};
 
 use crate::error::BuildError;
 use crate::interrupt::Watch;
 
 /// How many leading directories are taken off the names in a diff: `git diff` has one.
 const STRIPS: [&str; 2] = ["-p1", "-p0"];
+const NO_FILE: &str = "/dev/null";
+const DIFF_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Checks that the fix applies to `tree` without fuzz. Hunks may have moved.
 pub(crate) fn check(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) -> Result<(), BuildError> {
@@ -28,6 +33,26 @@ pub(crate) fn undo(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) -
     let output = run(watch, tree, temporary, patch, &["-p1", "--reverse"])?;
     let failed = || std::io::Error::other("the build has changed a file of the last fix");
     if output.status.success() { Ok(()) } else { Err(BuildError::doing("taking a fix out again")(failed())) }
+}
+
+/// The diff between two versions of a file, of which one may be missing.
+pub(crate) fn between(name: &str, [old, new]: &[PathBuf; 2]) -> Result<Vec<u8>, BuildError> {
+    let sides = [("a", old), ("b", new)].map(|(side, path)| {
+        if path.is_file() {
+            (format!("{side}/{name}"), path.as_path())
+        } else {
+            (NO_FILE.to_owned(), Path::new(NO_FILE))
+        }
+    });
+    let mut diff = Command::new("diff");
+    diff.args(["--text", "--unified"]).args(sides.iter().flat_map(|(label, _)| ["--label", label]));
+    let failed = |why| BuildError::doing("running `diff`")(std::io::Error::other(why));
+    let mut run = Run::start(diff.args(sides.iter().map(|(_, path)| path)), DIFF_TIMEOUT, Leftovers::Kill)
+        .map_err(failed)?;
+    // It ends with 1 if the files differ.
+    let run =
+        if run.wait().map_err(failed)?.code() == Some(1) { run } else { run.succeed().map_err(failed)? };
+    Ok(run.stdout.bytes())
 }
 
 fn strip(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) -> Result<&'static str, BuildError> {

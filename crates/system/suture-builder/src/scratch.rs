@@ -118,6 +118,11 @@ impl Scratch {
         if self.mounting == Mounting::Nowhere { self.tree() } else { self.build_path.clone() }
     }
 
+    /// Whether the builds have mounts of their own.
+    pub(crate) fn has_namespace(&self) -> bool {
+        self.mounting != Mounting::Nowhere
+    }
+
     /// An empty directory for [`Mounting::shell`].
     fn mirror(&self) -> PathBuf {
         self.directory.path().join("mirror")

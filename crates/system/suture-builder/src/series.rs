@@ -8,7 +8,7 @@ use std::path::{Component, Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use suture_os::command::{self, Leftovers, Run};
+use suture_os::command::{self, Leftovers};
 use tempfile::TempDir;
 
 pub use self::search::{Split, State, Trial, Verdict, closed_and_open};
@@ -203,27 +203,7 @@ impl Series {
         let files = self.files(part);
         let patched = self.apply(part, &files)?;
         let diff = |file: &String| {
-            let sides = [("a", self.base.path().join(file)), ("b", patched.path().join(file))];
-            let sides = sides.map(|(side, path)| {
-                if path.is_file() {
-                    (format!("{side}/{file}"), path)
-                } else {
-                    ("/dev/null".to_owned(), "/dev/null".into())
-                }
-            });
-            let mut diff = Command::new("diff");
-            diff.args(["--text", "--unified"]).args(sides.iter().flat_map(|(label, _)| ["--label", label]));
-            let failed = |why| BuildError::doing("running `diff`")(std::io::Error::other(why));
-            let mut run =
-                Run::start(diff.args(sides.iter().map(|(_, path)| path)), TOOL_TIMEOUT, Leftovers::Kill)
-                    .map_err(failed)?;
-            // It ends with 1 if the files differ.
-            let run = if run.wait().map_err(failed)?.code() == Some(1) {
-                run
-            } else {
-                run.succeed().map_err(failed)?
-            };
-            Ok(run.stdout.bytes())
+            patch::between(file, &[self.base.path(), patched.path()].map(|tree| tree.join(file)))
         };
         Ok(files.iter().map(diff).collect::<Result<Vec<_>, BuildError>>()?.concat())
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use suture_authorization::Patch;
 use suture_fleet_api::exposure::Finding;
 use suture_fleet_api::node::MemoryAudit;
-use suture_patch::{Goal, Outcome, PatchState, Refusal};
+use suture_patch::{Goal, Heeded, Outcome, PatchState, Refusal, Told};
 
 use crate::Failure;
 
@@ -26,6 +26,9 @@ pub trait Engine: Sync {
 
     /// Brings processes to a goal, and records that in the audit log. `authorize` runs inside that record.
     fn operate(&self, operation: &Operation<'_>, authorize: Authorize<'_>) -> Result<Vec<Outcome>, Failure>;
+
+    /// Tells the payloads with these ids in a process about their point of activation.
+    fn tell(&self, pid: i32, ids: &[String], told: Told) -> Result<Heeded, Refusal>;
 
     /// Compares the code of processes with their builds. `bundles` are the files of the patches that they
     /// may have, and `withdrawn` those of patches that they may have had. The result has no id.
@@ -88,6 +91,8 @@ pub struct Operation<'a> {
     pub beside: &'a [String],
     /// How long to wait for a busy process.
     pub timeout: Duration,
+    /// Whether a point of activation comes by [`Engine::tell`]. Otherwise a new rule holds at once.
+    pub awaits_point: bool,
 }
 
 /// Reads the patch of an operation, and refuses one that may not run.

@@ -212,14 +212,14 @@ impl<'p, 'j> Executor<'p, 'j> {
         let next = budget.each * 2;
         self.budget.each = if next > STEP_OUT_EACH_MAX { STEP_OUT_EACH_FIRST } else { next };
         let (stop_all, awaited) = (self.stop_all, self.backoff.take_awaited());
-        if let Some(arrivals) = &commit.go {
+        if let Some(switches) = &commit.go {
             let stack_pointers = StackPointers::default();
             let checker = || -> Box<dyn StackCheck> {
                 Box::new(ThreadChecker { forbidden: &commit.forbidden, stack_pointers: &stack_pointers })
             };
             let action = |writer: &Writer<'_>, all_stopped: &dyn Fn() -> bool| {
                 let first =
-                    go::before_switch(arrivals, &commit.forbidden, &stack_pointers.all(), &target.memory);
+                    go::before_switch(switches, &commit.forbidden, &stack_pointers.all(), &target.memory);
                 write(target, writer, commit, &first.map_err(StopError::Refused)?, all_stopped)
             };
             let memory = &target.memory;

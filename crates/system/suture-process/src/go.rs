@@ -69,7 +69,7 @@ impl StackCheck for ThreadChecker<'_> {
     }
 
     fn refusal(&self, tracee: &Tracee, _: Obstacle) -> Refusal {
-        Refusal::RuntimeBusy(format!("thread {} is in the first bytes of a replaced function", tracee.tid))
+        Refusal::RuntimeBusy(format!("thread {} is in code that has to end before the switch", tracee.tid))
     }
 }
 

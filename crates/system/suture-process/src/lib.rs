@@ -78,6 +78,7 @@ mod pages;
 mod patchability;
 mod pending_call;
 mod plan;
+mod point;
 mod proc;
 mod remote_call;
 mod replacement;

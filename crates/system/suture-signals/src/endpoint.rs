@@ -22,6 +22,19 @@ pub(crate) fn preset() -> [Metric; 4] {
     [with_code("5.."), with_code("4.."), Metric::Rate(ALL.into()), latency]
 }
 
+/// The signals of the preset `cometbft`.
+pub(crate) const COMETBFT: [&str; 3] = ["block_time", "rounds", "blocks"];
+
+/// Their metrics.
+pub(crate) fn cometbft() -> [Metric; 3] {
+    let named = |name: &str| format!("cometbft_consensus_{name}");
+    [
+        Metric::Histogram(named("block_interval_seconds")),
+        Metric::Gauge(named("rounds")),
+        Metric::Rate(named("height")),
+    ]
+}
+
 /// One page, scraped once for all of its signals.
 pub(crate) struct Endpoint {
     pub(crate) page: Resource,

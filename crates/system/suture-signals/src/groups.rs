@@ -1,8 +1,10 @@
 //! Asks a member of a consensus group about its group, and has it hand over the lead.
 
+pub mod cometbft;
 pub mod corosync;
 pub mod etcd;
 pub mod metrics;
+pub mod nats;
 pub mod redis_cluster;
 pub mod redis_sentinel;
 
@@ -12,7 +14,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use suture_agent::{GroupPreset, GroupSettings, HandOver};
-use suture_rollout::{Membership, Peer};
+use suture_rollout::{Membership, Peer, Unit};
 
 use crate::{Error, probes, redis_client};
 
@@ -30,7 +32,9 @@ type Own = BTreeSet<String>;
 pub fn check(group: &GroupSettings) -> Result<(), Error> {
     let checked = match &group.preset {
         None | Some(GroupPreset::Corosync(_)) => Ok(()),
-        Some(GroupPreset::Etcd(site, _)) => crate::http::url(&site.url).map(drop),
+        Some(GroupPreset::Etcd(site, _) | GroupPreset::CometBft(site) | GroupPreset::Nats(site)) => {
+            crate::http::url(&site.url).map(drop)
+        }
         Some(GroupPreset::Metrics(site, _, selectors)) => {
             crate::http::url(&site.url).and_then(|_| metrics::check(selectors))
         }
@@ -46,6 +50,8 @@ pub fn discover(group: &GroupSettings) -> Result<Membership, String> {
     let timeout = group.timeout;
     let mut seen = match group.preset.as_ref().ok_or("the group has no `preset`")? {
         GroupPreset::Etcd(site, login) => etcd::discover(site, login.as_ref(), timeout),
+        GroupPreset::CometBft(site) => cometbft::discover(site, timeout, group.round_timeout),
+        GroupPreset::Nats(site) => nats::discover(site, timeout),
         GroupPreset::Corosync(enter) => corosync::discover(enter, timeout),
         GroupPreset::RedisCluster(login) => {
             redis_cluster::discover(login, timeout, group.round_timeout.is_none())
@@ -63,12 +69,30 @@ pub fn discover(group: &GroupSettings) -> Result<Membership, String> {
     Ok(seen)
 }
 
+/// Asks a member where it is: the height that it decides next, or the term or time of its last decision.
+pub fn position(group: &GroupSettings, unit: Unit) -> Result<u64, String> {
+    let decided =
+        match (&group.preset, unit) {
+            (Some(GroupPreset::CometBft(site)), Unit::Height | Unit::Time) => {
+                cometbft::decided(site, unit, group.timeout)
+            }
+            (Some(GroupPreset::Etcd(site, _)), Unit::Height) => etcd::applied(site, group.timeout),
+            (Some(GroupPreset::Metrics(site, _, selectors)), _) => {
+                metrics::decided(site, selectors, group.timeout)
+            }
+            _ => Err("its preset doesn't tell where it is in that unit; use `prometheus` with a `position`"
+                .to_owned()),
+        };
+    Ok(decided?.saturating_add((unit == Unit::Height).into()))
+}
+
 /// The files and directories in which a member keeps its votes. It is empty if they can't be known.
 pub fn voting_state(group: &GroupSettings) -> Result<Vec<PathBuf>, String> {
     let timeout = group.timeout;
     let found = match (&group.voting_state, &group.preset) {
         (Some(named), _) => return Ok(named.clone()),
-        (None, None | Some(GroupPreset::Metrics(..))) => Ok(Vec::new()),
+        (None, None | Some(GroupPreset::Metrics(..) | GroupPreset::CometBft(_))) => Ok(Vec::new()),
+        (None, Some(GroupPreset::Nats(site))) => nats::voting_state(site, timeout),
         (None, Some(GroupPreset::Etcd(site, _))) => etcd::voting_state(site, timeout),
         (None, Some(GroupPreset::Corosync(enter))) => corosync::voting_state(enter, timeout),
         (None, Some(GroupPreset::RedisCluster(login))) => redis_cluster::voting_state(login, timeout),

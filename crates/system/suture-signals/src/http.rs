@@ -63,6 +63,17 @@ impl Resource {
         self.client.request(method, url).timeout(self.timeout)
     }
 
+    /// The JSON of a page below the URL, whatever its status is. `page` may have a query.
+    pub(crate) fn json(&self, page: &str) -> Result<(StatusCode, serde_json::Value), String> {
+        let (path, query) = page.split_once('?').map_or((page, None), |(path, query)| (path, Some(query)));
+        let mut own = self.at(self.url.clone(), self.timeout);
+        own.url.set_query(query);
+        let (status, body) = send(own.below(Method::GET, path))?;
+        let json = serde_json::from_str(&body)
+            .map_err(|_| format!("the answer to {path} is {status} without JSON; check the URL"));
+        Ok((status, json?))
+    }
+
     /// A POST request with one form field.
     pub(crate) fn form(&self, key: &str, value: &str) -> RequestBuilder {
         let mut encoder = self.url.clone();

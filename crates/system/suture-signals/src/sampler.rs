@@ -83,10 +83,12 @@ struct Sources {
 }
 
 fn names(SignalSettings { name, source, .. }: &SignalSettings) -> Vec<String> {
+    let prefixed = |own: &str| if name.is_empty() { own.to_owned() } else { format!("{name}_{own}") };
     match source {
         SignalSource::HttpPreset(_) | SignalSource::NginxPreset(_) | SignalSource::RedisPreset { .. } => {
-            PRESET.map(|own| if name.is_empty() { own.to_owned() } else { format!("{name}_{own}") }).into()
+            PRESET.map(prefixed).into()
         }
+        SignalSource::CometBftPreset(_) => endpoint::COMETBFT.map(prefixed).into(),
         SignalSource::Command(_) | SignalSource::Http(_) | SignalSource::Tcp(_) => {
             vec![name.clone(), format!("{name}_latency")]
         }
@@ -105,6 +107,9 @@ impl Sources {
         }
         let source: Box<dyn Source> = match &signal.source {
             SignalSource::HttpPreset(url) => return self.scrape(url, timeout, names, &endpoint::preset()),
+            SignalSource::CometBftPreset(url) => {
+                return self.scrape(url, timeout, names, &endpoint::cometbft());
+            }
             SignalSource::Metric(url, metric) => {
                 return self.scrape(url, timeout, names, std::slice::from_ref(metric));
             }

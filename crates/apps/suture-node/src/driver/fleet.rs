@@ -104,6 +104,9 @@ impl Driver {
                 Task::HandOver(members) => {
                     self.in_thread(move || Event::HandedOver(groups::hand_over(&members)));
                 }
+                Task::Tell(bundle, telling) => {
+                    self.in_thread(move || Event::Answered(bundle, crate::point::tell(&telling)));
+                }
                 Task::Ask(bundle, questions) => {
                     self.in_thread(move || Event::Answered(bundle, activation::ask(&questions)));
                 }

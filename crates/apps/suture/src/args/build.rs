@@ -4,8 +4,25 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, ValueHint};
+use suture_builder::ModuleChange;
 
 use super::{ComparisonArgs, ProcessArgs, duration};
+
+const OF_PACKAGES: [&str; 13] = [
+    "package",
+    "installed",
+    "pid",
+    "name",
+    "unit",
+    "to",
+    "prepare",
+    "accept",
+    "sources",
+    "archives",
+    "buildinfo",
+    "timeout",
+    "cache",
+];
 
 /// Build a program without and with a fix, and write the delta between the two builds
 ///
@@ -19,10 +36,16 @@ use super::{ComparisonArgs, ProcessArgs, duration};
 /// that the comparison needs. The tree itself stays as it is. This works with make, cmake, meson,
 /// autotools and cargo.
 ///
+/// A Go program records how it was built, so --running is enough for it. Add --source if it was built
+/// in a checkout. The fix may be another version of one of its modules (--module).
+///
 /// Then the two builds are compared as `suture diff` does. If an update or a series can't go live as a
 /// whole, the delta has the CVEs that can, and the exit code is 3.
 #[derive(Debug, Args)]
-#[command(group = ArgGroup::new("program").required(true).multiple(true).args(["source", "package", "installed", "pid", "name", "unit"]))]
+#[command(group = ArgGroup::new("program").required(true).multiple(true).args(["source", "running", "package", "installed", "pid", "name", "unit"]))]
+#[command(group = ArgGroup::new("project").multiple(true).args(["source", "running"]).conflicts_with_all(OF_PACKAGES))]
+#[command(group = ArgGroup::new("command").multiple(true).args(["run", "running"]))]
+#[command(group = ArgGroup::new("file").multiple(true).args(["artifact", "running"]))]
 pub(crate) struct BuildArgs {
     #[command(flatten)]
     pub(crate) project: ProjectArgs,
@@ -33,12 +56,23 @@ pub(crate) struct BuildArgs {
     /// The fix, as `git diff` or `diff -u` writes it
     ///
     /// Repeat the option, or name a directory, for a series. Suture then finds the CVEs that can go live.
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, required_unless_present_any = ["to", "prepare", "commits"])]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, required_unless_present_any = ["to", "prepare", "commits", "modules"])]
     pub(crate) patch: Vec<PathBuf>,
 
     /// Take a series from these commits, which the source tree doesn't have yet
     #[arg(long, value_name = "FROM..TO", requires = "source", conflicts_with = "patch")]
     pub(crate) commits: Option<String>,
+
+    /// Take the fix from another version of a Go module; can be repeated
+    ///
+    /// With FROM, only the changes between the two versions are taken. The standard library is `std`, as in
+    /// std@go1.22.1..go1.22.2.
+    #[arg(long = "module", value_name = "MODULE@[FROM..]TO", requires = "running", conflicts_with_all = ["patch", "commits"])]
+    pub(crate) modules: Vec<ModuleChange>,
+
+    /// Take only this file or directory of the module; can be repeated
+    #[arg(long, value_name = "PATH", requires = "modules")]
+    pub(crate) only: Vec<PathBuf>,
 
     /// Where to write the delta; without this option the builds are only compared
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
@@ -56,19 +90,19 @@ pub(crate) struct BuildArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ProjectArgs {
     /// The source tree, without the fix
-    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, requires = "run", requires = "artifact", conflicts_with = "ProcessArgs")]
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, requires = "command", requires = "file")]
     pub(crate) source: Option<PathBuf>,
 
     /// The command that builds the project; a shell runs it in the tree, without and with the fix
-    #[arg(long, value_name = "CMD", requires = "source")]
+    #[arg(long, value_name = "CMD", requires = "project")]
     pub(crate) run: Option<String>,
 
     /// The executable or shared library that the build makes, relative to the source tree
-    #[arg(long, value_name = "PATH", requires = "source")]
+    #[arg(long, value_name = "PATH", requires = "project")]
     pub(crate) artifact: Option<PathBuf>,
 
     /// The file or process that runs; stop at once if the build without the fix differs from it
-    #[arg(long, value_name = "FILE|PID", value_hint = ValueHint::FilePath, requires = "source")]
+    #[arg(long, value_name = "FILE|PID", value_hint = ValueHint::FilePath)]
     pub(crate) running: Option<PathBuf>,
 }
 
@@ -79,14 +113,14 @@ pub(crate) struct PackageArgs {
     ///
     /// Suture takes the program with the name of the package, the only one in it, or the one that
     /// --installed names.
-    #[arg(long, value_name = "NAME[=VERSION]", conflicts_with_all = ["source", "ProcessArgs"])]
+    #[arg(long, value_name = "NAME[=VERSION]", conflicts_with = "ProcessArgs")]
     pub(crate) package: Option<String>,
 
     /// A program or library that a package has installed
     ///
     /// With --pid, --name or --unit, it is taken as that process runs it, even if the file was
     /// replaced since.
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with = "source")]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) installed: Option<PathBuf>,
 
     #[command(flatten)]
@@ -94,38 +128,38 @@ pub(crate) struct PackageArgs {
 
     /// Take the fix from this version of the package instead of a patch; `candidate` is the next
     /// update
-    #[arg(long, value_name = "VERSION", conflicts_with_all = ["patch", "source"])]
+    #[arg(long, value_name = "VERSION", conflicts_with = "patch")]
     pub(crate) to: Option<String>,
 
     /// Only build the package as it was shipped and prove it, so that a later fix takes less time
-    #[arg(long, conflicts_with_all = ["patch", "to", "source", "output", "keep"])]
+    #[arg(long, conflicts_with_all = ["patch", "to", "output", "keep"])]
     pub(crate) prepare: bool,
 
     /// Accept a difference between the package built again and the shipped program
     ///
     /// Give the name that the refusal prints. Can be repeated.
-    #[arg(long, value_name = "NAME", conflicts_with = "source")]
+    #[arg(long, value_name = "NAME")]
     pub(crate) accept: Vec<String>,
 
     /// A directory with source packages, binary packages or .buildinfo files that the archives don't have
-    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, conflicts_with = "source")]
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) sources: Option<PathBuf>,
 
     /// One more archive, such as a snapshot, written as in sources.list; can be repeated
-    #[arg(long = "archive", value_name = "'URL SUITE'", conflicts_with = "source")]
+    #[arg(long = "archive", value_name = "'URL SUITE'")]
     pub(crate) archives: Vec<String>,
 
     /// The distribution's record of the build: use its path, its date and its versions of compilers
     /// and libraries
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with = "source")]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) buildinfo: Option<PathBuf>,
 
     /// How long each of the two builds of a package may take
-    #[arg(long, value_name = "TIME", default_value = "6h", value_parser = duration::span, conflicts_with = "source")]
+    #[arg(long, value_name = "TIME", default_value = "6h", value_parser = duration::span)]
     pub(crate) timeout: Duration,
 
     /// Where to keep builds for the next time, about 1 GB for each package [default:
     /// ~/.cache/suture]
-    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, conflicts_with = "source")]
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) cache: Option<PathBuf>,
 }

@@ -20,8 +20,12 @@ pub(crate) struct ReproduceArgs {
     pub(crate) file: PathBuf,
 
     /// The source tree without the fix, at the revision that the dossier names
-    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
-    pub(crate) source: PathBuf,
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, required_unless_present = "running")]
+    pub(crate) source: Option<PathBuf>,
+
+    /// The file or process that runs, if the author has given it for a Go program
+    #[arg(long, value_name = "FILE|PID", value_hint = ValueHint::FilePath)]
+    pub(crate) running: Option<PathBuf>,
 
     /// The fix, if the bundle does not contain it; can be repeated
     #[arg(long = "patch", value_name = "FILE", value_hint = ValueHint::FilePath)]

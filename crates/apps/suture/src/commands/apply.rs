@@ -22,8 +22,12 @@ pub(super) fn run(args: &ApplyArgs, act: &Act, console: &Console) -> Result<Exit
     let wanted = Use::Run { dark: args.dark };
     permission::require(&patch, &args.file, terms(&args.trust), &wanted, &|text| console.note(text))?;
     let patch = PatchName::File(Box::new(patch));
-    let request =
-        OperationRequest { goal: Goal::Apply { dark: args.dark }, replace: args.replace, beside: &[] };
+    let request = OperationRequest {
+        goal: Goal::Apply { dark: args.dark },
+        replace: args.replace,
+        beside: &[],
+        awaits_point: false,
+    };
     let exit = operate::run(request, &patch, &args.target, &args.stop, act, console)?;
     if exit == Exit::Done {
         warn_of_probes(&patch, console);

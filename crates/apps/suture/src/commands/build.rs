@@ -6,13 +6,14 @@ mod series;
 use std::path::{Path, PathBuf};
 
 use suture_builder::series::Series;
-use suture_builder::{BuildError, Builds, Order, Pair, Stage};
+use suture_builder::{BuildError, Builds, Order, Pair, Recipe, Stage};
 use suture_elf::runtime::Runtime;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
 use suture_host::engine::native::explanation;
 use suture_host::files;
 use suture_process::TargetProcess;
+use tempfile::TempDir;
 
 use super::comparison::{self, BuildFile};
 use crate::args::{BuildArgs, ComparisonArgs, ProjectArgs};
@@ -21,34 +22,39 @@ use crate::exit::Exit;
 use crate::output::{Kind, Output};
 
 pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> {
-    let ProjectArgs { source, run, artifact, running: runs } = &args.project;
-    let (Some(source), Some(run), Some(artifact)) = (source, run, artifact) else {
+    let ProjectArgs { source: own_tree, run, artifact, running: runs } = &args.project;
+    if own_tree.is_none() && runs.is_none() {
         return package::run(args, console);
-    };
+    }
+    let failed = |error| failure(&error);
+    let running = runs.as_deref().map(|named| running(named, artifact.as_deref())).transpose()?;
+    let recipe = || Recipe::of(running.as_deref().unwrap_or_default());
+    let tree = Tree::of(own_tree.as_deref(), running.as_deref())?;
+    let source = tree.path();
+    let run = run.clone().map_or_else(|| recipe()?.command(own_tree.is_some()), Ok).map_err(failed)?;
+    let artifact =
+        &artifact.clone().map_or_else(|| recipe().map(|own| own.artifact()), Ok).map_err(failed)?;
     let comparison = with_project_marks(&args.comparison, source);
     let patches: Vec<&Path> = args.patch.iter().map(PathBuf::as_path).collect();
     let output = comparison::output(args.output.as_deref(), &patches, &comparison)?;
     let kept = args.keep.as_deref().map(|directory| Kept::new(directory, artifact)).transpose()?;
-    let running = runs.as_deref().map(|named| running(named, artifact)).transpose()?;
     let order = Order {
         source,
         patch: single_patch(args).unwrap_or(source),
-        run,
+        run: &run,
         artifact,
         directory: None,
         environment: None,
         flags: None,
         running: running.as_deref(),
     };
-    if single_patch(args).is_none() {
+    if single_patch(args).is_none() && args.modules.is_empty() {
         let of_files = || Series::of_files(source, &args.patch);
         let series = args.commits.as_ref().map_or_else(of_files, |range| Series::of_commits(source, range));
-        let (series, whole) = series
-            .and_then(|series| series.fix(&series.whole()).map(|fix| (series, fix)))
-            .map_err(|error| failure(&error))?;
-        let mut builds =
-            staged(|on_stage| Builds::start(order, &whole, on_stage)).map_err(|error| failure(&error))?;
-        let pair = staged(|on_stage| builds.with(&whole, on_stage)).map_err(|error| failure(&error))?;
+        let (series, whole) =
+            series.and_then(|series| series.fix(&series.whole()).map(|fix| (series, fix))).map_err(failed)?;
+        let mut builds = staged(|on_stage| Builds::start(order, &whole, on_stage)).map_err(failed)?;
+        let pair = staged(|on_stage| builds.with(&whole, on_stage)).map_err(failed)?;
         let job = series::Job {
             series: &series,
             artifact,
@@ -58,7 +64,22 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
         };
         return job.run(pair, Some(whole), &mut |fix| builds.with(fix, &mut |_| ()), console);
     }
-    let pair = make(order)?;
+    let pair = if args.modules.is_empty() {
+        make(order)?
+    } else {
+        let place = output.as_ref().map(place_of_fix).transpose()?;
+        let progress = Progress::step("fetching both versions");
+        let fix = recipe()
+            .and_then(|own| own.fix(&args.modules, &args.only, own_tree.as_deref()))
+            .map_err(failed)?;
+        drop(progress);
+        // It is written before the builds, because a fix that fails is the start of one by hand.
+        if let Some(place) = place {
+            place.write(&fix)?;
+            console.note(&format!("the fix is in {}", place.path().display()));
+        }
+        staged(|on_stage| Builds::start(order, &fix, on_stage)?.with(&fix, on_stage)).map_err(failed)?
+    };
     if let Some(kept) = &kept {
         kept.write(&pair)?;
     }
@@ -67,13 +88,45 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
     comparison::run(&old, &new, &comparison, output.as_ref(), console, Some(&pair.provenance))
 }
 
+/// The source tree of a build.
+pub(super) enum Tree<'a> {
+    Own(&'a Path),
+    /// One that only names the modules of a Go program.
+    Derived(TempDir),
+}
+
+impl<'a> Tree<'a> {
+    pub(super) fn of(own: Option<&'a Path>, running: Option<&[u8]>) -> Result<Self, Failure> {
+        if let Some(own) = own {
+            return Ok(Self::Own(own));
+        }
+        let directory = tempfile::tempdir()
+            .map_err(|why| Failure::unexpected("no temporary directory can be made").why(&why))?;
+        let written =
+            Recipe::of(running.unwrap_or_default()).and_then(|recipe| recipe.write_tree(directory.path()));
+        written.map(|()| Self::Derived(directory)).map_err(|error| failure(&error))
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        match self {
+            Self::Own(path) => path,
+            Self::Derived(directory) => directory.path(),
+        }
+    }
+}
+
+/// A fix that Suture has made lies beside its delta.
+fn place_of_fix(delta: &Output) -> Result<Output, Failure> {
+    Output::new(&delta.path().with_added_extension("patch"), Kind::Fix, [])
+}
+
 /// Reads the running program: the file `named`, or for a PID that process's copy of `artifact`.
-fn running(named: &Path, artifact: &Path) -> Result<Vec<u8>, Failure> {
+pub(super) fn running(named: &Path, artifact: Option<&Path>) -> Result<Vec<u8>, Failure> {
     const ROLE: &str = "the running program";
     let pid = named.to_str().and_then(|text| text.parse::<i32>().ok()).filter(|_| !named.exists());
     let Some(pid) = pid else { return files::read(named, ROLE) };
     let process = examined(pid)?;
-    let name = artifact.file_name().unwrap_or_default().to_string_lossy();
+    let name = artifact.and_then(Path::file_name).unwrap_or_default().to_string_lossy();
     let library = process.modules.iter().find(|module| !module.is_executable && module.name == name);
     let Some(library) = library else { return files::read(Path::new(&format!("/proc/{pid}/exe")), ROLE) };
     // Only root can open a mapping, which works even after its file was replaced.

@@ -1,5 +1,7 @@
 //! A replicated patch of three programs that link `suture-activation`: dark, armed, and active.
 
+mod by_server;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -61,13 +63,20 @@ fn enrol(here: &Path, trust: &str, name: &str, role: &str) {
 /// A fleet with the approved bundle `keys`. `rule` is the patch's code for the rule.
 fn with_patch(name: &str, rule: &str, class: &str) -> Fleet {
     let mut fleet = Fleet::prepare(name, "");
-    let here = &fleet.here.clone();
+    let here = &fleet.here;
     let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../core/suture-activation/src/lib.rs");
     compile(here, "--crate-name suture_activation --crate-type rlib", &library);
     // As after an earlier activation, the old build has the library's function, and the patch calls that.
     let earlier = r#"black_box(suture_activation::suture_activation_is_active(rules, "earlier", 1));"#;
     build(here, "target", &MEMBER.replace("black_box(rules);", earlier));
     build(here, "new", &MEMBER.replace("black_box(0)", "black_box(1)").replace("\"old\"", rule));
+    approve(&mut fleet, class);
+    fleet
+}
+
+/// Makes and approves the bundle `keys` from the builds `target` and `new`, and starts the server.
+fn approve(fleet: &mut Fleet, class: &str) {
+    let here = &fleet.here.clone();
     done(here, &["diff", "--old", "target", "--new", "new", "-o", "keys.delta"]);
     patch::dossier(here, &["keys.delta"]);
     shell(
@@ -82,7 +91,6 @@ fn with_patch(name: &str, rule: &str, class: &str) -> Fleet {
     }
     fleet.start_server();
     fleet.log_in();
-    fleet
 }
 
 /// A fleet on whose nodes the rollout `keys` is dark.

@@ -21,14 +21,14 @@ use crate::surroundings::{Helper, assert_new, assert_old, own_build, require_roo
 const LONG_PROBATION: &str = "probation = \"1h\"\n";
 
 /// An agent with a folder of bundles and a directory of its own.
-struct Agent<'p> {
+pub(crate) struct Agent<'p> {
     pair: &'p Pair,
     process: Option<Helper>,
 }
 
 impl<'p> Agent<'p> {
     /// Starts an agent configured for the delta of `pair`, with `more` settings.
-    fn start(pair: &'p Pair, more: &str) -> Self {
+    pub(crate) fn start(pair: &'p Pair, more: &str) -> Self {
         let agent = Self::prepare(pair, more);
         agent.restarted()
     }
@@ -89,7 +89,7 @@ impl<'p> Agent<'p> {
     }
 
     /// Returns the status of the agent's only bundle.
-    fn bundle_status(&self) -> Value {
+    pub(crate) fn bundle_status(&self) -> Value {
         self.ask(&["status"]).json["bundles"][0].clone()
     }
 

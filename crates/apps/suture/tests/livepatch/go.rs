@@ -1,6 +1,8 @@
 //! Patches stripped Go programs whose collector, preemption and profiler are as busy as they can be.
 
+mod modules;
 mod refused;
+mod state;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::effort::{repeats, stride};
 use crate::shared_builds;
-use crate::support::{LONG, Pair, Target, finish, root, run};
+use crate::support::{LONG, Pair, Ran, Target, finish, root, run};
 use crate::surroundings::until;
 
 const OLD: &str = "stack=old panic=old preempt=old leaf=0 table=old text=old literal=old5 variable=old error=old type=old \
@@ -71,6 +73,26 @@ fn cases(version: &str, flags: &str) -> Pair {
         }),
         "cases",
     )
+}
+
+/// Builds a program in which each `«old|new»` is a change. The fix brings the packages of `hooks/go`.
+fn changed(version: &str, source: &str, options: &str) -> (Pair, Ran) {
+    let here = tempfile::tempdir().unwrap();
+    for (side, directory) in ["a", "b"].map(|name| here.path().join(name)).into_iter().enumerate() {
+        let parts = source.split(['«', '»']).enumerate();
+        let text: String = parts
+            .map(|(at, part)| if at % 2 == 0 { part } else { part.split('|').nth(side).unwrap() })
+            .collect();
+        fs::create_dir(&directory).unwrap();
+        fs::write(directory.join("main.go"), text.replace("\nfunc ", "\n//go:noinline\nfunc ")).unwrap();
+        fs::write(directory.join("go.mod"), "module example.org/own\ngo 1.19\n").unwrap();
+    }
+    let script = format!(
+        r#"cp -r "$FIXTURES"/../hooks/go/*/ b; diff -ruN a b > fix || true
+        exec "$SUTURE" --json build --source a --patch fix --run 'go build -trimpath' --artifact own --keep . -o own.delta {options}"#
+    );
+    let ran = finish(&mut shell(here.path(), version, &script));
+    (Pair::kept(here, "own"), ran)
 }
 
 fn start(pair: &Pair, workers: usize) -> Target {
@@ -166,7 +188,20 @@ fn old_code_is_named_beforehand_and_counted_until_it_has_ended() {
     let session = json!({"function": "main.session", "goroutines": 1, "closures": 0});
     let closure = json!({"function": "main.greeter.func1", "goroutines": 0, "closures": 1});
     assert_eq!(old_code(&target), json!([session, closure]));
-    assert_eq!(applied.json["results"][0]["old_code"], old_code(&target));
+    assert_eq!((applied.exit, &applied.json["results"][0]["old_code"]), (Some(6), &old_code(&target)));
+    let (id, pid) = (pair.ps(&target)["patches"][0]["id"].take(), target.pid().to_string());
+    let by_id = pair
+        .suture()
+        .args(["toggle", &id.as_str().unwrap()[..12], "enable", "--pid", &pid])
+        .output()
+        .unwrap();
+    let said = String::from_utf8_lossy(&by_id.stdout);
+    assert!(
+        by_id.status.code() == Some(6)
+            && said.contains("is not protected yet")
+            && said.contains("1 goroutine in main.session"),
+        "{by_id:?}"
+    );
     assert_eq!(target.ask("drop"), "dropped");
     assert_eq!(old_code(&target), json!([session]));
     assert_eq!(
@@ -174,6 +209,7 @@ fn old_code_is_named_beforehand_and_counted_until_it_has_ended() {
         ["closed", "new session, new text", "new2"]
     );
     until("the end of the old session", || old_code(&target).is_null());
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(0));
 
     // New code goes on in the same way.
     done(&pair, &["revert"], &target);
@@ -188,6 +224,8 @@ fn kill_after_calls(version: &str, step: usize) {
     let pair = cases(version, STRIPPED);
     for number in (1..).step_by(step) {
         let mut target = start(&pair, 0);
+        // An old closure that is garbage would count as old code.
+        assert_eq!(target.ask("drop"), "dropped");
         let finished = pair.operate_killed(&["apply"], &target, number);
         let expected = if pair.state(&target) == "on" { NEW } else { OLD };
         assert_eq!(
@@ -195,7 +233,10 @@ fn kill_after_calls(version: &str, step: usize) {
             ["dropped", expected],
             "killed after call {number}"
         );
-        assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(0), "killed after call {number}");
+        assert!(
+            matches!(pair.operate(&["apply"], &target, &LONG).exit, Some(0 | 6)),
+            "killed after call {number}"
+        );
         assert_eq!(
             [target.ask("answers"), target.ask("drop"), target.ask("answers")],
             [NEW, "dropped", NEW],
@@ -283,4 +324,51 @@ fn a_later_patch_takes_the_place_of_an_earlier_one() {
     assert_eq!(second(&["--replace"]).outcome(), "done");
     work(&mut target, 100);
     assert_eq!(target.ask("answers"), NEW.replace("text=new", "text=2nd"));
+}
+
+#[test]
+fn the_agent_notices_by_itself_when_old_code_has_ended() {
+    let pair = cases(INSTALLED, STRIPPED);
+    // Other tests run the same build.
+    let name = format!("go-{}", std::process::id());
+    std::os::unix::fs::symlink("stock", pair.directory().join(&name)).unwrap();
+    let mut target = Target::start(Command::new(pair.directory().join(&name)));
+    assert_eq!(target.ask("connect"), "old session, old text");
+    let agent = crate::agent::Agent::start(&pair, &format!("names = ['{name}']"));
+    let has_old_code = || agent.bundle_status().to_string().contains("1 goroutine in main.session");
+    until("the old session in the status", has_old_code);
+    assert_eq!(target.ask("disconnect"), "closed");
+    until("the end of the old session", || !has_old_code());
+    assert_eq!(target.ask("answers"), NEW);
+}
+
+const INDIRECT: &str = r#"package main
+type rule interface{ Allows(n int) bool; Name() string }
+type strict struct{ limit int }
+type other struct{ limit int }
+var current rule = &strict{3}
+var unrelated interface{ Allows(n int) bool } = &other{3}
+var later func() int
+func (s *strict) Allows(n int) bool { return n «<|<=» s.limit }
+func (s *strict) Name() string { return "«a|b»" }
+func (o *other) Allows(n int) bool { return n «>|>=» o.limit }
+func limit() int { return «1|2» }
+func decide() bool { later = limit; return current.Allows(1) }
+func main() { println(decide(), current.Name(), unrelated.Allows(1), later()) }
+"#;
+
+#[test]
+fn marked_code_reaches_a_change_through_an_interface_and_a_function_value() {
+    let marks = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&marks, "[critical]\nfunctions = ['main.decide']").unwrap();
+    for version in [DEBIAN, INSTALLED] {
+        let (_, ran) = changed(version, INDIRECT, &format!("--critical {}", marks.path().display()));
+        let paths: Vec<_> =
+            ran.json["critical"].as_array().unwrap().iter().map(|own| own["path"].clone()).collect();
+        assert_eq!(
+            paths,
+            [json!(["main.decide", "main.(*strict).Allows"]), json!(["main.decide", "main.limit"])],
+            "{ran:?}"
+        );
+    }
 }

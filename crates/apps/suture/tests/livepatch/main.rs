@@ -29,6 +29,7 @@ mod new_memory;
 mod numbered;
 mod patchers;
 mod permission;
+mod point;
 mod probed;
 mod probes;
 mod programs;

@@ -7,6 +7,7 @@
 //!
 //! The consensus engine is assumed: there is one chain, and a block needs two honest members.
 
+mod by_server;
 mod group;
 mod world;
 

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use suture_activation::Request;
 use suture_fleet_api::act::Terms;
-use suture_rollout::{Desired, Observed, Progress, Readiness, Standing};
+use suture_rollout::{Decider, Desired, Observed, Progress, Readiness, Standing};
 
 use super::arming::{Heard, Occasion, Round, library_terms};
 use super::assignment::{HandOverState, Phase};
 use super::messages::{Answers, Questions, Task};
 use super::view::View;
 use super::{Member, warning};
-use crate::catalog::SwitchOn;
+use crate::catalog::{Bundle, SwitchOn};
 use crate::machine::Agent;
 use crate::messages::Effect;
 use crate::settings::{GroupSettings, Wanted};
@@ -21,12 +21,17 @@ const ASK_EVERY: Duration = Duration::from_secs(1);
 
 impl<'a> View<'a> {
     /// The members on this node that take part in the activation.
-    fn programs(self) -> impl Iterator<Item = &'a GroupSettings> {
-        let name = self.assigned.arming.activation().map(|activation| &activation.group);
-        self.agent
-            .groups()
-            .iter()
-            .filter(move |group| Some(&group.name) == name && group.activation.is_some())
+    pub(super) fn programs(self) -> impl Iterator<Item = &'a GroupSettings> {
+        let activation = self.assigned.arming.activation();
+        self.agent.groups().iter().filter(move |group| {
+            activation.is_some_and(|activation| {
+                let can_be_asked = match activation.decided_by {
+                    Decider::Group => group.activation.is_some(),
+                    Decider::Server => group.preset.is_some(),
+                };
+                group.name == activation.group && can_be_asked
+            })
+        })
     }
 
     /// Why the node can't take part in the activation.
@@ -34,26 +39,43 @@ impl<'a> View<'a> {
         let activation = self.assigned.arming.activation()?;
         library_terms(activation, 0).err().or_else(|| {
             let group = activation.group.escape_debug();
-            let why =
-                || format!("the node's settings have no [[group]] `{group}` with an `activation` socket");
-            self.programs().next().is_none().then(why)
+            let (lack, other) = match activation.decided_by {
+                Decider::Group => (
+                    "an `activation` socket",
+                    "the patch asks its agent for its point, so the plan needs decided_by = \"server\"",
+                ),
+                Decider::Server => {
+                    ("a `preset`", "the server is to decide, but the patch doesn't ask for its point")
+                }
+            };
+            let fits = |bundle: &Bundle| match bundle.switch_on {
+                SwitchOn::Activation { decider, .. } => decider == activation.decided_by,
+                SwitchOn::Stages => activation.decided_by.is_group(),
+            };
+            if !self.bundle().is_none_or(fits) {
+                return Some(other.to_owned());
+            }
+            self.programs()
+                .next()
+                .is_none()
+                .then(|| format!("the node's settings have no [[group]] `{group}` with {lack}"))
         })
     }
 
     /// Why the patch may only be dark.
     pub(super) fn obstacle_to_activation(self) -> Option<String> {
-        let SwitchOn::Activation { refusal } = &self.bundle()?.switch_on else { return None };
+        let SwitchOn::Activation { refusal, .. } = &self.bundle()?.switch_on else { return None };
         refusal.clone().or_else(|| {
             let why = self.assigned.arming.point().err()?;
             Some(format!("a patch of the class `replicated` goes on only for a signed point, but {why}"))
         })
     }
 
-    /// The assignment whose active rule needs this patch: this one, or one that is based on it.
+    /// The assignment whose active rule, or whose promise to stop at a point, needs this patch: this one, or one that is based on it.
     pub(super) fn keeper(self) -> Option<Self> {
         let bundle = self.bundle().filter(|_| !self.is_vetoed())?;
         self.member.views(self.agent).find(|other| {
-            other.assigned.arming.is_active
+            (other.assigned.arming.is_active || other.promised().is_some())
                 && other.bundle().is_some_and(|own| own.digest == bundle.digest || own.is_based_on(bundle))
                 && !other.is_vetoed()
         })
@@ -61,7 +83,14 @@ impl<'a> View<'a> {
 
     /// Says why the patch can't be taken off.
     pub(super) fn why_kept(self) -> Option<String> {
-        let activation = self.keeper()?.assigned.arming.activation()?;
+        let keeper = self.keeper()?;
+        let activation = keeper.assigned.arming.activation()?;
+        if let Some(terms) = keeper.promised() {
+            return Some(format!(
+                "the patch stays on until {} is called off: without it, the member could pass that with the old rule",
+                terms.point()
+            ));
+        }
         Some(format!(
             "the patch stays on: version {} of `{}` is active, and the member would stop without it. \
              The way is forward: roll out a new patch with a higher version",
@@ -124,6 +153,9 @@ impl<'a> View<'a> {
             arming.activation().filter(|_| self.assigned.is_live() && self.programs().next().is_some())?;
         let at = |at| library_terms(activation, at).ok();
         let (any, occasion) = (at(0)?, self.occasion());
+        if activation.decided_by == Decider::Server {
+            return self.telling_round(occasion);
+        }
         let offered = arming.offered.as_ref().filter(|offered| offered.activation == *activation);
         let call_off = offered.and_then(|offered| offered.point).filter(|point| is_off(point.progress));
         let progress = arming.signed.as_ref().and_then(|signed| signed.point).map(|point| point.progress);
@@ -154,7 +186,8 @@ impl<'a> View<'a> {
             }
         }
         requests.dedup();
-        Some((Round { activation: activation.clone(), requests, occasion }, point.map(|point| &point.terms)))
+        let round = Round { activation: activation.clone(), requests, occasion, processes: Vec::new() };
+        Some((round, point.map(|point| &point.terms)))
     }
 
     /// Whether the patch may be taken off only after the next answers.
@@ -196,7 +229,7 @@ impl<'a> View<'a> {
     }
 }
 
-fn is_off(progress: Progress) -> bool {
+pub(super) fn is_off(progress: Progress) -> bool {
     matches!(progress, Progress::CallingOff | Progress::CalledOff)
 }
 
@@ -217,9 +250,17 @@ impl Member {
             if is_repeated && arming.next.is_some_and(|next| next > now) {
                 continue;
             }
-            let programs =
-                view.programs().filter_map(|group| Some((group.activation.clone()?, group.timeout)));
-            let questions = Questions { programs: programs.collect(), requests: round.requests.clone() };
+            let bundle = view.assigned.files.bundle.clone();
+            let task = if round.activation.decided_by == Decider::Server {
+                Task::Tell(bundle, view.telling(&round))
+            } else {
+                let programs =
+                    view.programs().filter_map(|group| Some((group.activation.clone()?, group.timeout)));
+                Task::Ask(
+                    bundle,
+                    Questions { programs: programs.collect(), requests: round.requests.clone() },
+                )
+            };
             let point = point.filter(|_| !arming.is_active).cloned();
             let assigned = &mut self.assignments.list[at];
             if point.is_some() && point != assigned.arming.open {
@@ -230,7 +271,7 @@ impl Member {
                 heard.round.occasion == Occasion::Leaving && round.occasion != Occasion::Leaving
             });
             (assigned.arming.asking, assigned.arming.next) = (Some(round), None);
-            tasks.push(Task::Ask(assigned.files.bundle.clone(), questions));
+            tasks.push(task);
         }
     }
 

@@ -8,6 +8,7 @@ use suture_fleet_api::act::Terms;
 use suture_fleet_api::node::Directive;
 use suture_rollout::{Activation, Generation, Readiness, Standing, Unit};
 
+use crate::catalog::PatchState;
 use crate::signers::{SignedPoint, Signers};
 
 /// An `arm` and an `activate`.
@@ -27,6 +28,9 @@ pub(super) struct Arming {
     pub(super) called_off: Option<Terms>,
     /// Whether a program has said that the rule is active. The patch stays on then.
     pub(super) is_active: bool,
+    /// Whether the server has decided for the signed point. That is final, even if a key expires later.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_decided: bool,
     /// What the present trust root makes of `signed`.
     #[serde(skip)]
     pub(super) proof: Option<Result<SignedPoint, String>>,
@@ -49,6 +53,8 @@ pub(super) struct Round {
     pub(super) activation: Activation,
     pub(super) requests: Vec<Request>,
     pub(super) occasion: Occasion,
+    /// The processes that are told, if the server decides.
+    pub(super) processes: Vec<(i32, PatchState)>,
 }
 
 /// The state of the patch when a round begins.
@@ -94,15 +100,29 @@ impl Arming {
         });
         // An active rule has had its point. The same one may be signed again, with other keys.
         let is_same = self.offered.as_ref().map(terms) == self.signed.as_ref().map(terms);
+        let is_decided = self.decided().is_some();
+        let revokes = is_decided && !self.offered.as_ref().is_some_and(is_certain);
         match &offered {
-            Some(Ok(point)) if !self.is_active || is_same && point.approval.is_ok() => {
+            Some(Ok(point))
+                if !self.is_active && !is_decided || is_same && point.approval.is_ok() && !revokes =>
+            {
                 self.signed.clone_from(&self.offered);
             }
-            _ if is_idle && !self.is_active && self.open.is_none() => self.signed = None,
+            _ if is_idle && !self.is_active && !is_decided && self.open.is_none() => self.signed = None,
             _ => {}
         }
         self.objection = offered.and_then(Result::err);
         self.proof = self.signed.as_ref().map(check);
+        if let (Some(signed), Ok(point)) = (&self.signed, self.point()) {
+            self.is_decided |= is_certain(signed)
+                && point.approval.is_ok()
+                && self.called_off.as_ref() != Some(&point.terms);
+        }
+    }
+
+    /// The point for which the server has decided, with the approval of two people.
+    pub(super) fn decided(&self) -> Option<u64> {
+        Some(self.signed.as_ref().filter(|_| self.is_decided)?.point?.at)
     }
 
     /// The point that counts now, or why none does.
@@ -157,8 +177,14 @@ impl Arming {
     }
 }
 
+fn is_certain(directive: &Directive) -> bool {
+    !directive.activation.decided_by.is_group()
+        && directive.point.is_some_and(|point| point.progress.is_certain())
+}
+
 fn is_same_rule(one: &Activation, other: &Activation) -> bool {
-    (&one.group, &one.feature, one.version) == (&other.group, &other.feature, other.version)
+    (&one.group, &one.feature, one.version, one.decided_by)
+        == (&other.group, &other.feature, other.version, other.decided_by)
 }
 
 /// An active rule on any program counts. Otherwise the program that is furthest behind does.

@@ -77,6 +77,8 @@ pub enum Task {
     HandOver(Vec<GroupSettings>),
     /// Talk to programs about the activation of the bundle with this digest.
     Ask(String, Questions),
+    /// Tell the patch of this bundle its point of activation. The answer is that of [`Task::Ask`].
+    Tell(String, super::Telling),
 }
 
 /// Requests that each of some programs gets, one after the other.

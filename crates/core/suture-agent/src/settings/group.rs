@@ -54,6 +54,10 @@ pub enum GroupPreset {
         /// The member's address as the sentinel knows it, unless the sentinel is the member.
         server: Option<String>,
     },
+    /// The RPC URL of a CometBFT node.
+    CometBft(Website),
+    /// The monitoring URL of a NATS server with JetStream.
+    Nats(Website),
     /// A page of metrics.
     Metrics(Website, Quorum, Box<GroupMetrics>),
 }
@@ -108,6 +112,8 @@ pub struct GroupMetrics {
     pub caught_up: String,
     /// The shortest timeout of a round, in seconds.
     pub timeout: String,
+    /// The height, term or time that the member has decided last.
+    pub position: String,
 }
 
 impl Default for GroupMetrics {
@@ -120,6 +126,7 @@ impl Default for GroupMetrics {
             leader: "consensus_leader".to_owned(),
             caught_up: "consensus_caught_up".to_owned(),
             timeout: "consensus_timeout_seconds".to_owned(),
+            position: "consensus_height".to_owned(),
         }
     }
 }
@@ -149,6 +156,8 @@ enum Preset {
     Corosync,
     RedisCluster,
     RedisSentinel,
+    Cometbft,
+    Nats,
     Malachite,
     Prometheus,
 }
@@ -244,6 +253,8 @@ impl GroupTable {
                 master: self.master.take().ok_or("give the name that the sentinel monitors as `master`")?,
                 server: self.server.take(),
             },
+            Preset::Cometbft => GroupPreset::CometBft(self.website()?),
+            Preset::Nats => GroupPreset::Nats(self.website()?),
             Preset::Malachite => GroupPreset::Metrics(self.website()?, Quorum::Bft, Box::default()),
             Preset::Prometheus => GroupPreset::Metrics(
                 self.website()?,

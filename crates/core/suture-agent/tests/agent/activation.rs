@@ -1,5 +1,7 @@
 //! Dark patches, and the activation of a replicated patch: signed points, arming, and no way back.
 
+mod by_server;
+
 use proptest::prelude::*;
 use suture_agent::SwitchOn;
 use suture_agent::member::{Event, Task};
@@ -17,7 +19,15 @@ const GROUP: &str = "[[patch.check]]\ncommand = ['true']\n[[group]]\nname = 'cha
 fn terms(bundle: &str, at: u64) -> Terms {
     let (group, feature, version) =
         ("chain".to_owned(), "keys".to_owned(), if bundle == "b" { 2 } else { 1 });
-    let activation = Activation { group, feature, version, unit: Unit::Height, threshold: 95, wait: 5 };
+    let activation = Activation {
+        group,
+        feature,
+        version,
+        unit: Unit::Height,
+        threshold: 95,
+        wait: 5,
+        decided_by: suture_rollout::Decider::Group,
+    };
     Terms { bundle: bundle.repeat(64), activation, at }
 }
 
@@ -61,7 +71,8 @@ impl Node {
 /// A node on which the replicated patch `a` is dark.
 fn dark() -> Node {
     let mut node = Node::new(GROUP);
-    node.bundles[0].switch_on = SwitchOn::Activation { refusal: None };
+    node.bundles[0].switch_on =
+        SwitchOn::Activation { refusal: None, decider: suture_rollout::Decider::Group };
     node.direct(1, Dark, without_point());
     assert_eq!((node.state("a"), node.readiness()), ((1, Observed::Dark), Readiness::Unarmed));
     node.done.clear();
@@ -167,7 +178,8 @@ fn a_replicated_patch_stays_dark_without_a_signed_point() {
         assert_eq!((node.state("a"), node.done.len()), ((2, Observed::Off), 0));
     }
     let mut node = Node::new("");
-    node.bundles[0].switch_on = SwitchOn::Activation { refusal: None };
+    node.bundles[0].switch_on =
+        SwitchOn::Activation { refusal: None, decider: suture_rollout::Decider::Group };
     node.order(&[("a", 1, On)]);
     node.assert_error("a", "has sent no activation");
     assert_eq!(node.running(1), "");
@@ -176,7 +188,10 @@ fn a_replicated_patch_stays_dark_without_a_signed_point() {
 #[test]
 fn a_patch_that_the_worker_refuses_stays_dark_at_a_signed_point() {
     let mut node = dark();
-    node.bundles[0].switch_on = SwitchOn::Activation { refusal: Some("it never asks".to_owned()) };
+    node.bundles[0].switch_on = SwitchOn::Activation {
+        refusal: Some("it never asks".to_owned()),
+        decider: suture_rollout::Decider::Group,
+    };
     node.direct(2, On, directive(20, Committed, 1));
     node.assert_error("a", "it never asks");
     assert_eq!(node.done.len(), 0);

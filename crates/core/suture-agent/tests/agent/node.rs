@@ -12,6 +12,7 @@ use suture_agent::{
 };
 use suture_fleet_api::exposure::ProcessGroup;
 use suture_fleet_api::node::{Assignment, PatchReport};
+use suture_patch::{Heeded, Told};
 use suture_rollout::{Desired, Generation, Membership, Observed, Order};
 
 use crate::deltas::delta;
@@ -54,6 +55,9 @@ pub(crate) struct Node {
     /// The process 1 as a member of a chain, and the requests that it has got.
     pub(crate) program: Box<Program>,
     pub(crate) asked: Vec<String>,
+    /// What each process was told last, and the height of the member, if the server decides.
+    pub(crate) told: BTreeMap<i32, Told>,
+    pub(crate) height: u64,
     /// The questions that a slow member has left open.
     pub(crate) tickets: Vec<u64>,
 }
@@ -117,6 +121,8 @@ impl Node {
             reports: Vec::new(),
             program: Box::new(Program::new()),
             asked: Vec::new(),
+            told: BTreeMap::new(),
+            height: 1,
             tickets: Vec::new(),
         };
         node.restart();
@@ -326,6 +332,16 @@ impl Node {
                 self.give(Event::HandedOver(result.map(|()| vec!["handed over".to_owned()])));
             }
             Task::Ask(bundle, questions) => self.ask(bundle, &questions),
+            Task::Tell(bundle, telling) => {
+                self.told.extend(telling.pids.iter().map(|pid| (*pid, telling.told())));
+                let heeded = |pid: &i32| Some(Heeded { is_on: !self.running(*pid).is_empty(), passed: 0 });
+                let standing =
+                    telling.standing(self.height, &telling.pids.iter().map(heeded).collect::<Vec<_>>());
+                self.give(Event::Answered(
+                    bundle,
+                    vec![vec![Ok(suture_activation::Reply::Standing(standing))]],
+                ));
+            }
             other => unreachable!("{other:?}"),
         }
     }

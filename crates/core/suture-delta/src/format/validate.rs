@@ -351,6 +351,7 @@ impl Delta {
         }
         go.addresses().try_for_each(|address| check_inside(self.meta.old.image, address, 0))?;
         go.old_code.iter().try_for_each(|code| check_name(&code.name))?;
+        go.awaited.iter().try_for_each(|code| check_name(&code.name))?;
         let check = |target, written: u64| match target {
             Target::Symbol(index) => {
                 let symbol = self.symbol(index)?;

@@ -25,6 +25,11 @@ pub trait Sources {
     /// The source files of the function at `address`.
     fn files_at(&self, address: u64) -> Vec<String>;
 
+    /// The addresses of callers and callees, for calls that the code doesn't show.
+    fn indirect_calls(&self) -> Vec<(u64, u64)> {
+        Vec::new()
+    }
+
     /// The inlined copies of the functions that `is_wanted` accepts. `None` if they are unknown for one of `starts`.
     fn copies(&self, starts: &[Start], is_wanted: &dyn Fn(&FunctionInfo) -> bool) -> Option<Inlined>;
 }
@@ -62,7 +67,7 @@ pub fn follow(builds: [Reach<'_, '_>; 2], marks: &Marks, report: &mut Report) {
     let mut found = Vec::new();
     for (reach, inlined) in builds.iter().zip(inlined) {
         let inlined = inlined.unwrap_or_default();
-        let graph = CallGraph::with_inlined(reach.build, &inlined);
+        let graph = CallGraph::with(reach.build, &inlined, &reach.sources.indirect_calls());
         let marked = Marked::find(&graph, &inlined, marks, &|address| reach.sources.files_at(address));
         report.critical.extend(critical_paths(&graph, &marked, reach.starts));
         found.push(marked);

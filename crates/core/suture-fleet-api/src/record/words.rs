@@ -168,6 +168,9 @@ fn event(event: &Event) -> Option<String> {
             Progress::Committed => {
                 format!("the new rule takes effect at {at}, unless it is called off before")
             }
+            Progress::Decided => {
+                format!("the new rule takes effect at {at}, and can no longer be called off")
+            }
             Progress::CallingOff => format!("the group is told to call off the activation at {at}"),
             Progress::CalledOff => format!("the activation at {at} is off"),
             Progress::Active => format!("the new rule is active since {at}"),

@@ -167,8 +167,15 @@ fn a_patch_protects_no_node_while_it_is_dark_or_waits_for_its_activation() {
     for logged in &mut fleet.log {
         if let Record::Rollout(_, RolloutRecord::Created(plan)) = &mut logged.record {
             let (group, feature) = ("chain".to_owned(), "rule".to_owned());
-            plan.activation =
-                Some(Activation { group, feature, version: 1, unit: Unit::Height, threshold: 95, wait: 1 });
+            plan.activation = Some(Activation {
+                group,
+                feature,
+                version: 1,
+                unit: Unit::Height,
+                threshold: 95,
+                wait: 1,
+                decided_by: suture_rollout::Decider::Group,
+            });
         }
     }
     assert_eq!(protected(&fleet.report()), [None; 3]);

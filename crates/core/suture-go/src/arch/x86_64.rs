@@ -125,6 +125,26 @@ pub(crate) fn is_call(code: &[u8], field: usize) -> bool {
     matches!(code.get(..field), Some([.., 0xe8 | 0xe9]))
 }
 
+/// For each call: its field if it is direct, and how many addresses in the frame were taken since the last call.
+pub(crate) fn frame_addresses(code: &[u8]) -> Vec<(Option<usize>, usize)> {
+    let (mut calls, mut count) = (Vec::new(), 0);
+    for own in instructions(code, 0) {
+        let is_taken = match own.mnemonic() {
+            Mnemonic::Lea => {
+                own.memory_base() == Register::RSP && own.memory_displacement64().cast_signed() >= 0
+            }
+            Mnemonic::Mov => own.op1_kind() == OpKind::Register && own.op1_register() == Register::RSP,
+            Mnemonic::Call => {
+                calls.push((branch(&own).map(|_| own.ip() as usize + 1), std::mem::take(&mut count)));
+                false
+            }
+            _ => false,
+        };
+        count += usize::from(is_taken && own.op0_register() != Register::RBP);
+    }
+    calls
+}
+
 /// Turns `lea REGISTER, [rip + field]` into a load from there. Returns whether it was one.
 pub(crate) fn load_instead(code: &mut [u8], field: usize) -> bool {
     let Some([.., 0x48 | 0x4c, opcode @ 0x8d, _]) = code.get_mut(..field) else { return false };

@@ -265,6 +265,16 @@ impl Definition<'_> {
         all
     }
 
+    /// The targets and addends of the relocations without a field.
+    pub(super) fn markers(&self) -> impl Iterator<Item = (Link, u64)> {
+        self.relocations.chunks_exact(RELOCATION_LEN).filter_map(|bytes| {
+            let mut reader = Reader::at(bytes, 4);
+            let (_size, _kind, addend) =
+                (reader.u8().filter(|size| *size == 0)?, reader.u16()?, reader.u64()?);
+            Some((link(&mut reader)?, addend))
+        })
+    }
+
     pub(super) fn is_function(&self) -> bool {
         self.auxiliaries.chunks_exact(AUXILIARY_LEN).any(|entry| entry[0] == FUNCTION_INFO)
     }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use suture_elf::{Build, SymbolKind};
 
 use super::archive::{Definition, Meant, Objects, Relocation};
+use super::interfaces::Calls;
 use super::{Form, Id, Kind, LinkMap, Reference, Symbol};
 use crate::bytes::{Reader, equal_outside};
 use crate::error::GoError;
@@ -34,6 +35,7 @@ struct Tracer<'t, 'd> {
     by_name: HashMap<&'d str, &'t suture_elf::Symbol<'d>>,
     by_address: BTreeMap<u64, &'t suture_elf::Symbol<'d>>,
     types: HashMap<&'d [u8], Vec<Definition<'d>>>,
+    calls: Calls<'d>,
 }
 
 pub(super) fn trace<'d>(
@@ -59,6 +61,7 @@ pub(super) fn trace<'d>(
         by_name: table().map(|symbol| (symbol.name, symbol)).collect(),
         by_address: sized.map(|symbol| (symbol.address, symbol)).collect(),
         types: HashMap::new(),
+        calls: Calls::default(),
     };
     tracer.index_types();
     tracer.place_listed();
@@ -70,7 +73,11 @@ pub(super) fn trace<'d>(
             tracer.foreign(symbol.name, symbol.address, symbol.size as u32);
         }
     }
-    Ok(LinkMap { foreign_digest: objects.foreign_digest, symbols: tracer.symbols })
+    Ok(LinkMap {
+        foreign_digest: objects.foreign_digest,
+        symbols: tracer.symbols,
+        interfaces: tracer.calls.into_interfaces(),
+    })
 }
 
 impl<'d> Tracer<'_, 'd> {
@@ -233,6 +240,9 @@ impl<'d> Tracer<'_, 'd> {
                 });
             }
             self.symbols[id as usize].references = references;
+            if definition.is_function() {
+                self.calls.add(self.objects, id, &definition);
+            }
         }
         Ok(())
     }

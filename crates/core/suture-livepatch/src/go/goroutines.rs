@@ -45,15 +45,15 @@ impl Runtime<'_> {
         Ok(self.goroutine_in(&self.memory.read_vec(address, self.goroutine_len())?))
     }
 
-    /// Those that are preempted or run. Neighbours in memory are read together, because the process is stopped.
-    fn preempted(&self) -> Result<Vec<Goroutine>, MemoryError> {
+    /// Those that are wanted. Neighbours in memory are read together, because the process is stopped.
+    fn stopped(&self, is_wanted: impl Fn(&Goroutine) -> bool) -> Result<Vec<Goroutine>, MemoryError> {
         let (mut addresses, mut found) = (self.goroutines()?, Vec::new());
         addresses.sort_unstable();
         for run in addresses.chunk_by(|a, b| b - a <= GAP_MAX && a / RUN_MAX == b / RUN_MAX) {
             let bytes = self.memory.read_vec(run[0], run[run.len() - 1] - run[0] + self.goroutine_len())?;
             let all =
                 run.iter().filter_map(|address| self.goroutine_in(&bytes[(address - run[0]) as usize..]));
-            found.extend(all.filter(|own| own.is_preempted || own.status == RUNNING));
+            found.extend(all.filter(&is_wanted));
         }
         Ok(found)
     }
@@ -81,14 +81,46 @@ pub(super) fn preempted_in<'n>(
     forbidden: &'n [(Range, String)],
     stack_pointers: &[u64],
 ) -> Result<Option<&'n str>, MemoryError> {
-    for own in runtime.preempted()? {
-        let of_thread = stack_pointers.iter().copied().find(|rsp| own.stack.contains(*rsp));
-        let start = of_thread.or(own.place.map(|(sp, _)| sp)).unwrap_or(own.stack.start);
-        if let Some(function) = runtime.find_in(Range { start, ..own.stack }, forbidden)? {
+    for own in runtime.stopped(|own| own.is_preempted || own.status == RUNNING)? {
+        if let Some(function) = runtime.find_in(own.used_stack(stack_pointers), forbidden)? {
             return Ok(Some(function));
         }
     }
     Ok(None)
+}
+
+/// The function in `awaited` of which a goroutine of a stopped process has a frame.
+pub(super) fn frame_in<'n>(
+    runtime: &Runtime<'_>,
+    awaited: &'n [(Range, String)],
+    stack_pointers: &[u64],
+) -> Result<Option<&'n str>, MemoryError> {
+    let find = |addresses: &[u64]| {
+        let found = awaited.iter().find(|(range, _)| addresses.iter().any(|own| range.contains(*own)));
+        found.map(|(_, name)| name.as_str())
+    };
+    let all = if awaited.is_empty() { Vec::new() } else { runtime.stopped(|_| true)? };
+    for own in all {
+        let used = own
+            .place
+            .map_or_else(|| own.used_stack(stack_pointers), |(start, _)| Range { start, ..own.stack });
+        let stack = runtime.words(used.start & !7, used.end.saturating_sub(used.start) / 8)?;
+        let pc = own.place.map(|(_, pc)| pc);
+        let Some(candidate) = find(&stack).or_else(|| find(pc.as_slice())) else { continue };
+        // A frame may still hold an address of one that has ended.
+        let frames = pc.and_then(|pc| runtime.frames(pc, &stack));
+        if let Some(function) = frames.map_or(Some(candidate), |frames| find(&frames)) {
+            return Ok(Some(function));
+        }
+    }
+    Ok(None)
+}
+
+impl Goroutine {
+    fn used_stack(&self, stack_pointers: &[u64]) -> Range {
+        let of_thread = stack_pointers.iter().copied().find(|rsp| self.stack.contains(*rsp));
+        Range { start: of_thread.or(self.place.map(|(sp, _)| sp)).unwrap_or(self.stack.start), ..self.stack }
+    }
 }
 
 /// Finds frames of old code in a process that runs.

@@ -7,6 +7,7 @@
 use suture_delta::format::{EXPORTS_MAX, STACK_MAX, SYMBOLS_MAX};
 use suture_delta::go::GoModule;
 use suture_delta::model::{INSTRUCTION_LEN_MAX, JUMP_LEN, Range};
+use suture_delta::point::POINT_LEN;
 
 use super::{BODY_LEN_MAX, HEAD_LEN, IMAGE_LEN_MAX, Record, RecordedOverwrite, RecordedSite};
 use crate::memory::PAGE;
@@ -46,6 +47,13 @@ pub(super) fn check(record: &Record, base: u64) -> Result<(), &'static str> {
         ),
         (hooks(record).all(|hook| text.contains(hook)), "a hook is outside its code"),
         (record.frames.is_none_or(|frames| image.contains(frames)), "its unwind table is outside it"),
+        (
+            record
+                .points
+                .iter()
+                .all(|start| is_in(Range { start: *start, end: start.saturating_add(POINT_LEN) }, *image)),
+            "its point of activation is outside it",
+        ),
         (record.go.as_ref().is_none_or(|go| is_module(go, *image)), "its module for Go is invalid"),
     ];
     checks.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, what)| Err(what))

@@ -2,7 +2,7 @@
 
 use suture_delta::model::Range;
 
-use crate::go::Arrival;
+use crate::go::GoSwitch;
 use crate::install::Installation;
 use crate::outcome::{Fault, Outcome, Refusal};
 use crate::switch::Write;
@@ -55,7 +55,7 @@ pub struct Commit {
     /// The writes, in order.
     pub writes: Vec<Write>,
     /// For a Go program: the patches that are switched on, which its runtime must know before.
-    pub go: Option<Vec<Arrival>>,
+    pub go: Option<Vec<GoSwitch>>,
 }
 
 /// The bytes that a patch site may hold before it is written.

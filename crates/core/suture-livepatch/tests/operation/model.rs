@@ -258,6 +258,7 @@ pub(crate) fn record(sites: u64, hooks: RecordedHooks) -> Record {
         frames: None,
         errno: None,
         go: None,
+        points: Vec::new(),
         functions: Vec::new(),
     }
 }

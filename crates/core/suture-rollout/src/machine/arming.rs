@@ -6,13 +6,14 @@
 //!           └─► called off ◄── calling off ───────────┘
 //! ```
 //!
-//! The group decides the outcome. After a commit, the rollout only learns it.
+//! If the group decides the outcome, the rollout only learns it after a commit. Otherwise the rollout decides it: the
+//! point is then `decided` between committed and active, and no call-off comes too late.
 
 use std::collections::BTreeSet;
 
 use super::Rollout;
 use super::groups::Age;
-use crate::activation::{Activation, Point, Progress, Readiness, Standing};
+use crate::activation::{Activation, Decider, Point, Progress, Readiness, Standing};
 use crate::event::{Alarm, Event};
 use crate::group::{Roster, Voter};
 use crate::guard::{Guard, is_on};
@@ -172,6 +173,11 @@ impl Rollout {
     pub(super) fn check_way_back(&self) -> Result<(), Refusal> {
         self.check_reversible()?;
         require(
+            self.state.progress() != Some(Progress::Decided),
+            "the nodes have been told that the rule changes, and taking that back would split the group; \
+             roll out a new patch with a higher version of the feature",
+        )?;
+        require(
             !self.state.is_active() || !is_on(Guard::NoWayBack),
             "the new rule is active, and taking it back would split the group; \
              roll out a new patch with a higher version of the feature",
@@ -199,7 +205,7 @@ impl Rollout {
         match self.state.progress() {
             None | Some(Progress::CalledOff) => needs_point.then_some(Blocker::NoPoint),
             Some(Progress::CallingOff) => Some(Blocker::CallOff),
-            Some(Progress::Arming | Progress::Committed | Progress::Active) => None,
+            Some(Progress::Arming | Progress::Committed | Progress::Decided | Progress::Active) => None,
         }
     }
 
@@ -226,7 +232,7 @@ impl Rollout {
                 self.set_point(point.at, Progress::CalledOff);
             }
             Progress::Arming | Progress::Committed => self.set_point(point.at, Progress::CallingOff),
-            Progress::CallingOff | Progress::CalledOff | Progress::Active => {}
+            Progress::Decided | Progress::CallingOff | Progress::CalledOff | Progress::Active => {}
         }
     }
 
@@ -243,7 +249,7 @@ impl Rollout {
             _ if self.quorum_says(activation, at, &[Readiness::Active, Readiness::Stopped]) => {
                 return self.finish_activation(at, &point);
             }
-            Progress::CalledOff => return,
+            Progress::Decided | Progress::CalledOff => return,
             _ if self.quorum_says(activation, at, &[Readiness::CalledOff]) => {
                 self.set_point(at, Progress::CalledOff);
                 (progress != Progress::CallingOff).then(|| "the group itself has declined it".to_owned())
@@ -254,6 +260,10 @@ impl Rollout {
             Progress::Committed if self.has_missed(activation, at) && is_on(Guard::PassedPoint) => {
                 Some("the group has passed it without enough commits".to_owned())
             }
+            Progress::Committed if self.is_due(activation, at) => match self.unready(activation, at) {
+                None => return self.set_point(at, Progress::Decided),
+                why => why.filter(|_| self.position() >= Some(at)),
+            },
             Progress::Committed => self.objections().first().map(Blocker::to_string),
             Progress::Arming | Progress::CallingOff => None,
         };
@@ -267,8 +277,30 @@ impl Rollout {
         }
     }
 
+    /// Whether the server has to decide now, and nothing speaks against the point.
+    fn is_due(&self, activation: &Activation, at: u64) -> bool {
+        let is_near = self.position() >= Some(at.saturating_sub(activation.wait / 2));
+        activation.decided_by == Decider::Server && is_near && self.objections().is_empty()
+    }
+
+    /// Without the library, only an armed member stops at the point. Any other would go on with the old rule.
+    fn unready(&self, activation: &Activation, at: u64) -> Option<String> {
+        let is_armed = |node: &&String| {
+            self.standing(node, Age::Any)
+                .is_some_and(|own| own.at == Some(at) && READY.contains(&own.readiness))
+        };
+        let unarmed: Vec<_> =
+            self.state.targets().map(|member| &member.node.name).filter(|node| !is_armed(node)).collect();
+        let unarmed = (!unarmed.is_empty())
+            .then(|| format!("these nodes would keep the old rule: {}", list(unarmed.iter())));
+        unarmed.or_else(|| Some(self.shortfall(activation, at)?.to_string()))
+    }
+
     fn finish_activation(&mut self, at: u64, point: &str) {
-        let was_unwanted = self.state.progress() != Some(Progress::Committed);
+        let was_unwanted = match self.state.progress() {
+            Some(Progress::Decided) => !self.state.phase.is_in_stage(),
+            other => other != Some(Progress::Committed),
+        };
         self.set_point(at, Progress::Active);
         if self.state.phase != Phase::Completed {
             self.record(Event::Completed);

@@ -172,7 +172,7 @@ impl Rollout {
                     .extend(self.patching_status().1.into_iter().filter(|other| !unknown.contains(other)));
                 (Summary::Completed, blockers)
             }
-            _ if self.state.progress() == Some(Progress::Committed) => (
+            _ if matches!(self.state.progress(), Some(Progress::Committed | Progress::Decided)) => (
                 Summary::Activating,
                 self.before_completion().into_iter().chain(self.unknown_nodes()).collect(),
             ),

@@ -2,8 +2,8 @@
 
 use suture_rollout::judge::Verdict;
 use suture_rollout::{
-    Activation, Blocker, Class, Desired, Group, Input, Observed, Plan, Progress, Quorum, Readiness, Refusal,
-    Report, Request, Rollout, Scope, Signed, Stage, Summary, Term, Unit,
+    Activation, Blocker, Class, Decider, Desired, Group, Input, Observed, Plan, Progress, Quorum, Readiness,
+    Refusal, Report, Request, Rollout, Scope, Signed, Stage, Summary, Term, Unit,
 };
 
 use crate::fleet::{Fleet, GATE, GROUP, node, seconds};
@@ -25,6 +25,7 @@ fn replicated(threshold: u8) -> Plan {
         unit: Unit::Height,
         threshold,
         wait: 20,
+        decided_by: Decider::Group,
     };
     Plan { class: Class::Replicated, activation: Some(activation), ..dark_then(&[last]) }
 }
@@ -321,4 +322,48 @@ fn members_that_have_stopped_for_the_rule_show_that_it_is_active() {
     fleet.run(3);
     assert_eq!((fleet.summary(), progress(&fleet)), (Summary::Completed, Progress::Active));
     assert!(fleet.agents.keys().all(|name| fleet.orders(name).last() == Some(&Desired::On)));
+}
+
+/// Approved, and the server is to decide at height 190.
+fn approved_for_the_server() -> Fleet {
+    let mut plan = replicated(67);
+    plan.activation.as_mut().unwrap().decided_by = Decider::Server;
+    let mut fleet = Fleet::grouped(plan, Quorum::Bft, &[1; 4]);
+    fleet.ask(Request::Start).unwrap();
+    fleet.until(|fleet| fleet.rollout.status().blockers == [Blocker::NoPoint]);
+    fleet.ask(Request::Arm(AT)).unwrap();
+    fleet.until(|fleet| fleet.agents.values().all(|agent| agent.report.observed == Observed::On));
+    fleet.run(2);
+    approve(&mut fleet, AT).unwrap();
+    fleet
+}
+
+#[test]
+fn the_server_decides_half_way_through_the_waiting_period_and_for_good() {
+    let mut fleet = approved_for_the_server();
+    fleet.until(|fleet| progress(fleet) != Progress::Committed);
+    assert_eq!((progress(&fleet), fleet.summary()), (Progress::Decided, Summary::Activating));
+    assert!((190..193).contains(&fleet.height), "{}", fleet.height);
+    for request in [Request::CallOff, Request::RollBack(0), Request::RollBackNow] {
+        assert!(refusal(fleet.ask(request)).contains("would split the group"));
+    }
+    fleet.ask(Request::Hold).unwrap();
+    fleet.until(|fleet| progress(fleet) != Progress::Decided);
+    assert_eq!(progress(&fleet), Progress::Active);
+}
+
+#[test]
+fn the_server_decides_against_a_point_that_one_node_would_pass() {
+    let mut fleet = approved_for_the_server();
+    // Real agents wait for the decision.
+    for (name, agent) in &mut fleet.agents {
+        agent.lie = Some(if name == "n3" { Readiness::Unarmed } else { Readiness::Armed });
+    }
+    fleet.until(|fleet| progress(fleet) != Progress::Committed);
+    assert_eq!(progress(&fleet), Progress::CallingOff);
+    assert!(
+        fleet.height >= AT && alarms(&fleet).contains("would keep the old rule: n3"),
+        "{}",
+        alarms(&fleet)
+    );
 }

@@ -89,7 +89,7 @@ impl Agent {
                 Progress::CallingOff | Progress::CalledOff => Readiness::CalledOff,
                 _ if self.report.observed != Observed::On => Readiness::Unarmed,
                 Progress::Arming => Readiness::Armed,
-                Progress::Committed | Progress::Active => Readiness::Committed,
+                Progress::Committed | Progress::Decided | Progress::Active => Readiness::Committed,
             };
         }
         self.report.activation = Some(Standing { readiness: self.lie.unwrap_or(own.readiness), ..*own });

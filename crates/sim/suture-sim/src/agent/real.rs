@@ -110,7 +110,7 @@ impl<'a> Real<'a> {
             data: DataBoundary { modifies: true, untouched: Vec::new() },
             method: suture_patch::Method::Live,
             switch_on: if plan.activation.is_some() {
-                SwitchOn::Activation { refusal: None }
+                SwitchOn::Activation { refusal: None, decider: suture_rollout::Decider::Group }
             } else {
                 SwitchOn::Stages
             },
@@ -242,6 +242,7 @@ impl<'a> Real<'a> {
             | Task::Update(..)
             | Task::Discard(_)
             | Task::Discover(..)
+            | Task::Tell(..)
             | Task::HandOver(_) => {}
         }
         None

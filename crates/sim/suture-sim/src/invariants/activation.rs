@@ -80,6 +80,8 @@ impl Invariants {
             Progress::Active => truth.active_since() == Some(point.at),
             Progress::CalledOff => !self.approved.contains(&point.at) || truth.is_called_off(point.at),
             Progress::Arming | Progress::Committed | Progress::CallingOff => true,
+            // The simulated group decides.
+            Progress::Decided => false,
         };
         Invariant::Outcome.require(is_true, || {
             format!(

@@ -311,6 +311,7 @@ fn stages(random: &mut Random, roles: &[Role], is_dark: bool) -> Vec<Stage> {
 
 fn plan(random: &mut Random, class: Class, roles: &[Role], report_every: u64) -> Plan {
     let activation = (class == Class::Replicated).then(|| Activation {
+        decided_by: suture_rollout::Decider::Group,
         group: "group-0".to_owned(),
         feature: FEATURE.to_owned(),
         version: 1,

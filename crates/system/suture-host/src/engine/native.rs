@@ -20,7 +20,7 @@ use suture_fleet_api::node::MemoryAudit;
 use suture_livepatch::operation::Goal as NativeGoal;
 use suture_livepatch::outcome::{End, Refusal as NativeRefusal};
 use suture_livepatch::switch::Direction;
-use suture_patch::{Goal, Outcome, PatchState, Refusal};
+use suture_patch::{Goal, Heeded, Outcome, PatchState, Refusal, Told};
 use suture_process::{Readiness, TargetProcess};
 
 use self::operate::{OperationRequest, StopOptions, Targets};
@@ -62,7 +62,12 @@ impl Engine for Native {
         }
         let is_rollback = !matches!(operation.goal, Goal::Apply { .. });
         let act = Act::begin(name, is_rollback, &|text| tracing::warn!("{text}"))?;
-        let request = OperationRequest { goal, replace, beside: operation.beside };
+        let request = OperationRequest {
+            goal,
+            replace,
+            beside: operation.beside,
+            awaits_point: operation.awaits_point,
+        };
         let targets = Targets::Chosen(Selection { pids: operation.pids.to_vec(), ..Selection::default() });
         // A new process has few threads. Stopping them all is faster than finding out which are blocked.
         let stop = StopOptions { deadline: operation.timeout, stop_all: are_young };
@@ -83,6 +88,16 @@ impl Engine for Native {
         Ok(done?.iter().map(outcome).collect())
     }
 
+    fn tell(&self, pid: i32, ids: &[String], told: Told) -> Result<Heeded, Refusal> {
+        let target = target(pid)?;
+        let images = || target.applied().filter(|image| ids.contains(&image.record.id));
+        let passed =
+            images().try_fold(0, |passed, image| target.tell(image, told).map(|own| own.max(passed)));
+        let is_on =
+            images().any(|image| !image.record.points.is_empty()) && images().all(|image| image.head.switch);
+        Ok(Heeded { is_on, passed: passed.map_err(|_| refusal(&NativeRefusal::Gone))? })
+    }
+
     fn audit(&self, bundles: &[PathBuf], withdrawn: &[PathBuf], pids: &[i32]) -> MemoryAudit {
         drift::audit(bundles, withdrawn, pids)
     }
@@ -99,9 +114,11 @@ impl Engine for Native {
 }
 
 fn target(pid: i32) -> Result<TargetProcess, Refusal> {
-    let refusal =
-        |why: NativeRefusal| Refusal { code: why.code().to_owned(), why: why.to_string(), help: None };
-    TargetProcess::examine(pid).map_err(refusal)
+    TargetProcess::examine(pid).map_err(|why| refusal(&why))
+}
+
+fn refusal(why: &NativeRefusal) -> Refusal {
+    Refusal { code: why.code().to_owned(), why: why.to_string(), help: None }
 }
 
 fn examined(target: &TargetProcess) -> Examined {

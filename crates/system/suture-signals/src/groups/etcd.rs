@@ -188,6 +188,11 @@ pub fn membership(list: Option<&Value>, before: &Metrics, now: &Metrics) -> Resu
     })
 }
 
+/// The index of the last entry of the log that the member has applied.
+pub(super) fn applied(site: &Website, timeout: Duration) -> Result<u64, String> {
+    Ok(Metrics::read(&Gateway::new(site, None, timeout)?.page("metrics")?)?.applied as u64)
+}
+
 fn variables(etcd: &Gateway<'_>) -> Result<Value, String> {
     serde_json::from_str(&etcd.page("debug/vars")?).map_err(|_| "debug/vars is not JSON".to_owned())
 }

@@ -14,8 +14,8 @@ use crate::http::{self, Resource};
 const POWER_MAX: f64 = 9e18;
 
 pub(super) fn check(selectors: &GroupMetrics) -> Result<(), String> {
-    let GroupMetrics { label: _, power, up, own, leader, caught_up, timeout } = selectors;
-    [power, up, own, leader, caught_up, timeout]
+    let GroupMetrics { label: _, power, up, own, leader, caught_up, timeout, position } = selectors;
+    [power, up, own, leader, caught_up, timeout, position]
         .into_iter()
         .try_for_each(|text| Selector::parse(text).map(drop))
 }
@@ -25,8 +25,19 @@ pub(super) fn discover(
     selectors: &GroupMetrics,
     timeout: Duration,
 ) -> Result<Membership, String> {
-    let request = Resource::of(site, timeout)?.request(Method::GET);
-    membership(&http::fetch(request.header("accept", http::METRICS))?, selectors)
+    membership(&page(site, timeout)?, selectors)
+}
+
+fn page(site: &Website, timeout: Duration) -> Result<String, String> {
+    http::fetch(Resource::of(site, timeout)?.request(Method::GET).header("accept", http::METRICS))
+}
+
+pub(super) fn decided(site: &Website, selectors: &GroupMetrics, timeout: Duration) -> Result<u64, String> {
+    let series = Selector::parse(&selectors.position)?.select(&page(site, timeout)?)?;
+    match series.into_values().collect::<Vec<_>>()[..] {
+        [value] if (0.0..=POWER_MAX).contains(&value) => Ok(value as u64),
+        _ => Err(format!("the page must have one series of {}, with a number from 0 on", selectors.position)),
+    }
 }
 
 /// Reads a page of metrics. Without series of `up`, `leader` or `timeout`, those are unknown.

@@ -2,22 +2,17 @@
 
 use std::process::Command;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use suture_agent::GroupSettings;
-use suture_rollout::{Membership, Quorum};
-use suture_signals::groups::{discover, hand_over, voting_state};
+use suture_rollout::{Membership, Quorum, Unit};
+use suture_signals::groups::{discover, hand_over, position, voting_state};
 use tempfile::TempDir;
 
-use crate::rig::{Daemon, member, ports, sees, until, votes};
+use crate::rig::{Daemon, go_program, member, ports, sees, until, votes};
 
 fn built(version: &str) -> String {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scripts/foreign");
-    let output = Command::new(script).args(["go", &format!("go.etcd.io/etcd/server/v3@v{version}")]).output();
-    let output = output.unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    format!("{}/program", String::from_utf8(output.stdout).unwrap().trim())
+    go_program(&format!("go.etcd.io/etcd/server/v3@v{version}"))
 }
 
 /// Three voters, and then a learner.
@@ -85,11 +80,14 @@ impl Cluster {
     }
 
     fn signal(&self, number: usize, signal: Signal) {
-        kill(Pid::from_raw(self.daemons[number].pid()), signal).unwrap();
+        self.daemons[number].signal(signal);
     }
 
     fn add_learner(&mut self) {
+        let height = || position(&self.member(0), Unit::Height).unwrap();
+        let before = height();
         self.change("cluster/member/add", &json!({ "peerURLs": [self.url(13)], "isLearner": true }));
+        until(|| (height() > before).then_some(()));
         self.add(4, "existing");
         let own = self.learner();
         for number in 0..3 {

@@ -1,11 +1,13 @@
 //! Signals of real processes, files and servers.
 
 mod activation;
+mod cometbft;
 mod corosync;
 mod endpoints;
 mod etcd;
 mod groups;
 mod local;
+mod nats;
 mod redis_groups;
 mod rig;
 mod servers;

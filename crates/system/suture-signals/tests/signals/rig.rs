@@ -7,6 +7,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use suture_agent::{GroupSettings, Settings, SignalSettings};
 use suture_fleet_api::signal::Reading;
 use suture_rollout::Membership;
@@ -101,6 +103,14 @@ pub(crate) fn serve(pages: Vec<String>) -> String {
     url
 }
 
+/// Builds the program of a Go package, once.
+pub(crate) fn go_program(package: &str) -> String {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scripts/foreign");
+    let output = Command::new(script).args(["go", package]).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    format!("{}/program", String::from_utf8(output.stdout).unwrap().trim())
+}
+
 /// A process in a folder of its own. It is killed when this is dropped.
 pub(crate) struct Daemon {
     child: Child,
@@ -124,6 +134,10 @@ impl Daemon {
 
     pub(crate) fn pid(&self) -> i32 {
         self.child.id().cast_signed()
+    }
+
+    pub(crate) fn signal(&self, signal: Signal) {
+        kill(Pid::from_raw(self.pid()), signal).unwrap();
     }
 
     pub(crate) fn url(&self, path: &str) -> String {

@@ -10,12 +10,12 @@ use suture_delta::refusal::RefusalCode;
 use suture_host::Failure;
 use suture_text::page::{Column, INDENT, Look, Page, Tone, counted, listed};
 
-use super::{Kept, failure, tell_of_others};
+use super::{Kept, failure, place_of_fix, tell_of_others};
 use crate::args::ComparisonArgs;
 use crate::commands::comparison::{BuildFile, Compared};
 use crate::console::{Console, Progress};
 use crate::exit::Exit;
-use crate::output::{Kind, Output};
+use crate::output::Output;
 
 pub(super) struct Job<'a> {
     pub(super) series: &'a Series,
@@ -54,10 +54,7 @@ impl Job<'_> {
         build: &mut dyn FnMut(&[u8]) -> Result<Pair, BuildError>,
         console: &Console,
     ) -> Result<Exit, Failure> {
-        let place = self
-            .output
-            .map(|delta| Output::new(&delta.path().with_added_extension("patch"), Kind::Fix, []))
-            .transpose()?;
+        let place = self.output.map(place_of_fix).transpose()?;
         let whole = self.compare(pair, fix)?;
         let (mut parts, mut builds) = (BTreeMap::new(), 1);
         let needs = self.series.needs().map_err(|error| failure(&error))?;

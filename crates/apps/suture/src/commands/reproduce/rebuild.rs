@@ -9,7 +9,6 @@ use suture_bundle::dossier::Origin;
 use suture_delta::format::{self, DeltaId};
 use suture_diff::critical::Marks;
 use suture_diff::{Earlier, Options};
-use suture_elf::Build;
 use suture_host::Failure;
 use suture_host::files;
 use suture_text::page::clean;
@@ -18,6 +17,7 @@ use super::order::Order;
 use super::outcome::{Found, Outcome};
 use crate::args::{ComparisonArgs, ReproduceArgs};
 use crate::commands;
+use crate::commands::build::Tree;
 use crate::commands::comparison::{self, BuildFile, PROJECT_FILE};
 use crate::commands::dossier::Record;
 use crate::console::{Console, Progress};
@@ -68,15 +68,19 @@ fn build(order: &Order<'_>, args: &ReproduceArgs) -> Result<Pair, Failure> {
         .and_then(|mut file| file.write_all(&order.patch).and_then(|()| file.flush()).map(|()| file));
     let patch = written
         .map_err(|error| Failure::unexpected("the fix can't be written to a temporary file").why(&error))?;
+    let artifact = Path::new(&origin.artifact);
+    let running =
+        args.running.as_deref().map(|named| commands::build::running(named, Some(artifact))).transpose()?;
+    let tree = Tree::of(args.source.as_deref(), running.as_deref())?;
     commands::build::make(BuildOrder {
-        source: &args.source,
+        source: tree.path(),
         patch: patch.path(),
         run: &origin.command,
-        artifact: Path::new(&origin.artifact),
+        artifact,
         directory: Some(Path::new(&origin.directory)).filter(|path| !path.as_os_str().is_empty()),
         environment: Some(&origin.environment),
         flags: Some(&origin.flags),
-        running: None,
+        running: running.as_deref(),
     })
 }
 
@@ -86,8 +90,7 @@ fn build_file<'a>(content: &'a [u8], recorded: &'a Origin) -> BuildFile<'a> {
 
 /// The build-id in hex; empty if there is none.
 fn build_id(content: &[u8]) -> String {
-    let id = Build::parse(content).ok().and_then(|build| build.build_id().map(hex::encode));
-    id.unwrap_or_default()
+    suture_elf::notes::identity(content).and_then(|identity| identity.build_id).unwrap_or_default()
 }
 
 /// Restores the author's comparison options.
@@ -112,7 +115,8 @@ fn marks(recorded: &Origin, args: &ReproduceArgs) -> Result<Marks, Failure> {
     if recorded.critical_sha256.is_empty() {
         return Ok(Marks::default());
     }
-    let of_project = Some(args.source.join(PROJECT_FILE)).filter(|path| path.exists());
+    let of_project =
+        args.source.as_ref().map(|source| source.join(PROJECT_FILE)).filter(|path| path.exists());
     let expected = format!("the dossier says that it has SHA-256 {}", clean(&recorded.critical_sha256));
     let help = "name the right one with --critical";
     let path = args.critical.clone().or(of_project);

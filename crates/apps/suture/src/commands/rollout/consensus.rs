@@ -28,7 +28,8 @@ pub(super) fn terms(view: &RolloutView, at: &str) -> Result<Terms, Failure> {
 
 /// What a plan says about its activation.
 pub(super) fn planned(activation: &Activation) -> String {
-    let Activation { group, feature, version, unit, threshold, wait } = activation;
+    let Activation { group, feature, version, unit, threshold, wait, decided_by } = activation;
+    let decider = if decided_by.is_group() { "" } else { ", decided by the server" };
     let (point, units) = match unit {
         Unit::Height => ("height", "heights"),
         Unit::Term => ("term", "terms"),
@@ -36,7 +37,7 @@ pub(super) fn planned(activation: &Activation) -> String {
     };
     format!(
         "{feature} version {version} in group {group} at one {point}, \
-         with {threshold} % of the voting power armed {wait} {units} before"
+         with {threshold} % of the voting power armed {wait} {units} before{decider}"
     )
 }
 
@@ -49,6 +50,7 @@ pub(super) fn progress(view: &ActivationView) -> String {
     match progress {
         Progress::Arming => format!("{} % armed for {point}", view.armed_percent.unwrap_or_default()),
         Progress::Committed => format!("approved for {point}"),
+        Progress::Decided => format!("decided for {point}"),
         Progress::CallingOff => format!("{point} is being called off"),
         Progress::CalledOff => format!("{point} is called off"),
         Progress::Active => format!("active since {point}"),

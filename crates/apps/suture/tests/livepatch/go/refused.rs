@@ -1,33 +1,12 @@
 //! Changes of Go programs that a process would get wrong, or that would leave it as it is.
 
-use std::fs;
-
 use serde_json::Value;
 
-use super::{DEBIAN, INSTALLED, shell};
-use crate::support::{Ran, finish};
+use super::{DEBIAN, INSTALLED, changed};
+use crate::support::Ran;
 
-/// Builds a program in which each `«old|new»` is a change.
 fn built(version: &str, source: &str, options: &str) -> Ran {
-    let here = tempfile::tempdir().unwrap();
-    for (side, directory) in ["a", "b"].into_iter().enumerate() {
-        let parts = source.split(['«', '»']).enumerate();
-        let text: String = parts
-            .map(|(at, part)| if at % 2 == 0 { part } else { part.split('|').nth(side).unwrap() })
-            .collect();
-        fs::create_dir(here.path().join(directory)).unwrap();
-        fs::write(
-            here.path().join(directory).join("main.go"),
-            text.replace("\nfunc ", "\n//go:noinline\nfunc "),
-        )
-        .unwrap();
-    }
-    let build = r#"exec "$SUTURE" --json build --source a --patch fix --run 'go build -trimpath main.go' --artifact main"#;
-    finish(&mut shell(
-        here.path(),
-        version,
-        &format!("diff -u a/main.go b/main.go > fix || true; {build} {options}"),
-    ))
+    changed(version, source, options).1
 }
 
 fn listed(ran: &Ran, list: &str, keys: &[&str]) -> Vec<String> {

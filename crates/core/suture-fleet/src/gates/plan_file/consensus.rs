@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use suture_rollout::{Activation, Group, Quorum, Unit};
+use suture_rollout::{Activation, Decider, Group, Quorum, Unit};
 
 use super::values::Span;
 
@@ -62,6 +62,8 @@ pub(super) struct ActivationTable {
     at: Unit,
     threshold: Option<i64>,
     wait: Wait,
+    #[serde(default)]
+    decided_by: Decider,
 }
 
 impl ActivationTable {
@@ -79,6 +81,7 @@ impl ActivationTable {
             unit: self.at,
             threshold: self.threshold.unwrap_or(THRESHOLD).try_into().unwrap_or(u8::MAX),
             wait,
+            decided_by: self.decided_by,
         })
     }
 }

@@ -1,9 +1,11 @@
 //! Lists the patches of a process, from the patch records in its memory.
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::Serialize;
 use suture_livepatch::image::PatchImage;
+use suture_livepatch::outcome::Refusal;
 use suture_process::{Remaining, TargetProcess};
 use suture_text::page::counted;
 
@@ -72,6 +74,8 @@ pub struct OldCode {
     pub closures: u64,
 }
 
+const UNKNOWN: OldCode = OldCode { function: None, goroutines: 0, closures: 0 };
+
 impl fmt::Display for OldCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(function) = &self.function else { return f.write_str("its goroutines can't be read") };
@@ -98,8 +102,29 @@ fn old_code(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
     };
     match target.old_code(image) {
         Ok(remaining) => remaining.into_iter().map(known).collect(),
-        Err(_) => vec![OldCode { function: None, goroutines: 0, closures: 0 }],
+        Err(_) => vec![UNKNOWN],
     }
+}
+
+/// The old code of a patch that has just gone on, after calls that were under way have had time to return.
+pub(super) fn lasting_old_code(pid: i32, id_start: &str) -> Vec<OldCode> {
+    const LOOKS_MS: [u64; 4] = [10, 40, 150, 300];
+    let look = || match TargetProcess::examine(pid) {
+        Ok(target) => {
+            let images = target.applied().filter(|image| image.record.id.starts_with(id_start));
+            images.flat_map(|image| old_code(&target, image)).collect()
+        }
+        Err(Refusal::Gone) => Vec::new(),
+        Err(_) => vec![UNKNOWN],
+    };
+    let mut found: Vec<OldCode> = look();
+    for pause in LOOKS_MS {
+        if found.iter().any(|code| code.goroutines > 0 || code.function.is_none()) {
+            std::thread::sleep(Duration::from_millis(pause));
+            found = look();
+        }
+    }
+    found
 }
 
 /// Lists each patch once, even if it is in several copies of its module.

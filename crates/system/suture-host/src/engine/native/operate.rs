@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use suture_livepatch::image::PatchImage;
 use suture_livepatch::operation::Goal;
 use suture_livepatch::outcome::{End, Outcome, Refusal};
+use suture_patch::Told;
 use suture_process::{Patch, Request, TargetProcess};
 
-use super::applied::OldCode;
+use super::applied::lasting_old_code;
 use super::entries::{concerned, entries};
 use super::explanation::explain_for;
 use super::patch_name::{Part, PatchName};
@@ -25,11 +27,13 @@ pub struct OperationRequest<'a> {
     pub replace: bool,
     /// The ids of patches that are independent of this one, and stay.
     pub beside: &'a [String],
+    /// Whether an agent tells the patch its point of activation. Otherwise a new rule holds at once.
+    pub awaits_point: bool,
 }
 
 impl From<Goal> for OperationRequest<'_> {
     fn from(goal: Goal) -> Self {
-        Self { goal, replace: false, beside: &[] }
+        Self { goal, replace: false, beside: &[], awaits_point: false }
     }
 }
 
@@ -123,7 +127,7 @@ fn operate(request: OperationRequest<'_>, parts: &[Part<'_>], pid: i32, stop: St
         chosen.extend(parts.first());
     }
     let StopOptions { deadline, stop_all } = stop;
-    let OperationRequest { goal, replace, beside } = request;
+    let OperationRequest { goal, replace, beside, awaits_point } = request;
     let name = suture_os::process::name(pid);
     let row = |patch: &str, outcome: Outcome| {
         let part = chosen.iter().find(|part| part.id() == Some(patch));
@@ -131,8 +135,9 @@ fn operate(request: OperationRequest<'_>, parts: &[Part<'_>], pid: i32, stop: St
             (End::Refused(refusal), Some(part)) => Some(explain_for(pid, part, refusal)),
             _ => None,
         };
-        let is_go = matches!(part, Some(Part::Delta(delta, _)) if delta.meta.go.is_some());
-        let old_code = if is_go { old_code(pid, patch) } else { Vec::new() };
+        let is_native = matches!(part, Some(Part::Delta(delta, _)) if delta.meta.go.is_none());
+        let may_be_on = matches!(outcome.end, End::Done | End::Already) && goal != Goal::Revert;
+        let old_code = if may_be_on && !is_native { lasting_old_code(pid, patch) } else { Vec::new() };
         let name = name.clone();
         Row { pid, name, patch: patch.to_owned(), replaced: Vec::new(), old_code, outcome, explanation }
     };
@@ -162,6 +167,13 @@ fn operate(request: OperationRequest<'_>, parts: &[Part<'_>], pid: i32, stop: St
     }
     match suture_process::operate(&config::from_environment(), pid, &requests) {
         Ok(outcomes) => {
+            let may_ask =
+                |part: &&Part<'_>| !matches!(part, Part::Delta(delta, _) if delta.points().next().is_none());
+            if !awaits_point && goal != Goal::Revert && chosen.iter().any(may_ask) {
+                for request in &requests {
+                    activate(pid, request.patch.id());
+                }
+            }
             let outcomes = requests.iter().zip(outcomes);
             let mut rows: Vec<Row> =
                 outcomes.map(|(request, outcome)| row(request.patch.id(), outcome)).collect();
@@ -179,9 +191,13 @@ fn operate(request: OperationRequest<'_>, parts: &[Part<'_>], pid: i32, stop: St
     }
 }
 
-fn old_code(pid: i32, id: &str) -> Vec<OldCode> {
-    let patches = TargetProcess::examine(pid).map(|target| super::applied::applied(&target));
-    patches.into_iter().flatten().filter(|patch| patch.id == id).flat_map(|patch| patch.old_code).collect()
+/// A patch that is switched on by hand has nobody to tell it a point. If the process has ended, nothing is to do.
+fn activate(pid: i32, id_start: &str) {
+    let Ok(target) = TargetProcess::examine(pid) else { return };
+    let is_waiting = |image: &&PatchImage| image.head.switch && target.is_untold(image);
+    for image in target.applied().filter(|image| image.record.id.starts_with(id_start)).filter(is_waiting) {
+        let _ = target.tell(image, Told::Decided(0));
+    }
 }
 
 /// The patches of a process, each before its base patches.

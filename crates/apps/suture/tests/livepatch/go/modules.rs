@@ -1,0 +1,153 @@
+//! Builds from what a Go program records, with fixes in the modules that Go fetches.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use super::{DEBIAN, INSTALLED, done, shell};
+use crate::support::{Pair, Ran, Target, finish, run};
+
+const MAIN: &str = r#"package main
+import ("bufio"; "fmt"; "html"; "os"; "example.org/words")
+//go:noinline
+func answer() string { return words.First() + " " + words.Second() + " " + html.UnescapeString("std") }
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { fmt.Println(answer()) } }
+"#;
+
+/// Before Go 1.22, it gives "y".
+const LOOP: &str = r#"//go:build linux
+
+package words
+func First() string { var all []*string; for _, own := range []string{"x", "y"} { all = append(all, &own) }; return *all[0] }
+"#;
+
+/// Each module with its version, its `go.mod` and its files.
+fn publish(here: &Path) {
+    let word = |name: &str, word: &str| {
+        (name.to_lowercase() + ".go", format!("package words\nfunc {name}() string {{ return {word:?} }}\n"))
+    };
+    for (module, version, rest, files) in [
+        (
+            "daemon",
+            "v1.0.0",
+            "go 1.19\nrequire example.org/words v1.0.0",
+            vec![("main.go".to_owned(), MAIN.to_owned())],
+        ),
+        ("words", "v1.0.0", "go 1.19", vec![word("First", "a"), word("Second", "a")]),
+        ("words", "v1.1.0", "go 1.19", vec![word("First", "b"), word("Second", "a")]),
+        ("words", "v1.2.0", "go 1.19", vec![word("First", "b"), word("Second", "c")]),
+        ("words", "v1.3.0", "go 1.22", vec![("first.go".to_owned(), LOOP.to_owned()), word("Second", "d")]),
+    ] {
+        let (tree, served) = (
+            here.join(format!("example.org/{module}@{version}")),
+            here.join(format!("proxy/example.org/{module}/@v")),
+        );
+        let description = format!("module example.org/{module}\n{rest}\n");
+        for directory in [&tree, &served] {
+            fs::create_dir_all(directory).unwrap();
+        }
+        fs::write(served.join(format!("{version}.mod")), &description).unwrap();
+        fs::write(served.join(format!("{version}.info")), format!(r#"{{"Version": "{version}"}}"#)).unwrap();
+        fs::write(served.join("list"), format!("{version}\n")).unwrap();
+        for (name, text) in files.into_iter().chain([("go.mod".to_owned(), description)]) {
+            fs::write(tree.join(name), text).unwrap();
+        }
+        let pack = "import glob, sys, zipfile\nwith zipfile.ZipFile(sys.argv[1], 'w') as z: [z.write(f) for f in glob.glob(sys.argv[2])]";
+        let mut python = Command::new("python3");
+        python.current_dir(here).args(["-c", pack]).arg(served.join(format!("{version}.zip")));
+        run(python.arg(format!("example.org/{module}@{version}/*")));
+    }
+}
+
+struct Site(Pair, &'static str);
+
+impl Site {
+    /// `script` makes the program `daemon`.
+    fn new(version: &'static str, script: &str) -> Self {
+        let site = Self(Pair::kept(tempfile::tempdir().unwrap(), "daemon"), version);
+        publish(site.0.directory());
+        run(&mut site.shell(script));
+        site
+    }
+
+    fn shell(&self, script: &str) -> Command {
+        let (here, mut shell) = (self.0.directory(), shell(self.0.directory(), self.1, script));
+        shell
+            .env("GOPROXY", format!("file://{}/proxy", here.display()))
+            .env("GOMODCACHE", here.join("cache"));
+        shell.envs([("GOSUMDB", "off"), ("GOFLAGS", "-modcacherw")]);
+        shell
+    }
+
+    fn build(&self, options: &str) -> Ran {
+        finish(
+            &mut self
+                .shell(&format!(r#"exec "$SUTURE" --json build --running daemon -o daemon.delta {options}"#)),
+        )
+    }
+
+    fn answer_with(&self, options: &str) -> String {
+        let built = self.build(options);
+        assert_eq!(built.exit, Some(0), "{built:?}");
+        let mut target = Target::start(Command::new(self.0.directory().join("daemon")));
+        assert_eq!(target.ask(""), "a a std");
+        done(&self.0, &["apply"], &target);
+        target.ask("")
+    }
+}
+
+const INSTALL: &str = "GOBIN=$PWD go install -trimpath -tags a,b -ldflags=-s example.org/daemon@v1.0.0";
+const CHECKOUT: &str = "cp -r example.org/daemon@v1.0.0 source; cd source; go mod tidy";
+
+#[test]
+fn another_version_of_a_module_goes_live_without_a_source_tree() {
+    let site = Site::new(INSTALLED, INSTALL);
+    assert_eq!(site.answer_with("--module example.org/words@v1.2.0"), "b c std");
+    assert_eq!(site.answer_with("--module example.org/words@v1.1.0..v1.2.0"), "a c std");
+    assert_eq!(site.answer_with("--module example.org/words@v1.2.0 --only first.go"), "b a std");
+    assert_eq!(site.answer_with("--module example.org/words@v1.3.0"), "x d std");
+    // The fix that it wrote gives the same delta, and Go's own copy is as it was.
+    let again = r#"mv daemon.delta first; "$SUTURE" build --running daemon --patch daemon.delta.patch -o again
+                   cmp first again; diff -r example.org/words@v1.0.0 cache/example.org/words@v1.0.0"#;
+    run(&mut site.shell(again));
+    for (options, why) in [
+        ("--module example.org/other@v1.0.0", "has no code of example.org/other"),
+        ("--module example.org/words@v9.0.0", "words@v9.0.0 can't be fetched"),
+        ("--module example.org/words@v1.1.0 --only second.go", "`second.go` is the same in both versions"),
+        ("--module example.org/words@v1.0.0", "the code is the same in both versions"),
+    ] {
+        let refused = site.build(options);
+        assert!(
+            refused.exit == Some(2) && refused.json["error"]["why"].as_str().unwrap().contains(why),
+            "{refused:?}"
+        );
+    }
+}
+
+#[test]
+fn a_program_from_a_checkout_needs_its_tree_and_may_be_vendored() {
+    for vendor in ["", "go mod vendor;"] {
+        let site = Site::new(DEBIAN, &format!("{CHECKOUT}; {vendor} go build -trimpath -o ../daemon"));
+        let refused = site.build("--module example.org/words@v1.2.0");
+        assert!(refused.json["error"]["help"].as_str().unwrap().contains("--source"), "{refused:?}");
+        let refused = site.build("--source source --module example.org/words@v1.3.0");
+        assert!(
+            refused.json["error"]["why"].as_str().unwrap().contains("loops have another meaning"),
+            "{refused:?}"
+        );
+        assert_eq!(site.answer_with("--source source --module example.org/words@v1.2.0"), "b c std");
+    }
+}
+
+#[test]
+fn a_fix_of_the_standard_library_goes_live() {
+    let fix = r#"file=html/escape.go name=std@$(go env GOVERSION)/html/escape.go
+        sed 's/^func UnescapeString.*/&\n\ts += "-fixed"/' "$(go env GOROOT)/src/$file" > fixed
+        diff -u --label "a/$name" --label "b/$name" "$(go env GOROOT)/src/$file" fixed > fix || true"#;
+    for version in [DEBIAN, INSTALLED] {
+        assert_eq!(
+            Site::new(version, &format!("{INSTALL}; {fix}")).answer_with("--patch fix"),
+            "a a std-fixed"
+        );
+    }
+}

@@ -1,0 +1,50 @@
+//! Why a Go program can't be built from what it records.
+
+use thiserror::Error;
+
+/// An obstacle in the record of a Go program, or in one of its modules.
+#[derive(Debug, Error)]
+#[expect(missing_docs, reason = "each message says it")]
+pub enum GoError {
+    #[error("the running program doesn't record how it was built, as one from Go's modules does")]
+    NoRecord,
+    #[error("the running program records a value of {name} that could start another program")]
+    DoubtfulSetting { name: String, command: String },
+    #[error("the running program has taken {} from a directory, so Go can't fetch it", module.escape_debug())]
+    FromDirectory { module: String, revision: Option<String> },
+    #[error("the running program has no code of {module}")]
+    NotLinked { module: String },
+    #[error("the running program doesn't record its version of {module}")]
+    NoVersion { module: String },
+    #[error("{name} can't be fetched: {said}")]
+    NoModule { name: String, said: String },
+    #[error(
+        "the new version of {module} is written for Go 1.22, in which loops have another meaning than in the program's toolchain"
+    )]
+    OtherLanguage { module: String },
+    #[error("{what} is the same in both versions")]
+    Unchanged { what: String },
+    #[error(
+        "the fix changes a module outside the source tree, and no mount namespace can be made for its copy"
+    )]
+    NoNamespace,
+}
+
+impl GoError {
+    pub(super) fn help(&self) -> String {
+        match self {
+            Self::NoRecord => "give --source, --run and --artifact; for a package of the distribution, use --pid or --installed".to_owned(),
+            Self::DoubtfulSetting { command, .. } => format!("check this command, and give it with --run: {command}"),
+            Self::FromDirectory { revision, .. } => {
+                let at = revision.as_ref().map(|own| format!(" at the revision {}", own.escape_debug()));
+                format!("give its tree{} with --source, and changes of that tree with --patch", at.unwrap_or_default())
+            }
+            Self::NotLinked { .. } => "`go version -m FILE` lists its modules; the standard library is `std`".to_owned(),
+            Self::NoVersion { module } => format!("name both versions, as {module}@FROM..TO"),
+            Self::NoModule { .. } => "check the name, and that `go` is 1.21 or later and reaches a module proxy".to_owned(),
+            Self::OtherLanguage { .. } => "name an earlier version, or write the fix as a patch".to_owned(),
+            Self::Unchanged { .. } => "check the versions; --only takes paths inside the module, such as http2/frame.go".to_owned(),
+            Self::NoNamespace => "build as root or with user namespaces, or run `go mod vendor` and patch those files".to_owned(),
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! Lets a fix change a module that Go fetches, or the standard library.
+//!
+//! The fix names such a file as Go does: `golang.org/x/net@v0.22.0/http2/frame.go`, or `std@go1.22.1/net/http/server.go`.
+//! A copy of the module gets the fix, and hides the original for this build alone. So all paths stay as they were.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use suture_os::command::{Leftovers, Run};
+
+use crate::error::{BuildError, GoError};
+use crate::interrupt::Watch;
+use crate::tree;
+use crate::wrappers::quoted;
+
+/// The name of the standard library, whose versions are those of the toolchain.
+pub(super) const STANDARD: &str = "std";
+const FETCH_TIMEOUT: Duration = Duration::from_mins(30);
+
+/// Whether a text can be the path or the version of a module. It is then no option, and leaves no directory.
+pub(super) fn is_path(text: &str) -> bool {
+    let is_part = |part: &str| {
+        part.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_')
+            && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~+".contains(&byte))
+    };
+    text.split('/').all(is_part)
+}
+
+/// Has Go fetch a module, and returns its directory.
+pub(super) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> {
+    let name = format!("{module}@{version}");
+    let failed =
+        |said: &dyn std::fmt::Display| GoError::NoModule { name: name.clone(), said: said.to_string() };
+    let mut go = Command::new("go");
+    go.current_dir("/").envs([("GO111MODULE", "on"), ("GOWORK", "off")]);
+    if module == STANDARD {
+        go.env("GOTOOLCHAIN", version).args(["env", "-json", "GOROOT", "GOVERSION"]);
+    } else {
+        go.args(["mod", "download", "-json", &name]);
+    }
+    let mut run =
+        Run::start(&mut go, FETCH_TIMEOUT, Leftovers::Kill).map_err(|why| failed(&format!("`go` {why}")))?;
+    run.wait().map_err(|why| failed(&format!("`go` {why}")))?;
+    let answer: serde_json::Value = serde_json::from_slice(&run.stdout.bytes()).unwrap_or_default();
+    let directory = match ["Dir", "GOROOT", "GOVERSION", "Error"].map(|key| answer[key].as_str()) {
+        [Some(directory), ..] => PathBuf::from(directory),
+        [_, Some(root), Some(found), _] if found.split([' ', '-']).next() == Some(version) => {
+            Path::new(root).join("src")
+        }
+        [_, _, Some(found), _] => {
+            return Err(failed(&format!("`go` is {found}, which fetches no toolchain")).into());
+        }
+        [.., Some(said)] => return Err(failed(&said).into()),
+        _ => return Err(failed(&run.last_words()).into()),
+    };
+    Ok(directory.canonicalize().map_err(|why| failed(&why))?)
+}
+
+/// The modules whose files a fix names, each with its version.
+fn named_in(fix: &[u8]) -> BTreeSet<(String, String)> {
+    let module = |line: &str| {
+        let (_, file) = line.strip_prefix("+++ ").or_else(|| line.strip_prefix("--- "))?.split_once('/')?;
+        let (module, rest) = file.split_once('@')?;
+        let (version, _) = rest.split_once('/')?;
+        let number = version.strip_prefix(if module == STANDARD { "go" } else { "v" })?;
+        (is_path(module) && is_path(version) && number.starts_with(|first: char| first.is_ascii_digit()))
+            .then(|| (module.to_owned(), version.to_owned()))
+    };
+    String::from_utf8_lossy(&suture_text::unmarked(fix)).lines().filter_map(module).collect()
+}
+
+/// The copies of modules in the tree of a build, each with its original.
+#[derive(Debug, Default)]
+pub(crate) struct Copies(Vec<(PathBuf, PathBuf)>);
+
+impl Copies {
+    /// Copies the modules that a fix names into `root`, unless that has directories with their names.
+    pub(crate) fn add(&mut self, watch: &Watch, root: &Path, fix: &[u8]) -> Result<(), BuildError> {
+        for (module, version) in named_in(fix) {
+            let copy = root.join(format!("{module}@{version}"));
+            if !copy.exists() {
+                let original = fetch(&module, &version)?;
+                let copied = fs::create_dir_all(&copy).and_then(|()| tree::copy(watch, &original, &copy));
+                copied.map_err(BuildError::doing(format!("copying {module}")))?;
+                self.0.push((copy, original));
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Go would record that a tree with the copies has been modified.
+    pub(crate) fn remove(self) -> Result<(), BuildError> {
+        self.0
+            .iter()
+            .try_for_each(|(copy, _)| tree::remove(copy))
+            .map_err(BuildError::doing("removing a copy of a module"))
+    }
+
+    /// A script that runs `script` with the copies in place of the originals. Go's index takes a module for unchangeable.
+    pub(crate) fn around(&self, script: &str) -> String {
+        let mount = |(copy, original): &(PathBuf, PathBuf)| {
+            format!("mount --bind {} {} || exit\nexport GODEBUG=goindex=0\n", quoted(copy), quoted(original))
+        };
+        self.0.iter().map(mount).chain([script.to_owned()]).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_module_with_a_version_is_fetched() {
+        let files = [
+            "example.org/m/v2@v2.1.0/a.go",
+            "std@go1.22.1/net/ip.go",
+            "units/node@.service",
+            "../m@v1.0.0/a.go",
+            "-x@v1/a",
+            "@types/v1/a",
+        ];
+        let fix = files.map(|file| format!("--- /dev/null\r\n+++ b/{file}\r\n")).concat();
+        let found: Vec<_> =
+            named_in(fix.as_bytes()).into_iter().map(|(module, version)| module + " " + &version).collect();
+        assert_eq!(found, ["example.org/m/v2 v2.1.0", "std go1.22.1"]);
+    }
+}

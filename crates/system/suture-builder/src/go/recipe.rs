@@ -1,0 +1,195 @@
+//! Derives the command that builds a Go program from what the program records.
+
+use std::fmt::Write as _;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use suture_elf::Build;
+use suture_elf::runtime::GoBuildInfo;
+
+use crate::error::{BuildError, GoError};
+use crate::wrappers::quoted;
+
+const VARIABLES: [&str; 9] = [
+    "CGO_ENABLED",
+    "CGO_CFLAGS",
+    "CGO_CPPFLAGS",
+    "CGO_CXXFLAGS",
+    "CGO_LDFLAGS",
+    "GOAMD64",
+    "GOEXPERIMENT",
+    "GOFIPS140",
+    "GOOS",
+];
+const FLAGS: [&str; 6] = ["-asmflags", "-buildmode", "-gcflags", "-ldflags", "-tags", "-trimpath"];
+/// The options that these may pass on. Others can name a program, and the record is only as trusted as the process.
+const HARMLESS: [&str; 13] = [
+    "-B",
+    "-N",
+    "-O2",
+    "-O3",
+    "-X",
+    "-buildid",
+    "-extldflags",
+    "-g",
+    "-l",
+    "-linkmode",
+    "-s",
+    "-static",
+    "-w",
+];
+
+/// How a Go program was built.
+#[derive(Debug, Clone, Copy)]
+pub struct Recipe<'d> {
+    pub(super) info: GoBuildInfo<'d>,
+    /// The linker's options for what the file lacks. In older versions, they move its tables.
+    stripping: Option<&'static str>,
+}
+
+impl<'d> Recipe<'d> {
+    /// Reads the record of a program.
+    pub fn of(program: &'d [u8]) -> Result<Self, BuildError> {
+        let build = Build::parse(program).map_err(|_| GoError::NoRecord)?;
+        let has = |names: &[&str]| names.iter().any(|name| build.section(name).is_some());
+        let stripping = match (has(&[".symtab"]), has(&[".debug_info", ".zdebug_info"])) {
+            (false, _) => Some("-s -w"),
+            (true, has_types) => (!has_types).then_some("-w"),
+        };
+        let is_module = |info: &GoBuildInfo<'_>| {
+            info.package().is_some_and(super::modules::is_path) && !info.module_versions().is_empty()
+        };
+        Ok(Self {
+            info: GoBuildInfo::of_build(&build).filter(is_module).ok_or(GoError::NoRecord)?,
+            stripping,
+        })
+    }
+
+    /// The file that [`Self::command`] makes.
+    pub fn artifact(&self) -> PathBuf {
+        let is_major =
+            |part: &&str| part.strip_prefix('v').is_some_and(|number| number.parse::<u32>().is_ok());
+        self.info
+            .package()
+            .unwrap_or_default()
+            .rsplit('/')
+            .find(|part| !is_major(part))
+            .unwrap_or("program")
+            .into()
+    }
+
+    /// The command, for the tree of its main module or for one that [`Self::write_tree`] has made.
+    pub fn command(&self, has_own_tree: bool) -> Result<String, BuildError> {
+        let settings = |names: &'static [&str]| {
+            let named = self.info.settings().filter(move |(name, _)| names.contains(name));
+            named.map(|(name, value)| (name, unquoted(value)))
+        };
+        let word = |(name, value): (&str, String)| format!("{name}={}", plain_or_quoted(&value));
+        let mut words = vec![word(("GOTOOLCHAIN", self.info.toolchain().to_owned()))];
+        words.extend(settings(&VARIABLES).map(word));
+        words.push(format!("go build -buildvcs={}", self.info.setting("vcs").is_some()));
+        words.extend((!has_own_tree).then(|| "-mod=mod".to_owned()));
+        words.extend(settings(&FLAGS).map(word));
+        // With -trimpath, Go doesn't record the linker's options.
+        let unrecorded = self
+            .stripping
+            .filter(|_| self.info.setting("-trimpath").is_some() && self.info.setting("-ldflags").is_none());
+        words.extend(unrecorded.map(|options| word(("-ldflags", options.to_owned()))));
+        let [artifact, package] =
+            [&self.artifact().to_string_lossy(), self.info.package().unwrap_or_default()]
+                .map(plain_or_quoted);
+        let command = format!("{} -o {artifact} {package}", words.join(" "));
+        let is_doubtful = |value: &str| {
+            let mut parts = value.split([' ', '\t', '\n', '\r', '=', ',', '\'', '"']);
+            value.contains('\\')
+                || parts.any(|part| part.starts_with(['-', '@']) && !HARMLESS.contains(&part))
+        };
+        match settings(&VARIABLES).chain(settings(&FLAGS)).find(|(_, value)| is_doubtful(value)) {
+            Some((name, _)) => Err(GoError::DoubtfulSetting { name: name.to_owned(), command }.into()),
+            None => Ok(command),
+        }
+    }
+
+    /// Writes a module that requires each module of the program, in its version and with its digest.
+    pub fn write_tree(&self, directory: &Path) -> Result<(), BuildError> {
+        let (mut requirements, mut sums) = (self.language(), String::new());
+        for (module, replacement) in self.info.module_versions() {
+            let used = replacement.unwrap_or(module);
+            if used.sum.is_empty() {
+                let revision = self.info.setting("vcs.revision").map(str::to_owned);
+                return Err(GoError::FromDirectory { module: module.path.to_owned(), revision }.into());
+            }
+            let _ = writeln!(requirements, "require {:?} {:?}", module.path, module.version);
+            if replacement.is_some() {
+                let _ =
+                    writeln!(requirements, "replace {:?} => {:?} {:?}", module.path, used.path, used.version);
+            }
+            let _ = writeln!(sums, "{} {} {}", used.path, used.version, used.sum);
+        }
+        fs::write(directory.join("go.mod"), format!("module twin\n{requirements}"))
+            .and_then(|()| fs::write(directory.join("go.sum"), sums))
+            .map_err(BuildError::doing("writing the module of the running program"))
+    }
+
+    /// The lines of `go.mod` that give the program its defaults of `GODEBUG`. Before Go 1.23, only the version can.
+    fn language(&self) -> String {
+        let defaults = self.info.setting("DefaultGODEBUG").unwrap_or_default();
+        let toolchain = self.info.toolchain().trim_start_matches("go");
+        match super::versions::minor(toolchain) {
+            ..21 => "go 1.19\n".to_owned(),
+            21 | 22 if defaults.contains("panicnil=1") => "go 1.20\n".to_owned(),
+            21 | 22 if !defaults.is_empty() => "go 1.21.13\n".to_owned(),
+            _ => defaults
+                .split_terminator(',')
+                .fold(format!("go {toolchain}\n"), |lines, one| lines + "godebug " + one + "\n"),
+        }
+    }
+}
+
+/// Go quotes a value that has a space or a quote.
+fn unquoted(value: &str) -> String {
+    let inner = value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    inner.map_or_else(|| value.to_owned(), |inner| inner.replace("\\\"", "\""))
+}
+
+fn plain_or_quoted(text: &str) -> String {
+    let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-./,".contains(&byte));
+    if is_plain { text.to_owned() } else { quoted(Path::new(text)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HEAD: &str = "path\texample.org/node/v2\nmod\texample.org/node/v2\tv2.0.1\th1:a=\n";
+
+    fn command(lines: &str) -> Result<String, String> {
+        let recipe = Recipe {
+            info: GoBuildInfo { version: "go1.22.1 X:arenas", modules: &format!("{HEAD}{lines}") },
+            stripping: None,
+        };
+        recipe.command(true).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn recorded_values_stay_text() {
+        let lines = "build\t-ldflags=\"-s -X 'main.v=$(id)'\"\nbuild\t-tags=a,b\nbuild\tCGO_CFLAGS=\nbuild\tLD_PRELOAD=x\n";
+        let expected = r"GOTOOLCHAIN=go1.22.1 CGO_CFLAGS= go build -buildvcs=false -ldflags='-s -X '\''main.v=$(id)'\''' -tags=a,b -o node example.org/node/v2";
+        assert_eq!(command(lines).as_deref(), Ok(expected));
+    }
+
+    #[test]
+    fn a_setting_that_can_name_a_program_is_left_to_the_user() {
+        for line in [
+            "-ldflags=-extld=/tmp/x",
+            "-ldflags=\"-extldflags @/tmp/x\"",
+            "CGO_CFLAGS=-fplugin=x",
+            "-ldflags=\"\\x2dextld x\"",
+        ] {
+            assert!(
+                command(&format!("build\t{line}\n")).is_err_and(|why| why.contains("could start")),
+                "{line}"
+            );
+        }
+    }
+}

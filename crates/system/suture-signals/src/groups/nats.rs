@@ -1,0 +1,83 @@
+//! The preset `nats`: the Raft group of all servers with JetStream, through the monitoring port of one.
+//!
+//! Only the leader lists the members. A follower knows their number, the leader, and its own routes.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde_json::Value;
+use suture_agent::Website;
+use suture_rollout::{Membership, Peer, Quorum};
+
+use crate::http::Resource;
+
+/// `minElectionTimeoutDefault` in `server/raft.go`.
+const ELECTION_MS: u32 = 4000;
+/// The leader sends a heartbeat each second, and each follower answers it.
+const SILENCE_NS: u64 = 2_500_000_000;
+/// In the view of a server that can't name them, these stand for the members that it has routes to, and for the rest.
+const OTHERS: [(&str, bool); 2] = [("others", true), ("unreached", false)];
+
+/// The pages of a server.
+#[derive(Debug)]
+pub struct Pages {
+    /// `/varz`.
+    pub server: Value,
+    /// `/jsz`.
+    pub jetstream: Value,
+    /// `/routez`.
+    pub routes: Value,
+    /// Whether `/healthz` says that all its streams and consumers are current.
+    pub is_healthy: bool,
+}
+
+pub(super) fn discover(site: &Website, timeout: Duration) -> Result<Membership, String> {
+    let own = Resource::of(site, timeout)?;
+    let page = |name| own.json(name).map(|(_, json)| json);
+    let is_healthy = own.json("healthz")?.0.is_success();
+    membership(&Pages { server: page("varz")?, jetstream: page("jsz")?, routes: page("routez")?, is_healthy })
+}
+
+/// Reads the pages.
+pub fn membership(Pages { server, jetstream, routes, is_healthy }: &Pages) -> Result<Membership, String> {
+    let member = server["server_name"].as_str().ok_or("the server has no name; check the URL")?.to_owned();
+    let group = &jetstream["meta_cluster"];
+    let size = group["cluster_size"].as_u64().ok_or("the server is in no cluster with JetStream")?;
+    let leader = group["leader"].as_str().filter(|name| !name.is_empty());
+    let leads = leader == Some(&member);
+    let mut seen = Membership {
+        quorum: Quorum::Majority,
+        leads,
+        timeout_ms: Some(ELECTION_MS),
+        ..Membership::default()
+    };
+    let voter = |is_up| Peer { power: 1, is_up: Some(is_up) };
+    seen.peers.extend(leader.into_iter().chain([member.as_str()]).map(|name| (name.to_owned(), voter(true))));
+    for replica in group["replicas"].as_array().into_iter().flatten().filter(|_| leads) {
+        let is_heard = replica["active"].as_u64().is_some_and(|ago| (1..SILENCE_NS).contains(&ago));
+        let name = replica["name"].as_str().unwrap_or_default().to_owned();
+        seen.peers.insert(name, voter(is_heard && replica["offline"] != true));
+    }
+    let routes = routes["routes"].as_array().into_iter().flatten();
+    let linked: BTreeSet<_> = routes.filter_map(|route| route["remote_id"].as_str()).collect();
+    let (named, unnamed) = (seen.peers.len() as u64, size.saturating_sub(seen.peers.len() as u64));
+    let reached = if leads { 0 } else { (linked.len() as u64 + 1).saturating_sub(named).min(unnamed) };
+    for ((name, is_up), power) in
+        OTHERS.into_iter().zip([reached, unnamed - reached]).filter(|(_, power)| *power > 0)
+    {
+        seen.peers.insert(name.to_owned(), Peer { power, is_up: Some(is_up) });
+    }
+    super::checked(Membership { member, caught_up: *is_healthy && leader.is_some(), ..seen })
+}
+
+/// The logs and votes of all Raft groups lie under the system account.
+pub(super) fn voting_state(site: &Website, timeout: Duration) -> Result<Vec<PathBuf>, String> {
+    let (_, server) = Resource::of(site, timeout)?.json("varz")?;
+    let store = server["jetstream"]["config"]["store_dir"]
+        .as_str()
+        .map(Path::new)
+        .filter(|store| store.is_absolute());
+    let account = server["system_account"].as_str().unwrap_or("$SYS");
+    Ok(vec![store.ok_or("its `store_dir` is not absolute")?.join(account).join("_js_")])
+}

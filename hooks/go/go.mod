@@ -1,0 +1,3 @@
+module suture/hooks
+
+go 1.19

@@ -1,0 +1,6 @@
+//go:build !go1.23
+
+package shadow
+
+// runtime._KindSpecialProfile
+const profileMark = 2
