@@ -74,11 +74,11 @@ impl Edges {
 impl<'d> CallGraph<'d> {
     /// Reads the code of `build`.
     pub fn new(build: &Build<'d>) -> Self {
-        Self::with(build, &Inlined::default(), &[])
+        Self::with_inlined(build, &Inlined::default())
     }
 
-    /// The same with copies of inlined functions as nodes, and with more calls between the functions at these addresses.
-    pub fn with(build: &Build<'d>, inlined: &Inlined, more: &[(u64, u64)]) -> Self {
+    /// The same with copies of inlined functions as nodes.
+    pub fn with_inlined(build: &Build<'d>, inlined: &Inlined) -> Self {
         let (functions, aliases, extents) = functions(build);
         let mut graph = Self {
             functions,
@@ -92,19 +92,29 @@ impl<'d> CallGraph<'d> {
         graph.copies = copies;
         let Scan { mut calls, taken } = scan::scan(build, &graph);
         calls.extend(insides);
-        calls.extend(more.iter().filter_map(|(caller, callee)| graph.at(*caller).zip(graph.at(*callee))));
         for function in taken {
             if let Some(function) = graph.functions.get_mut(function as usize) {
                 function.address_taken = true;
             }
         }
+        graph.add_calls(calls);
+        graph
+    }
+
+    /// Adds callers with their callees.
+    pub(crate) fn add_calls(&mut self, mut calls: Vec<(u32, u32)>) {
+        if calls.is_empty() {
+            return;
+        }
+        for node in 0..self.nodes() as u32 {
+            calls.extend(self.callees.of(node).iter().map(|callee| (node, *callee)));
+        }
         calls.sort_unstable();
         calls.dedup();
-        graph.callees = Edges::new(graph.nodes(), &calls);
+        self.callees = Edges::new(self.nodes(), &calls);
         let mut back: Vec<_> = calls.iter().map(|(from, to)| (*to, *from)).collect();
         back.sort_unstable();
-        graph.callers = Edges::new(graph.nodes(), &back);
-        graph
+        self.callers = Edges::new(self.nodes(), &back);
     }
 
     /// The direct and indirect callers of the function at `address`, or `None` if there is no

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use crate::arch;
-use crate::descriptor::Descriptor;
+use crate::descriptor::{Descriptor, Method};
 use crate::link_map::{Id, Kind};
 use crate::names;
 use crate::program::Program;
@@ -18,22 +18,28 @@ pub(crate) fn calls(program: &Program<'_, '_>) -> Vec<(Id, Id)> {
 
 /// A call may reach each type that has all methods of the interface.
 fn through_interfaces(program: &Program<'_, '_>) -> Vec<(Id, Id)> {
-    let mut methods = HashMap::<&[u8], HashMap<Id, Option<Id>>>::new();
+    let mut methods = HashMap::<&[u8], HashMap<Id, Method<'_>>>::new();
     for (id, _) in program.symbols().filter(|(_, symbol)| symbol.kind == Kind::Type) {
         for method in Descriptor::of(program, id).methods() {
-            methods.entry(method.name).or_default().insert(id, method.code[0]);
+            methods.entry(method.name).or_default().insert(id, method);
         }
     }
+    // The linker leaves out the signature of a method that nothing calls. The runtime's own types have no names in objects.
+    let fits = |method: &Method<'_>, wanted: &str| {
+        wanted.is_empty() || method.signature.is_none_or(|own| program.symbol(own).name == wanted)
+    };
     let is_followed = |name: &str| !names::is_standard(name) && !name.starts_with("interface {");
     let mut found = Vec::new();
     for interface in program.map.interfaces.iter().filter(|own| is_followed(names::of_type(own.name))) {
-        let types: Option<Vec<_>> =
-            interface.methods.iter().map(|(name, _)| methods.get(name.as_bytes())).collect();
-        let types = types.unwrap_or_default();
-        let fewest = types.iter().min_by_key(|own| own.len()).into_iter().flat_map(|own| own.keys());
-        for kind in fewest.filter(|kind| types.iter().all(|own| own.contains_key(kind))) {
-            for ((_, callers), of_types) in interface.methods.iter().zip(&types) {
-                found.extend(callers.iter().filter_map(|caller| Some((*caller, of_types[kind]?))));
+        let with = |name: &str| methods.get(name.as_bytes());
+        let rarest =
+            interface.methods.iter().map(|(name, ..)| with(name)).min_by_key(|types| types.map(HashMap::len));
+        for kind in rarest.flatten().into_iter().flat_map(HashMap::keys) {
+            let own = interface.methods.iter().map(|(name, signature, callers)| {
+                Some((with(name)?.get(kind).filter(|method| fits(method, signature))?, callers))
+            });
+            for (method, callers) in own.collect::<Option<Vec<_>>>().unwrap_or_default() {
+                found.extend(callers.iter().filter_map(|caller| Some((*caller, method.code[0]?))));
             }
         }
     }

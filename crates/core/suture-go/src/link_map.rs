@@ -35,8 +35,8 @@ pub(crate) struct LinkMap<'d> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Interface<'d> {
     pub(crate) name: &'d str,
-    /// The name of each method, and the functions that call it.
-    pub(crate) methods: Vec<(&'d str, Vec<Id>)>,
+    /// The name of each method, that of its type, and the functions that call it.
+    pub(crate) methods: Vec<(&'d str, &'d str, Vec<Id>)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -154,8 +154,9 @@ impl<'d> LinkMap<'d> {
         for Interface { name, methods } in &self.interfaces {
             text(&mut bytes, name);
             count(&mut bytes, methods.len());
-            for (name, callers) in methods {
+            for (name, signature, callers) in methods {
                 text(&mut bytes, name);
+                text(&mut bytes, signature);
                 count(&mut bytes, callers.len());
                 bytes.extend(callers.iter().flat_map(|id| id.to_le_bytes()));
             }
@@ -187,7 +188,7 @@ impl<'d> LinkMap<'d> {
             map.symbols.push(symbol(&mut reader)?);
         }
         let targets = map.symbols.iter().flat_map(|symbol| &symbol.references).map(|own| &own.target);
-        let callers = map.interfaces.iter().flat_map(|own| &own.methods).flat_map(|(_, callers)| callers);
+        let callers = map.interfaces.iter().flat_map(|own| &own.methods).flat_map(|(.., callers)| callers);
         targets.chain(callers).all(|id| (*id as usize) < map.symbols.len()).then_some(map)
     }
 }
@@ -202,7 +203,7 @@ fn text<'d>(reader: &mut Reader<'d>) -> Option<&'d str> {
 }
 
 fn interface<'d>(reader: &mut Reader<'d>) -> Option<Interface<'d>> {
-    let method = |reader: &mut Reader<'d>| Some((text(reader)?, list(reader, Reader::u32)?));
+    let method = |reader: &mut Reader<'d>| Some((text(reader)?, text(reader)?, list(reader, Reader::u32)?));
     Some(Interface { name: text(reader)?, methods: list(reader, method)? })
 }
 

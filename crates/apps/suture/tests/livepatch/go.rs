@@ -346,15 +346,17 @@ const INDIRECT: &str = r#"package main
 type rule interface{ Allows(n int) bool; Name() string }
 type strict struct{ limit int }
 type other struct{ limit int }
+type named interface{ Allows(n int) bool; Name() int }
 var current rule = &strict{3}
-var unrelated interface{ Allows(n int) bool } = &other{3}
+var unrelated named = &other{3}
 var later func() int
 func (s *strict) Allows(n int) bool { return n «<|<=» s.limit }
 func (s *strict) Name() string { return "«a|b»" }
 func (o *other) Allows(n int) bool { return n «>|>=» o.limit }
+func (o *other) Name() int { return o.limit }
 func limit() int { return «1|2» }
 func decide() bool { later = limit; return current.Allows(1) }
-func main() { println(decide(), current.Name(), unrelated.Allows(1), later()) }
+func main() { println(decide(), current.Name(), unrelated.Allows(1), unrelated.Name(), later()) }
 "#;
 
 #[test]

@@ -85,17 +85,13 @@ impl<'a> View<'a> {
                 None => (terms(0).map(|any| Request::Status(any.feature, any.version, any.unit))?, None),
             },
         };
+        // An agent that has lost its state must not release a patch that waits for the server's point.
+        let is_unsure = matches!(request, Request::Status(..))
+            && arming.offered.as_ref().is_some_and(|own| own.point.is_some());
+        let told = self.concerned().filter(|_| !is_unsure);
         let processes =
-            self.concerned().map(|(bundle, known)| (known.process.pid, bundle.state_in(&known.process)));
-        Some((
-            Round {
-                activation: activation.clone(),
-                requests: vec![request],
-                occasion,
-                processes: processes.collect(),
-            },
-            point,
-        ))
+            told.map(|(bundle, known)| (known.process.pid, bundle.state_in(&known.process))).collect();
+        Some((Round { activation: activation.clone(), requests: vec![request], occasion, processes }, point))
     }
 
     pub(super) fn telling(self, round: &Round) -> Telling {

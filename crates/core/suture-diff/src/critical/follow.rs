@@ -67,8 +67,17 @@ pub fn follow(builds: [Reach<'_, '_>; 2], marks: &Marks, report: &mut Report) {
     let mut found = Vec::new();
     for (reach, inlined) in builds.iter().zip(inlined) {
         let inlined = inlined.unwrap_or_default();
-        let graph = CallGraph::with(reach.build, &inlined, &reach.sources.indirect_calls());
+        let mut graph = CallGraph::with_inlined(reach.build, &inlined);
         let marked = Marked::find(&graph, &inlined, marks, &|address| reach.sources.files_at(address));
+        // With all indirect calls, each function that logs would reach all marks.
+        let is_marked = |node: &u32| marked.patterns().any(|(_, nodes)| nodes.binary_search(node).is_ok());
+        let calls = reach
+            .sources
+            .indirect_calls()
+            .into_iter()
+            .filter_map(|(caller, callee)| graph.at(caller).zip(graph.at(callee)));
+        let calls = calls.filter(|(caller, callee)| is_marked(caller) || is_marked(callee)).collect();
+        graph.add_calls(calls);
         report.critical.extend(critical_paths(&graph, &marked, reach.starts));
         found.push(marked);
     }

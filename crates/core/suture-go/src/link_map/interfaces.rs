@@ -17,7 +17,7 @@ impl<'d> Calls<'d> {
             let is_it = |own: &&Definition<'d>| own.is_type && abi::kind(own.data) == INTERFACE;
             let Some(kind) = meant.definitions.iter().find(is_it) else { continue };
             if let Some((first, interface)) = self.0.entry(kind.name).or_insert_with(|| read(objects, kind))
-                && let Some((_, callers)) =
+                && let Some((.., callers)) =
                     interface.methods.get_mut(offset.wrapping_sub(*first) as usize / REQUIRED_LEN)
                 && callers.last() != Some(&caller)
             {
@@ -34,12 +34,11 @@ impl<'d> Calls<'d> {
 fn read<'d>(objects: &Objects<'d>, kind: &Definition<'d>) -> Option<(u64, Interface<'d>)> {
     let relocations = kind.relocations();
     let first = relocations.iter().find(|own| own.offset as usize == REQUIRED)?.addend.cast_unsigned();
-    let names = relocations.iter().filter(|own| {
-        u64::from(own.offset).checked_sub(first).is_some_and(|at| at.is_multiple_of(REQUIRED_LEN as u64))
-    });
-    let methods = names.map(|own| {
-        let name = objects.meant(kind.object, own.target?)?.definitions.first()?.data;
-        Some((std::str::from_utf8(abi::name_in(name)?).ok()?, Vec::new()))
+    let fields = &relocations[relocations.partition_point(|own| u64::from(own.offset) < first)..];
+    let methods = fields.as_chunks().0.iter().map(|fields: &[_; 2]| {
+        let [name, signature] = fields.map(|own| objects.meant(kind.object, own.target?));
+        let name = std::str::from_utf8(abi::name_in(name?.definitions.first()?.data)?).ok()?;
+        Some((name, signature?.name, Vec::new()))
     });
     Some((first, Interface { name: kind.name, methods: methods.collect::<Option<_>>()? }))
 }

@@ -262,7 +262,7 @@ impl Rollout {
             }
             Progress::Committed if self.is_due(activation, at) => match self.unready(activation, at) {
                 None => return self.set_point(at, Progress::Decided),
-                why => why.filter(|_| self.position() >= Some(at)),
+                why => why.filter(|_| self.position() >= Some(at) && !self.awaits_first_reports()),
             },
             Progress::Committed => self.objections().first().map(Blocker::to_string),
             Progress::Arming | Progress::CallingOff => None,
@@ -281,6 +281,14 @@ impl Rollout {
     fn is_due(&self, activation: &Activation, at: u64) -> bool {
         let is_near = self.position() >= Some(at.saturating_sub(activation.wait / 2));
         activation.decided_by == Decider::Server && is_near && self.objections().is_empty()
+    }
+
+    /// After a restart of the server, the nodes come back one by one.
+    fn awaits_first_reports(&self) -> bool {
+        self.state.targets().any(|member| {
+            self.report(member.slot, Age::Any).is_none()
+                && self.seen.silence(member) <= self.state.plan.fresh_for
+        })
     }
 
     /// Without the library, only an armed member stops at the point. Any other would go on with the old rule.

@@ -367,3 +367,19 @@ fn the_server_decides_against_a_point_that_one_node_would_pass() {
         alarms(&fleet)
     );
 }
+
+#[test]
+fn a_server_that_returns_at_the_point_gives_all_nodes_time_to_report() {
+    for (is_lost, outcome) in [(false, Progress::Decided), (true, Progress::CallingOff)] {
+        let mut fleet = approved_for_the_server();
+        fleet.agents.values_mut().for_each(|agent| agent.lie = Some(Readiness::Armed));
+        fleet.restart(0);
+        fleet.height = AT;
+        fleet.agent("n3").away = true;
+        fleet.run(1);
+        assert_eq!(progress(&fleet), Progress::Committed);
+        fleet.agent("n3").away = is_lost;
+        fleet.until(|fleet| progress(fleet) != Progress::Committed);
+        assert_eq!(progress(&fleet), outcome);
+    }
+}

@@ -138,7 +138,8 @@ impl<'d> Recipe<'d> {
         match super::versions::minor(toolchain) {
             ..21 => "go 1.19\n".to_owned(),
             21 | 22 if defaults.contains("panicnil=1") => "go 1.20\n".to_owned(),
-            21 | 22 if !defaults.is_empty() => "go 1.21.13\n".to_owned(),
+            22 if defaults.contains("httpmuxgo121=1") => "go 1.21.13\n".to_owned(),
+            21 | 22 => format!("go {toolchain}\n"),
             _ => defaults
                 .split_terminator(',')
                 .fold(format!("go {toolchain}\n"), |lines, one| lines + "godebug " + one + "\n"),

@@ -151,3 +151,21 @@ fn a_fix_of_the_standard_library_goes_live() {
         );
     }
 }
+
+#[test]
+fn a_reviewer_builds_the_same_delta_from_the_running_program() {
+    let site = Site::new(INSTALLED, INSTALL);
+    fs::write(
+        site.0.directory().join("built.json"),
+        site.build("--module example.org/words@v1.2.0").json.to_string(),
+    )
+    .unwrap();
+    let script = r#"export SUTURE_STATE_DIR=state
+        "$SUTURE" dossier new daemon.delta --provenance built.json >&2
+        sed -Ei 's/^(mixed_versions|forensics) = .*/\1 = "yes"/; s/^consensus_class = .*/consensus_class = "local"/
+                 s|^builder = .*|builder = "https://ci.example.org"|; s/ = "\?\?.*/ = "answered"/; s/ = \["\?\?.*/ = ["answered"]/' dossier.toml
+        "$SUTURE" bundle create daemon.delta --dossier dossier.toml --document daemon.delta.patch -o fix.bundle >&2
+        exec "$SUTURE" --json reproduce fix.bundle --running daemon"#;
+    let again = finish(&mut site.shell(script));
+    assert!(again.exit == Some(0) && again.json["deltas"][0]["state"] == "same", "{again:?}");
+}

@@ -102,3 +102,12 @@ fn plan_and_patch_must_agree_on_who_decides() {
     node.assert_error("a", "doesn't ask for its point");
     assert_eq!(node.running(1), "");
 }
+
+#[test]
+fn a_node_that_can_not_check_a_point_tells_the_patch_nothing() {
+    let mut node = dark(Decider::Server);
+    node.direct(2, On, Directive { acts: Vec::new(), ..directive(20, Decided, 1) });
+    node.told.clear();
+    node.pass(2);
+    assert!(node.told.is_empty());
+}
