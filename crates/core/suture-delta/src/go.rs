@@ -3,6 +3,8 @@
 //! `P` is a place: a `Target` in a delta, and an address in the record of a patch
 //! image. Plain addresses are link-time addresses of the old build.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::range::Range;
@@ -44,6 +46,64 @@ pub struct GoModule<P> {
     /// The functions that no goroutine may be in during a switch.
     #[serde(default = "Vec::new", skip_serializing_if = "Vec::is_empty")]
     pub awaited: Vec<Awaited<P>>,
+    /// The functions of base patches that the new build doesn't have in this form.
+    #[serde(default = "Vec::new", skip_serializing_if = "Vec::is_empty")]
+    pub base_code: Vec<BaseCode<P>>,
+    /// How its hooks get a goroutine, if it has any.
+    #[serde(default = "Option::default", skip_serializing_if = "Option::is_none")]
+    pub runner: Option<Runner<P>>,
+    /// The layout of each type and variable that the new build adds, which later patches must keep. Only a delta has it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub added: BTreeMap<String, String>,
+}
+
+/// Old code in a base patch.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BaseCode<P> {
+    /// Its name.
+    pub name: String,
+    /// Its code.
+    pub start: P,
+    /// The length of that.
+    pub len: u64,
+    /// As in [`OldCode`].
+    pub closure_size: u64,
+}
+
+/// The two ends of `hooks/go/hook` for the patcher.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Runner<P> {
+    /// The function of a remote call, which takes the `g0` of its thread, and a hook to request or 0. It wakes the goroutine that starts hooks.
+    pub wake: P,
+    /// The variable `suture_hook_runner`.
+    pub variable: P,
+    /// The offsets of `locks`, `p` and `curg` in `m`. Only a thread in which all are 0 may call `wake`.
+    pub holdings: [u64; 3],
+}
+
+/// Offsets in `suture_hook_runner`, and the values of its state.
+pub mod runner {
+    /// The code of `enter`.
+    pub const ENTER: u8 = 0;
+    /// The code of the hook.
+    pub const HOOK: u8 = 8;
+    /// The address of the runtime's function variable.
+    pub const VARIABLE: u8 = 16;
+    /// The value of that.
+    pub const ORIGINAL: u8 = 24;
+    /// The state, and after it the length of the text and the text.
+    pub const STATE: u8 = 32;
+    /// Its size.
+    pub const LEN: u32 = 512;
+
+    /// The last hook has returned no error, or none has run.
+    pub const SUCCEEDED: u8 = 0;
+    /// The hook has no goroutine yet.
+    pub const REQUESTED: u8 = 1;
+    /// It has one.
+    pub const RUNNING: u8 = 2;
+    /// It has returned an error. Any other state is a panic.
+    pub const FAILED: u8 = 3;
 }
 
 /// A function that keeps an object on its stack, whose address the code on the other side of a switch may keep.
@@ -214,6 +274,16 @@ impl GoRuntime {
 }
 
 impl GoModule<u64> {
+    /// The old code of the build and of base patches, for a program that is loaded at `bias`.
+    pub fn all_old_code(&self, bias: u64) -> Vec<OldCode> {
+        let of_base = self.base_code.iter().map(|own| {
+            let start = own.start.wrapping_sub(bias);
+            let range = Range { start, end: start.saturating_add(own.len) };
+            OldCode { name: own.name.clone(), range, closure_size: own.closure_size }
+        });
+        self.old_code.iter().cloned().chain(of_base).collect()
+    }
+
     /// The functions that no goroutine may be in when the patch goes on, or off.
     pub fn awaited_before(&self, goes_on: bool) -> Vec<(Range, String)> {
         let own = self.awaited.iter().filter(|own| own.is_old == goes_on);
@@ -223,7 +293,7 @@ impl GoModule<u64> {
 }
 
 impl<P: Copy> GoModule<P> {
-    /// The same with other places. `place` also gets how many bytes the patcher may write there.
+    /// The same with other places, and without `added`. `place` also gets how many bytes the patcher may write there.
     pub fn try_map<Q, E>(&self, place: impl Fn(P, u64) -> Result<Q, E>) -> Result<GoModule<Q>, E> {
         let optional = |own: Option<P>, len| own.map(|own| place(own, len)).transpose();
         let itab = |itab: &Itab<P>| {
@@ -248,6 +318,21 @@ impl<P: Copy> GoModule<P> {
                 is_old: own.is_old,
             })
         };
+        let base_code = |own: &BaseCode<P>| {
+            Ok(BaseCode {
+                name: own.name.clone(),
+                start: place(own.start, 0)?,
+                len: own.len,
+                closure_size: own.closure_size,
+            })
+        };
+        let runner = |own: Runner<P>| {
+            Ok(Runner {
+                wake: place(own.wake, 0)?,
+                variable: place(own.variable, 0)?,
+                holdings: own.holdings,
+            })
+        };
         Ok(GoModule {
             runtime: self.runtime.clone(),
             descriptor: place(self.descriptor, 0)?,
@@ -260,6 +345,9 @@ impl<P: Copy> GoModule<P> {
             is_preemptible: self.is_preemptible,
             old_code: self.old_code.clone(),
             awaited: self.awaited.iter().map(awaited).collect::<Result<_, _>>()?,
+            base_code: self.base_code.iter().map(base_code).collect::<Result<_, _>>()?,
+            runner: self.runner.map(runner).transpose()?,
+            added: BTreeMap::new(),
         })
     }
 

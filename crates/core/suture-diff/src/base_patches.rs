@@ -20,8 +20,6 @@ mod variables;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_elf::Build;
-
 use crate::names;
 use crate::options::{Earlier, Options};
 use crate::side::EntityId;
@@ -121,10 +119,9 @@ impl BasePatches {
     }
 }
 
-/// Checks that the base patches form a stack and were made for the build `old`.
-pub(crate) fn preconditions(old: &Build<'_>, below: &[Earlier]) -> Vec<Refusal> {
+/// Checks that the base patches form a stack and were made for the build with this id.
+pub fn preconditions(build_id: &str, below: &[Earlier]) -> Vec<Refusal> {
     let mut refusals = Vec::new();
-    let build_id = old.build_id().map(hex::encode).unwrap_or_default();
     for (index, earlier) in below.iter().enumerate() {
         let meta = &earlier.delta.meta;
         if meta.old.build_id != build_id {
@@ -152,7 +149,7 @@ pub(crate) fn preconditions(old: &Build<'_>, below: &[Earlier]) -> Vec<Refusal> 
 }
 
 /// Adds the author's `--data` decisions from the base patches to `options`.
-pub(crate) fn inherit(options: &Options) -> Options {
+pub fn inherit(options: &Options) -> Options {
     let mut options = options.clone();
     for change in options.below.iter().flat_map(|earlier| &earlier.delta.meta.report.data) {
         let action = match change.action.as_str() {
@@ -204,7 +201,7 @@ fn tops(below: &[Earlier]) -> BTreeMap<u64, Top> {
 }
 
 /// Refuses changes of base patches that the newest build has undone.
-fn undone(full: &Delta, below: &[Earlier]) -> Vec<Refusal> {
+pub fn undone(full: &Delta, below: &[Earlier]) -> Vec<Refusal> {
     let help = "revert that patch first, or build from a source that still has its fix";
     let sites: BTreeSet<u64> = full.meta.sites.iter().map(|site| site.address).collect();
     let objects: BTreeSet<u64> = full.meta.overwrites.iter().map(|object| object.address).collect();

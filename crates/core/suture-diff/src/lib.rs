@@ -14,6 +14,7 @@
 //! Pure: bytes and values in, values out.
 #![forbid(unsafe_code)]
 
+pub mod base_patches;
 pub mod classify;
 pub mod compare;
 pub mod critical;
@@ -25,7 +26,6 @@ pub mod ready;
 pub mod types;
 
 mod arch;
-mod base_patches;
 mod byte_ownership;
 mod closure_names;
 mod data;

@@ -1,6 +1,6 @@
 //! What has changed between two builds, and why that can't go live if it can't.
 
-mod escapes;
+pub(crate) mod escapes;
 mod foreign;
 mod old_code;
 mod pairs;
@@ -8,7 +8,9 @@ mod start;
 mod types;
 mod variables;
 
-use suture_delta::go::OldCode;
+use std::collections::HashMap;
+
+use suture_delta::go::{BaseCode, OldCode};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::DataChange;
 use suture_diff::Options;
@@ -29,6 +31,9 @@ pub(crate) struct Changes<'p, 'd> {
     pub(crate) overwritten: Vec<(Id, Id)>,
     pub(crate) revived: Vec<Revived<'d>>,
     pub(crate) errors: Vec<NewError>,
+    /// In the order of `Declared::functions`.
+    pub(crate) hooks: [Option<Id>; 4],
+    pub(crate) base: Base,
     pub(crate) old_code: Vec<(Id, OldCode)>,
     /// The functions of the old and of the new build that have to end before a switch to the other.
     pub(crate) awaited: [Vec<Id>; 2],
@@ -37,7 +42,33 @@ pub(crate) struct Changes<'p, 'd> {
     pub(crate) refusals: Vec<Refusal>,
 }
 
+/// A symbol of a base patch.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct InBase {
+    pub(crate) id: String,
+    pub(crate) symbol: u32,
+    pub(crate) name: String,
+}
+
+/// What base patches have put into the process.
+#[derive(Debug, Default)]
+pub(crate) struct Base {
+    /// Their ids, oldest first.
+    pub(crate) ids: Vec<String>,
+    /// The variables and types of the new build that they have added.
+    pub(crate) provided: HashMap<Id, InBase>,
+    /// The code that runs for a function of the old build, by its address.
+    pub(crate) running: HashMap<u64, InBase>,
+    /// Their functions that the new build doesn't have in this form, and whether each has to end before the switch.
+    pub(crate) old_code: Vec<(InBase, BaseCode<()>, bool)>,
+}
+
 impl<'p, 'd> Changes<'p, 'd> {
+    /// Whether the process has a symbol of the new build.
+    pub(crate) fn is_there(&self, id: Id) -> bool {
+        self.pairs.old_of(id).is_some() || self.base.provided.contains_key(&id)
+    }
+
     pub(crate) fn find(old: &'p Program<'p, 'd>, new: &'p Program<'p, 'd>, options: &Options) -> Self {
         let pairs = Pairs::find(old, new, options);
         let (types, variables) = (types::compare(&pairs), variables::compare(&pairs, options));
@@ -71,6 +102,8 @@ impl<'p, 'd> Changes<'p, 'd> {
             overwritten: variables.overwritten,
             revived: types.revived,
             errors: start.errors,
+            hooks: start.hooks,
+            base: Base::default(),
             old_code: old_code.functions,
             data: variables.changes,
             awaited,

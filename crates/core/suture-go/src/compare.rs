@@ -1,5 +1,6 @@
 //! The comparison of two builds: what changed, whether it can go live, and the delta if it can.
 
+use suture_delta::Delta;
 use suture_delta::model::{BuildKind, BuildRef, Range};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::Report;
@@ -10,9 +11,9 @@ use suture_elf::runtime::{GoBuildInfo, Runtime};
 
 use crate::changes::Changes;
 use crate::describe::describe;
-use crate::emit;
 use crate::link_map::SECTION;
 use crate::program::{Program, refusal};
+use crate::{base_patches, emit};
 
 /// A build, and the file that it was read from.
 #[derive(Debug, Clone, Copy)]
@@ -56,14 +57,18 @@ fn build_id(file: &[u8]) -> Option<String> {
 /// Compares two builds of one program.
 pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options) -> Comparison {
     let mut report = Report::default();
+    let options = &suture_diff::base_patches::inherit(options);
+    let builds = [build_ref(old, &options.names.0), build_ref(new, &options.names.1)];
     let made = match programs(old, new, options) {
-        Ok([before, after]) => delta(&Changes::find(&before, &after, options), options, &mut report),
+        Ok([before, after]) => delta(Changes::find(&before, &after, options), &builds, options, &mut report),
         Err(refusal) => Err(vec![*refusal]),
     };
-    let parts = made.map_err(|refusals| report.refusals = refusals).ok();
+    let mut delta = made.map_err(|refusals| report.refusals = refusals).ok();
     (report.verdict, report.reasons) = classify(&report);
-    let builds = || [build_ref(old, &options.names.0), build_ref(new, &options.names.1)];
-    Comparison { delta: parts.map(|parts| parts.into_delta(builds(), report.clone())), report }
+    if let Some(delta) = &mut delta {
+        delta.meta.report = report.clone();
+    }
+    Comparison { report, delta }
 }
 
 fn programs<'b, 'd>(
@@ -88,13 +93,9 @@ fn programs<'b, 'd>(
         let help = "build both with the toolchain and the settings of the running program";
         return Err(whole(RefusalCode::UnlikeBuilds, &format!("the builds differ in {what}"), help));
     }
-    if !options.below.is_empty() {
-        let help = "make one delta with all fixes, and apply it with --replace";
-        return Err(whole(
-            RefusalCode::StackMismatch,
-            "a patch of a Go program can't have a base patch",
-            help,
-        ));
+    let id = build_id(old.file).unwrap_or_default();
+    if let Some(found) = suture_diff::base_patches::preconditions(&id, &options.below).into_iter().next() {
+        return Err(Box::new(found));
     }
     let [before, after] = sides.map(|(own, subject)| {
         Program::read(own.build).map_err(|error| {
@@ -105,13 +106,25 @@ fn programs<'b, 'd>(
 }
 
 fn delta(
-    changes: &Changes<'_, '_>,
+    mut changes: Changes<'_, '_>,
+    builds: &[BuildRef; 2],
     options: &Options,
     report: &mut Report,
-) -> Result<emit::Parts, Vec<Refusal>> {
-    let parts = if changes.refusals.is_empty() { emit::emit(changes) } else { Err(changes.refusals.clone()) };
-    describe(changes, parts.as_ref().ok().map(|parts| &parts.carried[..]), options, report);
-    parts
+) -> Result<Delta, Vec<Refusal>> {
+    let emit = |changes: &Changes<'_, '_>| {
+        if changes.refusals.is_empty() {
+            emit::emit(changes, builds.clone())
+        } else {
+            Err(changes.refusals.clone())
+        }
+    };
+    let mut emitted = emit(&changes);
+    if let Some(full) = emitted.as_ref().ok().filter(|_| !options.below.is_empty()) {
+        base_patches::subtract(&mut changes, &full.delta, &full.placed, options);
+        emitted = emit(&changes);
+    }
+    describe(&changes, emitted.as_ref().ok().map(|own| &own.carried[..]), options, report);
+    emitted.map(|own| own.delta)
 }
 
 fn build_ref(GoBuild { build, file }: GoBuild<'_, '_>, name: &str) -> BuildRef {

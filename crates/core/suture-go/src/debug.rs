@@ -1,6 +1,6 @@
 //! What a build's debug information says: layouts, signatures and constants.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use gimli::{AttributeValue, DwTag, EndianSlice, LittleEndian, SectionId};
 use suture_elf::Build;
@@ -63,6 +63,20 @@ struct Pending {
 }
 
 impl Facts {
+    /// Describes the types and variables that `old` lacks, and the constants of those types.
+    pub(crate) fn added_to(&self, old: &Self) -> BTreeMap<String, String> {
+        let is_new = |kind: &String| self.layouts.contains_key(kind) && !old.layouts.contains_key(kind);
+        let types = self.layouts.iter().filter(|(name, _)| is_new(name)).map(|(name, layout)| {
+            let members =
+                layout.members.iter().map(|(name, offset, kind)| format!("; {offset} {name} {kind}"));
+            (name.clone(), members.fold(layout.size.to_string(), |all, member| all + &member))
+        });
+        let variables = self.variables.iter().filter(|(name, _)| !old.variables.contains_key(*name));
+        let constants = self.constants.iter().filter(|(_, (kind, _))| is_new(kind));
+        let constants = constants.map(|(name, (kind, value))| (name.clone(), format!("{kind} {value}")));
+        types.chain(variables.map(|(name, kind)| (name.clone(), kind.clone()))).chain(constants).collect()
+    }
+
     pub(crate) fn read(build: &Build<'_>) -> Result<Self, GoError> {
         let load = |id: SectionId| match id {
             SectionId::DebugAbbrev | SectionId::DebugAddr | SectionId::DebugInfo | SectionId::DebugStr => {

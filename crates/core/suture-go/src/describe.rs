@@ -30,7 +30,12 @@ pub(crate) fn describe(
         Some(carried) => carried.to_vec(),
         None => new.symbols().map(|(id, _)| id).collect(),
     };
-    let unpaired = || unpaired.iter().copied().filter(|id| changes.pairs.old_of(*id).is_none());
+    let unpaired = || {
+        unpaired
+            .iter()
+            .copied()
+            .filter(|id| !changes.is_there(*id) && new.symbol(*id).name != crate::hooks::DECLARATION)
+    };
     let added: Vec<Id> = unpaired().filter(|id| new.symbol(*id).kind == Kind::Function).collect();
     report.new = added.iter().map(|id| function(new, *id)).collect();
     let replaced: HashSet<Id> = changes.replaced.iter().map(|(before, ..)| *before).collect();

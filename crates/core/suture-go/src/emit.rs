@@ -3,6 +3,7 @@
 //! The runtime counts offsets of types and code from the start of a module's types and code. The patch's module
 //! shares both starts with the old build, so that old and new types can name each other.
 
+mod hooks;
 mod object;
 mod runtime;
 mod tables;
@@ -10,51 +11,30 @@ mod tables;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use suture_delta::Delta;
-use suture_delta::go::{Awaited, GoModule, Itab, Method};
-use suture_delta::model::{
-    self, BuildRef, Hooks, JUMP_LEN, Meta, Overwrite, Range, RelocationKind, Site, Target,
-};
+use suture_delta::go::{Awaited, BaseCode, GoModule, Itab, Method};
+use suture_delta::model::{self, BuildRef, JUMP_LEN, Meta, Overwrite, Range, RelocationKind, Site, Target};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::Report;
 
-use crate::arch::{self, Destination};
+use crate::arch::{self, Destination, Trampoline};
 use crate::changes::{Changes, Revived};
 use crate::descriptor::{Descriptor, ITAB_METHODS};
 use crate::error::GoError;
-use crate::link_map::{Form, Id, Kind, Reference};
+use crate::link_map::{Form, Id, Kind, Reference, Symbol};
 use crate::module::{UNSAFE, UNSAFE_POINTS};
 use crate::program::{Program, refusal};
 use object::{Object, Part};
 use tables::Tables;
 
-/// A delta without its builds and its report.
-pub(crate) struct Parts {
-    object: Object,
-    sites: Vec<Site>,
-    overwrites: Vec<Overwrite>,
-    module: GoModule<Target>,
-    /// The symbols of the new build that it has.
-    pub(crate) carried: Vec<Id>,
-}
+/// How the name of a word begins, from which code loads the address of an itab.
+pub(crate) const SLOT: &str = "address of ";
 
-impl Parts {
-    pub(crate) fn into_delta(self, [old, new]: [BuildRef; 2], report: Report) -> Delta {
-        let meta = Meta {
-            schema: model::SCHEMA_GO,
-            tool: format!("suture {}", env!("CARGO_PKG_VERSION")),
-            old,
-            new,
-            on: Vec::new(),
-            sites: self.sites,
-            overwrites: self.overwrites,
-            hooks: Hooks::default(),
-            register_frames: None,
-            exports: Vec::new(),
-            go: Some(Box::new(self.module)),
-            report,
-        };
-        self.object.into_delta(meta)
-    }
+pub(crate) struct Emitted {
+    /// Without its report.
+    pub(crate) delta: Delta,
+    /// The symbols of the new build that it has, and its own symbol for each.
+    pub(crate) carried: Vec<Id>,
+    pub(crate) placed: HashMap<Id, u32>,
 }
 
 struct Emitter<'o, 'd> {
@@ -69,13 +49,12 @@ struct Emitter<'o, 'd> {
     slots: HashMap<Id, u32>,
 }
 
-pub(crate) fn emit(changes: &Changes<'_, '_>) -> Result<Parts, Vec<Refusal>> {
+pub(crate) fn emit(changes: &Changes<'_, '_>, builds: [BuildRef; 2]) -> Result<Emitted, Vec<Refusal>> {
     let carried = needed(changes)?;
     let (old, new) = (changes.pairs.old, changes.pairs.new);
     let is_shared = |id: &&Id| {
         let symbol = new.symbol(**id);
-        symbol.kind == Kind::Itab
-            && symbol.references.iter().take(2).all(|own| changes.pairs.old_of(own.target).is_some())
+        symbol.kind == Kind::Itab && symbol.references.iter().take(2).all(|own| changes.is_there(own.target))
     };
     let shared = carried.iter().filter(is_shared).map(|id| (*id, Vec::new())).collect();
     let emitter = Emitter {
@@ -87,7 +66,7 @@ pub(crate) fn emit(changes: &Changes<'_, '_>) -> Result<Parts, Vec<Refusal>> {
         shared,
         slots: HashMap::new(),
     };
-    emitter.emit(carried).map_err(|error| {
+    emitter.emit(carried, builds).map_err(|error| {
         let message = format!("the builds can't be linked into a delta: {error}");
         vec![refusal(
             "",
@@ -110,8 +89,10 @@ fn needed(changes: &Changes<'_, '_>) -> Result<Vec<Id>, Vec<Refusal>> {
     let replaced: BTreeSet<Id> = changes.replaced.iter().map(|(_, after, _)| *after).collect();
     let methods =
         changes.revived.iter().flat_map(|own| [own.new.signature, own.new.code[0], own.new.code[1]]);
-    let mut open: Vec<Id> =
-        methods.flatten().filter(|id| pairs.old_of(*id).is_none()).chain(replaced.iter().copied()).collect();
+    let hooks = || changes.hooks.into_iter().flatten();
+    let runner = new.hooks.runner.filter(|_| hooks().next().is_some());
+    let used = methods.flatten().chain(runner.into_iter().flatten()).filter(|id| !changes.is_there(*id));
+    let mut open: Vec<Id> = used.chain(hooks()).chain(replaced.iter().copied()).collect();
     let (mut all, mut refusals) = (BTreeSet::new(), Vec::new());
     while let Some(id) = open.pop() {
         if !all.insert(id) {
@@ -122,7 +103,7 @@ fn needed(changes: &Changes<'_, '_>) -> Result<Vec<Id>, Vec<Refusal>> {
             .iter()
             .filter(|error| error.variable == id)
             .flat_map(|error| [error.itab, error.text]);
-        open.extend(values.filter(|id| pairs.old_of(*id).is_none()));
+        open.extend(values.filter(|id| !changes.is_there(*id)));
         for reference in &new.symbol(id).references {
             let (target, former) = (new.symbol(reference.target), pairs.old_of(reference.target));
             if target.kind == Kind::Foreign && former.is_none_or(|own| pairs.old.symbol(own).address == 0) {
@@ -136,7 +117,7 @@ fn needed(changes: &Changes<'_, '_>) -> Result<Vec<Id>, Vec<Refusal>> {
                     &message,
                     "restart with the new build",
                 ));
-            } else if former.is_none() || is_own(new, id, reference, &replaced) {
+            } else if !changes.is_there(reference.target) || is_own(new, id, reference, &replaced) {
                 open.push(reference.target);
             }
         }
@@ -147,7 +128,7 @@ fn needed(changes: &Changes<'_, '_>) -> Result<Vec<Id>, Vec<Refusal>> {
 }
 
 impl Emitter<'_, '_> {
-    fn emit(mut self, carried: Vec<Id>) -> Result<Parts, GoError> {
+    fn emit(mut self, carried: Vec<Id>, [old_build, new_build]: [BuildRef; 2]) -> Result<Emitted, GoError> {
         let (old, new) = (self.old, self.new);
         // Reflection searches these by name, and Go 1.27 wants them one after the other.
         let mut listed: Vec<Id> = carried.iter().copied().filter(|id| new.symbol(*id).is_listed).collect();
@@ -168,6 +149,7 @@ impl Emitter<'_, '_> {
         let sites =
             self.changes.replaced.iter().map(|(before, after, _)| self.site(*before, *after, &mut tables));
         let sites = sites.collect::<Result<_, _>>()?;
+        let (hooks, runner) = self.hooks(&mut tables)?;
         let listed: Vec<u32> = listed.iter().map(|id| self.placed[id]).collect();
         let tables = tables.finish(&mut self.object, old.module.text);
         let described = runtime::describe(&mut self.object, old, &tables, &pointers, &listed)?;
@@ -192,6 +174,9 @@ impl Emitter<'_, '_> {
             is_preemptible: self.changes.replaced.iter().any(|(before, ..)| is_preemptible(old, *before)),
             old_code: self.changes.old_code.iter().map(|(_, code)| code.clone()).collect(),
             awaited: self.awaited(),
+            base_code: self.base_code(),
+            runner,
+            added: new.facts.added_to(&old.facts),
         };
         let overwrites = self.changes.overwritten.iter().map(|(before, after)| {
             let (symbol, size) = (new.symbol(*after), new.symbol(*after).size.into());
@@ -205,8 +190,21 @@ impl Emitter<'_, '_> {
                 expected: None,
             }
         });
-        let overwrites = overwrites.collect();
-        Ok(Parts { object: self.object, sites, overwrites, module, carried })
+        let meta = Meta {
+            schema: model::SCHEMA_GO,
+            tool: format!("suture {}", env!("CARGO_PKG_VERSION")),
+            old: old_build,
+            new: new_build,
+            on: self.changes.base.ids.clone(),
+            sites,
+            overwrites: overwrites.collect(),
+            hooks,
+            register_frames: None,
+            exports: Vec::new(),
+            go: Some(Box::new(module)),
+            report: Report::default(),
+        };
+        Ok(Emitted { delta: self.object.into_delta(meta), carried, placed: self.placed })
     }
 
     /// Copies a symbol. `pointers` says for each word of the scanned variables whether it is one.
@@ -244,9 +242,13 @@ impl Emitter<'_, '_> {
 
     /// Where new code finds a symbol of the new build. A replaced function is called at its old entry, which follows the switch.
     fn target(&mut self, id: Id) -> Target {
-        match self.changes.pairs.old_of(id).map(|own| self.old.symbol(own)) {
-            Some(symbol) => self.object.outside(symbol.name, symbol.address),
-            None => Target::Symbol(self.placed[&id]),
+        match (
+            self.changes.pairs.old_of(id).map(|own| self.old.symbol(own)),
+            self.changes.base.provided.get(&id),
+        ) {
+            (Some(symbol), _) => self.object.outside(symbol.name, symbol.address),
+            (None, Some(symbol)) => self.object.in_base(symbol),
+            (None, None) => Target::Symbol(self.placed[&id]),
         }
     }
 
@@ -282,13 +284,8 @@ impl Emitter<'_, '_> {
 
     fn slot(&mut self, itab: Id) -> u32 {
         *self.slots.entry(itab).or_insert_with(|| {
-            let slot = self.object.add(
-                Part::Unscanned,
-                &format!("address of {}", self.new.symbol(itab).name),
-                &[],
-                8,
-                8,
-            );
+            let slot =
+                self.object.add(Part::Unscanned, &format!("{SLOT}{}", self.new.symbol(itab).name), &[], 8, 8);
             self.object.relocate(slot, 0, RelocationKind::Abs64, Target::Symbol(self.placed[&itab]), 0);
             self.shared.entry(itab).or_default().push(slot);
             slot
@@ -322,13 +319,18 @@ impl Emitter<'_, '_> {
     fn site(&mut self, before: Id, after: Id, tables: &mut Tables) -> Result<Site, GoError> {
         let (symbol, code) = (self.old.symbol(before), self.placed[&after]);
         let damaged = || GoError::damaged(symbol.name);
-        let trampoline = self.changes.pairs.trampoline(before).ok_or_else(damaged)?;
+        let running = self.changes.base.running.get(&symbol.address);
+        let trampoline = running
+            .map(|_| Trampoline::over_base())
+            .or_else(|| self.changes.pairs.trampoline(before))
+            .ok_or_else(damaged)?;
         let name = format!("suture.trampoline.{}", symbol.name);
         let stub = self.object.add(Part::Text, &name, &trampoline.code, trampoline.code.len() as u64, 16);
         for (offset, destination, behind) in &trampoline.fields {
             let (target, distance) = match *destination {
                 Destination::Switch => (self.object.switch(), 0),
                 Destination::NewCode => (Target::Symbol(code), 0),
+                Destination::Base => (self.object.in_base(running.ok_or_else(damaged)?), 0),
                 Destination::Old(address) => {
                     (self.object.outside(symbol.name, symbol.address), address.wrapping_sub(symbol.address))
                 }
@@ -380,12 +382,31 @@ impl Emitter<'_, '_> {
         let new = after
             .iter()
             .filter_map(|id| Some((self.new.symbol(*id), Target::Symbol(*self.placed.get(id)?), false)));
-        let all = old.chain(new);
-        all.map(|(own, start, is_old)| Awaited {
+        let awaited = |(own, start, is_old): (&Symbol<'_>, _, _)| Awaited {
             name: own.name.to_owned(),
             start,
             len: own.size.into(),
             is_old,
+        };
+        let mut all: Vec<_> = old.chain(new).map(awaited).collect();
+        for (place, code, _) in self.changes.base.old_code.iter().filter(|(.., is_awaited)| *is_awaited) {
+            all.push(Awaited {
+                name: code.name.clone(),
+                start: self.object.in_base(place),
+                len: code.len,
+                is_old: true,
+            });
+        }
+        all
+    }
+
+    fn base_code(&mut self) -> Vec<BaseCode<Target>> {
+        let all = self.changes.base.old_code.iter();
+        all.map(|(place, BaseCode { name, len, closure_size, .. }, _)| BaseCode {
+            name: name.clone(),
+            start: self.object.in_base(place),
+            len: *len,
+            closure_size: *closure_size,
         })
         .collect()
     }

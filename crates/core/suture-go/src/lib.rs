@@ -15,6 +15,7 @@
 
 mod abi;
 mod arch;
+mod base_patches;
 mod bytes;
 mod changes;
 mod compare;
@@ -23,6 +24,7 @@ mod describe;
 mod descriptor;
 mod emit;
 mod error;
+mod hooks;
 mod indirect;
 pub mod link_map;
 mod module;

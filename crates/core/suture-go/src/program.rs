@@ -8,6 +8,7 @@ use suture_elf::Build;
 use crate::bytes::equal_outside;
 use crate::debug::Facts;
 use crate::error::GoError;
+use crate::hooks::{self, Declared};
 use crate::link_map::{Form, Id, Kind, LinkMap, Reference, SECTION, Symbol};
 use crate::module::{Function, Module};
 
@@ -19,6 +20,7 @@ pub(crate) struct Program<'b, 'd> {
     pub(crate) facts: Facts,
     pub(crate) module: Module<'d>,
     pub(crate) map: LinkMap<'d>,
+    pub(crate) hooks: Declared,
     named: HashMap<Key<'d>, Id>,
     /// For each symbol those that refer to it, except for a function's own jump tables and for function data.
     users: Vec<Vec<Id>>,
@@ -39,14 +41,15 @@ impl<'b, 'd> Program<'b, 'd> {
                         .section_at(symbol.address)
                         .is_some_and(|section| u64::from(symbol.size) <= room(section))
         };
-        let map = map
+        let mut map = map
             .filter(|map| map.symbols.iter().all(is_inside))
             .ok_or_else(|| GoError::damaged("its link map"))?;
+        let hooks = hooks::take(&mut map);
         let facts = Facts::read(build)?;
         let module = Module::read(build, &facts)?;
         let named = (0..).zip(&map.symbols).filter(|(_, symbol)| symbol.is_named);
         let named = named.map(|(id, symbol)| ((symbol.name, symbol.is_abi0), id)).collect();
-        let mut program = Self { build, facts, module, map, named, users: Vec::new() };
+        let mut program = Self { build, facts, module, map, hooks, named, users: Vec::new() };
         program.users = program.find_users();
         Ok(program)
     }

@@ -1,10 +1,11 @@
 //! Go's runtime in a process: what a stop has to check and write, and which old code still runs.
 //!
-//! No code runs in the process for that. The delta says where the runtime keeps its state.
+//! Only a hook runs code in the process. The delta says where the runtime keeps its state.
 
 mod frames;
 mod goroutines;
 mod heap;
+mod hooks;
 mod register;
 
 use suture_delta::go::{GoModule, GoRuntime};
@@ -15,6 +16,7 @@ use crate::memory::{Memory, MemoryError, Paged};
 use crate::outcome::Refusal;
 use crate::switch::{Direction, Write};
 pub use goroutines::{Found, OldFrames};
+pub use hooks::HookState;
 
 /// The most threads and modules that are followed. A longer list has a loop.
 const LIST_LEN_MAX: usize = 1 << 16;
@@ -36,6 +38,20 @@ pub struct GoSwitch {
     pub bias: u64,
     /// Whether it goes on or off.
     pub direction: Direction,
+}
+
+impl GoSwitch {
+    /// Only makes the runtime know the patch, so that its hooks can run.
+    pub fn registration(module: &GoModule<u64>, bias: u64) -> Self {
+        let module = GoModule { awaited: Vec::new(), is_preemptible: false, ..module.clone() };
+        Self { module: Box::new(module), bias, direction: Direction::On }
+    }
+
+    /// Whether the runtime knows all of the patch. That is never undone, so the process may run.
+    pub fn is_registered(&self, memory: &dyn Memory) -> bool {
+        let runtime = Runtime::new(&self.module.runtime, self.bias, memory);
+        register::writes(&runtime, &self.module).is_ok_and(|writes| writes.is_empty())
+    }
 }
 
 impl<'r> Runtime<'r> {

@@ -79,7 +79,7 @@ pub fn layout(order: &Order<'_>) -> Result<ImageLayout, LinkError> {
     let rough = ImageLayout::new(order.delta, 0, order.prelude.len() as u64)?;
     let widest = Order { bias: WIDEST_ADDRESS, errno: Some(WIDEST_ADDRESS), ..*order };
     let sites: Vec<Found> = order.delta.meta.sites.iter().map(widest_found).collect();
-    let record = record(&widest, &rough, WIDEST_ADDRESS, &sites)?;
+    let record = record(&widest, &rough, WIDEST_ADDRESS, &sites, &|_| Some(WIDEST_ADDRESS))?;
     let bytes = image::encode(&PatchImage { head: head(order), record });
     // A patch whose record is too long to read back could not be reverted.
     let body_len = bytes.len() as u64 - HEAD_LEN;
@@ -103,7 +103,11 @@ pub fn prepare(
     let sites = sites.map(|(site, before)| found(site, *before, resolver)).collect::<Result<Vec<_>, _>>()?;
     let Linked { mut parts, choices } =
         link::link(order.delta, layout, order.prelude, base, order.bias, resolver)?;
-    let image = PatchImage { head: head(order), record: record(order, layout, base, &sites)? };
+    let in_base = |reference: &Reference| match resolver.resolve(reference) {
+        Ok(Value::Known(address)) => Some(address),
+        _ => None,
+    };
+    let image = PatchImage { head: head(order), record: record(order, layout, base, &sites, &in_base)? };
     if let Some(header) = parts.first_mut() {
         header.bytes = image::encode(&image);
     }
@@ -160,7 +164,14 @@ fn head(order: &Order<'_>) -> Head {
     }
 }
 
-fn record(order: &Order<'_>, layout: &ImageLayout, base: u64, found: &[Found]) -> Result<Record, LinkError> {
+/// `in_base` finds a symbol of a base patch.
+fn record(
+    order: &Order<'_>,
+    layout: &ImageLayout,
+    base: u64,
+    found: &[Found],
+    in_base: &dyn Fn(&Reference) -> Option<u64>,
+) -> Result<Record, LinkError> {
     let delta = order.delta;
     let meta = &delta.meta;
     let at = |symbol: u32| layout.symbol_address(delta, symbol, base);
@@ -194,7 +205,12 @@ fn record(order: &Order<'_>, layout: &ImageLayout, base: u64, found: &[Found]) -
     let hook = |symbol: Option<u32>| symbol.map(at).transpose();
     let symbols = (0..delta.symbols.len() as u32).map(at).collect::<Result<Vec<_>, _>>()?;
     let place = |target, _| {
+        let of_base = || match target {
+            Target::Reference(index) => in_base(delta.references.get(index as usize)?),
+            Target::Symbol(_) => None,
+        };
         address(order, &symbols, target)
+            .or_else(of_base)
             .ok_or_else(|| LinkError::Malformed("a place of its module for Go".to_owned()))
     };
     let go = meta.go.as_ref().map(|go| go.try_map(place).map(Box::new)).transpose()?;

@@ -69,6 +69,8 @@ pub struct Operation {
     confirmed: Prepared,
     installation: Option<Box<Installation>>,
     register_frames: Vec<u64>,
+    /// Whether Go's runtime is known to have the patch's tables.
+    is_introduced: bool,
     deadline_ms: u64,
     at: Step,
     /// The refusal that caused the rollback.
@@ -87,6 +89,7 @@ enum Step {
     Begin,
     Install,
     RegisterFrames,
+    Introduce,
     Hook(Hook),
     Mark,
     Commit,
@@ -137,6 +140,7 @@ impl Operation {
             installation,
             register_frames,
             deadline_ms,
+            is_introduced: false,
             at: Step::Begin,
             refusal: None,
             pause_us_max: 0,
@@ -160,7 +164,10 @@ impl Operation {
     /// Takes the result of the previous effect and returns the next effect.
     pub fn step(&mut self, input: Input, now: Now) -> Effect {
         let took = now.steady_ms.saturating_sub(std::mem::replace(&mut self.asked_ms, now.steady_ms));
-        if matches!((self.at, &input), (Step::Hook(_), Input::Returned(_) | Input::Crashed(_))) {
+        // A hook of Go holds up no thread.
+        if matches!((self.at, &input), (Step::Hook(_), Input::Returned(_) | Input::Crashed(_)))
+            && self.image.record.go.is_none()
+        {
             self.hooks_ms =
                 Some(self.hooks_ms.unwrap_or(0).saturating_add(took.try_into().unwrap_or(u32::MAX)));
         }
@@ -183,7 +190,7 @@ impl Operation {
                 self.register_frames(now)
             }
             Step::Mark | Step::Backoff => self.next_effect(now),
-            Step::RegisterFrames | Step::Hook(_) | Step::Commit => {
+            Step::RegisterFrames | Step::Introduce | Step::Hook(_) | Step::Commit => {
                 self.finish(End::Failed(Fault::Bug("an input doesn't answer the last effect")))
             }
             Step::Over => self.finish(End::Done),
@@ -280,6 +287,12 @@ impl Operation {
             self.image.head.prepared = hook.during;
             return self.record_progress(now);
         }
+        if let Some(module) =
+            self.image.record.go.as_ref().filter(|_| hook.function.is_some() && !self.is_introduced)
+        {
+            self.at = Step::Introduce;
+            return Effect::Introduce(GoSwitch::registration(module, self.image.record.bias));
+        }
         self.at = Step::Hook(hook);
         match hook.function {
             Some(function) => Effect::Call(Call { what: hook.name, function, arguments: [0, 0] }),
@@ -336,6 +349,10 @@ impl Operation {
 
     fn switched(&mut self, pause_us: u64, now: Now) -> Effect {
         self.pause_us_max = self.pause_us_max.max(pause_us);
+        if self.at == Step::Introduce {
+            self.is_introduced = true;
+            return self.next_effect(now);
+        }
         let Some(direction) = self.way.filter(|_| self.at == Step::Commit) else {
             return self.finish(End::Failed(Fault::Bug("the patch was switched without a request")));
         };
@@ -379,7 +396,7 @@ impl Operation {
         }
         let wait_ms = self.backoff_ms;
         let in_time = now.steady_ms.saturating_add(wait_ms) < self.deadline_ms;
-        if self.at == Step::Commit && why.is_transient() && in_time {
+        if matches!(self.at, Step::Commit | Step::Introduce) && why.is_transient() && in_time {
             self.backoff_ms = (self.backoff_ms * 2).min(BACKOFF_MAX_MS);
             self.at = Step::Backoff;
             return Effect::Wait { ms: wait_ms };

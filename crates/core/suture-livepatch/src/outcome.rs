@@ -282,6 +282,22 @@ pub enum Refusal {
         /// Its return value.
         result: i64,
     },
+    /// A hook of Go returned an error.
+    #[error("{hook} returned the error \"{}\"", .text.escape_debug())]
+    HookError {
+        /// Its name.
+        hook: &'static str,
+        /// The text of the error.
+        text: String,
+    },
+    /// A hook of Go panicked.
+    #[error("{hook} panicked with \"{}\"", .text.escape_debug())]
+    HookPanic {
+        /// Its name.
+        hook: &'static str,
+        /// The text of the panic.
+        text: String,
+    },
     /// A hook raised a signal.
     #[error("{hook} raised signal {signal}")]
     HookCrashed {
@@ -347,8 +363,8 @@ impl Refusal {
             Self::Unresolved { .. } => "unresolved-symbol",
             Self::ForeignCode { .. } => "foreign-code",
             Self::ForeignData { .. } => "foreign-data",
-            Self::Hook { .. } => "hook-refused",
-            Self::HookCrashed { .. } => "hook-crashed",
+            Self::Hook { .. } | Self::HookError { .. } => "hook-refused",
+            Self::HookCrashed { .. } | Self::HookPanic { .. } => "hook-crashed",
             Self::Order { .. } => "order",
             Self::NotApplied => "not-applied",
             Self::Journal { .. } => "journal",
@@ -432,8 +448,12 @@ impl Refusal {
             Self::Unresolved { .. } => "make the delta without that symbol, or load the library that has it",
             Self::ForeignCode { .. } => "undo what changed the code, then try again",
             Self::ForeignData { .. } => "undo what changed the data, then try again",
-            Self::Hook { .. } => "look up in the source of the fix what this hook checks",
-            Self::HookCrashed { .. } => "correct the hook in the fix, and make the delta again",
+            Self::Hook { .. } | Self::HookError { .. } => {
+                "look up in the source of the fix what this hook checks"
+            }
+            Self::HookCrashed { .. } | Self::HookPanic { .. } => {
+                "correct the hook in the fix, and make the delta again"
+            }
             Self::Order { .. } => "follow the order named",
             Self::NotApplied => "`suture ps` shows what is applied",
             Self::Journal { .. } => {

@@ -1,14 +1,16 @@
 //! Executes the effects of an operation on the target process.
 
+mod go_hooks;
 mod writes;
 
 use std::collections::VecDeque;
 use std::io;
 use std::time::{Duration, Instant};
 
+use suture_delta::go::Runner;
 use suture_delta::model::Range;
 use suture_livepatch::go::{self, Runtime};
-use suture_livepatch::image::PatchImage;
+use suture_livepatch::image::{PatchImage, Record};
 use suture_livepatch::install::Installation;
 use suture_livepatch::operation::{Call, Commit, Input};
 use suture_livepatch::outcome::{Fault, Refusal};
@@ -89,6 +91,8 @@ enum Need {
     SystemCalls,
     /// A function call: the thread must hold no allocator, loader or unwinder lock.
     Function,
+    /// A call of Go's scheduler: the thread must hold nothing of the runtime.
+    Scheduler(Runner<u64>),
 }
 
 /// The original entry code, saved while the stub replaces it.
@@ -162,32 +166,19 @@ impl<'p, 'j> Executor<'p, 'j> {
 
     /// Runs a function of the process.
     pub(crate) fn call(&mut self, image: &PatchImage, call: Call) -> Input {
-        match self.try_call(image, call) {
-            Ok(input) => input,
-            Err(why) => Input::Refused { why, pause_us: 0 },
-        }
+        let called = match image.record.go.as_ref().and_then(|module| Some((module, module.runner?))) {
+            Some((module, runner)) => {
+                let runtime = Runtime::new(&module.runtime, image.record.bias, &self.target.memory);
+                self.run_on_goroutine(&image.record, runtime, runner, call)
+            }
+            None => self.try_call(image, call),
+        };
+        called.unwrap_or_else(|why| Input::Refused { why, pause_us: 0 })
     }
 
     fn try_call(&mut self, image: &PatchImage, call: Call) -> Result<Input, Refusal> {
-        let record = &image.record;
         let _awake = CpuLatencyGuard::begin();
-        let mut thread = self.borrow(Need::Function, None, call.what)?;
-        check_calls(&mut thread, record.text.start)?;
-        let called = thread.function(record, call.function, call.arguments, FUNCTION_MAX);
-        let tid = thread.tid();
-        let returned = thread.give_back();
-        Ok(match (called, returned) {
-            (Ok(Called::Returned(result)), Ok(())) => Input::Returned(result),
-            (Ok(Called::Crashed(signal)), Ok(())) => Input::Crashed(signal),
-            (Ok(Called::StillRunning), _) => Input::Failed(Fault::CallPending {
-                function: call.what.to_owned(),
-                waited: FUNCTION_MAX,
-                thread: tid,
-            }),
-            (Err(error), _) | (_, Err(error)) => {
-                Input::Failed(Fault::Call { function: call.what.to_owned(), error: error.to_string() })
-            }
-        })
+        call_on(self.borrow(Need::Function, None, call.what)?, &image.record, call)
     }
 
     /// Lets time pass before the next commit.
@@ -387,9 +378,8 @@ impl<'p, 'j> Executor<'p, 'j> {
                     continue;
                 }
                 let Some(thread) = BorrowedThread::take(&self.target.memory, tid, from)? else { continue };
-                let is_cramped = go.is_some_and(|go| !go.has_room(thread.registers().rsp, LEFT_ON_STACK_MAX));
-                let cramped = is_cramped.then(|| format!("thread {tid} is on the stack of a goroutine"));
-                match cramped.or_else(|| self.unfit(need, &thread)) {
+                let unfit = go.and_then(|runtime| go_hooks::unfit(runtime, need, &thread));
+                match unfit.or_else(|| self.unfit(need, &thread)) {
                     None => return Ok(thread),
                     Some(reason) => why = Some(reason),
                 }
@@ -398,7 +388,7 @@ impl<'p, 'j> Executor<'p, 'j> {
                 return Err(Refusal::Gone);
             }
             let deadline = if why.is_none() { self.deadline.max(begun + BLOCK_AGAIN) } else { self.deadline };
-            if deadline::is_over(deadline) && (need == Need::Function || from == BorrowFrom::Anywhere) {
+            if deadline::is_over(deadline) && (need != Need::SystemCalls || from == BorrowFrom::Anywhere) {
                 break;
             }
             std::thread::sleep(THREAD_RETRY);
@@ -422,7 +412,7 @@ impl<'p, 'j> Executor<'p, 'j> {
         if self.stub().is_ok_and(|stub| stub.contains(thread.registers().rip)) {
             return Some(format!("thread {} is in {RETURNING}", thread.tid()));
         }
-        let address_space = self.address_space.as_ref()?;
+        let address_space = self.address_space.as_ref().filter(|_| need == Need::Function)?;
         let registers = thread.registers();
         // No coroutine is entered from within the allocator or the loader.
         let live = address_space.live_stack(self.target, thread.tid(), registers).alone();
@@ -446,6 +436,25 @@ impl<'p, 'j> Executor<'p, 'j> {
         address_space.renew(target)?;
         Ok(address_space)
     }
+}
+
+fn call_on(mut thread: BorrowedThread<'_>, record: &Record, call: Call) -> Result<Input, Refusal> {
+    check_calls(&mut thread, record.text.start)?;
+    let called = thread.function(record, call.function, call.arguments, FUNCTION_MAX);
+    let tid = thread.tid();
+    let returned = thread.give_back();
+    Ok(match (called, returned) {
+        (Ok(Called::Returned(result)), Ok(())) => Input::Returned(result),
+        (Ok(Called::Crashed(signal)), Ok(())) => Input::Crashed(signal),
+        (Ok(Called::StillRunning), _) => Input::Failed(Fault::CallPending {
+            function: call.what.to_owned(),
+            waited: FUNCTION_MAX,
+            thread: tid,
+        }),
+        (Err(error), _) | (_, Err(error)) => {
+            Input::Failed(Fault::Call { function: call.what.to_owned(), error: error.to_string() })
+        }
+    })
 }
 
 fn stop(pid: i32, section: &CriticalSection<'_>) -> Stopped {

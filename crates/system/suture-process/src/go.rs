@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use suture_delta::go::GoRuntime;
 use suture_delta::model::Range;
-use suture_livepatch::go::{OldFrames, Runtime};
-use suture_livepatch::image::PatchImage;
+use suture_livepatch::go::{HookState, OldFrames, Runtime};
+use suture_livepatch::image::{PatchImage, Record};
 use suture_livepatch::memory::MemoryError;
 use suture_livepatch::outcome::Refusal;
 
@@ -30,6 +30,19 @@ pub(crate) fn await_start(
     while !Runtime::new(layout, bias, &target.memory).has_started() {
         if deadline::is_over(until) || proc::has_exited(target.pid) {
             return Err(Refusal::Starting);
+        }
+        std::thread::sleep(RETRY);
+    }
+    Ok(())
+}
+
+/// Waits for a hook whose patcher has gone.
+pub(crate) fn await_hook(target: &TargetProcess, record: &Record, until: Instant) -> Result<(), Refusal> {
+    let runner = record.go.as_ref().and_then(|module| module.runner);
+    let Some((runtime, runner)) = Runtime::of(record, &target.memory).zip(runner) else { return Ok(()) };
+    while matches!(runtime.hook_state(&runner), Ok(HookState::Requested | HookState::Running)) {
+        if deadline::is_over(until) {
+            return Err(Refusal::RuntimeBusy("a hook of an earlier operation has not ended".to_owned()));
         }
         std::thread::sleep(RETRY);
     }
@@ -94,8 +107,8 @@ impl TargetProcess {
             return Ok(Vec::new());
         };
         let runtime = Runtime::new(&module.runtime, image.record.bias, &self.memory);
-        let (frames, mut goroutines) =
-            (OldFrames::new(runtime, &module.old_code), vec![0; module.old_code.len()]);
+        let old_code = module.all_old_code(image.record.bias);
+        let (frames, mut goroutines) = (OldFrames::new(runtime, &old_code), vec![0; old_code.len()]);
         let mut open = runtime.goroutines()?;
         for look in 1..=LOOKS_MAX {
             for goroutine in std::mem::take(&mut open) {
@@ -112,8 +125,8 @@ impl TargetProcess {
             }
             std::thread::sleep(RETRY);
         }
-        let counts = goroutines.into_iter().zip(runtime.closures(&module.old_code)?);
-        let remaining = module.old_code.iter().zip(counts).filter(|(_, counts)| *counts != (0, 0));
+        let counts = goroutines.into_iter().zip(runtime.closures(&old_code)?);
+        let remaining = old_code.iter().zip(counts).filter(|(_, counts)| *counts != (0, 0));
         Ok(remaining
             .map(|(code, (goroutines, closures))| Remaining {
                 function: code.name.clone(),

@@ -355,6 +355,7 @@ fn perform(
             }
             Effect::Refill(installation) => executor.refill(&installation)?,
             Effect::Call(call) => executor.call(joint.image(), call),
+            Effect::Introduce(switch) => executor.introduce(&switch),
             Effect::Poke(writes) => poke(target, &writes),
             Effect::Commit(commit) => executor.commit(&commit),
             Effect::Wait { ms } => executor.wait(Duration::from_millis(ms)),

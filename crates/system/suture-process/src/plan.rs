@@ -73,6 +73,7 @@ pub(crate) fn plan(
     if let Some(image) = image {
         in_order(target, image, request.goal, leaving)?;
         pending_call::wait_for_return(target, &image.record, deadline)?;
+        go::await_hook(target, &image.record, deadline)?;
         overwrites::unchanged(target, image)?;
     }
     let scope = Scope::new(target, module, leaving);

@@ -1,11 +1,14 @@
-//! What the first server and its agents stored still opens. The keys in `fixtures/released/fleet` guard nothing.
+//! What earlier servers and agents stored still opens. The keys in `fixtures/released/fleet*` guard nothing.
 
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use serde_json::Value;
+use suture_agent::member::Assignments;
 use suture_fleet_api::act::Steering;
 use suture_fleet_api::view::RolloutState::{Completed, RolledBack, RollingBack};
+use suture_rollout::Progress;
 use suture_transport::OperatorClient;
 
 use crate::fixture::done;
@@ -68,4 +71,59 @@ fn an_agent_without_its_server_keeps_to_the_stored_orders() {
     let _agent = Running::start(&mut suture(&node, &arguments), &node.join("agent.log"));
     let pid = target.0.id().to_string();
     until("the patch", || said(&node, &["ps", "--pid", &pid, "--json"]), |said| said.contains("\"on\""));
+}
+
+/// A server on a stored database. The stored orders of a node must lose nothing on their way through the agent.
+fn reopened(sample: &str) -> Fleet {
+    let mut fleet = Fleet::prepare(&format!("released-{sample}"), "");
+    copy(&format!("fleet-{sample}"), &fleet.here);
+    let read = |name: &str| fs::read_to_string(fleet.here.join(name)).unwrap();
+    let stored: Value = serde_json::from_str(&read("orders.json")).unwrap();
+    let orders =
+        Assignments::parse(&read("orders.json"), stored["fleet"].as_str().unwrap(), |_| true).unwrap();
+    assert!(has_all(&serde_json::to_value(orders).unwrap(), &stored));
+    fleet.endpoint.ca = read("server/ca.pem");
+    fleet.client = OperatorClient::new(&fleet.endpoint).unwrap();
+    fleet.start_server();
+    fleet.log_in();
+    fleet
+}
+
+/// Later releases may add keys.
+fn has_all(now: &Value, stored: &Value) -> bool {
+    match stored {
+        Value::Object(keys) => keys.iter().all(|(key, value)| has_all(&now[key], value)),
+        Value::Array(items) => items.iter().enumerate().all(|(index, item)| has_all(&now[index], item)),
+        _ => now == stored,
+    }
+}
+
+#[test]
+fn a_stored_live_patch_keeps_the_full_update_that_follows_it() {
+    let fleet = reopened("update");
+    assert!(!fleet.await_state("fix", Completed).summary.retired);
+    fleet.await_state("fix-update", RolledBack);
+    done(&fleet.here, &["rollout", "check", "plan.toml"]);
+    done(
+        &fleet.here,
+        &[
+            "agent",
+            "--check",
+            "--settings",
+            "agent.toml",
+            "--server",
+            &fleet.endpoint.urls[0],
+            "--ca",
+            "server/ca.pem",
+        ],
+    );
+}
+
+#[test]
+fn a_stored_point_that_the_server_has_decided_stays_active() {
+    let fleet = reopened("point");
+    assert_eq!(fleet.await_state("keys", Completed).activation.unwrap().progress, Some(Progress::Active));
+    assert!(
+        fleet.steer("keys", Steering::RollBackNow).unwrap_err().message.contains("would split the group")
+    );
 }

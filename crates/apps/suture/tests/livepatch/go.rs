@@ -1,7 +1,9 @@
 //! Patches stripped Go programs whose collector, preemption and profiler are as busy as they can be.
 
+mod hooks;
 mod modules;
 mod refused;
+mod stacked;
 mod state;
 
 use std::fs;
@@ -78,21 +80,26 @@ fn cases(version: &str, flags: &str) -> Pair {
 /// Builds a program in which each `«old|new»` is a change. The fix brings the packages of `hooks/go`.
 fn changed(version: &str, source: &str, options: &str) -> (Pair, Ran) {
     let here = tempfile::tempdir().unwrap();
-    for (side, directory) in ["a", "b"].map(|name| here.path().join(name)).into_iter().enumerate() {
+    let ran = build_side(here.path(), version, (source, 1), &format!("--keep . -o own.delta {options}"));
+    (Pair::kept(here, "own"), ran)
+}
+
+/// Builds the change from the first side of each `«…|…|…»` to another. A choice with fewer sides gives its last.
+fn build_side(here: &Path, version: &str, (source, side): (&str, usize), options: &str) -> Ran {
+    for (side, directory) in [(0, here.join("a")), (side, here.join("b"))] {
         let parts = source.split(['«', '»']).enumerate();
         let text: String = parts
-            .map(|(at, part)| if at % 2 == 0 { part } else { part.split('|').nth(side).unwrap() })
+            .map(|(at, part)| if at % 2 == 0 { part } else { part.split('|').take(side + 1).last().unwrap() })
             .collect();
-        fs::create_dir(&directory).unwrap();
+        fs::create_dir_all(&directory).unwrap();
         fs::write(directory.join("main.go"), text.replace("\nfunc ", "\n//go:noinline\nfunc ")).unwrap();
         fs::write(directory.join("go.mod"), "module example.org/own\ngo 1.19\n").unwrap();
     }
     let script = format!(
         r#"cp -r "$FIXTURES"/../hooks/go/*/ b; diff -ruN a b > fix || true
-        exec "$SUTURE" --json build --source a --patch fix --run 'go build -trimpath' --artifact own --keep . -o own.delta {options}"#
+        exec "$SUTURE" --json build --source a --patch fix --run 'go build -trimpath' --artifact own {options}"#
     );
-    let ran = finish(&mut shell(here.path(), version, &script));
-    (Pair::kept(here, "own"), ran)
+    finish(&mut shell(here, version, &script))
 }
 
 fn start(pair: &Pair, workers: usize) -> Target {

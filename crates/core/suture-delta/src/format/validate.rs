@@ -346,9 +346,18 @@ impl Delta {
     fn check_go(&self) -> Result<(), Rule> {
         let Some(go) = &self.meta.go else { return Ok(()) };
         let has_room = go.itabs.is_empty() || go.itab_table.is_some();
-        if !go.runtime.has_plausible_layouts() || !has_room || self.meta.hooks != Hooks::default() {
+        if !go.runtime.has_plausible_layouts()
+            || !has_room
+            || (self.meta.hooks == Hooks::default()) != go.runner.is_none()
+        {
             return Err(Rule::GoModule);
         }
+        match go.runner.map(|runner| runner.wake) {
+            Some(Target::Symbol(wake)) => self.check_code(wake)?,
+            Some(Target::Reference(_)) => return Err(Rule::NotCode),
+            None => {}
+        }
+        go.base_code.iter().try_for_each(|code| check_name(&code.name))?;
         go.addresses().try_for_each(|address| check_inside(self.meta.old.image, address, 0))?;
         go.old_code.iter().try_for_each(|code| check_name(&code.name))?;
         go.awaited.iter().try_for_each(|code| check_name(&code.name))?;
@@ -361,7 +370,7 @@ impl Delta {
             }
             Target::Reference(index) => {
                 match self.references.get(index as usize).map(|own| &own.resolution) {
-                    Some(Resolution::Image { .. }) if written == 0 => Ok(()),
+                    Some(Resolution::Image { .. } | Resolution::Patch { .. }) if written == 0 => Ok(()),
                     Some(_) => Err(Rule::GoModule),
                     None => Err(Rule::NoReference(index)),
                 }

@@ -1,11 +1,15 @@
 //! Reads and writes the x86-64 code of Go functions.
 
+mod wake;
+
 use std::ops::Range;
 
 use iced_x86::{Code, Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpKind, Register};
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::DiGraph;
 use suture_delta::model::JUMP_LEN;
+
+pub(crate) use wake::{Wake, WakeField};
 
 /// The byte between functions.
 pub(crate) const PADDING: u8 = 0xcc;
@@ -152,6 +156,13 @@ pub(crate) fn load_instead(code: &mut [u8], field: usize) -> bool {
     true
 }
 
+/// Undoes [`load_instead`].
+pub(crate) fn address_instead(code: &mut [u8], field: usize) -> bool {
+    let Some([.., 0x48 | 0x4c, opcode @ 0x8b, _]) = code.get_mut(..field) else { return false };
+    *opcode = 0x8d;
+    true
+}
+
 /// Whether two functions differ at most in addresses. `is_address` says whether a number may be one.
 pub(crate) fn are_alike(old: (&[u8], u64), new: (&[u8], u64), is_address: impl Fn(u64) -> bool) -> bool {
     let plain = |(code, address): (&[u8], u64)| {
@@ -182,6 +193,8 @@ pub(crate) fn are_alike(old: (&[u8], u64), new: (&[u8], u64), is_address: impl F
 pub(crate) enum Destination {
     Switch,
     NewCode,
+    /// The code of a base patch.
+    Base,
     /// An address in the old build.
     Old(u64),
 }
@@ -199,11 +212,23 @@ pub(crate) struct Trampoline {
 }
 
 impl Trampoline {
-    /// `None` if the first bytes can't run elsewhere.
-    pub(crate) fn of(code: &[u8], address: u64) -> Option<Self> {
+    fn begun() -> Self {
         let mut own = Self::default();
         own.push(&[0x80, 0x3d], Destination::Switch, &[0], 0);
         own.push(&[0x0f, 0x85], Destination::NewCode, &[], 0);
+        own
+    }
+
+    /// For a function whose first bytes are the jump of a base patch.
+    pub(crate) fn over_base() -> Self {
+        let mut own = Self::begun();
+        own.push(&[0xe9], Destination::Base, &[], 0);
+        own
+    }
+
+    /// `None` if the first bytes can't run elsewhere.
+    pub(crate) fn of(code: &[u8], address: u64) -> Option<Self> {
+        let mut own = Self::begun();
         let mut decoder = Decoder::with_ip(64, code, address, DecoderOptions::NONE);
         while decoder.position() < JUMP_LEN {
             let (offset, instruction) = (decoder.position(), decoder.decode());

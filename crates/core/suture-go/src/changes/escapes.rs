@@ -16,7 +16,7 @@ const ALLOCATORS: [&str; 5] = ["newobject", "mallocgc", "make", "conv", "grow"];
 
 /// What a function passes on, by the names of the functions that it calls.
 #[derive(Default)]
-struct Uses<'d> {
+pub(crate) struct Uses<'d> {
     /// How many addresses in its frame it takes before it calls each.
     addresses: BTreeMap<&'d str, usize>,
     /// How often it calls each allocator.
@@ -25,10 +25,17 @@ struct Uses<'d> {
 
 impl<'d> Uses<'d> {
     fn of(program: &Program<'_, 'd>, function: Id) -> Self {
-        let (symbol, mut uses) = (program.symbol(function), Self::default());
-        for (field, addresses) in arch::frame_addresses(program.bytes(symbol)) {
-            let callee = field.and_then(|field| symbol.reference_at(field));
-            let name = callee.map_or("", |callee| names::stem(program.symbol(callee.target).name));
+        let symbol = program.symbol(function);
+        Self::of_code(program.bytes(symbol), |field| {
+            Some(program.symbol(symbol.reference_at(field)?.target).name)
+        })
+    }
+
+    /// `callee` names what the field at an offset refers to.
+    pub(crate) fn of_code(code: &[u8], callee: impl Fn(usize) -> Option<&'d str>) -> Self {
+        let mut uses = Self::default();
+        for (field, addresses) in arch::frame_addresses(code) {
+            let name = field.and_then(&callee).map_or("", names::stem);
             *uses.addresses.entry(name).or_default() += addresses;
             let own = name.strip_prefix("runtime.").unwrap_or_default();
             if ALLOCATORS.iter().any(|start| own.starts_with(start)) {
@@ -39,7 +46,7 @@ impl<'d> Uses<'d> {
     }
 
     /// Whether `other` has an object on the heap that this has on its stack. The runtime allocates if it gets no buffer.
-    fn keeps_more_than(&self, other: &Self) -> bool {
+    pub(crate) fn keeps_more_than(&self, other: &Self) -> bool {
         let surplus = |own: &BTreeMap<&'d str, usize>, theirs: &BTreeMap<&'d str, usize>| -> Vec<&'d str> {
             own.iter()
                 .filter(|(name, count)| *count > theirs.get(*name).unwrap_or(&0))

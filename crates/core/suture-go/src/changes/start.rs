@@ -20,15 +20,24 @@ pub(super) struct Start {
     pub(super) refusals: Vec<Refusal>,
     pub(super) notes: Vec<String>,
     pub(super) errors: Vec<NewError>,
+    pub(super) hooks: [Option<Id>; 4],
 }
 
 pub(super) fn compare(pairs: &Pairs<'_, '_>, options: &Options) -> Start {
     let (old, new, mut found) = (pairs.old, pairs.new, Start::default());
+    if let Some((id, mistake)) = new.hooks.mistakes.first() {
+        let help = "write `func init() { hook.PreApply(function) }`";
+        found.refusals.push(new.refusal(*id, RefusalCode::InitChanged, mistake, help));
+        return found;
+    }
+    // A build that was released with an earlier fix may still have its hooks.
+    found.hooks =
+        new.hooks.functions.map(|hook| hook.filter(|id| pairs.old_of(*id).is_none() || pairs.differs(*id)));
     let mut refuse = |program: &Program<'_, '_>, id, message: &str| {
         let name = program.symbol(id).name;
         let help = format!(
             "let the fix set its values at their first use, as with sync.Once, or {RESTART}; \
-             if the process needs nothing of the change, say --ignore-symbol '{name}'"
+             if a hook does the same, or the process needs nothing of the change, say --ignore-symbol '{name}'"
         );
         if !options.ignored_symbols.contains(name) {
             found.refusals.push(program.refusal(id, RefusalCode::InitChanged, message, &help));

@@ -9,6 +9,7 @@ use suture_delta::model::{
 };
 
 use crate::arch::PADDING;
+use crate::changes::InBase;
 
 /// The most that Go aligns code or data to.
 pub(super) const ALIGN: u64 = 64;
@@ -40,6 +41,7 @@ pub(super) struct Object {
     references: Vec<Reference>,
     /// The index of the reference to each address of the old build, and to the switch.
     known: HashMap<Option<u64>, u32>,
+    in_base: HashMap<(String, u32), u32>,
 }
 
 fn printable(name: &str) -> String {
@@ -50,8 +52,13 @@ fn printable(name: &str) -> String {
 impl Object {
     /// Symbol `part as u32` is the start of each part.
     pub(super) fn new() -> Self {
-        let mut object =
-            Self { sections: Vec::new(), symbols: Vec::new(), references: Vec::new(), known: HashMap::new() };
+        let mut object = Self {
+            sections: Vec::new(),
+            symbols: Vec::new(),
+            references: Vec::new(),
+            known: HashMap::new(),
+            in_base: HashMap::new(),
+        };
         for (name, kind) in PARTS {
             object.section(name, kind, Vec::new());
         }
@@ -135,6 +142,14 @@ impl Object {
 
     pub(super) fn outside(&mut self, name: &str, address: u64) -> Target {
         self.reference(name, Some(address))
+    }
+
+    pub(super) fn in_base(&mut self, InBase { id, symbol, name }: &InBase) -> Target {
+        Target::Reference(*self.in_base.entry((id.clone(), *symbol)).or_insert_with(|| {
+            let resolution = Resolution::Patch { id: id.clone(), symbol: *symbol };
+            self.references.push(Reference { name: name.clone(), resolution });
+            self.references.len() as u32 - 1
+        }))
     }
 
     pub(super) fn switch(&mut self) -> Target {

@@ -158,20 +158,30 @@ impl Tables {
         old: &Function<'_, '_>,
         trampoline: &Trampoline,
     ) {
-        let (layout, len) = (self.layout, trampoline.code.len() as u32);
-        let mut record = vec![0; layout.len() + 4];
-        put(&mut record, layout.name, self.names.add(name));
-        put(&mut record, layout.arguments, old.word(layout.arguments));
-        put(&mut record, layout.table_count, 1);
-        let frames = old.table(layout.frames);
+        let frames = old.table(self.layout.frames);
         let frames: Vec<_> =
             trampoline.origins.iter().map(|(end, origin)| (frames.value(*origin), *end)).collect();
-        let (file, line) = old.place();
-        for (offset, steps) in [
-            (layout.frames, &frames[..]),
-            (layout.lines, &[(line as i32, len)]),
-            (layout.len(), &[(UNSAFE, len)]),
-        ] {
+        self.add_own(object, symbol, name, old.word(self.layout.arguments), &frames, old.place());
+    }
+
+    /// Adds code that Suture has written. `frames` has each size of its frame, and where that ends.
+    pub(super) fn add_own(
+        &mut self,
+        object: &Object,
+        symbol: u32,
+        name: &str,
+        arguments: u32,
+        frames: &[(i32, u32)],
+        (file, line): (&str, u32),
+    ) {
+        let (layout, len) = (self.layout, object.size(symbol) as u32);
+        let mut record = vec![0; layout.len() + 4];
+        put(&mut record, layout.name, self.names.add(name));
+        put(&mut record, layout.arguments, arguments);
+        put(&mut record, layout.table_count, 1);
+        for (offset, steps) in
+            [(layout.frames, frames), (layout.lines, &[(line as i32, len)]), (layout.len(), &[(UNSAFE, len)])]
+        {
             put(&mut record, offset, self.add_values(&Table::encode(steps)));
         }
         let file = self.files.add(file);

@@ -69,8 +69,11 @@ fn is_module(go: &GoModule<u64>, image: Range) -> bool {
 }
 
 fn hooks(record: &Record) -> impl Iterator<Item = u64> {
-    let hooks = record.hooks;
-    [hooks.pre_apply, hooks.post_apply, hooks.pre_revert, hooks.post_revert].into_iter().flatten()
+    let (hooks, wake) = (record.hooks, record.go.as_ref().and_then(|go| go.runner).map(|runner| runner.wake));
+    [hooks.pre_apply, hooks.post_apply, hooks.pre_revert, hooks.post_revert]
+        .into_iter()
+        .chain([wake])
+        .flatten()
 }
 
 fn is_within(range: Range, start: u64, len_max: u64) -> bool {

@@ -18,6 +18,7 @@ impl fmt::Display for Effect {
                 forbidden.len(),
                 writes.len()
             ),
+            Self::Introduce(_) => write!(f, "make the runtime know the patch"),
             Self::Wait { ms } => write!(f, "wait {ms} ms, then try again"),
             Self::Finish(Outcome { end, .. }) => match end {
                 End::Done => f.write_str("finish: done"),

@@ -14,7 +14,7 @@ pub enum Effect {
     Install(Box<Installation>),
     /// Refill a retained image, which is still mapped. Answered by [`Input::Done`].
     Refill(Box<Installation>),
-    /// Run a function of the process on a borrowed thread. Answered by [`Input::Returned`].
+    /// Run a function of the process on a borrowed thread, or in Go on a new goroutine. Answered by [`Input::Returned`].
     Call(Call),
     /// Write into the running process, only ever into the head of a patch image. Answered by
     /// [`Input::Done`].
@@ -22,6 +22,8 @@ pub enum Effect {
     /// Stop every thread, make sure that none is in a forbidden range, write, and resume. Answered
     /// by [`Input::Switched`].
     Commit(Commit),
+    /// Make Go's runtime know the patch before a hook, in a stop if it doesn't yet. Answered by [`Input::Switched`].
+    Introduce(GoSwitch),
     /// Let time pass. Answered by [`Input::Done`].
     Wait {
         /// Milliseconds.

@@ -171,6 +171,7 @@ impl Model {
                 return Ok(Input::Returned(0));
             }
             Effect::Wait { .. } => {}
+            Effect::Introduce(_) => unreachable!("the model has no runtime of Go"),
             Effect::Finish(outcome) => panic!("{outcome:?} is not work"),
         }
         Ok(Input::Done)

@@ -1,0 +1,119 @@
+//! Patches of Go on top of each other.
+
+use serde_json::{Value, json};
+
+use super::{DEBIAN, INSTALLED, build_side, changed, done};
+use crate::support::{LONG, Pair, Ran, Target, finish};
+
+/// The first fix adds a counter, an error and a type. The second and the third use their live values.
+const FIXES: &str = r#"package main
+import ("bufio"; "errors"; "fmt"; "os"; «|"example.org/own/hook"»)
+«|var calls, hooks int
+var errFull = errors.New("full")
+type limit struct{ n int }
+func (l *limit) Error() string { return fmt.Sprint("limit", l.n) }
+func init() { hook.PreApply(func() error { hooks++; return nil }) }
+func count() int { calls++; return calls }»
+var errOld = errors.New("old")
+var kept []error
+var later func() string
+func first() string { «kept = append(kept, errOld); return "old"|kept = append(kept, errFull, &limit{7}); return "first"» }
+func second() string {
+	«return "old"|return fmt.Sprint("first", count())|var own *limit; return fmt.Sprint("second", count(), kept[0] == errFull, errors.As(kept[1], &own) && kept[1] == error(own), hooks)»
+}
+func third() string { return "«old|old|old|third»" }
+func keep(n int) { later = func() string { return fmt.Sprint("«old|first|second»", n) }«|; println(n)» }
+func session(requests chan bool) { for <-requests { fmt.Println("«old|first|second»") }; fmt.Println("closed") }
+func main() {
+	requests := make(chan bool)
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		switch lines.Text() {
+		case "connect": keep(len(kept)); go session(requests); requests <- true
+		case "close": requests <- false
+		default: fmt.Println(first(), second(), third())
+		}
+	}
+}
+"#;
+
+fn on_top(pair: &Pair, version: &str, (source, side): (&str, usize), options: &str) -> Ran {
+    let bases = ["--base own.delta", "--base own.delta --base 2.delta"][side - 2];
+    build_side(pair.directory(), version, (source, side), &format!("{bases} -o {side}.delta {options}"))
+}
+
+fn operate(pair: &Pair, verb: &str, side: usize, target: &Target) -> Ran {
+    let words = format!("--json {verb} {side}.delta --pid {}", target.pid());
+    finish(pair.suture().current_dir(pair.directory()).args(words.split(' ')).args(LONG))
+}
+
+fn changed_functions(report: &Value) -> Vec<&str> {
+    report["changed"].as_array().unwrap().iter().map(|own| own["name"].as_str().unwrap()).collect()
+}
+
+#[test]
+fn a_later_patch_shares_the_variables_and_types_of_its_base() {
+    for version in [DEBIAN, INSTALLED] {
+        let (pair, built) = changed(version, FIXES, "");
+        assert_eq!(built.exit, Some(0), "{built:?}");
+        let [second, third] = [2, 3].map(|side| on_top(&pair, version, (FIXES, side), ""));
+        assert_eq!([second.exit, third.exit], [Some(0); 2], "{second:?} {third:?}");
+        assert_eq!(changed_functions(&second.json), ["main.second", "main.keep", "main.session"]);
+        assert_eq!(changed_functions(&third.json), ["main.third"]);
+
+        let mut target = pair.start();
+        assert_eq!(operate(&pair, "apply", 2, &target).code(), "order");
+        done(&pair, &["apply"], &target);
+        assert_eq!([target.ask("ask"), target.ask("connect")], ["first first1 old", "first"]);
+        let applied = operate(&pair, "apply", 2, &target);
+        let remains = json!([
+            {"function": "main.keep.func1", "goroutines": 0, "closures": 1},
+            {"function": "main.session", "goroutines": 1, "closures": 0},
+        ]);
+        let mut old_code = applied.json["results"][0]["old_code"].clone();
+        old_code.as_array_mut().unwrap().sort_by_key(|own| own["function"].to_string());
+        assert_eq!((applied.exit, old_code), (Some(6), remains), "{version}");
+        assert_eq!([target.ask("close"), target.ask("ask")], ["closed", "first second2 true true 1 old"]);
+        assert_eq!(operate(&pair, "apply", 3, &target).outcome(), "done");
+        assert_eq!(target.ask("ask"), "first second3 true true 1 third");
+        assert_eq!(pair.operate(&["revert"], &target, &LONG).code(), "order");
+        for side in [3, 2] {
+            assert_eq!(operate(&pair, "revert", side, &target).outcome(), "done");
+        }
+        assert_eq!(target.ask("ask"), "first first4 old");
+        done(&pair, &["revert"], &target);
+        assert_eq!(target.ask("ask"), "old old old");
+    }
+}
+
+#[test]
+fn what_a_base_patch_has_added_must_stay_as_it_is() {
+    let pair = changed(INSTALLED, FIXES, "").0;
+    for (from, to, code, symbol) in [
+        ("struct{ n int }", "struct{ n uint }", "type-layout-changed", "main.limit"),
+        ("calls, hooks int", "calls int; var hooks uint", "type-layout-changed", "main.hooks"),
+        (r#"New("full")"#, r#"New("fuller")"#, "initialiser-changed", "main.errFull"),
+        (r#""limit", l.n"#, r#""most", l.n"#, "stack-mismatch", "*main.limit"),
+        (
+            r#"errFull, &limit{7}); return "first""#,
+            r#"errOld); return "old""#,
+            "stack-mismatch",
+            "main.first",
+        ),
+    ] {
+        let refused = on_top(&pair, INSTALLED, (&FIXES.replace(from, to), 2), "").json;
+        assert_eq!(
+            [&refused["refusals"][0]["code"], &refused["refusals"][0]["symbol"]],
+            [code, symbol],
+            "{refused}"
+        );
+    }
+    let kept = on_top(
+        &pair,
+        INSTALLED,
+        (&FIXES.replace(r#"New("full")"#, r#"New("fuller")"#), 2),
+        "--data main.errFull=keep",
+    );
+    assert_eq!(kept.exit, Some(0), "{kept:?}");
+    let again = build_side(pair.directory(), INSTALLED, (FIXES, 1), "--base own.delta -o again.delta");
+    assert_eq!(again.json["refusals"][0]["code"], "no-difference");
+}
