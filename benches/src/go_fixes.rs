@@ -29,6 +29,9 @@ struct Fix {
     /// Without the fix, and with it.
     versions: [String; 2],
     only: Vec<String>,
+    /// Types whose new tags or methods the fix doesn't depend on.
+    #[serde(default)]
+    compatible: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -135,11 +138,18 @@ impl Trial<'_> {
                 "--source source",
             ),
         };
+        let types: Vec<_> = self
+            .fix
+            .compatible
+            .iter()
+            .map(|name| format!("--type {module}/{name}=compatible:unrelated"))
+            .collect();
+        let types = types.join(" ");
         let script = format!(
-            r#"[ ! -e fix.new ] || exec "$SUTURE" --json diff --old fix.old --new fix.new -o fix.delta
+            r#"[ ! -e fix.new ] || exec "$SUTURE" --json diff --old fix.old --new fix.new {types} -o fix.delta
             (cd source; [ -e go.mod ] || go mod init example.org/daemon; {fetch}; go build -trimpath -ldflags=-s -o ../stock {package})
             trap 'for file in kept/*; do [ ! -e $file ] || mv $file fix.${{file##*.}}; done' EXIT
-            "$SUTURE" --json build --running stock {source} --module {module}@{new} --only {} --keep kept -o fix.delta"#,
+            "$SUTURE" --json build --running stock {source} --module {module}@{new} --only {} {types} --keep kept -o fix.delta"#,
             only.join(" --only ")
         );
         let report = ended(self.shell(&script).output()?, &[0, 3])?;
@@ -189,7 +199,11 @@ impl Trial<'_> {
                 );
             }
         }
-        let remarks = [(before == after, "; the probe shows no fix"), (has_old_code, "; old code goes on")];
+        let remarks = [
+            (!self.fix.compatible.is_empty(), " with `--type`"),
+            (before == after, "; the probe shows no fix"),
+            (has_old_code, "; old code goes on"),
+        ];
         Ok(remarks
             .into_iter()
             .filter(|(holds, _)| *holds)

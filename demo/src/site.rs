@@ -127,6 +127,17 @@ impl Site {
         self.daemons.borrow_mut().retain(|(own, _)| own != name);
     }
 
+    /// Asks a daemon to end, as a service manager does, and waits for that.
+    pub(crate) fn shut_down(&self, name: &str) -> Result<(), Failure> {
+        let found = self.daemons.borrow_mut().extract_if(.., |(own, _)| own == name).next();
+        let Some((_, mut daemon)) = found else { return Ok(()) };
+        nix::sys::signal::kill(
+            nix::unistd::Pid::from_raw(daemon.pid().cast_signed()),
+            nix::sys::signal::SIGTERM,
+        )?;
+        self.until(&format!("the end of {name}"), WAIT_MAX, || Ok(!daemon.runs()))
+    }
+
     /// Waits for a condition. A signal or the end of a daemon is an error.
     pub(crate) fn until(
         &self,

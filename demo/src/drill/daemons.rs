@@ -1,8 +1,10 @@
 //! The drills on daemons that people run, with their real security fixes and the default policy.
 
+mod beside_restart;
 mod cometbft;
 mod corosync;
 mod etcd;
+mod geth;
 mod litecoind;
 mod redis;
 mod rnacos;
@@ -21,6 +23,7 @@ use super::writes::{Store, Writer};
 use crate::Failure;
 use crate::scenario::say;
 use crate::site::{Site, WAIT_MAX};
+use beside_restart::Restartable;
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub(crate) enum Kind {
@@ -30,6 +33,8 @@ pub(crate) enum Kind {
     Corosync,
     /// A Raft group of three members, as Debian ships it
     Etcd,
+    /// Three nodes of a private network
+    Geth,
     /// Three nodes of a private network
     Litecoind,
     /// A cluster of three masters and three replicas
@@ -82,6 +87,11 @@ trait Group: Store + Sized {
         Vec::new()
     }
 
+    /// Its part in the comparison with a rolling restart, if it has one.
+    fn restartable(&self) -> Option<&dyn Restartable> {
+        None
+    }
+
     /// What its own clients have seen in all drills.
     fn summary(&self, _: &Network<'_>) -> Result<Option<String>, Failure> {
         Ok(None)
@@ -114,6 +124,7 @@ pub(crate) fn run(
         Kind::Cometbft => run_on::<cometbft::Chain>(suture, builds, &out.join("cometbft"), chosen),
         Kind::Corosync => run_on::<corosync::Ring>(suture, builds, &out.join("corosync"), chosen),
         Kind::Etcd => run_on::<etcd::Cluster>(suture, builds, &out.join("etcd"), chosen),
+        Kind::Geth => run_on::<geth::Nodes>(suture, builds, &out.join("geth"), chosen),
         Kind::Litecoind => run_on::<litecoind::Nodes>(suture, builds, &out.join("litecoind"), chosen),
         Kind::Redis => run_on::<redis::Cluster>(suture, builds, &out.join("redis-cluster"), chosen),
         Kind::Rnacos => run_on::<rnacos::Cluster>(suture, builds, &out.join("rnacos"), chosen),
@@ -169,7 +180,13 @@ fn run_on<G: Group>(suture: &Path, builds: &Path, out: &Path, chosen: &[String])
     let writer = Writer::start(group.clone(), G::MEMBERS);
     let mut stage = Daemons { site, network, writer, history: group.history(network)?, group };
     for name in scenarios.names(chosen)? {
-        scenarios.run(&name, &mut stage)?;
+        if name == beside_restart::NAME {
+            let group = stage.group.clone();
+            let group = group.restartable().ok_or("only etcd and CometBFT are compared with a restart")?;
+            beside_restart::compare(site, network, group, &old, || scenarios.run("good-patch", &mut stage))?;
+        } else {
+            scenarios.run(&name, &mut stage)?;
+        }
     }
     if let Some(summary) = stage.group.summary(network)? {
         say("load", &summary);
@@ -186,7 +203,10 @@ fn release<G: Group>(site: &Site, old: &Path) -> Result<toml::Table, Failure> {
     fs::copy(old.with_extension(G::RUNS), site.path("rehearsal").join(G::PROGRAM))?;
     G::prepare_rehearsal(site)?;
     let mut files = toml::Table::new();
-    for (build, patch) in G::PATCHES {
+    // The short form of a demo has only the good patch.
+    for (build, patch) in
+        G::PATCHES.iter().filter(|(build, _)| *build == "new" || old.with_extension(build).exists())
+    {
         let (role, new) = (patch.role, old.with_extension(build));
         site.run_with(
             &format!("diff -o {role}.delta"),

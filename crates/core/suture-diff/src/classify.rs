@@ -7,7 +7,7 @@ use suture_delta::report::{Report, Verdict};
 /// The end of the note on a changed type that isn't live.
 pub(crate) const TRANSIENT: &str = "no value of it outlives a call";
 /// The middle of the note on a changed type whose live values stay as they are.
-pub(crate) const COMPATIBLE: &str = "compatible, says the author";
+pub const COMPATIBLE: &str = "compatible, says the author";
 
 /// Returns the verdict for a report. A single refusal requires a full update. For a hot patch, the
 /// reasons summarise replaced functions, critical paths, and functions reached only by pointer.

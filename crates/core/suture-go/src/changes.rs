@@ -71,7 +71,7 @@ impl<'p, 'd> Changes<'p, 'd> {
 
     pub(crate) fn find(old: &'p Program<'p, 'd>, new: &'p Program<'p, 'd>, options: &Options) -> Self {
         let pairs = Pairs::find(old, new, options);
-        let (types, variables) = (types::compare(&pairs), variables::compare(&pairs, options));
+        let (types, variables) = (types::compare(&pairs, options), variables::compare(&pairs, options));
         let (start, old_code) = (start::compare(&pairs, options), old_code::find(&pairs, options));
         let mut refusals =
             [types.refusals, variables.refusals, start.refusals, foreign::compare(old, new)].concat();
@@ -95,7 +95,7 @@ impl<'p, 'd> Changes<'p, 'd> {
         };
         let sides =
             awaited[0].iter().map(|id| (old, id, "on")).chain(awaited[1].iter().map(|id| (new, id, "off")));
-        let notes = [start.notes, old_code.notes, sides.map(note).collect()].concat();
+        let notes = [types.notes, start.notes, old_code.notes, sides.map(note).collect()].concat();
         Self {
             pairs,
             replaced,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::Group;
+use super::{Group, Restartable};
 use crate::Failure;
 use crate::drill::bundles::Patch;
 use crate::drill::fleet::process_name;
@@ -39,6 +39,8 @@ pub(super) struct Chain(Arc<Clients>);
 struct Clients {
     http: reqwest::blocking::Client,
     hosts: Vec<String>,
+    /// The ids and addresses of all.
+    peers: String,
     /// For each height with a reserved key, whether that was taken.
     taken: Mutex<BTreeMap<u64, bool>>,
 }
@@ -93,6 +95,44 @@ impl Store for Chain {
     }
 }
 
+impl Restartable for Chain {
+    /// A write waits for the next block, which takes a second.
+    fn pace(&self) -> [Duration; 2] {
+        [BETWEEN_WRITES, Duration::from_secs(3)]
+    }
+
+    fn commit(&self, member: usize, key: &str) -> bool {
+        self.0
+            .ask(member, &format!("broadcast_tx_commit?tx=\"{key}=v\""))
+            .is_some_and(|own| number(&own["height"]) > Some(0))
+    }
+
+    fn start_member(&self, site: &Site, network: &Network<'_>, member: usize) -> Result<(), Failure> {
+        let line = format!(
+            "start --home node{member} --proxy_app kvstore --p2p.pex=false --p2p.persistent_peers {} --p2p.laddr tcp://{} --rpc.laddr {}",
+            self.0.peers,
+            self.0.peer(member),
+            self.0.url(member).replace("http", "tcp")
+        );
+        site.spawn(
+            &format!("v{member}"),
+            &mut network.command(member, &site.path(&process_name(member)), &line),
+        )
+    }
+
+    fn is_back(&self, member: usize) -> bool {
+        self.0.ask(member, "status").is_some_and(|own| own["sync_info"]["catching_up"] == false)
+            && self.0.ask(member, "net_info").is_some_and(|own| own["n_peers"] == "3")
+    }
+
+    fn upsets(&self) -> Option<u64> {
+        let round = |height| {
+            self.0.ask(0, &format!("commit?height={height}"))?["signed_header"]["commit"]["round"].as_u64()
+        };
+        (1..=self.0.height(0)?).map(round).sum()
+    }
+}
+
 impl Group for Chain {
     const PROGRAM: &str = "cometbft";
     const RUNS: &str = "stock";
@@ -112,7 +152,12 @@ impl Group for Chain {
 
     fn start(site: &Site, network: &Network<'_>) -> Result<Self, Failure> {
         let hosts = (0..Self::MEMBERS).map(|member| network.host(member)).collect();
-        let clients = Clients { http: http::client(ANSWER_MAX, 2)?, hosts, taken: Mutex::default() };
+        let clients = Clients {
+            http: http::client(ANSWER_MAX, 2)?,
+            hosts,
+            peers: String::new(),
+            taken: Mutex::default(),
+        };
         let output = |line: &str| -> Result<String, Failure> {
             let output = network.command(0, &site.path(&process_name(0)), line).output()?;
             Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
@@ -122,18 +167,8 @@ impl Group for Chain {
             Ok(format!("{}@{}", output(&format!("show-node-id --home node{member}"))?, clients.peer(member)))
         };
         let peers = (0..Self::MEMBERS).map(peer).collect::<Result<Vec<_>, Failure>>()?.join(",");
-        for member in 0..Self::MEMBERS {
-            let line = format!(
-                "start --home node{member} --proxy_app kvstore --p2p.pex=false --p2p.persistent_peers {peers} --p2p.laddr tcp://{} --rpc.laddr {}",
-                clients.peer(member),
-                clients.url(member).replace("http", "tcp")
-            );
-            site.spawn(
-                &format!("v{member}"),
-                &mut network.command(member, &site.path(&process_name(member)), &line),
-            )?;
-        }
-        let chain = Self(Arc::new(clients));
+        let chain = Self(Arc::new(Clients { peers, ..clients }));
+        (0..Self::MEMBERS).try_for_each(|member| chain.start_member(site, network, member))?;
         site.until("the validators", WAIT_MAX, || Ok(chain.is_whole(network)))?;
         chain.0.keep_writing();
         Ok(chain)
@@ -141,6 +176,10 @@ impl Group for Chain {
 
     fn preset(&self, member: usize) -> Option<String> {
         Some(format!("preset = 'cometbft'\nurl = '{}'\n", self.0.url(member)))
+    }
+
+    fn restartable(&self) -> Option<&dyn Restartable> {
+        Some(self)
     }
 
     fn is_whole(&self, network: &Network<'_>) -> bool {

@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use super::Group;
+use super::{Group, Restartable};
 use crate::Failure;
 use crate::drill::bundles::Patch;
 use crate::drill::fleet::process_name;
@@ -95,6 +95,46 @@ impl Store for Cluster {
 
 const PROBE: &str = include_str!("../../../drill/etcd/probe");
 
+fn url(network: &Network<'_>, member: usize, above: usize) -> String {
+    format!("http://{}:{}", network.host(member), FIRST_PORT + member + above)
+}
+
+fn spawn(site: &Site, network: &Network<'_>, member: usize) -> Result<(), Failure> {
+    let peers: Vec<_> =
+        (0..Cluster::MEMBERS).map(|own| format!("v{own}={}", url(network, own, 10))).collect();
+    let (client, peer) = (url(network, member, 0), url(network, member, 10));
+    let line = format!(
+        "--name v{member} --data-dir v{member} --bcrypt-cost 4 --election-timeout 2500 --initial-cluster {} \
+         --auth-token jwt,sign-method=HS256,priv-key=token.key,ttl=24h \
+         --listen-client-urls {client} --advertise-client-urls {client} \
+         --listen-peer-urls {peer} --initial-advertise-peer-urls {peer}",
+        peers.join(",")
+    );
+    site.spawn(&format!("v{member}"), &mut network.command(member, &site.path(&process_name(member)), &line))
+}
+
+impl Restartable for Cluster {
+    fn pace(&self) -> [Duration; 2] {
+        [BETWEEN_WRITES, Duration::from_millis(100)]
+    }
+
+    fn commit(&self, member: usize, key: &str) -> bool {
+        self.0.put(member, key)
+    }
+
+    fn start_member(&self, site: &Site, network: &Network<'_>, member: usize) -> Result<(), Failure> {
+        spawn(site, network, member)
+    }
+
+    fn is_back(&self, member: usize) -> bool {
+        self.0.put(member, "back")
+    }
+
+    fn upsets(&self) -> Option<u64> {
+        self.0.term(0)?.parse().ok()
+    }
+}
+
 impl Group for Cluster {
     const PROGRAM: &str = "etcd";
     const RUNS: &str = "stock";
@@ -109,26 +149,13 @@ impl Group for Cluster {
     }
 
     fn start(site: &Site, network: &Network<'_>) -> Result<Self, Failure> {
-        let url = |member: usize, above: usize| {
-            format!("http://{}:{}", network.host(member), FIRST_PORT + member + above)
-        };
-        let peers: Vec<_> =
-            (0..Self::MEMBERS).map(|member| format!("v{member}={}", url(member, 10))).collect();
-        for member in 0..Self::MEMBERS {
-            let (client, peer) = (url(member, 0), url(member, 10));
-            let line = format!(
-                "--name v{member} --data-dir v{member} --bcrypt-cost 4 --election-timeout 2500 --initial-cluster {} \
-                 --listen-client-urls {client} --advertise-client-urls {client} \
-                 --listen-peer-urls {peer} --initial-advertise-peer-urls {peer}",
-                peers.join(",")
-            );
-            site.spawn(
-                &format!("v{member}"),
-                &mut network.command(member, &site.path(&process_name(member)), &line),
-            )?;
-        }
-        let (http, urls) =
-            (http::client(ANSWER_MAX, 3)?, (0..Self::MEMBERS).map(|member| url(member, 0)).collect());
+        // Such tokens stay valid over a restart.
+        site.write("token.key", "drill")?;
+        (0..Self::MEMBERS).try_for_each(|member| spawn(site, network, member))?;
+        let (http, urls) = (
+            http::client(ANSWER_MAX, 3)?,
+            (0..Self::MEMBERS).map(|member| url(network, member, 0)).collect(),
+        );
         let cluster = Self(Arc::new(Clients {
             http,
             urls,
@@ -148,6 +175,10 @@ impl Group for Cluster {
     fn check(&self, site: &Site, member: usize) -> Option<String> {
         let (probe, url) = (site.path("rehearsal/probe"), &self.0.urls[member]);
         Some(format!("command = ['{}', '{url}', 'sees', 'root']", probe.display()))
+    }
+
+    fn restartable(&self) -> Option<&dyn Restartable> {
+        Some(self)
     }
 
     fn is_whole(&self, _: &Network<'_>) -> bool {

@@ -148,9 +148,17 @@ impl Fleet {
         options: &[&str],
         edit: impl Fn(&str) -> String,
     ) {
+        patch::compile(&self.here, "new", source);
+        done(
+            &self.here,
+            &[&["diff", "--old", "target", "--new", "new", "-o", &format!("{name}.delta")], options].concat(),
+        );
+        self.bundle_delta(name, edit);
+    }
+
+    /// The same from `NAME.delta`.
+    pub(crate) fn bundle_delta(&self, name: &str, edit: impl Fn(&str) -> String) {
         let (here, delta, bundle) = (&self.here, format!("{name}.delta"), format!("{name}.bundle"));
-        patch::compile(here, "new", source);
-        done(here, &[&["diff", "--old", "target", "--new", "new", "-o", &delta], options].concat());
         patch::dossier(here, &[&delta]);
         let dossier = fs::read_to_string(here.join("dossier.toml")).unwrap();
         fs::write(here.join("dossier.toml"), edit(&dossier.replace("answer to modified", "none"))).unwrap();

@@ -16,6 +16,7 @@ mod environment;
 #[path = "../governance/fixture.rs"]
 mod fixture;
 mod gates;
+mod go;
 mod groups;
 mod harness;
 mod isolation;

@@ -38,7 +38,7 @@ fn fleet(name: &str) -> Fleet {
 
 /// Waits until the nodes are in these states, in the order of their names.
 #[track_caller]
-fn await_exposure(fleet: &Fleet, name: &str, expected: &[Protection]) {
+pub(crate) fn await_exposure(fleet: &Fleet, name: &str, expected: &[Protection]) {
     let states = || {
         let view = answered(|| fleet.client.exposure(&fleet.credentials(), Some(name))).unwrap();
         let mut processes = view.vulnerabilities[0].processes.clone();

@@ -349,6 +349,28 @@ fn the_agent_notices_by_itself_when_old_code_has_ended() {
     assert_eq!(target.ask("answers"), NEW);
 }
 
+#[test]
+fn the_agent_patches_each_start_of_a_program_in_a_container() {
+    crate::surroundings::require_root();
+    let pair = changed(INSTALLED, SERVES, "").0;
+    let _agent = crate::agent::Agent::start(&pair, "probation = '1ms'");
+    for _ in 0..3 {
+        let mut command = Command::new("unshare");
+        command
+            .args(["--mount", "--pid", "--net", "--fork", "--kill-child", "--root"])
+            .arg(pair.directory())
+            .arg("/own.old");
+        let mut target = Target::start_as_child(&mut command);
+        until("the patch", || target.ask("ask") == "contained");
+    }
+}
+
+const SERVES: &str = r#"package main
+import ("bufio"; "fmt"; "os")
+func answer() string { return "«old|contained»" }
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { fmt.Println(answer()) } }
+"#;
+
 const INDIRECT: &str = r#"package main
 type rule interface{ Allows(n int) bool; Name() string }
 type strict struct{ limit int }

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, HashSet};
 
 use suture_delta::refusal::{Refusal, RefusalCode};
+use suture_diff::Options;
+use suture_diff::classify::COMPATIBLE;
 
 use super::RESTART;
 use super::pairs::Pairs;
@@ -16,6 +18,7 @@ use crate::program::{Program, refusal};
 #[derive(Default)]
 pub(super) struct Types<'d> {
     pub(super) refusals: Vec<Refusal>,
+    pub(super) notes: Vec<String>,
     pub(super) revived: Vec<Revived<'d>>,
 }
 
@@ -27,7 +30,7 @@ pub(crate) struct Revived<'d> {
     pub(crate) new: Method<'d>,
 }
 
-pub(super) fn compare<'d>(pairs: &Pairs<'_, 'd>) -> Types<'d> {
+pub(super) fn compare<'d>(pairs: &Pairs<'_, 'd>, options: &Options) -> Types<'d> {
     let (old, new) = (pairs.old, pairs.new);
     let mut found = Types { refusals: layouts(old, new), ..Types::default() };
     // Each type that holds a changed one has changed too.
@@ -36,12 +39,25 @@ pub(super) fn compare<'d>(pairs: &Pairs<'_, 'd>) -> Types<'d> {
     for (id, symbol) in new.symbols().filter(|(_, symbol)| symbol.kind == Kind::Type) {
         let Some(namesake) = old.namesake(symbol) else { continue };
         let (before, after) = (Descriptor::of(old, namesake), Descriptor::of(new, id));
-        if has_same_layout(pairs, &before, &after) {
-            found.methods(pairs, (namesake, &before, &after), &required);
-        } else if !is_explained {
-            let what = if after.required().is_empty() { "its fields or their tags" } else { "its methods" };
-            found.refusals.push(changed(names::of_type(symbol.name), &format!("{what} have changed")));
+        let name = names::of_type(symbol.name);
+        // The descriptor of a pointer grows with its first method.
+        let is_same = name.starts_with('*') || has_same_layout(pairs, &before, &after);
+        // Debug information has all of a struct but its tags.
+        let has_same_fields = || {
+            let [was, is] = [old, new].map(|program| program.facts.layouts.get(name));
+            was == is
+                && was.is_some_and(|own| own.members.iter().all(|(field, ..)| !field.is_empty()))
+                && after.required().is_empty()
+        };
+        if !is_same && !is_explained && has_same_fields() {
+            let message = "the tags of its fields have changed, and reflection in the process goes on seeing the old ones";
+            found.unless_compatible(name, RefusalCode::TypeLayoutChanged, message, options);
+        } else if !is_same {
+            let what = if after.required().is_empty() { "its fields" } else { "its methods" };
+            found.refusals.extend((!is_explained).then(|| changed(name, &format!("{what} have changed"))));
+            continue;
         }
+        found.methods(pairs, (namesake, &before, &after), &required, options);
     }
     found.refusals.extend(renumbered(old, new));
     found.refusals.extend(constants(old, new));
@@ -117,12 +133,26 @@ fn required<'d>(program: &Program<'_, 'd>) -> Required<'d> {
 }
 
 impl<'d> Types<'d> {
+    /// For a change that only reflection and type assertions can see. Memory stays safe, so the author may accept it.
+    fn unless_compatible(&mut self, name: &str, code: RefusalCode, message: &str, options: &Options) {
+        let plain = name.trim_start_matches('*');
+        if let Some(reason) = options.compatible_types.get(plain) {
+            self.notes.push(format!("type {name}: {message}; {COMPATIBLE}: {reason}"));
+        } else {
+            let help = format!(
+                "if the fix doesn't depend on that, say --type '{plain}=compatible: REASON'; or else leave the type as it is, or {RESTART}"
+            );
+            self.refusals.push(refusal(name, code, message, &help));
+        }
+    }
+
     /// The process keeps its descriptor. So the type must implement the same interfaces as in the new build.
     fn methods(
         &mut self,
         pairs: &Pairs<'_, 'd>,
         (old_type, before, after): (Id, &Descriptor<'_, 'd>, &Descriptor<'_, 'd>),
         required: &[Required<'d>; 2],
+        options: &Options,
     ) {
         let mut methods = BTreeMap::<(&[u8], usize), [Option<Method<'d>>; 2]>::new();
         for (side, descriptor) in [before, after].into_iter().enumerate() {
@@ -155,7 +185,21 @@ impl<'d> Types<'d> {
                     }
                     continue;
                 }
-                (None, ..) => "is new",
+                (None, ..) => {
+                    if is_required {
+                        let message = format!(
+                            "its method {} is new, and an interface asks for it, but type assertions in the process won't find it",
+                            String::from_utf8_lossy(name)
+                        );
+                        self.unless_compatible(
+                            names::of_type(after.symbol.name),
+                            RefusalCode::VtableChanged,
+                            &message,
+                            options,
+                        );
+                    }
+                    continue;
+                }
                 (_, None, _) => "is gone",
             };
             if is_required {

@@ -124,3 +124,36 @@ func main() {
 fn a_patch_heeds_its_point() {
     heeds_its_point(&changed(INSTALLED, ASKS, "").0);
 }
+
+/// New code passes the old type as an interface that it newly implements.
+const RETAGGED: &str = r#"package main
+import ("bufio"; "fmt"; "os")
+type checker interface { Check() int }
+type bits struct{ N int «|`json:"n"`» }
+«|func (b *bits) Check() int { return b.N }»
+func check(c checker) int { return c.Check() }
+func answer(b *bits) string { return fmt.Sprint(b, «0|check(b)») }
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { fmt.Println(answer(&bits{7})) } }
+"#;
+
+#[test]
+fn the_author_may_accept_new_tags_and_methods_but_no_new_field() {
+    const ACCEPTED: &str = "--type main.bits=compatible:unused";
+    let codes = |built: crate::support::Ran| -> Vec<String> {
+        built.json["refusals"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|own| own["code"].as_str().unwrap().to_owned())
+            .collect()
+    };
+    assert_eq!(codes(changed(INSTALLED, RETAGGED, "").1), ["vtable-changed", "type-layout-changed"]);
+    let grown = RETAGGED.replace("`»", "`; M *int»").replace("{7}", "{N: 7}");
+    assert_eq!(codes(changed(INSTALLED, &grown, ACCEPTED).1), ["type-layout-changed"]);
+    let (pair, built) = changed(INSTALLED, RETAGGED, ACCEPTED);
+    assert!(built.json["reasons"][0].as_str().unwrap().contains("compatible, says the author"), "{built:?}");
+    let mut target = pair.start();
+    assert_eq!(target.ask("ask"), "&{7} 0");
+    done(&pair, &["apply"], &target);
+    assert_eq!(target.ask("ask"), "&{7} 7");
+}
