@@ -93,8 +93,8 @@ cometbft-demo: setup ## rolls a security fix over four CometBFT validators, and 
 	@demo/run --cometbft good-patch rule-activation
 
 bench-go-groups: setup ## etcd and CometBFT under load, patched live and by rolling restart; table, and plot in demo/out (five minutes after the builds)
-	@PROFILE=release demo/run --etcd-module beside-restart
-	@PROFILE=release demo/run --cometbft beside-restart
+	@demo/run --etcd-module beside-restart
+	@demo/run --cometbft beside-restart
 
 agent-demo: setup ## the agent on a redis that is restarted and given a bad fix (five minutes, the first time)
 	@demo/run --agent

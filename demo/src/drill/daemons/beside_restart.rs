@@ -20,7 +20,7 @@ use crate::site::{Site, WAIT_MAX};
 pub(super) const NAME: &str = "beside-restart";
 const GROUPS: [&str; 2] = ["etcd", "cometbft"];
 const FIGURES: &str = "requests.json";
-/// How long the group is left alone: at first, and after each restart.
+/// How long the group is left alone: at first, and after each step, so that its requests have ended before the next.
 const QUIET: Duration = Duration::from_secs(20);
 const SETTLE: Duration = Duration::from_secs(3);
 
@@ -47,6 +47,13 @@ struct Request {
     took: f64,
     /// How many members have failed to commit it.
     failures: usize,
+}
+
+impl Request {
+    /// It counts for the phase in which it ends, since only that or an earlier one can have disturbed it.
+    fn end(&self) -> f64 {
+        self.at + self.took
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -115,7 +122,7 @@ pub(super) fn compare(
         let mut all = || {
             Ok::<_, Failure>(vec![
                 phase("left alone", &mut || rest(QUIET))?,
-                phase("live", &mut live)?,
+                phase("live", &mut || live().and_then(|()| rest(SETTLE)))?,
                 phase("rolling restart", &mut restart)?,
             ])
         };
@@ -124,7 +131,9 @@ pub(super) fn compare(
         (phases, clients.into_iter().flat_map(|client| client.join().unwrap_or_default()).collect())
     });
     let program = old.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    let run = Run { program, late: group.pace()[1].as_secs_f64(), phases: phases?, requests };
+    let mut run = Run { program, late: group.pace()[1].as_secs_f64(), phases: phases?, requests };
+    // A request may have hung beyond it.
+    run.phases.last_mut().into_iter().for_each(|last| last.end = now());
     fs::write(site.out.join(FIGURES), serde_json::to_vec(&run)?)?;
     report(site.out.parent().unwrap_or(&site.out))
 }
@@ -138,7 +147,7 @@ fn report(out: &Path) -> Result<(), Failure> {
     println!("{}|", "| --- ".repeat(8));
     for run in &runs {
         for Phase { name, begin, end, upsets } in &run.phases {
-            let own = || run.requests.iter().filter(|own| (*begin..*end).contains(&own.at));
+            let own = || run.requests.iter().filter(|own| (*begin..*end).contains(&own.end()));
             println!(
                 "| {} | {name} | {:.0} s | {} | {} | {} | {:.0} ms | {upsets} |",
                 run.program,

@@ -18,7 +18,7 @@ pub(super) fn svg(runs: &[Run]) -> Result<String, Failure> {
     for (run, panel) in runs.iter().zip(page.split_evenly((runs.len(), 1))) {
         let mut seconds = BTreeMap::<u64, (f64, bool)>::new();
         for request in &run.requests {
-            let (slowest, has_failed) = seconds.entry(request.at as u64).or_default();
+            let (slowest, has_failed) = seconds.entry(request.end() as u64).or_default();
             (*slowest, *has_failed) =
                 (slowest.max(request.took * 1000.0), *has_failed || request.failures > 0);
         }
@@ -34,7 +34,10 @@ pub(super) fn svg(runs: &[Run]) -> Result<String, Failure> {
             .margin_right(24)
             .x_label_area_size(48)
             .y_label_area_size(90)
-            .build_cartesian_2d(0.0..run.phases.last().map_or(1.0, |last| last.end), 0.0..high)?;
+            .build_cartesian_2d(
+                0.0..seconds.keys().last().map_or(1.0, |last| *last as f64 + 1.0),
+                0.0..high,
+            )?;
         let mut mesh = chart.configure_mesh();
         mesh.disable_x_mesh().max_light_lines(0).y_labels(5).label_style(FONT).x_desc("seconds");
         mesh.x_label_formatter(&|at| format!("{at:.0}"))
