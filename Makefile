@@ -173,7 +173,7 @@ clippy:
 
 style: clippy
 	$(CARGO) fmt --all --check
-	rustfmt --edition 2024 --check benches/updates/services/*.rs
+	rustfmt --edition 2024 --check benches/updates/services/*.rs crates/system/suture-jvm/agent/lib.rs
 	$(CARGO) xtask tidy
 
 lint: style lint-chain lint-scripts lint-dependencies ## format, lints, tidiness, scripts, dependencies

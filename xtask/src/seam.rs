@@ -3,12 +3,22 @@
 use crate::source::{Source, find};
 
 /// The crates that know how a process is patched.
-const ENGINES: [&str; 6] =
-    ["suture-delta", "suture-diff", "suture-elf", "suture-go", "suture-livepatch", "suture-process"];
+const ENGINES: [&str; 9] = [
+    "suture-classes",
+    "suture-classfile",
+    "suture-jvm",
+    "suture-delta",
+    "suture-diff",
+    "suture-elf",
+    "suture-go",
+    "suture-livepatch",
+    "suture-process",
+];
 /// The crates that may use them: those that read a payload, make one or carry one out, and the command line.
 const AT_THE_SEAM: [&str; 4] = ["suture-bundle", "suture-builder", "suture-host", "suture"];
 /// The ways to an engine through those crates.
-const NAMES: [&str; 5] = ["engine::native", "Payload::Native", ".delta()", "Relocation", "PatchImage"];
+const NAMES: [&str; 6] =
+    ["engine::jvm", "engine::native", "Payload::Native", ".delta()", "Relocation", "PatchImage"];
 
 /// Whether a path is in a crate above the seam.
 fn is_above(path: &str) -> bool {

@@ -132,6 +132,7 @@ fn purity(file: &Source) -> Vec<String> {
 
 fn unsafe_place(file: &Source) -> Vec<String> {
     if file.path.starts_with("crates/system/suture-process/")
+        || file.path.starts_with("crates/system/suture-jvm/agent/")
         || file.path.starts_with("hooks/")
         || file.path.starts_with("xtask/")
     {

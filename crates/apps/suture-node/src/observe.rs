@@ -111,8 +111,11 @@ impl Observer {
     /// examining the many short-lived processes that map the same few files.
     pub(crate) fn may_concern(&self, pid: i32, is_wanted: &dyn Fn(&str) -> bool) -> bool {
         let mut files = mapped_files(pid).into_iter();
-        files
-            .any(|(key, _)| self.mapped.get(&key).is_none_or(|build| build.as_deref().is_some_and(is_wanted)))
+        // The jars of a JVM are not mapped.
+        files.any(|(key, path)| {
+            path.contains("/libjvm.so")
+                || self.mapped.get(&key).is_none_or(|build| build.as_deref().is_some_and(is_wanted))
+        })
     }
 
     /// Forgets a process that has exited.

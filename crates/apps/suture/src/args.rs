@@ -181,7 +181,7 @@ pub(crate) struct DiffArgs {
     ///
     /// Old and new are each a program in any language, a Debian package, or a directory of packages.
     /// The file holds both versions, and goes into a dossier and a bundle as a delta does.
-    #[arg(long, conflicts_with_all = ["data", "types", "on", "ignore_symbol"])]
+    #[arg(long, conflicts_with_all = ["data", "types", "on", "ignore_symbol", "classes"])]
     pub(crate) full_update: bool,
 
     #[command(flatten)]
@@ -232,6 +232,12 @@ pub(crate) struct ComparisonArgs {
     /// Can be repeated.
     #[arg(long, value_name = "NAME")]
     pub(crate) ignore_symbol: Vec<String>,
+
+    /// Take only this class or package from the new jar, with the classes that it needs
+    ///
+    /// Can be repeated.
+    #[arg(long = "class", value_name = "NAME")]
+    pub(crate) classes: Vec<String>,
 }
 
 /// Show what a delta or a bundle contains

@@ -205,7 +205,7 @@ impl BundledDelta {
             return Err(ContentsError::Misnamed { name: name.clone(), expected });
         }
         let (replaced, reported) = (delta.meta.sites.len(), delta.meta.report.changed.len());
-        if replaced != reported {
+        if replaced != reported && delta.meta.jvm.is_none() {
             return Err(ContentsError::Unreported { name: name.clone(), replaced, reported });
         }
         let facts = Facts::of(&delta, &id, content.len());

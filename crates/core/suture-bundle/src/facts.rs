@@ -8,7 +8,7 @@ use serde::Serialize;
 use suture_delta::Delta;
 use suture_delta::format::DeltaId;
 use suture_delta::model::{BuildKind, Hooks, SectionKind};
-use suture_delta::report::{CriticalPath, DataChange, FunctionRef, Verdict};
+use suture_delta::report::{ChangedFunction, CriticalPath, DataChange, FunctionRef, Verdict};
 use suture_patch::Marks;
 
 use crate::Digest;
@@ -192,8 +192,21 @@ impl Facts {
     }
 }
 
-/// The report names the replaced functions in the order of their sites.
+/// The report names the replaced functions in the order of their sites. The methods of a jar are only in the report.
 fn functions(delta: &Delta) -> Vec<FunctionFact> {
+    if delta.meta.jvm.is_some() {
+        let method = |ChangedFunction { name, symbol, file, line, old_size, new_size, why }| FunctionFact {
+            name,
+            symbol,
+            address: 0,
+            file,
+            line,
+            old_size,
+            new_size,
+            why,
+        };
+        return delta.meta.report.changed.iter().cloned().map(method).collect();
+    }
     let report = delta.meta.report.changed.iter().map(Some).chain(std::iter::repeat(None));
     let functions = delta.meta.sites.iter().zip(report).map(|(site, reported)| FunctionFact {
         name: site.name.clone(),

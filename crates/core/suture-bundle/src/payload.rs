@@ -14,7 +14,7 @@ use crate::update::{Update, UpdateError};
 /// What changes a service.
 #[derive(Debug, Clone)]
 pub enum Payload {
-    /// A delta of machine code, for running processes.
+    /// A delta of machine code or of classes, for running processes.
     Native(Box<Delta>),
     /// Another version to install.
     Update(Update),
@@ -90,7 +90,10 @@ impl Payload {
                 id: facts.id.clone(),
                 old: facts.old_build_id.clone(),
                 new: facts.new_build_id.clone(),
-                program: program(&facts.program, facts.kind == BuildKind::SharedLibrary),
+                program: program(
+                    &facts.program,
+                    matches!(facts.kind, BuildKind::SharedLibrary | BuildKind::Jar),
+                ),
                 bases: facts.on.clone(),
                 footprint: footprint::of(delta, closes),
             }],

@@ -11,6 +11,7 @@
 //!
 //! `docs/reference/formats/delta.md` describes the layout field by field.
 
+mod classes;
 mod elf;
 mod error;
 mod read;

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  model     the delta as a value              report, refusal   what the comparison of two builds has found
-//!  format    its file: write, read, validate   go                what a delta for Go has in addition
+//!  format    its file: write, read, validate   go, jvm           what a delta for Go or a jar has
 //! ```
 //!
 //! The crate does no I/O.
@@ -11,6 +11,7 @@
 mod analysis_gaps;
 pub mod format;
 pub mod go;
+pub mod jvm;
 pub mod model;
 pub mod point;
 pub mod probes;

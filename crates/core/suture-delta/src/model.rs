@@ -15,7 +15,7 @@ pub use crate::range::Range;
 use crate::report::Report;
 pub use crate::schema::{
     SCHEMA, SCHEMA_CONVERTED, SCHEMA_ENTERED, SCHEMA_EXPECTED, SCHEMA_EXPORTS, SCHEMA_FOLLOWED, SCHEMA_GO,
-    SCHEMA_MARKED, SCHEMA_MARKS_TOLD, SCHEMA_NEWEST, SCHEMA_OWN_UNWINDER,
+    SCHEMA_JVM, SCHEMA_MARKED, SCHEMA_MARKS_TOLD, SCHEMA_NEWEST, SCHEMA_OWN_UNWINDER,
 };
 
 /// The changes to one build.
@@ -65,6 +65,9 @@ pub struct Meta {
     /// What Go's runtime must be told, if the build is a Go program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub go: Option<Box<GoModule<Target>>>,
+    /// Its classes, if the build is a jar.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub jvm: Option<Box<crate::jvm::Classes>>,
     /// The report for reviewers: changes, impact and verdict.
     pub report: Report,
 }
@@ -109,7 +112,9 @@ impl Delta {
             matches!(reference.resolution, Resolution::Absent { .. } | Resolution::Chosen { .. })
         };
         let mut relocations = self.sections.iter().flat_map(|section| &section.relocations);
-        if self.meta.go.is_some()
+        if self.meta.jvm.is_some() {
+            SCHEMA_JVM
+        } else if self.meta.go.is_some()
             || relocations.clone().any(|relocation| relocation.kind == RelocationKind::Module32)
         {
             SCHEMA_GO
@@ -168,6 +173,20 @@ pub enum BuildKind {
     Pie,
     /// `ET_DYN` that other programs load.
     SharedLibrary,
+    /// A jar, which has no addresses.
+    Jar,
+}
+
+impl BuildKind {
+    /// In words, for people.
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Executable => "executable at fixed addresses",
+            Self::Pie => "position-independent executable",
+            Self::SharedLibrary => "shared library",
+            Self::Jar => "jar",
+        }
+    }
 }
 
 /// One function of the old build whose entry is redirected to new code.

@@ -22,5 +22,7 @@ pub const SCHEMA_EXPORTS: u32 = 8;
 pub const SCHEMA_CONVERTED: u32 = 9;
 /// The version of a delta for a Go program.
 pub const SCHEMA_GO: u32 = 10;
+/// The version of a delta for a jar.
+pub const SCHEMA_JVM: u32 = 11;
 /// The newest version.
-pub const SCHEMA_NEWEST: u32 = SCHEMA_GO;
+pub const SCHEMA_NEWEST: u32 = SCHEMA_JVM;

@@ -32,7 +32,7 @@ use globset::{GlobBuilder, GlobMatcher};
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
 
-pub use follow::{Reach, Sources, follow};
+pub use follow::{Listing, Reach, Sources, follow, follow_listings};
 pub use marked::{Marked, unmatched};
 pub use paths::{Start, critical_paths};
 

@@ -101,6 +101,25 @@ impl<'d> CallGraph<'d> {
         graph
     }
 
+    /// The graph of functions that have no addresses. Each is at its index.
+    pub(crate) fn of_listing(names: impl Iterator<Item = &'d str>, calls: &[(u32, u32)]) -> Self {
+        let function =
+            |(address, name)| Function { name, file: None, address, address_taken: false, exported: false };
+        let functions: Vec<_> = (0..).zip(names).map(function).collect();
+        let extents =
+            functions.iter().map(|own| (own.address, own.address + 1, own.address as u32)).collect();
+        let mut graph = Self {
+            functions,
+            aliases: Vec::new(),
+            copies: Copies::default(),
+            extents,
+            callees: Edges::default(),
+            callers: Edges::default(),
+        };
+        graph.add_calls(calls.to_vec());
+        graph
+    }
+
     /// Adds callers with their callees.
     pub(crate) fn add_calls(&mut self, mut calls: Vec<(u32, u32)>) {
         if calls.is_empty() {

@@ -46,6 +46,7 @@ pub fn delta(delta: &Delta, id: &DeltaId, file_len: usize, look: &Look) -> Strin
     contents::builds(delta, id, file_len, &mut text);
     findings::verdict(report, &mut text);
     contents::replaced(delta, &mut text);
+    contents::classes(delta, &mut text);
     findings::functions("new functions", &report.new, &mut text);
     findings::functions("removed functions", &report.removed, &mut text);
     findings::data(&report.data, &mut text);

@@ -33,6 +33,8 @@ pub struct Options {
     pub compatible_types: BTreeMap<String, String>,
     /// The base patches, oldest first.
     pub below: Vec<Earlier>,
+    /// The classes or packages of a jar that have the fix. With none, all changes count.
+    pub only: Vec<String>,
     /// The patterns that mark critical code.
     pub marks: Marks,
     /// File names of the two builds, without directories.

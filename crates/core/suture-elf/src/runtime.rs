@@ -57,7 +57,9 @@ impl Runtime {
             Self::Go => {
                 format!("{subject} has Go code, and Suture can then patch only Go code in the program itself")
             }
-            Self::Jvm => format!("{subject} is part of a JVM or of a Java program, which Suture can't patch"),
+            Self::Jvm => {
+                format!("{subject} is part of a JVM or of a Java program, in which Suture patches only jars")
+            }
         }
     }
 }

@@ -202,6 +202,7 @@ impl Emitter<'_, '_> {
             register_frames: None,
             exports: Vec::new(),
             go: Some(Box::new(module)),
+            jvm: None,
             report: Report::default(),
         };
         Ok(Emitted { delta: self.object.into_delta(meta), carried, placed: self.placed })

@@ -2,6 +2,7 @@
 //!
 //! A full update is no [`Engine`]: it changes the files of a service, and its work goes on while no process runs.
 
+pub mod jvm;
 pub mod native;
 pub mod update;
 

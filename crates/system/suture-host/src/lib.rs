@@ -15,6 +15,7 @@ pub mod cases;
 pub mod engine;
 pub mod failure;
 pub mod files;
+pub mod java_library;
 pub mod processes;
 pub mod publishing;
 pub mod signer;

@@ -4,6 +4,7 @@ use super::ComparisonArgs;
 
 const DATA: &str = "--data";
 const TYPE: &str = "--type";
+const CLASS: &str = "--class";
 const IGNORE: &str = "--ignore-symbol";
 
 impl ComparisonArgs {
@@ -13,7 +14,8 @@ impl ComparisonArgs {
         let data = self.data.iter().map(|choice| format!("{DATA} {choice}"));
         let types = self.types.iter().map(|choice| format!("{TYPE} {choice}"));
         let ignored = self.ignore_symbol.iter().map(|name| format!("{IGNORE} {name}"));
-        let mut choices: Vec<String> = data.chain(types).chain(ignored).collect();
+        let classes = self.classes.iter().map(|name| format!("{CLASS} {name}"));
+        let mut choices: Vec<String> = data.chain(types).chain(ignored).chain(classes).collect();
         choices.sort();
         choices.dedup();
         choices
@@ -21,16 +23,18 @@ impl ComparisonArgs {
 
     /// Parses the output of [`Self::choices`].
     pub(crate) fn from_choices(choices: &[String]) -> Result<Self, String> {
-        let (mut data, mut types, mut ignore_symbol) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut data, mut types, mut ignore_symbol, mut classes) =
+            (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for choice in choices {
             match choice.split_once(' ') {
                 Some((DATA, value)) => data.push(value.parse()?),
                 Some((TYPE, value)) => types.push(value.parse()?),
+                Some((CLASS, value)) => classes.push(value.to_owned()),
                 Some((IGNORE, value)) => ignore_symbol.push(value.to_owned()),
                 _ => return Err(format!("`{}` is not a choice that is known", choice.escape_debug())),
             }
         }
-        Ok(Self { data, types, on: Vec::new(), critical: None, ignore_symbol })
+        Ok(Self { data, types, on: Vec::new(), critical: None, ignore_symbol, classes })
     }
 }
 

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use suture_builder::Provenance;
 use suture_bundle::Digest;
+use suture_classes::{Input, jar};
 use suture_delta::format;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::{Report, Verdict};
@@ -19,7 +20,7 @@ use suture_elf::runtime::Runtime;
 use suture_elf::{Build, ElfError};
 use suture_go::GoBuild;
 use suture_host::Failure;
-use suture_host::files;
+use suture_host::{files, java_library};
 use suture_text::page::{INDENT, Look, Page, Tone};
 
 use super::dossier::Record;
@@ -152,6 +153,21 @@ pub(super) fn compare(
     new: &BuildFile<'_>,
     options: &Options,
 ) -> Result<Comparison, Failure> {
+    if jar::is_one(old.content) && jar::is_one(new.content) {
+        let library = java_library::beside(old.path);
+        let input = Input { jars: [old.content, new.content], library: &library };
+        return suture_classes::compare(input, options).map_err(|(side, error)| {
+            let (role, path) = [("old", old.path), ("new", new.path)][side];
+            Failure::usage(format!("the {role} build `{}` can't be read", path.display()))
+                .why(&error)
+                .help("name a whole jar, as the program loads it")
+        });
+    }
+    if !options.only.is_empty() {
+        return Err(
+            Failure::usage("--class chooses classes, and the builds are no jars").help("leave it out")
+        );
+    }
     let builds = parse(old, "old").and_then(|old| Ok((old, parse(new, "new")?)));
     let (old_build, new_build) = match builds {
         Ok(builds) => builds,
@@ -237,6 +253,7 @@ pub(super) fn options(
             .collect(),
         below: args.on.iter().map(|path| earlier(path)).collect::<Result<_, _>>()?,
         marks,
+        only: args.classes.clone(),
         ignored_symbols: args.ignore_symbol.iter().cloned().collect::<BTreeSet<_>>(),
         names: (file_name(old.path), file_name(new.path)),
     })

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use suture_classes::jar;
 use suture_delta::Refusal;
 use suture_diff::ready::{self, Readiness};
 use suture_elf::Build;
 use suture_elf::runtime::{GoBuildInfo, Runtime};
 use suture_go::GoBuild;
 use suture_host::Failure;
+use suture_host::engine::jvm;
 use suture_host::engine::native::explanation;
 use suture_host::files;
 use suture_host::processes;
@@ -21,7 +23,7 @@ use crate::args::DoctorArgs;
 use crate::console::{Console, Progress};
 use crate::exit::Exit;
 
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 struct Document {
     schema: u32,
     /// Whether a patch can be made and, for a process, applied.
@@ -35,6 +37,9 @@ struct Document {
     /// The toolchain of a Go program.
     #[serde(skip_serializing_if = "Option::is_none")]
     go: Option<String>,
+    /// The jars of a JVM. For a jar itself, the list is empty.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    jars: Option<Vec<String>>,
     /// The inputs for a delta that the file lacks.
     missing: Vec<Refusal>,
     /// How many functions it has.
@@ -74,6 +79,11 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
     };
     let progress = Progress::start("looking at each function");
     let content = files::read_build(&content, "the program")?;
+    let is_jvm = process.as_ref().is_some_and(|process| jvm::obstacle(process.pid).is_some());
+    if is_jvm || jar::is_one(&content) {
+        drop(progress);
+        return of_java(process, &path, &content, console);
+    }
     let build = Build::parse(&content);
     let of_process =
         process.as_ref().filter(|process| process.is_foreign).and_then(|process| process.why.clone());
@@ -107,6 +117,7 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
         build_id: build.ok().and_then(|build| build.build_id().map(hex::encode)),
         package,
         go,
+        jars: None,
         missing,
         functions,
         closed,
@@ -117,6 +128,37 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
         (true, false) => Exit::NotHot,
         (true, true) => Exit::Done,
     })
+}
+
+/// A jar needs no preparation. A JVM has to take an agent.
+fn of_java(
+    mut process: Option<Process>,
+    path: &Path,
+    content: &[u8],
+    console: &Console,
+) -> Result<Exit, Failure> {
+    let (mut build_id, mut jars) = (None, Vec::new());
+    if let Some(process) = &mut process {
+        process.why =
+            jvm::obstacle(process.pid).flatten().map(|refusal| format!("{refusal}; {}", refusal.help()));
+        process.patchable = Some(process.why.is_none());
+        jars = jvm::modules(process.pid).into_iter().map(|jar| jar.path).collect();
+    } else {
+        let jar = jar::Jar::open(content, content.len() as u64);
+        build_id = Some(
+            jar.map_err(|error| {
+                Failure::usage(format!("`{}` can't be read", path.display()))
+                    .why(&error)
+                    .help("name a whole jar")
+            })?
+            .build_id(),
+        );
+    }
+    let ready = process.as_ref().is_none_or(|process| process.why.is_none());
+    let (file, jars) = (path.display().to_string(), Some(jars));
+    let document = Document { schema: 1, ready, process, file, build_id, jars, ..Document::default() };
+    console.answer(&document, |look| text(&document, look))?;
+    Ok(if ready { Exit::Done } else { Exit::TargetRefused })
 }
 
 /// Examines a process without attaching. Also returns the original path of its executable.
@@ -173,6 +215,17 @@ fn text(document: &Document, look: &Look) -> String {
     }
     match &document.go {
         _ if !document.missing.is_empty() => {}
+        _ if document.jars.is_some() => {
+            page.prose(
+                INDENT,
+                "",
+                Tone::Good,
+                "a jar needs no preparation: `suture diff --old JAR --new JAR` makes its delta",
+            );
+            for jar in document.jars.iter().flatten() {
+                page.prose(INDENT, "jar:", Tone::Plain, jar);
+            }
+        }
         Some(version) => {
             let words = format!(
                 "it was built with {}, and needs no flags: `suture build` builds it again from its source",

@@ -5,6 +5,7 @@ mod outdated;
 
 use serde::Serialize;
 use suture_host::Failure;
+use suture_host::engine::jvm;
 use suture_host::engine::native::applied::{Applied, PatchState, applied};
 use suture_host::engine::native::explanation::explain;
 use suture_host::processes;
@@ -98,9 +99,16 @@ fn process(target: &TargetProcess) -> Process {
         let build_id = module.build_id.clone()?;
         Some(Build { name: module.name.clone(), path: module.path.clone(), build_id })
     });
+    let jars = jvm::modules(target.pid).into_iter().map(|jar| Build {
+        name: jar.path.rsplit('/').next().unwrap_or_default().to_owned(),
+        build_id: jar.build.unwrap_or_default(),
+        path: jar.path,
+    });
     let patchability = target.patchability();
     let is_foreign = matches!(patchability, Patchability::Blocked(Refusal::UnsupportedRuntime(_)));
-    let (patchable, why) = match patchability {
+    let (patchable, why) = match jvm::obstacle(target.pid)
+        .map_or(patchability, |own| own.map_or(Patchability::Clear, Patchability::Blocked))
+    {
         Patchability::Clear => (Some(true), None),
         Patchability::Open(why) => (None, Some(why)),
         Patchability::Blocked(refusal) => (Some(false), Some(refusal.to_string())),
@@ -108,7 +116,7 @@ fn process(target: &TargetProcess) -> Process {
     Process {
         pid: target.pid,
         name: suture_os::process::name(target.pid),
-        builds: builds.collect(),
+        builds: builds.chain(jars).collect(),
         patches: applied(target),
         patchable,
         why,

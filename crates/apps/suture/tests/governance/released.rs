@@ -70,4 +70,10 @@ fn a_stored_update_its_bundle_and_a_delta_of_schema_9_open() {
         (&delta["meta"]["schema"], &delta["meta"]["go"]["old_code"][0]["name"]),
         (&10.into(), &"main.greet".into())
     );
+    let delta: serde_json::Value =
+        serde_json::from_str(&done(&here, &["--json", "inspect", "jar.delta"])).unwrap();
+    assert_eq!(
+        (&delta["meta"]["schema"], &delta["meta"]["jvm"]["hosts"][0]["name"]),
+        (&11.into(), &"Gate".into())
+    );
 }

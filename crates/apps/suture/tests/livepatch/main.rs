@@ -19,6 +19,7 @@ mod effort;
 mod ends;
 mod go;
 mod interposition;
+mod jvm;
 mod kernel;
 mod killed;
 mod lasting;

@@ -1,4 +1,4 @@
-//! JVMs, and Go code that takes no patch, are refused by name, as files and as processes, and go on running.
+//! Go code that takes no patch, and the machine code of a JVM, are refused by name, and go on running.
 
 use std::path::Path;
 use std::process::Command;
@@ -117,15 +117,17 @@ fn a_patch_from_before_a_go_library_was_loaded_still_comes_off() {
 }
 
 #[test]
-fn a_jvm_its_launcher_and_its_classes() {
+fn a_jvm_takes_no_patch_of_machine_code() {
     let pair = site("gcc -O2 -shared -fPIC");
     let quick = "-J-XX:TieredStopAtLevel=1";
     run(&mut shell(&pair, &format!("javac {quick} Echo.java; jar {quick} cf echo.jar Echo.class")));
     let mut target = with_library(&pair, "java -Xint -cp echo.jar Echo");
-    process_is_refused(&pair, &target, JVM);
+    for verb in [&["apply"][..], &["apply", "--dark"]] {
+        assert_eq!(pair.operate(verb, &target, &[]).code(), CODE);
+    }
     let launcher = std::fs::read_link(format!("/proc/{}/exe", target.pid())).unwrap();
     let library = launcher.parent().unwrap().join("../lib/server/libjvm.so");
-    for file in [Path::new("Echo.class"), Path::new("echo.jar"), &launcher, &library] {
+    for file in [Path::new("Echo.class"), &launcher, &library] {
         file_is_refused(&pair, file.to_str().unwrap(), JVM);
     }
     assert_eq!(target.ask("after"), "after");

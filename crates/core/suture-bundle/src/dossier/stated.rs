@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use crate::Facts;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use suture_delta::model::BuildKind;
 
 /// The `kind` of a full update.
 const UPDATE: &str = "full update";
@@ -99,12 +98,7 @@ pub struct Origin {
 impl Stated {
     /// Describes a delta from `facts`, leaving platform and origin empty.
     pub fn of(facts: &Facts) -> Self {
-        let kind = match facts.kind {
-            _ if facts.is_update() => UPDATE,
-            BuildKind::Executable => "executable at fixed addresses",
-            BuildKind::Pie => "position-independent executable",
-            BuildKind::SharedLibrary => "shared library",
-        };
+        let kind = if facts.is_update() { UPDATE } else { facts.kind.words() };
         Self {
             id: facts.id.clone(),
             program: facts.program.clone(),

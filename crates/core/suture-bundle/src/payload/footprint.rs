@@ -26,7 +26,12 @@ pub(super) fn of(delta: &Delta, closes: &[String]) -> Footprint {
         Target::Symbol(symbol) => Some((format!("export {}", export.name), &*export.name, symbol)),
         Target::Reference(_) => None,
     });
-    let changes = sites.chain(objects).chain(exports).chain(hooks);
+    let hosts = meta.jvm.iter().flat_map(|own| &own.hosts).map(|host| (&host.name, host.new));
+    let added = meta.jvm.iter().flat_map(|own| &own.added).map(|class| (&class.name, class.content));
+    // What a patch has under its own name meets no other patch.
+    let classes = hosts.chain(added).filter(|(name, _)| !name.contains("$$s"));
+    let classes = classes.map(|(name, content)| (format!("class {name}"), name.as_str(), content));
+    let changes = sites.chain(objects).chain(exports).chain(hooks).chain(classes);
     let changes: BTreeMap<_, _> = changes
         .map(|(key, name, root)| (key, Change { name: name.to_owned(), digest: walk.digest(root) }))
         .collect();

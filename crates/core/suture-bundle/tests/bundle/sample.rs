@@ -54,6 +54,7 @@ pub(crate) fn delta(program: &str, build_id: &str, code: &[u8; 16]) -> Delta {
         hooks: Hooks { pre_apply: Some(0), ..Hooks::default() },
         register_frames: None,
         go: None,
+        jvm: None,
         exports: Vec::new(),
         report: Report {
             verdict: Verdict::Hot,

@@ -346,6 +346,9 @@ pub enum Rule {
     /// The patcher writes only to variables of the delta that are large enough, and runs no hook in Go.
     #[error("what it says about Go's runtime doesn't fit the delta")]
     GoModule,
+    /// A delta for a jar has classes and no machine code.
+    #[error("what it says about classes doesn't fit the delta")]
+    Classes,
     /// A reference into another delta names a base patch.
     #[error("the delta that it refers to is not a base patch of this one")]
     NotOnThatDelta,

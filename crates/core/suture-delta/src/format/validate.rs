@@ -11,8 +11,8 @@ use super::{
     error::{DeltaPart, Invalid, Rule},
 };
 use crate::model::{
-    BuildRef, Delta, Expected, Hooks, INSTRUCTION_LEN_MAX, JUMP_LEN, Overwrite, Range, Reference, Relocation,
-    RelocationKind, Resolution, Section, SectionKind, Site, Symbol, SymbolKind, Target,
+    BuildKind, BuildRef, Delta, Expected, Hooks, INSTRUCTION_LEN_MAX, JUMP_LEN, Overwrite, Range, Reference,
+    Relocation, RelocationKind, Resolution, Section, SectionKind, Site, Symbol, SymbolKind, Target,
 };
 use crate::report::Verdict;
 
@@ -56,6 +56,7 @@ impl Delta {
         self.check_exports()?;
         self.check_hooks()?;
         self.check_go().map_err(|rule| Invalid { place: DeltaPart::Meta("go"), rule })?;
+        self.check_jvm().map_err(|rule| Invalid { place: DeltaPart::Meta("jvm"), rule })?;
         self.check_writes_apart()
     }
 
@@ -430,6 +431,9 @@ fn check_build(build: &BuildRef) -> Result<(), Rule> {
         return Err(Rule::BuildId);
     }
     check_name(&build.name)?;
+    if build.kind == BuildKind::Jar {
+        return Ok(());
+    }
     if build.image.is_empty() {
         return Err(Rule::EmptyRange);
     }

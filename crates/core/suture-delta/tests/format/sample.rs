@@ -65,6 +65,7 @@ fn everything_meta() -> Meta {
         hooks: Hooks { pre_apply: Some(0), ..Hooks::default() },
         register_frames: None,
         go: None,
+        jvm: None,
         exports: Vec::new(),
         report: Report { verdict: Verdict::Hot, changed: vec![changed], ..Report::default() },
     }

@@ -94,6 +94,7 @@ fn emit_with(
         register_frames,
         exports,
         go: None,
+        jvm: None,
         report,
     };
     let carried = emitter.carried();

@@ -49,7 +49,65 @@ impl Sources for Option<&DebugInfo<'_>> {
 
 /// Adds to `report` the callers in the old build, and the marked functions on a call path in either build.
 pub fn follow(builds: [Reach<'_, '_>; 2], marks: &Marks, report: &mut Report) {
-    let graph = CallGraph::new(builds[0].build);
+    let graph = |side: usize, inlined: &Inlined| CallGraph::with_inlined(builds[side].build, inlined);
+    follow_graphs(
+        builds.map(|reach| Side { sources: reach.sources, starts: reach.starts }),
+        &graph,
+        marks,
+        report,
+    );
+}
+
+/// The functions and calls of a build without machine code. The index of a function is its address.
+#[derive(Debug, Default)]
+pub struct Listing {
+    /// The name and the source file of each.
+    pub functions: Vec<(String, String)>,
+    /// Callers with their callees.
+    pub calls: Vec<(u32, u32)>,
+    /// Where paths begin.
+    pub starts: Vec<Start>,
+}
+
+impl Sources for Listing {
+    fn files_at(&self, address: u64) -> Vec<String> {
+        self.functions.get(address as usize).map(|(_, file)| file.clone()).into_iter().collect()
+    }
+
+    fn copies(&self, _: &[Start], _: &dyn Fn(&FunctionInfo) -> bool) -> Option<Inlined> {
+        Some(Inlined::default())
+    }
+}
+
+/// As [`follow`], for the listings of the old and the new build.
+pub fn follow_listings(builds: &[Listing; 2], marks: &Marks, report: &mut Report) {
+    let graph = |side: usize, _: &Inlined| {
+        CallGraph::of_listing(
+            builds[side].functions.iter().map(|(name, _)| name.as_str()),
+            &builds[side].calls,
+        )
+    };
+    follow_graphs(
+        builds.each_ref().map(|own| Side { sources: own, starts: &own.starts }),
+        &graph,
+        marks,
+        report,
+    );
+}
+
+#[derive(Clone, Copy)]
+struct Side<'s> {
+    sources: &'s dyn Sources,
+    starts: &'s [Start],
+}
+
+fn follow_graphs<'d>(
+    builds: [Side<'_>; 2],
+    graph_of: &dyn Fn(usize, &Inlined) -> CallGraph<'d>,
+    marks: &Marks,
+    report: &mut Report,
+) {
+    let graph = graph_of(0, &Inlined::default());
     let addresses: BTreeSet<u64> = builds[0].starts.iter().map(|start| start.address).collect();
     report.impact = addresses.into_iter().filter_map(|address| graph.impact(address)).collect();
     report.impact.sort_by(|a, b| a.function.cmp(&b.function));
@@ -65,9 +123,9 @@ pub fn follow(builds: [Reach<'_, '_>; 2], marks: &Marks, report: &mut Report) {
         report.followed.push(EdgeKind::Inlined);
     }
     let mut found = Vec::new();
-    for (reach, inlined) in builds.iter().zip(inlined) {
+    for (side, (reach, inlined)) in builds.iter().zip(inlined).enumerate() {
         let inlined = inlined.unwrap_or_default();
-        let mut graph = CallGraph::with_inlined(reach.build, &inlined);
+        let mut graph = graph_of(side, &inlined);
         let marked = Marked::find(&graph, &inlined, marks, &|address| reach.sources.files_at(address));
         // With all indirect calls, each function that logs would reach all marks.
         let is_marked = |node: &u32| marked.patterns().any(|(_, nodes)| nodes.binary_search(node).is_ok());

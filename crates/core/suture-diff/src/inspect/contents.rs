@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::findings::{faint, place, plain, sizes, strong};
 use suture_delta::format::DeltaId;
-use suture_delta::model::{BuildKind, BuildRef, Delta, Reference, Resolution, SectionKind};
+use suture_delta::model::{BuildRef, Delta, Reference, Resolution, SectionKind};
 use suture_text::page::{Column, INDENT, Page, Tone, clean, counted, grouped, listed};
 
 /// Kinds of references are as wide as the longest of them.
@@ -26,12 +26,7 @@ pub(super) fn builds(delta: &Delta, id: &DeltaId, file_len: usize, text: &mut Pa
 }
 
 fn build(build: &BuildRef) -> String {
-    let kind = match build.kind {
-        BuildKind::Executable => "executable at fixed addresses",
-        BuildKind::Pie => "position-independent executable",
-        BuildKind::SharedLibrary => "shared library",
-    };
-    format!("{}, build {}, {kind}", build.name, build.build_id)
+    format!("{}, build {}, {}", build.name, build.build_id, build.kind.words())
 }
 
 pub(super) fn replaced(delta: &Delta, text: &mut Page) {
@@ -64,6 +59,21 @@ pub(super) fn replaced(delta: &Delta, text: &mut Page) {
         row
     });
     text.table(&columns, rows.collect());
+}
+
+/// The classes of a delta for a jar.
+pub(super) fn classes(delta: &Delta, text: &mut Page) {
+    let Some(classes) = &delta.meta.jvm else { return };
+    super::findings::changed(&delta.meta.report, text);
+    text.heading("classes");
+    let hosts = classes.hosts.iter().map(|host| (&host.name, host.new, "replaced"));
+    let rows = hosts.chain(classes.added.iter().map(|own| (&own.name, own.content, "added"))).map(
+        |(name, symbol, how)| {
+            let size = delta.content(symbol).unwrap_or_default().len() as u64;
+            vec![strong(&name.replace('/', ".")), plain(how), plain(&grouped(size)), plain("B")]
+        },
+    );
+    text.table(&[Column::Name, Column::Left, Column::Right, Column::Unit], rows.collect());
 }
 
 pub(super) fn overwrites(delta: &Delta, text: &mut Page) {

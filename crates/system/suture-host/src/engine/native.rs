@@ -26,7 +26,7 @@ use suture_process::{Readiness, TargetProcess};
 use self::operate::{OperationRequest, StopOptions, Targets};
 use self::patch_name::PatchName;
 use self::row::Row;
-use super::{Authorize, Authorized, Engine, Examined, Module, Operation, OtherBuild};
+use super::{Authorize, Authorized, Engine, Examined, Module, Operation, OtherBuild, jvm};
 use crate::Failure;
 use crate::audit::Act;
 use crate::processes::Selection;
@@ -109,7 +109,9 @@ impl Engine for Native {
         is_thorough: bool,
     ) -> Result<(Examined, Vec<OtherBuild>), Refusal> {
         let target = target(pid)?;
-        Ok((examined(&target), drift::other_builds(bundles, &target, is_thorough)))
+        let mut others = drift::other_builds(bundles, &target, is_thorough);
+        others.extend(jvm::other_builds(bundles, pid));
+        Ok((examined(&target), others))
     }
 }
 
@@ -133,12 +135,13 @@ fn examined(target: &TargetProcess) -> Examined {
         applied::PatchState::Off | applied::PatchState::Dark => PatchState::Off,
         applied::PatchState::Partly => PatchState::Partly,
     };
+    let jars = if applied::is_jvm(target) { jvm::modules(target.pid) } else { Vec::new() };
     let applied = applied::applied(target);
     let patches = applied.iter().map(|patch| (patch.id.clone(), state(patch))).collect();
     let old_code: Vec<_> =
         applied.iter().flat_map(|patch| &patch.old_code).map(ToString::to_string).collect();
     let old_code = (!old_code.is_empty()).then(|| suture_text::page::listed(&old_code, 3));
-    Examined { pid: target.pid, modules: modules.collect(), patches, old_code }
+    Examined { pid: target.pid, modules: modules.chain(jars).collect(), patches, old_code }
 }
 
 /// The worst end of all processes.

@@ -58,7 +58,7 @@ pub struct Applied {
     pub by: String,
     /// The functions that it replaces.
     pub functions: Vec<String>,
-    /// The old code that can still run although it is on. Only a Go program has any.
+    /// The old code that can still run although it is on. Only a Go program or a JVM has any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub old_code: Vec<OldCode>,
 }
@@ -72,16 +72,31 @@ pub struct OldCode {
     pub goroutines: u64,
     /// How many closures lead to it, with those that the collector has yet to free.
     pub closures: u64,
+    /// How many frames of a JVM are in it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub frames: Option<u64>,
+    /// Whether it is a class that a loader has in another version than the old jar.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub other_version: bool,
 }
 
-const UNKNOWN: OldCode = OldCode { function: None, goroutines: 0, closures: 0 };
+const UNKNOWN: OldCode =
+    OldCode { function: None, goroutines: 0, closures: 0, frames: None, other_version: false };
 
 impl fmt::Display for OldCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(function) = &self.function else { return f.write_str("its goroutines can't be read") };
-        let counts = [(self.goroutines, "goroutine"), (self.closures, "closure")]
-            .into_iter()
-            .filter(|(count, _)| *count > 0);
+        let Some(function) = &self.function else { return f.write_str("its stacks can't be read") };
+        if self.other_version {
+            return write!(
+                f,
+                "a loader has another version of {}, or an agent has rewritten it",
+                function.escape_debug()
+            );
+        }
+        let counts =
+            [(self.goroutines, "goroutine"), (self.closures, "closure"), (self.frames.unwrap_or(0), "frame")]
+                .into_iter()
+                .filter(|(count, _)| *count > 0);
         let counts: Vec<_> = counts.map(|(count, what)| counted(count as usize, what)).collect();
         write!(f, "{} in {}", counts.join(" and "), function.escape_debug())
     }
@@ -99,6 +114,7 @@ fn old_code(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
         function: Some(function),
         goroutines,
         closures,
+        ..UNKNOWN
     };
     match target.old_code(image) {
         Ok(remaining) => remaining.into_iter().map(known).collect(),
@@ -107,19 +123,23 @@ fn old_code(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
 }
 
 /// The old code of a patch that has just gone on, after calls that were under way have had time to return.
-pub(super) fn lasting_old_code(pid: i32, id_start: &str) -> Vec<OldCode> {
+pub(in crate::engine) fn lasting_old_code(pid: i32, id_start: &str) -> Vec<OldCode> {
     const LOOKS_MS: [u64; 4] = [10, 40, 150, 300];
     let look = || match TargetProcess::examine(pid) {
         Ok(target) => {
             let images = target.applied().filter(|image| image.record.id.starts_with(id_start));
-            images.flat_map(|image| old_code(&target, image)).collect()
+            let in_jvm = of_jvm(&target).into_iter().filter(|patch| patch.id.starts_with(id_start));
+            images
+                .flat_map(|image| old_code(&target, image))
+                .chain(in_jvm.flat_map(|patch| patch.old_code))
+                .collect()
         }
         Err(Refusal::Gone) => Vec::new(),
         Err(_) => vec![UNKNOWN],
     };
     let mut found: Vec<OldCode> = look();
     for pause in LOOKS_MS {
-        if found.iter().any(|code| code.goroutines > 0 || code.function.is_none()) {
+        if found.iter().any(|code| code.goroutines > 0 || code.frames.is_some() || code.function.is_none()) {
             std::thread::sleep(Duration::from_millis(pause));
             found = look();
         }
@@ -136,7 +156,42 @@ pub fn applied(target: &TargetProcess) -> Vec<Applied> {
             None => patches.push(vec![image]),
         }
     }
-    patches.iter().map(|images| patch(target, images)).collect()
+    patches.iter().map(|images| patch(target, images)).chain(of_jvm(target)).collect()
+}
+
+/// Whether a process has loaded a JVM.
+pub(super) fn is_jvm(target: &TargetProcess) -> bool {
+    target.modules.iter().any(|module| module.name.starts_with("libjvm.so"))
+}
+
+fn of_jvm(target: &TargetProcess) -> Vec<Applied> {
+    let patches =
+        is_jvm(target).then(|| suture_jvm::Jvm::of(target.pid)?.patches().ok()).flatten().unwrap_or_default();
+    let old_code = |code| match code {
+        suture_jvm::OldCode::Frames(name, count) => {
+            OldCode { function: Some(name), frames: Some(count), ..UNKNOWN }
+        }
+        suture_jvm::OldCode::Class(name) => OldCode { function: Some(name), other_version: true, ..UNKNOWN },
+        suture_jvm::OldCode::Unknown => UNKNOWN,
+    };
+    let applied = |(patch, old): (suture_jvm::Patch, Vec<_>)| Applied {
+        state: match (patch.is_on, patch.was_on) {
+            (true, _) => PatchState::On,
+            (false, true) => PatchState::Off,
+            (false, false) => PatchState::Dark,
+        },
+        id: patch.id,
+        copies: 1,
+        copies_on: patch.is_on.into(),
+        unfinished: false,
+        name: patch.name,
+        build_id: patch.build_id,
+        changed_at: patch.changed_at,
+        by: patch.by,
+        functions: patch.functions,
+        old_code: old.into_iter().map(old_code).collect(),
+    };
+    patches.into_iter().map(applied).collect()
 }
 
 fn patch(target: &TargetProcess, images: &[&PatchImage]) -> Applied {

@@ -85,12 +85,19 @@ pub fn audit(bundles: &[PathBuf], withdrawn: &[PathBuf], pids: &[i32]) -> Memory
 
 fn read(bundle: &Path) -> Result<Deltas, Failure> {
     let payloads = permission::read_patch(bundle)?.payloads.into_iter();
-    Ok(payloads.filter_map(|(payload, facts)| Some((facts.id, payload.delta()?.clone()))).collect())
+    Ok(payloads
+        .filter_map(|(payload, facts)| {
+            Some((facts.id, payload.delta().filter(|delta| delta.meta.jvm.is_none())?.clone()))
+        })
+        .collect())
 }
 
 fn look(pid: i32, known: &Known, others: &mut OtherBuilds<'_>) -> Result<Findings, Refusal> {
     let target = TargetProcess::examine(pid)?;
     let mut found = Findings::default();
+    if super::applied::is_jvm(&target) {
+        found.unchecked.push("the classes of a JVM are not compared".to_owned());
+    }
     let written = patches::compare(&target, &known.deltas, &known.withdrawn, &mut found);
     fix::compare(&target, &known.deltas, &mut found);
     others.compare(&target, &mut found);

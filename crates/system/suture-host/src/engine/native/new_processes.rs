@@ -61,7 +61,10 @@ fn needs(goal: Goal, parts: &[Part<'_>], rows: &[Row], target: &TargetProcess) -
     if known.peek().is_none() {
         return concerned().next().is_some();
     }
-    known.all(|row| row.outcome.is_success()) && !concerned().all(|part| has_reached_goal(goal, part, target))
+    // A JVM patches the classes that it loads later by itself.
+    !super::applied::is_jvm(target)
+        && known.all(|row| row.outcome.is_success())
+        && !concerned().all(|part| has_reached_goal(goal, part, target))
 }
 
 fn has_reached_goal(goal: Goal, part: &Part<'_>, target: &TargetProcess) -> bool {

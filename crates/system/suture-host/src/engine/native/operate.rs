@@ -8,7 +8,7 @@ use suture_livepatch::outcome::{End, Outcome, Refusal};
 use suture_patch::Told;
 use suture_process::{Patch, Request, TargetProcess};
 
-use super::applied::lasting_old_code;
+use super::applied::{is_jvm, lasting_old_code};
 use super::entries::{concerned, entries};
 use super::explanation::explain_for;
 use super::patch_name::{Part, PatchName};
@@ -16,6 +16,7 @@ use super::row::{Replaced, Row, Unexamined};
 use super::{config, new_processes};
 use crate::Failure;
 use crate::audit::Act;
+use crate::engine::jvm;
 use crate::processes::{self, Selection};
 
 /// The requested operation.
@@ -120,6 +121,11 @@ fn operate_on_all(
 /// If a part is refused, nothing changes and only its row is returned. If no part concerns the
 /// process, the first is tried so that its refusal explains why.
 fn operate(request: OperationRequest<'_>, parts: &[Part<'_>], pid: i32, stop: StopOptions) -> Vec<Row> {
+    if let Some(rows) =
+        jvm::operate(request.goal, request.replace.then_some(request.beside), parts, pid, stop.deadline)
+    {
+        return rows;
+    }
     let target = if parts.len() > 1 { TargetProcess::examine(pid).ok() } else { None };
     let concerned = parts.iter().filter(|part| target.as_ref().is_some_and(|target| concerns(part, target)));
     let mut chosen: Vec<&Part<'_>> = concerned.collect();
@@ -248,6 +254,7 @@ fn choose(
 pub(super) fn concerns(part: &Part<'_>, target: &TargetProcess) -> bool {
     let has_patch = |id: &str| target.applied().any(|image| image.record.id.starts_with(id));
     match part {
+        _ if is_jvm(target) && jvm::concerns(part, target.pid) => true,
         Part::Every => target.applied().next().is_some(),
         Part::Delta(delta, id) => target.copies(&delta.meta.old.build_id).next().is_some() || has_patch(id),
         Part::Id(prefix) => has_patch(prefix),

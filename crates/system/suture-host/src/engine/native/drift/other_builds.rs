@@ -63,7 +63,9 @@ impl<'d> OtherBuilds<'d> {
 /// the name of a patched build are read.
 pub fn other_builds(bundles: &[Bundle], target: &TargetProcess, is_thorough: bool) -> Vec<OtherBuild> {
     let patches = bundles.iter().map(|bundle| {
-        bundle.payloads.iter().filter_map(|(payload, facts)| Some((&*facts.id, payload.delta()?)))
+        bundle.payloads.iter().filter_map(|(payload, facts)| {
+            Some((&*facts.id, payload.delta().filter(|delta| delta.meta.jvm.is_none())?))
+        })
     });
     let patches: Vec<Vec<Patch<'_>>> = patches.map(Iterator::collect).collect();
     let mut found = Vec::new();

@@ -1,0 +1,90 @@
+//! Patches jars in running JVMs. The fixed jar in a JVM of its own tells what each answer must be.
+
+mod operations;
+mod refusals;
+mod rewriting;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::shared_builds;
+use crate::support::{Pair, Target, root, run};
+
+/// The `java` of the machine, and the oldest that Suture patches.
+const INSTALLED: &str = "";
+const OLDEST: &str = "8";
+const IMPORTS: &str = "import java.util.*; import java.util.function.*;";
+
+/// The program `java` of a version.
+fn java(version: &str) -> PathBuf {
+    if version == INSTALLED {
+        return "java".into();
+    }
+    let prefix = Command::new(root().join("scripts/foreign"))
+        .args(["conda", &format!("openjdk={version}")])
+        .output()
+        .unwrap();
+    assert!(prefix.status.success(), "{prefix:?}");
+    Path::new(String::from_utf8(prefix.stdout).unwrap().trim()).join("bin/java")
+}
+
+/// Makes the jars `app.old.jar` and `app.new.jar` of both sides of each `«…|…»`. Each `// PACKAGE/CLASS` begins a file.
+fn jars(source: &str, release: u8) -> Pair {
+    let directory = shared_builds::copy_of(&[source, &release.to_string()], |directory| {
+        for (side, name) in ["old", "new"].into_iter().enumerate() {
+            let parts = source.split(['«', '»']).enumerate();
+            let text: String = parts
+                .map(|(at, part)| if at % 2 == 0 { part } else { part.split('|').nth(side).unwrap() })
+                .collect();
+            for (path, code) in text
+                .split("// ")
+                .filter_map(|file| file.split_once('\n'))
+                .filter(|(path, _)| !path.is_empty())
+            {
+                let package = path.split('/').next().unwrap();
+                fs::create_dir_all(directory.join(name).join(package)).unwrap();
+                fs::write(
+                    directory.join(name).join(format!("{path}.java")),
+                    format!("package {package}; {IMPORTS}\n{code}"),
+                )
+                .unwrap();
+            }
+        }
+        let script = format!(
+            r#"quick='-J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC'
+            for side in old new; do
+              javac $quick --release {release} -encoding UTF-8 -nowarn -Xlint:-options -d classes $side/*/*.java "$0"
+              mv classes/Shell.class .
+              jar $quick cf app.$side.jar -C classes .
+              rm -r classes $side
+            done"#
+        );
+        run(Command::new("sh")
+            .args(["-ec", &script])
+            .arg(root().join("fixtures/jvm/Shell.java"))
+            .current_dir(directory));
+    });
+    let mut pair = Pair::kept(directory, "app");
+    (pair.old, pair.new) = (pair.old.with_added_extension("jar"), pair.new.with_added_extension("jar"));
+    pair
+}
+
+fn command(version: &str, jar: &Path, options: &[&str]) -> Command {
+    let mut command = Command::new(java(version));
+    command.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx64m"]).args(options);
+    command.arg("-cp").arg(format!(".:{}", jar.display())).arg("Shell").current_dir(jar.parent().unwrap());
+    command
+}
+
+/// Starts a JVM that has loaded no class of the jar yet.
+fn start(version: &str, jar: &Path, options: &[&str]) -> Target {
+    let mut target = Target::start(command(version, jar, options));
+    assert_eq!(target.ask("idle"), "idle");
+    target
+}
+
+fn done(pair: &Pair, verb: &[&str], target: &Target) {
+    let ran = pair.operate(verb, target, &crate::support::LONG);
+    assert_eq!((ran.exit, ran.outcome()), (Some(0), "done"), "{verb:?}: {ran:?}");
+}

@@ -1,0 +1,143 @@
+//! Attaching harms no process, and a JVM counts as protected only if no old code can run.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
+
+use super::{INSTALLED, command, done, jars, start};
+use crate::agent::Agent;
+use crate::support::{Pair, Target, finish};
+use crate::surroundings::{require_root, until};
+
+const GATE: &str = r#"
+// app/Main
+public class Main {
+    static final java.util.concurrent.SynchronousQueue<String> TURNS = new java.util.concurrent.SynchronousQueue<>();
+    static void session() { try { TURNS.take(); TURNS.take(); System.out.println("«old|new» session"); } catch (InterruptedException e) {} }
+    public static String answer(String line) throws Exception {
+        if (line.equals("connect")) new Thread(Main::session).start();
+        if (!line.equals("ask")) TURNS.put(line);
+        return "«old|new»";
+    }
+}
+"#;
+
+fn gate() -> Pair {
+    let pair = jars(GATE, 8);
+    pair.diff();
+    pair
+}
+
+#[test]
+fn a_frame_in_old_code_is_counted_until_it_returns() {
+    let pair = gate();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    assert_eq!(target.ask("connect"), "old");
+    done(&pair, &["apply", "--dark"], &target);
+    assert_eq!((pair.state(&target).as_str(), target.ask("ask").as_str()), ("dark", "old"));
+    let ran = pair.operate(&["apply"], &target, &[]);
+    assert_eq!(ran.exit, Some(6), "{ran:?}");
+    let old_code = |target: &Target| pair.ps(target)["patches"][0]["old_code"].clone();
+    assert_eq!(
+        (&old_code(&target)[0]["function"], &old_code(&target)[0]["frames"]),
+        (&"app.Main.session".into(), &1.into())
+    );
+    let mut said = [target.ask("close"), target.hear()];
+    said.sort();
+    assert_eq!(said, ["new", "old session"]);
+    until("the frame has returned", || old_code(&target).is_null());
+    assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(0));
+    let reverted = finish(pair.suture().args(["--json", "revert", "--pid", &target.pid().to_string()]));
+    assert_eq!((reverted.outcome(), pair.state(&target).as_str()), ("done", "none"));
+}
+
+#[test]
+fn another_version_in_a_later_loader_is_told_and_left_alone() {
+    let (pair, other) = (gate(), jars(&GATE.replace("«old|", "«older|"), 8));
+    other.diff();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    assert_eq!(other.operate(&["apply"], &target, &[]).code(), "wrong-build");
+    done(&pair, &["apply"], &target);
+    assert_eq!(
+        [target.ask(&format!("loader {}", other.old.display())), target.ask("ask")],
+        ["loader", "older"]
+    );
+    assert_eq!(pair.ps(&target)["patches"][0]["old_code"][0]["other_version"], true);
+    assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(6));
+}
+
+#[test]
+fn a_second_fix_of_a_class_replaces_the_first_also_after_the_jar_is_gone() {
+    let (pair, second) = (gate(), jars(&GATE.replace("|new»", "|newer»"), 8));
+    second.diff();
+    let jar = pair.directory().join("running.jar");
+    fs::copy(&pair.old, &jar).unwrap();
+    let mut target = start(INSTALLED, &jar, &[]);
+    assert_eq!(target.ask("ask"), "old");
+    fs::rename(&pair.new, &jar).unwrap();
+    done(&pair, &["apply"], &target);
+    assert_eq!(second.operate(&["apply"], &target, &[]).code(), "order");
+    done(&second, &["apply", "--replace"], &target);
+    assert_eq!(target.ask("ask"), "newer");
+    assert_eq!(pair.ps(&target)["patches"].as_array().unwrap().len(), 1);
+}
+
+#[test]
+fn a_process_that_takes_no_agent_gets_no_signal() {
+    let pair = gate();
+    for option in ["-XX:+DisableAttachMechanism", "-XX:-EnableDynamicAgentLoading", "-Xrs"] {
+        let mut target = start(INSTALLED, &pair.old, &[option]);
+        if option == "-Xrs" {
+            fs::remove_file(format!("/tmp/.java_pid{}", target.pid())).unwrap();
+        } else {
+            assert_eq!(
+                finish(pair.suture().args(["--json", "doctor", &target.pid().to_string()])).exit,
+                Some(4)
+            );
+        }
+        assert_eq!(pair.operate(&["apply"], &target, &[]).code(), "attach-disabled", "{option}");
+        // A signal would have ended it, or have put a dump of its threads before this answer.
+        assert_eq!(target.ask("ask"), "old");
+    }
+    let mut other = Target::start(Command::new("cat"));
+    assert_eq!(pair.operate(&["apply"], &other, &[]).code(), "wrong-build");
+    assert_eq!(other.ask("alive"), "alive");
+}
+
+#[test]
+fn a_jvm_of_another_user_in_a_container_is_patched_although_its_tmp_runs_no_code() {
+    require_root();
+    let pair = gate();
+    fs::set_permissions(pair.directory(), fs::Permissions::from_mode(0o755)).unwrap();
+    let java = command(INSTALLED, &pair.old, &[]);
+    let script = "mount --bind . /mnt; cd /mnt; mount -t tmpfs -o noexec none /tmp; mount -t tmpfs none /var/tmp
+        exec setpriv --reuid 65534 --regid 65534 --clear-groups --pdeathsig keep java -Xint -cp .:app.old.jar Shell";
+    let mut contained = Command::new("unshare");
+    contained
+        .args(["--mount", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", script])
+        .current_dir(java.get_current_dir().unwrap());
+    let mut target = Target::start(contained);
+    assert_eq!(target.ask("ask"), "old");
+    let pid = fs::read_to_string(format!("/proc/{0}/task/{0}/children", target.pid())).unwrap();
+    let ran = finish(
+        pair.suture()
+            .args(["--json", "apply", "--pid", pid.trim()])
+            .args(crate::support::LONG)
+            .arg(&pair.delta),
+    );
+    assert_eq!(ran.outcome(), "done", "{ran:?}");
+    assert_eq!(target.ask("ask"), "new");
+    assert_eq!(fs::read_dir(format!("/proc/{}/root/var/tmp", pid.trim())).unwrap().count(), 0);
+}
+
+#[test]
+fn the_agent_of_the_machine_patches_each_start() {
+    // Its own text makes this jar another build than those of other tests.
+    let pair = jars(&GATE.replace(" session\"", " session of the agent\""), 8);
+    pair.diff();
+    let _agent = Agent::start(&pair, "");
+    for _ in 0..2 {
+        let mut target = start(INSTALLED, &pair.old, &[]);
+        until("the patch is on", || target.ask("ask") == "new");
+    }
+}

@@ -1,0 +1,59 @@
+//! A change that a running JVM would not follow is refused with its cause.
+
+use super::jars;
+
+const REFUSED: &str = r#"
+// app/Classes
+class Field { «|Object lock = new Object();» int get() { return «1|lock.hashCode()»; } }
+class Conditional { «|int limit;» Conditional(boolean on) { «|if (on) limit = 5;» } }
+class Overrides extends Thread { «|public void interrupt() {}» }
+class Start { static int limit = Integer.getInteger("limit", «1|2»); }
+class Mutates { static final List<String> ALL = new ArrayList<>(); «|static final String MORE = "more".trim(); static { ALL.add(MORE); }» }
+class Table { static final int[] ALL = make(); private static int[] make() { return new int[«1|2»]; } }
+class Parent «|extends Random» {}
+class Serial implements java.io.Serializable { «|private void readObject(java.io.ObjectInputStream in) {}» }
+enum Colour { RED«|, BLUE» }
+@java.lang.annotation.Retention(java.lang.annotation.RetentionPolicy.RUNTIME) @interface Role { String value(); }
+class Guarded { @Role("«guest|admin»") void delete() {} «|synchronized» void count() {} }
+"#;
+
+#[test]
+fn each_cause_is_named() {
+    let pair = jars(REFUSED, 8);
+    let refusals = |options: &[&str]| {
+        let ran = pair.try_diff(options);
+        assert_eq!(ran.exit, Some(3), "{ran:?}");
+        let all = ran.json["refusals"].as_array().unwrap().iter();
+        all.map(|own| format!("{} {}", own["code"].as_str().unwrap(), own["symbol"].as_str().unwrap()))
+            .collect::<Vec<_>>()
+    };
+    let all = refusals(&[]);
+    for expected in [
+        "type-layout-changed app.Field.lock",
+        "type-layout-changed app.Conditional.limit",
+        "vtable-changed app.Overrides.interrupt",
+        "init-changed app.Start.<clinit>",
+        "init-changed app.Mutates.<clinit>",
+        "init-changed app.Table.make",
+        "vtable-changed app.Parent",
+        "vtable-changed app.Serial.readObject",
+        "type-layout-changed app.Colour.BLUE",
+        "type-layout-changed app.Guarded.delete",
+        "vtable-changed app.Guarded.count",
+    ] {
+        assert!(all.iter().any(|own| own == expected), "{expected}: {all:#?}");
+    }
+    let fewer = refusals(&[
+        "--type",
+        "app.Conditional=compatible: zero is no limit",
+        "--ignore-symbol",
+        "app.Start.<clinit>",
+    ]);
+    assert_eq!(fewer.len(), all.len() - 2, "{fewer:#?}");
+
+    let whole = std::fs::read(&pair.new).unwrap();
+    std::fs::write(&pair.new, &whole[..whole.len() / 2]).unwrap();
+    assert_eq!(pair.try_diff(&[]).exit, Some(2));
+    std::fs::copy(&pair.old, &pair.new).unwrap();
+    assert_eq!(refusals(&[]), ["no-difference "]);
+}

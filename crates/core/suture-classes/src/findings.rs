@@ -1,0 +1,66 @@
+//! Collects the refusals and notes of a comparison, and heeds the author's decisions.
+
+use std::collections::BTreeSet;
+
+use suture_classfile::Class;
+use suture_delta::{Refusal, RefusalCode};
+use suture_diff::Options;
+
+use crate::names;
+
+pub(crate) const RESTART: &str = "leave the class out with --class, or roll out a full update";
+
+pub(crate) struct Findings<'o> {
+    pub(crate) options: &'o Options,
+    pub(crate) refusals: Vec<Refusal>,
+    pub(crate) notes: BTreeSet<String>,
+}
+
+impl Findings<'_> {
+    pub(crate) fn refuse(
+        &mut self,
+        code: RefusalCode,
+        class: Option<&Class>,
+        symbol: &str,
+        message: &str,
+        help: &str,
+    ) {
+        let file = class.map(names::file).unwrap_or_default();
+        let refusal = Refusal {
+            code,
+            symbol: symbol.to_owned(),
+            file,
+            line: 0,
+            message: message.to_owned(),
+            help: help.to_owned(),
+        };
+        if !self.refusals.contains(&refusal) {
+            self.refusals.push(refusal);
+        }
+    }
+
+    /// Refuses a change that the process can do without, unless the author has said so.
+    pub(crate) fn refuse_or_leave(
+        &mut self,
+        code: RefusalCode,
+        class: Option<&Class>,
+        symbol: &str,
+        message: &str,
+    ) {
+        if self.options.ignored_symbols.contains(symbol) {
+            self.notes.insert(format!("{symbol} is left as it is, although {message}"));
+        } else {
+            let help = format!(
+                "if the fix doesn't depend on that, say --ignore-symbol '{symbol}'; or else roll out a full update"
+            );
+            self.refuse(code, class, symbol, message, &help);
+        }
+    }
+
+    /// Refuses for lack of a class outside the jar.
+    pub(crate) fn lack(&mut self, class: &Class, symbol: &str, unknown: &str) {
+        let message = format!("it depends on {}, which is not in the jar", names::class(unknown));
+        let help = "put the jars of the program beside the old one, and set JAVA_HOME to a JDK with `jmods`";
+        self.refuse(RefusalCode::UnresolvedReference, Some(class), symbol, &message, help);
+    }
+}

@@ -1,0 +1,130 @@
+//! Splits a static initialiser into statements, and finds those that only set up added fields.
+
+use suture_classfile::descriptor::{parameter_slots, slots, split};
+use suture_classfile::opcode::{
+    GETFIELD, GETSTATIC, INVOKESTATIC, NEW, NEWARRAY, PUTFIELD, PUTSTATIC, RETURN,
+};
+use suture_classfile::{Class, Code, Instruction, Member, Type};
+
+use crate::names::INITIALISER;
+
+/// The statements that the fix adds. `None` if it changes what the old initialiser has done.
+pub(crate) fn added_statements(old: &Class, new: &Class) -> Option<Code> {
+    let [before, after] = [old, new].map(|class| {
+        class.method(INITIALISER, "()V").and_then(|own| own.code.as_ref()).map(statements).unwrap_or_default()
+    });
+    // Such a statement sets a field, or calls a method of its value.
+    let is_for_field = |statement: &Code, lacking: &Class| {
+        let is_lacking = |field: &Member| {
+            field.owner == lacking.name && lacking.field(&field.name, &field.descriptor).is_none()
+        };
+        let writes_others = |own: &Instruction| {
+            matches!(own, Instruction::Member(PUTSTATIC, field) if !is_lacking(field))
+                || matches!(own, Instruction::Local(..))
+        };
+        let all = &statement.instructions;
+        let is_about = matches!(all.last(), Some(Instruction::Member(PUTSTATIC, _)))
+            || matches!(all.first(), Some(Instruction::Member(GETSTATIC, field)) if is_lacking(field));
+        is_about && !all.iter().any(writes_others)
+    };
+    let (added, kept): (Vec<_>, Vec<_>) = after.into_iter().partition(|own| is_for_field(own, old));
+    before.iter().filter(|own| !is_for_field(own, new)).eq(&kept).then(|| {
+        let mut code = Code::default();
+        for statement in added {
+            code.append(statement);
+        }
+        code
+    })
+}
+
+fn statements(code: &Code) -> Vec<Code> {
+    let len =
+        code.instructions.len() - usize::from(code.instructions.last() == Some(&Instruction::Plain(RETURN)));
+    // The difference of each place to its predecessor, in the number of jumps and handlers that span it.
+    let mut spans = vec![0_i32; code.instructions.len() + 2];
+    let mut span = |first: usize, after: usize| {
+        if first < after {
+            spans[first] += 1;
+            spans[after] -= 1;
+        }
+    };
+    for (place, instruction) in code.instructions.iter().enumerate() {
+        for target in instruction.clone().targets() {
+            if *target > place { span(place + 1, *target) } else { span(*target + 1, place + 1) }
+        }
+    }
+    for handler in &code.handlers {
+        let [start, end, target] = handler.places;
+        span(start.min(target) + 1, end.max(target + 1));
+    }
+    let (mut all, mut start, mut depth, mut spanned) = (Vec::new(), 0, 0, 0);
+    for (place, instruction) in code.instructions[..len].iter().enumerate() {
+        let end = place + 1;
+        let on_stack = code.frames.get(&end).map(|frame| {
+            frame.stack.iter().map(|own| 1 + i32::from(matches!(own, Type::Plain(3 | 4)))).sum()
+        });
+        depth = on_stack.unwrap_or(depth + effect(instruction));
+        spanned += spans[end];
+        if depth == 0 && spanned == 0 || end == len {
+            let mut part = Code::straight(code.instructions[start..end].to_vec(), code.stack_slots, 0);
+            part.handlers =
+                code.handlers.iter().filter(|own| (start..end).contains(&own.places[0])).cloned().collect();
+            part.frames =
+                code.frames.range(start..=end).map(|(place, frame)| (*place, frame.clone())).collect();
+            part.lines = code.lines.range(start..end).map(|(place, line)| (*place, *line)).collect();
+            part.move_places(|place| place.saturating_sub(start));
+            all.push(part);
+            start = end;
+        }
+    }
+    all
+}
+
+/// By how many slots an instruction makes the stack grow.
+fn effect(instruction: &Instruction) -> i32 {
+    let call =
+        |descriptor: &str| i32::from(slots(split(descriptor).1)) - i32::from(parameter_slots(descriptor));
+    match instruction {
+        Instruction::Plain(opcode) | Instruction::Local(opcode, _) | Instruction::Jump(opcode, _) => {
+            match opcode {
+                9 | 10 | 14 | 15 | 22 | 24 | 92..=94 => 2,
+                1..=25 | 89..=91 | 133 | 135 | 140 | 141 => 1,
+                80 | 82 => -4,
+                79..=86 | 148 | 151 | 152 => -3,
+                55 | 57 | 88 | 159..=166 => -2,
+                96..=115 | 126..=131 => -1 - i32::from(opcode % 2),
+                46
+                | 48
+                | 50..=58
+                | 87
+                | 120..=125
+                | 136
+                | 137
+                | 142
+                | 144
+                | 149
+                | 150
+                | 153..=158
+                | 191
+                | 194..=199 => -1,
+                _ => 0,
+            }
+        }
+        Instruction::Number(opcode, _) => i32::from(*opcode != NEWARRAY),
+        Instruction::Type(opcode, _) => i32::from(*opcode == NEW),
+        Instruction::Increment(..) => 0,
+        Instruction::Load(value) => value.slots().into(),
+        Instruction::Switch(..) => -1,
+        Instruction::Arrays(_, dimensions) => 1 - i32::from(*dimensions),
+        Instruction::Dynamic(dynamic) => call(&dynamic.descriptor),
+        Instruction::Member(opcode, Member { descriptor, .. }) => {
+            match (*opcode, i32::from(slots(descriptor))) {
+                (GETSTATIC, size) => size,
+                (PUTSTATIC, size) => -size,
+                (GETFIELD, size) => size - 1,
+                (PUTFIELD, size) => -size - 1,
+                (opcode, _) => call(descriptor) - i32::from(opcode != INVOKESTATIC),
+            }
+        }
+    }
+}

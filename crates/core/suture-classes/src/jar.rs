@@ -1,0 +1,125 @@
+//! Reads jars, and names each by a build-id.
+
+use std::collections::BTreeMap;
+use std::io::Read as _;
+use std::ops::Range;
+
+pub use rawzip::ReaderAt;
+use rawzip::{CompressionMethod, ZipArchive, ZipArchiveEntryWayfinder, ZipLocator};
+use sha2::{Digest as _, Sha256};
+use thiserror::Error;
+
+/// The most that a jar may unpack to, in bytes.
+pub const UNPACKED_BYTES_MAX: u64 = 1 << 30;
+const ENTRIES_MAX: usize = 1 << 20;
+const ID_BYTES: usize = 20;
+
+/// Why a jar can't be read.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum JarError {
+    /// It is no sound archive.
+    #[error("it is no sound jar: {0}")]
+    Archive(String),
+    /// It is past a limit.
+    #[error("it unpacks to more than 1 GiB, or has more than a million entries")]
+    TooLarge,
+    /// One of its files is damaged.
+    #[error("its file {} can't be read: {why}", name.escape_debug())]
+    Entry {
+        /// The path in the jar.
+        name: String,
+        /// The reason.
+        why: String,
+    },
+}
+
+/// A jar whose directory has been read.
+pub struct Jar<R> {
+    archive: ZipArchive<R>,
+    entries: BTreeMap<String, Entry>,
+}
+
+struct Entry {
+    place: ZipArchiveEntryWayfinder,
+    is_stored: bool,
+    checksum: u32,
+}
+
+/// Whether a file begins like a jar.
+pub fn is_one(content: &[u8]) -> bool {
+    content.starts_with(b"PK\x03\x04")
+}
+
+impl<R: ReaderAt> Jar<R> {
+    /// Reads the directory of a jar of `len` bytes.
+    pub fn open(reader: R, len: u64) -> Result<Self, JarError> {
+        let damaged = |error: rawzip::Error| JarError::Archive(error.to_string());
+        let mut buffer = vec![0; rawzip::RECOMMENDED_BUFFER_SIZE];
+        let archive = ZipLocator::new()
+            .locate_in_reader(reader, &mut buffer, len)
+            .map_err(|(_, error)| damaged(error))?;
+        let (mut entries, mut bytes) = (BTreeMap::new(), 0_u64);
+        let mut directory = archive.entries(&mut buffer);
+        while let Some(record) = directory.next_entry().map_err(damaged)? {
+            bytes = bytes
+                .saturating_add(record.uncompressed_size_hint())
+                .saturating_add(record.file_path().as_ref().len() as u64);
+            if bytes > UNPACKED_BYTES_MAX || entries.len() == ENTRIES_MAX {
+                return Err(JarError::TooLarge);
+            }
+            if !record.is_dir() {
+                let is_stored = record.compression_method() == CompressionMethod::STORE;
+                let entry = Entry { place: record.wayfinder(), is_stored, checksum: record.crc32() };
+                entries.insert(String::from_utf8_lossy(record.file_path().as_ref()).into_owned(), entry);
+            }
+        }
+        Ok(Self { archive, entries })
+    }
+
+    /// A digest of the names, sizes and checksums of its files. Dates and compression don't count.
+    pub fn build_id(&self) -> String {
+        let mut digest = Sha256::new();
+        for (name, entry) in &self.entries {
+            digest.update(format!("{name}\0{} {}\n", entry.place.uncompressed_size_hint(), entry.checksum));
+        }
+        hex::encode(&digest.finalize()[..ID_BYTES])
+    }
+
+    /// The paths of its files, ascending.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.entries.keys().map(String::as_str)
+    }
+
+    /// Where the bytes of the jars in it lie. Spring Boot loads such jars, which are not compressed.
+    pub fn nested(&self) -> impl Iterator<Item = (&str, Range<u64>)> {
+        let jars = self
+            .entries
+            .iter()
+            .filter(|(name, entry)| entry.is_stored && name.strip_suffix(".jar").is_some());
+        jars.filter_map(|(name, entry)| {
+            let (start, end) = self.archive.get_entry(entry.place).ok()?.compressed_data_range();
+            Some((name.as_str(), start..end))
+        })
+    }
+
+    /// The content of one of its files.
+    pub fn read(&self, name: &str) -> Result<Vec<u8>, JarError> {
+        let damaged = |why: &dyn ToString| JarError::Entry { name: name.to_owned(), why: why.to_string() };
+        let entry = self.entries.get(name).ok_or_else(|| damaged(&"it is missing"))?;
+        let stored = self.archive.get_entry(entry.place).map_err(|error| damaged(&error))?;
+        let unpacked: Box<dyn std::io::Read> = if entry.is_stored {
+            Box::new(stored.reader())
+        } else {
+            Box::new(flate2::read::DeflateDecoder::new(stored.reader()))
+        };
+        let (len, mut content, mut checksum) =
+            (entry.place.uncompressed_size_hint(), Vec::new(), flate2::Crc::new());
+        unpacked.take(len + 1).read_to_end(&mut content).map_err(|error| damaged(&error))?;
+        checksum.update(&content);
+        if (content.len() as u64, checksum.sum()) == (len, entry.checksum) {
+            Ok(content)
+        } else {
+            Err(damaged(&"its checksum is wrong"))
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Gives each changed class its old shape, and moves what the fix adds into a companion.
+
+mod bridges;
+mod companion;
+mod constructors;
+mod references;
+
+use std::collections::BTreeMap;
+
+use suture_classfile::access::{PRIVATE, STATIC};
+use suture_classfile::opcode::INVOKESPECIAL;
+use suture_classfile::{Class, ClassFile, Code, Error, Instruction, Method};
+use suture_delta::RefusalCode;
+
+use self::bridges::Bridges;
+use self::references::{Plan, Site};
+use crate::findings::{Findings, RESTART};
+use crate::names::{self, CONSTRUCTOR, INITIALISER};
+use crate::versions::{Found, Versions};
+
+/// The classes that the process gets, by their names.
+#[derive(Default)]
+pub(crate) struct Lowered {
+    pub(crate) hosts: BTreeMap<String, Vec<u8>>,
+    pub(crate) added: BTreeMap<String, Vec<u8>>,
+    /// The class and the index of each old method that gets another body, and the reason.
+    pub(crate) changed: Vec<(String, usize, &'static str)>,
+}
+
+pub(crate) fn lower(versions: &Versions<'_>, suffix: &str, findings: &mut Findings<'_>) -> Lowered {
+    let (plan, mut lowered) = (Plan { versions, suffix, gained: versions.gained() }, Lowered::default());
+    for class in versions.new.values() {
+        let mut bridges = Bridges::new(&class.name, suffix);
+        let mut site = Site { plan: &plan, class, is_moved: false, bridges: &mut bridges };
+        let done = match versions.old.get(&class.name) {
+            Some(old) => host(old, &mut site, &mut lowered, findings),
+            None => newcomer(&mut site).and_then(|file| lowered.add(file)),
+        };
+        if let Err(Error(why)) =
+            done.and_then(|()| bridges.finish()?.into_iter().try_for_each(|file| lowered.add(file)))
+        {
+            let message = format!("it can't be rewritten: {why}");
+            findings.refuse(
+                RefusalCode::UnreadableCode,
+                Some(class),
+                &names::class(&class.name),
+                &message,
+                RESTART,
+            );
+        }
+    }
+    lowered
+}
+
+impl Lowered {
+    fn add(&mut self, file: ClassFile) -> Result<(), Error> {
+        self.added.insert(file.name()?, file.write()?);
+        Ok(())
+    }
+}
+
+/// A class that the old jar lacks.
+fn newcomer(site: &mut Site<'_>) -> Result<ClassFile, Error> {
+    let (class, mut file) = (site.class, site.class.file.clone());
+    for (entry, method) in file.methods.iter_mut().zip(&class.methods) {
+        if let Some(code) = method
+            .code
+            .as_ref()
+            .map(|code| site.lower(code))
+            .transpose()?
+            .filter(|code| method.code.as_ref() != Some(code))
+        {
+            entry.set_code(&mut file.pool, &code)?;
+        }
+    }
+    // A loaded class can't list it either, and reflection throws if two classes disagree on that.
+    if site.plan.versions.old.contains_key(names::outermost(&class.name)) {
+        let pool = &file.pool;
+        file.attributes.retain(|own| {
+            !matches!(pool.text(own.name), Ok("NestHost" | "InnerClasses" | "EnclosingMethod"))
+        });
+    }
+    if site.plan.is_opened(class) {
+        file.fields.iter_mut().chain(&mut file.methods).for_each(|entry| entry.access &= !PRIVATE);
+    }
+    Ok(file)
+}
+
+fn host(
+    old: &Class,
+    site: &mut Site<'_>,
+    lowered: &mut Lowered,
+    findings: &mut Findings<'_>,
+) -> Result<(), Error> {
+    let (new, mut file) = (site.class, None);
+    for (index, method) in old.methods.iter().enumerate().filter(|(_, own)| own.name != INITIALISER) {
+        let Some(before) = &method.code else { continue };
+        let after = new.method(&method.name, &method.descriptor).and_then(|own| own.code.clone());
+        let (source, why) = match after {
+            Some(code) if code == *before => (Some(code), "what it refers to"),
+            Some(code) => (Some(code), "code"),
+            None => (inherited(site, method, findings), "it is removed, and calls the inherited one"),
+        };
+        let code = source.map_or_else(|| Ok(before.clone()), |code| site.lower(&code))?;
+        let why = if code == *before { "it stands in for a new constructor" } else { why };
+        let code = constructors::with_added(site, old, method, code)?;
+        if code != *before {
+            let file: &mut ClassFile = file.get_or_insert_with(|| old.file.clone());
+            file.methods[index].set_code(&mut file.pool, &code)?;
+            lowered.changed.push((old.name.clone(), index, why));
+        }
+    }
+    if let Some(mut file) = file {
+        // From this version on, the verifier needs frames, which the old methods would lack.
+        if old.file.version.0 < 51 && new.file.version.0 >= 51
+            || new.file.version.0 < 50 && old.file.version.0 >= 50
+        {
+            return Err(Error("its two versions were compiled for too different versions of Java"));
+        }
+        file.version = file.version.max(new.file.version);
+        lowered.hosts.insert(old.name.clone(), file.write()?);
+    }
+    companion::of(old, site)?.into_iter().try_for_each(|file| lowered.add(file))
+}
+
+/// A removed method stays for old frames. If it was an override, it calls what it hid.
+fn inherited(site: &Site<'_>, method: &Method, findings: &mut Findings<'_>) -> Option<Code> {
+    let class = site.class;
+    let call = |owner: &String| {
+        let mut member = names::of_class(owner, &method.name, &method.descriptor);
+        member.is_of_interface = class.parent.as_ref() != Some(owner);
+        (site.plan.versions.resolve(&member), member)
+    };
+    for (found, member) in class
+        .supertypes()
+        .filter(|_| method.access & (STATIC | PRIVATE) == 0 && method.name != CONSTRUCTOR)
+        .map(call)
+    {
+        match found {
+            Found::In(owner, access)
+                if access & (STATIC | PRIVATE) == 0
+                    && owner.method(&member.name, &member.descriptor)?.code.is_some()
+                    || owner.name == names::OBJECT =>
+            {
+                let flat = bridges::with_receiver(&class.name, &method.descriptor);
+                return Some(bridges::passing_on(&flat, Instruction::Member(INVOKESPECIAL, member)));
+            }
+            Found::Unknown(name) => findings.lack(class, &names::member(&class.name, &method.name), &name),
+            Found::In(..) | Found::Nowhere => {}
+        }
+    }
+    None
+}

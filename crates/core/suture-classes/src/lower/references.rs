@@ -1,0 +1,266 @@
+//! Redirects each use of an added member, and each use that the code has no rights for where it ends up.
+
+use std::collections::BTreeMap;
+
+use suture_classfile::access::{FINAL, PRIVATE, PROTECTED, visibility};
+use suture_classfile::opcode::{
+    ANEWARRAY, CHECKCAST, DUP, GETFIELD, GETSTATIC, INSTANCEOF, INVOKEINTERFACE, INVOKESPECIAL, INVOKESTATIC,
+    INVOKEVIRTUAL, NEW, PUTFIELD, PUTSTATIC, STATIC_HANDLE,
+};
+use suture_classfile::{Class, Code, Error, Instruction, Member, Type, Value};
+
+use super::bridges::{Bridges, with_receiver};
+use super::constructors;
+use crate::names::{self, CONSTRUCTOR, OBJECT, package};
+use crate::shapes::initial_value;
+use crate::versions::{Found, Versions, lineage};
+
+pub(super) struct Plan<'p> {
+    pub(super) versions: &'p Versions<'p>,
+    /// Ends the name of each companion.
+    pub(super) suffix: &'p str,
+    pub(super) gained: BTreeMap<String, Vec<String>>,
+}
+
+/// Where code runs.
+pub(super) struct Site<'s> {
+    pub(super) plan: &'s Plan<'s>,
+    /// The new version of the class that the code is from.
+    pub(super) class: &'s Class,
+    /// Whether it runs in the companion.
+    pub(super) is_moved: bool,
+    pub(super) bridges: &'s mut Bridges,
+}
+
+impl Plan<'_> {
+    pub(super) fn companion(&self, class: &str) -> String {
+        format!("{class}{}", self.suffix)
+    }
+
+    /// A loaded nest can't grow, so the private members of a newcomer are opened to its package.
+    pub(super) fn is_opened(&self, class: &Class) -> bool {
+        let old = &self.versions.old;
+        !old.contains_key(&class.name)
+            && !class.is_interface()
+            && class.nest_host.as_ref().is_some_and(|host| old.contains_key(host))
+    }
+}
+
+impl Site<'_> {
+    pub(super) fn lower(&mut self, code: &Code) -> Result<Code, Error> {
+        let mut lowered = code.clone();
+        let (mut lists, mut unfinished) = (Vec::<Vec<Instruction>>::new(), Vec::<(usize, &String)>::new());
+        for (place, instruction) in code.instructions.iter().enumerate() {
+            let list = match instruction {
+                Instruction::Member(INVOKESPECIAL, member) if member.name == CONSTRUCTOR => {
+                    let (mut list, stand_in, access) = constructors::call(self, member)?;
+                    lowered.stack_slots =
+                        lowered.stack_slots.max(code.stack_slots.saturating_add(2 * list.len() as u16));
+                    let made =
+                        unfinished.pop_if(|(_, class)| **class == member.owner).map(|(place, _)| place);
+                    match (self.borrowed(NEW, &stand_in, access), made) {
+                        (None, _) => list.push(Instruction::Member(INVOKESPECIAL, stand_in)),
+                        // The bridge makes the object itself.
+                        (Some(bridge), Some(made))
+                            if code.instructions.get(made + 1) == Some(&Instruction::Plain(DUP))
+                                && !code.frames.contains_key(&(made + 2)) =>
+                        {
+                            lists[made..made + 2].iter_mut().for_each(Vec::clear);
+                            lowered
+                                .frames
+                                .values_mut()
+                                .for_each(|frame| frame.stack.retain(|own| *own != Type::Unfinished(made)));
+                            list.push(bridge);
+                        }
+                        (Some(_), _) => {
+                            return Err(Error("it calls a constructor that is private to a loaded class"));
+                        }
+                    }
+                    list
+                }
+                Instruction::Member(opcode, member) => vec![self.member(*opcode, member)?],
+                Instruction::Type(NEW, class) => {
+                    unfinished.push((place, class));
+                    vec![instruction.clone()]
+                }
+                _ => vec![self.other(instruction.clone())?],
+            };
+            lists.push(list);
+        }
+        lowered.replace(lists);
+        Ok(lowered)
+    }
+
+    fn other(&mut self, mut instruction: Instruction) -> Result<Instruction, Error> {
+        const UNSEEN: Error =
+            Error("an old class gains an interface, which arrays, lambdas and reflection won't see");
+        let gained = &self.plan.gained;
+        match &instruction {
+            Instruction::Type(opcode @ (INSTANCEOF | CHECKCAST), class) if gained.contains_key(class) => {
+                let (kind, result) = if *opcode == INSTANCEOF {
+                    ("is", "Z".to_owned())
+                } else {
+                    ("cast", format!("L{class};"))
+                };
+                let classes: Vec<&str> =
+                    [class].into_iter().chain(&gained[class]).map(String::as_str).collect();
+                return Ok(self.bridges.call((kind, &format!("(L{OBJECT};){result}")), kind, &classes, &[]));
+            }
+            Instruction::Type(ANEWARRAY, class) | Instruction::Load(Value::Class(class))
+                if gained.contains_key(class) =>
+            {
+                return Err(UNSEEN);
+            }
+            Instruction::Dynamic(dynamic) => {
+                let has_gained = |own: &Value| matches!(own, Value::MethodType(own) | Value::Class(own) if gained.keys().any(|name| own == name || own.contains(&format!("L{name};"))));
+                if dynamic.bootstrap.iter().any(has_gained) {
+                    return Err(UNSEEN);
+                }
+            }
+            _ => {}
+        }
+        for (kind, member) in names::handles(&mut instruction) {
+            let lowered = match names::of_handle(*kind) {
+                NEW => {
+                    let (before, stand_in, access) = constructors::call(self, member)?;
+                    if !before.is_empty() {
+                        return Err(Error("it has a reference to a new constructor"));
+                    }
+                    self.borrowed(NEW, &stand_in, access)
+                }
+                opcode => Some(self.member(opcode, member)?),
+            };
+            if let Some(Instruction::Member(opcode, lowered)) = lowered {
+                (*kind, *member) = (if opcode == INVOKESTATIC { STATIC_HANDLE } else { *kind }, lowered);
+            }
+        }
+        Ok(instruction)
+    }
+
+    fn member(&mut self, opcode: u8, member: &Member) -> Result<Instruction, Error> {
+        let Plan { versions, suffix, gained } = self.plan;
+        if self.is_moved
+            && (member.owner.as_str(), member.name.as_str()) == ("java/lang/invoke/MethodHandles", "lookup")
+        {
+            return Err(Error("a new method or statement calls MethodHandles.lookup()"));
+        }
+        // Only a class of the jar can have an added member.
+        let mut inside = lineage(&member.owner, &|name| versions.new.get(name).cloned())
+            .into_iter()
+            .filter_map(|(_, class)| class);
+        let declared =
+            inside.find_map(|class| Some((class.access_of(&member.name, &member.descriptor)?, class)));
+        let is_missing = |class: &Class| {
+            versions.is_added(&class.name, &member.name, &member.descriptor)
+                || opcode >= INVOKEVIRTUAL && opcode != INVOKESTATIC && gained.contains_key(&class.name)
+        };
+        let Some((access, class)) = declared.clone().filter(|(_, class)| is_missing(class)) else {
+            let access = declared.map(|(access, class)| (class, access));
+            let borrowed = self.borrowed(
+                opcode,
+                member,
+                access.as_ref().map(|(class, access)| (class.name.clone(), *access)),
+            );
+            return Ok(borrowed.unwrap_or_else(|| Instruction::Member(opcode, member.clone())));
+        };
+        let (companion, Member { name, descriptor, .. }) = (self.plan.companion(&class.name), member);
+        let is_final = access & (PRIVATE | FINAL) != 0 || class.file.access & FINAL != 0;
+        Ok(match opcode {
+            GETSTATIC | PUTSTATIC | INVOKESTATIC => {
+                Instruction::Member(opcode, names::of_class(&companion, name, descriptor))
+            }
+            GETFIELD | PUTFIELD => {
+                let initial = class
+                    .field(name, descriptor)
+                    .and_then(|field| initial_value(&class, field))
+                    .unwrap_or_default();
+                let kind = if opcode == GETFIELD { "get" } else { "put" };
+                self.bridges.call(
+                    (name, &flat(opcode, member, &member.owner)),
+                    kind,
+                    &[&companion, name],
+                    &initial,
+                )
+            }
+            _ if opcode == INVOKESPECIAL || is_final => Instruction::Member(
+                INVOKESTATIC,
+                names::of_class(&companion, name, &with_receiver(&class.name, descriptor)),
+            ),
+            _ => {
+                let has_it = |own: &&std::rc::Rc<Class>| {
+                    let is_virtual = own.method(name, descriptor).is_some_and(|own| {
+                        own.code.is_some() && own.access & (PRIVATE | suture_classfile::access::STATIC) == 0
+                    });
+                    is_virtual && versions.is_added(&own.name, name, descriptor)
+                };
+                let texts: Vec<&str> = [*suffix]
+                    .into_iter()
+                    .chain(versions.new.values().filter(has_it).map(|own| own.name.as_str()))
+                    .collect();
+                self.bridges.call((name, &with_receiver(OBJECT, descriptor)), "dispatch", &texts, &[])
+            }
+        })
+    }
+
+    /// A bridge with the rights of another class, if the code needs one. `declared` has the class and the flags of a member in the new jar.
+    fn borrowed(
+        &mut self,
+        opcode: u8,
+        member: &Member,
+        declared: Option<(String, u16)>,
+    ) -> Option<Instruction> {
+        let (versions, own) = (self.plan.versions, &self.class.name);
+        let is_closed = |(class, wanted): &(String, u16)| {
+            let Some(old) = versions.old.get(class) else { return false };
+            let has = old.access_of(&member.name, &member.descriptor).unwrap_or(*wanted);
+            let nest = |class: &Class| class.nest_host.clone().unwrap_or_else(|| class.name.clone());
+            let is_nestmate =
+                !self.is_moved && versions.old.get(own).is_some_and(|own| nest(own) == nest(old));
+            if has & PRIVATE == 0 {
+                visibility(has) < visibility(*wanted) && package(class) != package(own)
+            } else {
+                !is_nestmate
+            }
+        };
+        let is_inherited = || match versions.resolve(member) {
+            Found::In(class, access) => {
+                access & PROTECTED != 0
+                    && package(&class.name) != package(own)
+                    && !member.owner.starts_with('[')
+            }
+            Found::Nowhere | Found::Unknown(_) => {
+                member.owner == *own || versions.supertypes(&versions.new, own).contains(&member.owner)
+            }
+        };
+        let rights = match declared.filter(is_closed) {
+            Some((class, _)) => class,
+            None if self.is_moved && (opcode == INVOKESPECIAL || opcode != NEW && is_inherited()) => {
+                own.clone()
+            }
+            None => return None,
+        };
+        // A private method is called as a virtual one, unless the code has the rights of its class.
+        let opcode = if opcode == INVOKESPECIAL && rights != *own { INVOKEVIRTUAL } else { opcode };
+        let descriptor = flat(opcode, member, if opcode == INVOKESPECIAL { own } else { &member.owner });
+        let name = if opcode == NEW { "new" } else { &member.name };
+        Some(self.bridges.call(
+            (name, &descriptor),
+            "access",
+            &[&rights, &member.owner],
+            &[Value::Int(opcode.into())],
+        ))
+    }
+}
+
+/// The descriptor of a static method that takes and leaves what an instruction does.
+fn flat(opcode: u8, Member { owner, descriptor, .. }: &Member, receiver: &str) -> String {
+    match opcode {
+        GETSTATIC => format!("(){descriptor}"),
+        PUTSTATIC => format!("({descriptor})V"),
+        GETFIELD => format!("(L{receiver};){descriptor}"),
+        PUTFIELD => format!("(L{receiver};{descriptor})V"),
+        INVOKEVIRTUAL | INVOKESPECIAL | INVOKEINTERFACE => with_receiver(receiver, descriptor),
+        NEW => format!("{}L{owner};", descriptor.trim_end_matches('V')),
+        _ => descriptor.clone(),
+    }
+}

@@ -1,0 +1,131 @@
+//! Names of classes and members: for people, and what they tell about a class.
+
+use suture_classfile::opcode::OF_HANDLES;
+use suture_classfile::{Class, Code, Instruction, Member, Method, Value, descriptor, shown};
+
+pub(crate) const CONSTRUCTOR: &str = "<init>";
+pub(crate) const INITIALISER: &str = "<clinit>";
+pub(crate) const OBJECT: &str = "java/lang/Object";
+
+/// Such as `a.b.Gate`.
+pub(crate) fn class(name: &str) -> String {
+    shown(name).replace('/', ".")
+}
+
+/// Such as `a.b.Gate.check`.
+pub(crate) fn member(owner: &str, name: &str) -> String {
+    format!("{}.{}", class(owner), shown(name))
+}
+
+/// Such as `a.b.Gate.check(String, int)`.
+pub(crate) fn method(owner: &str, own: &Method) -> String {
+    let plain = |of: &str| {
+        let element = of.trim_start_matches('[');
+        let primitives = ["byte", "char", "double", "float", "int", "long", "short", "boolean"];
+        let name = match "BCDFIJSZ".find(element) {
+            Some(index) => primitives[index],
+            None => element
+                .trim_end_matches(';')
+                .get(1..)
+                .and_then(|name| name.rsplit('/').next())
+                .unwrap_or_default(),
+        };
+        shown(name) + &"[]".repeat(of.len() - element.len())
+    };
+    let parameters: Vec<_> = descriptor::split(&own.descriptor).0.into_iter().map(plain).collect();
+    format!("{}({})", member(owner, &own.name), parameters.join(", "))
+}
+
+/// The path of a class's source, such as `a/b/Gate.java`.
+pub(crate) fn file(of: &Class) -> String {
+    of.source.as_ref().map(|source| shown(&format!("{}{source}", package(&of.name)))).unwrap_or_default()
+}
+
+/// The package of a class, with the last slash.
+pub(crate) fn package(class: &str) -> &str {
+    class.rfind('/').map_or("", |end| &class[..=end])
+}
+
+/// The class of the source that a nested class is in.
+pub(crate) fn outermost(class: &str) -> &str {
+    let start = package(class).len();
+    class[start..]
+        .char_indices()
+        .skip(1)
+        .find(|(_, own)| *own == '$')
+        .map_or(class, |(end, _)| &class[..start + end])
+}
+
+/// Changes the names of classes in a text of the pool: a name, a descriptor or a generic signature.
+pub(crate) fn renamed(text: &str, to: &dyn Fn(&str) -> Option<String>) -> Option<String> {
+    if let Some(name) = to(text) {
+        return Some(name);
+    }
+    let piece = |piece: &str| {
+        let name = piece.strip_suffix([';', '<'])?;
+        name.match_indices('L').find_map(|(at, _)| {
+            Some(format!("{}{}{}", &name[..=at], to(&name[at + 1..])?, &piece[name.len()..]))
+        })
+    };
+    let changed: String =
+        text.split_inclusive([';', '<']).map(|own| piece(own).unwrap_or_else(|| own.to_owned())).collect();
+    (changed != text).then_some(changed)
+}
+
+/// The members that code uses, each with its instruction. A handle counts as the instruction that it behaves as.
+pub(crate) fn uses(code: &Code) -> Vec<(u8, &Member)> {
+    fn of_value<'c>(value: &'c Value, all: &mut Vec<(u8, &'c Member)>) {
+        match value {
+            Value::Handle(kind, member) => all.push((of_handle(*kind), member)),
+            Value::Dynamic(dynamic) => dynamic.bootstrap.iter().for_each(|value| of_value(value, all)),
+            _ => {}
+        }
+    }
+    let mut all = Vec::new();
+    for instruction in &code.instructions {
+        match instruction {
+            Instruction::Member(opcode, member) => all.push((*opcode, member)),
+            Instruction::Load(value) => of_value(value, &mut all),
+            Instruction::Dynamic(dynamic) => {
+                dynamic.bootstrap.iter().for_each(|value| of_value(value, &mut all));
+            }
+            _ => {}
+        }
+    }
+    all
+}
+
+/// The members that all code of a class uses.
+pub(crate) fn uses_in(class: &Class) -> impl Iterator<Item = (u8, &Member)> {
+    class.methods.iter().flat_map(|method| &method.code).flat_map(uses)
+}
+
+pub(crate) fn of_handle(kind: u8) -> u8 {
+    OF_HANDLES.get(usize::from(kind).wrapping_sub(1)).copied().unwrap_or(0)
+}
+
+/// The handles in an instruction.
+pub(crate) fn handles(instruction: &mut Instruction) -> Vec<(&mut u8, &mut Member)> {
+    fn of_value(value: &mut Value) -> Vec<(&mut u8, &mut Member)> {
+        match value {
+            Value::Handle(kind, member) => vec![(kind, member)],
+            Value::Dynamic(dynamic) => dynamic.bootstrap.iter_mut().flat_map(of_value).collect(),
+            _ => Vec::new(),
+        }
+    }
+    match instruction {
+        Instruction::Load(value) => of_value(value),
+        Instruction::Dynamic(dynamic) => dynamic.bootstrap.iter_mut().flat_map(of_value).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// A member of a class that is no interface.
+pub(crate) fn of_class(owner: &str, name: &str, descriptor: &str) -> Member {
+    Member {
+        owner: owner.to_owned(),
+        name: name.to_owned(),
+        descriptor: descriptor.to_owned(),
+        is_of_interface: false,
+    }
+}

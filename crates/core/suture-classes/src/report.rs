@@ -1,0 +1,167 @@
+//! Fills the report: the methods and fields of a change, its callers, and the marked code that it touches.
+
+use std::collections::{BTreeMap, HashMap};
+
+use suture_classfile::access::{PRIVATE, STATIC};
+use suture_classfile::opcode::{INVOKEINTERFACE, INVOKEVIRTUAL};
+use suture_classfile::{Class, Method, shown};
+use suture_delta::report::{ChangedFunction, DataChange, FunctionRef};
+use suture_delta::{RefusalCode, Report};
+use suture_diff::critical::{self, Listing, Start};
+
+use crate::findings::Findings;
+use crate::lower::Lowered;
+use crate::names::{self, CONSTRUCTOR, INITIALISER};
+use crate::numbered::{is_numbered, is_numbered_class};
+use crate::versions::{Classes, Versions, lineage};
+
+pub(crate) fn describe(versions: &Versions<'_>, lowered: &Lowered, findings: &mut Findings<'_>) -> Report {
+    let Versions { old, new, .. } = versions;
+    let mut report = Report { new: only_in(new, old), removed: only_in(old, new), ..Report::default() };
+    for (class, index, why) in &lowered.changed {
+        let (class, fixed) = (&old[class], &new[class]);
+        let before = &class.methods[*index];
+        let after = fixed.method(&before.name, &before.descriptor).unwrap_or(before);
+        let FunctionRef { name, symbol, file, line, size } = function(fixed, after);
+        if before.name == CONSTRUCTOR && before != after {
+            findings.notes.insert(format!(
+                "{name} has changed, which misses the objects of {} that exist",
+                names::class(&class.name)
+            ));
+        }
+        let calls = |caller: &&Method| {
+            caller
+                .code
+                .iter()
+                .flat_map(names::uses)
+                .any(|(_, used)| used.owner == class.name && used.name == before.name)
+        };
+        let callers: Vec<_> = fixed.methods.iter().filter(calls).map(|caller| caller.name.as_str()).collect();
+        if before.access & PRIVATE != 0 && callers == [INITIALISER] && !is_numbered(before) && before != after
+        {
+            let message = "only the static initialiser calls it, which has run already";
+            findings.refuse_or_leave(
+                RefusalCode::InitChanged,
+                Some(fixed),
+                &names::member(&class.name, &before.name),
+                message,
+            );
+        }
+        report.changed.push(ChangedFunction {
+            name,
+            symbol,
+            file,
+            line,
+            old_size: function(class, before).size,
+            new_size: size,
+            why: (*why).to_owned(),
+        });
+    }
+    for class in old.values() {
+        let lost =
+            new.get(&class.name).map_or(is_numbered_class(&class.name) && class.methods.len() > 1, |fixed| {
+                class.methods.iter().any(|own| {
+                    is_numbered(own)
+                        && !own.name.starts_with("access$")
+                        && fixed.method(&own.name, &own.descriptor).is_none()
+                })
+            });
+        if lost {
+            let class = names::class(names::outermost(&class.name));
+            findings.notes.insert(format!(
+                "lambdas and anonymous objects that {class} has made earlier may keep their old code"
+            ));
+        }
+        let fields = new
+            .get(&class.name)
+            .into_iter()
+            .flat_map(|fixed| &fixed.fields)
+            .filter(|own| class.field(&own.name, &own.descriptor).is_none());
+        report.data.extend(fields.map(|field| DataChange {
+            name: names::member(&class.name, &field.name),
+            symbol: shown(&format!("{}.{}:{}", class.name, field.name, field.descriptor)),
+            change: "new".to_owned(),
+            writable: field.constant.is_none(),
+            action: "carried".to_owned(),
+            old_size: 0,
+            new_size: 0,
+        }));
+    }
+    let changed = report.changed.iter().map(|own| &own.symbol);
+    let changed: Vec<&String> = changed.chain(report.new.iter().map(|own| &own.symbol)).collect();
+    let listings = [old, new].map(|side| listing(side, &changed));
+    critical::follow_listings(&listings, &findings.options.marks, &mut report);
+    report
+}
+
+fn only_in(side: &Classes, other: &Classes) -> Vec<FunctionRef> {
+    let lacks = |(class, own): &(&Class, &Method)| {
+        other.get(&class.name).is_none_or(|theirs| theirs.method(&own.name, &own.descriptor).is_none())
+    };
+    methods(side).filter(lacks).map(|(class, own)| function(class, own)).collect()
+}
+
+fn methods(side: &Classes) -> impl Iterator<Item = (&Class, &Method)> {
+    side.values().flat_map(|class| class.methods.iter().map(move |own| (&**class, own)))
+}
+
+/// The size of a method is the number of its instructions.
+fn function(class: &Class, method: &Method) -> FunctionRef {
+    FunctionRef {
+        name: names::method(&class.name, method),
+        symbol: shown(&format!("{}.{}{}", class.name, method.name, method.descriptor)),
+        file: names::file(class),
+        line: method.code.as_ref().map_or(0, |code| code.line().into()),
+        size: method.code.as_ref().map_or(0, |code| code.instructions.len() as u64),
+    }
+}
+
+/// A virtual call counts as a call of each override in the jar, unless it names a type outside.
+fn listing(side: &Classes, changed: &[&String]) -> Listing {
+    let mut listing = Listing::default();
+    let numbers: HashMap<_, _> = methods(side)
+        .zip(0..)
+        .map(|((class, own), number)| ((&class.name, &own.name, &own.descriptor), number))
+        .collect();
+    let above: BTreeMap<_, Vec<_>> = side
+        .keys()
+        .map(|name| {
+            (name, lineage(name, &|name| side.get(name).cloned()).into_iter().map(|(name, _)| name).collect())
+        })
+        .collect();
+    let declarations = |class: &String, name: &String, descriptor: &String| -> Vec<u32> {
+        above
+            .get(class)
+            .into_iter()
+            .flatten()
+            .filter_map(|class| numbers.get(&(class, name, descriptor)).copied())
+            .collect()
+    };
+    let mut overrides = HashMap::<u32, Vec<u32>>::new();
+    for ((class, own), number) in methods(side)
+        .zip(0..)
+        .filter(|((_, own), _)| own.access & (STATIC | PRIVATE) == 0 && own.name != CONSTRUCTOR)
+    {
+        for overridden in declarations(&class.name, &own.name, &own.descriptor).into_iter().skip(1) {
+            overrides.entry(overridden).or_default().push(number);
+        }
+    }
+    let changed: std::collections::HashSet<_> = changed.iter().copied().collect();
+    for ((class, own), number) in methods(side).zip(0..) {
+        let FunctionRef { name, symbol, file, .. } = function(class, own);
+        listing.functions.push((name, file));
+        listing
+            .starts
+            .extend(changed.contains(&symbol).then_some(Start { address: number.into(), reads: None }));
+        for (opcode, used) in own.code.iter().flat_map(names::uses) {
+            let Some(&callee) = declarations(&used.owner, &used.name, &used.descriptor).first() else {
+                continue;
+            };
+            listing.calls.push((number, callee));
+            let others =
+                overrides.get(&callee).filter(|_| [INVOKEVIRTUAL, INVOKEINTERFACE].contains(&opcode));
+            listing.calls.extend(others.into_iter().flatten().map(|other| (number, *other)));
+        }
+    }
+    listing
+}

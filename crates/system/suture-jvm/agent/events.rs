@@ -1,0 +1,104 @@
+//! Gives a host its new bytes whenever the JVM loads or retransforms it, and its loader the added classes.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use suture_classfile::{Class, shown};
+
+use crate::jvm::{Jvm, Object};
+use crate::request::Patch;
+use crate::state::STATE;
+
+/// Flags of a thread: it carries out a switch, or it defines added classes.
+pub const SWITCHES: usize = 1;
+const DEFINES: usize = 2;
+
+/// The bytes for the JVM to take instead of `bytes`.
+pub fn file(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]) -> Option<Vec<u8>> {
+    let (patch, index) = STATE.with(|state| state.host(name))?;
+    let (host, hash) = (patch.hosts.get(index)?, jvm.hash(loader));
+    let is_switch = is_loaded && jvm.flags() & SWITCHES != 0;
+    let runs_as_old =
+        || Class::read(bytes).is_ok_and(|own| Class::read(&host.old).is_ok_and(|old| own.runs_as(&old)));
+    let fits = !loader.is_null() && (bytes == host.old || runs_as_old());
+    let first_fits = STATE.with(|state| {
+        state.round.seen.insert((hash, name.into()));
+        state.switching.iter_mut().for_each(|own| own.has_effect |= !is_switch);
+        *state.round.fits.entry((hash, patch.id.clone())).or_insert(fits)
+    });
+    let prepared = match (fits, first_fits) {
+        (true, true) => define(
+            jvm,
+            loader,
+            &patch,
+            is_switch,
+            if is_loaded { &[] } else { &host.after_load },
+            if is_loaded { &[] } else { &host.after_link },
+        ),
+        (false, false) => Err(None),
+        _ => Err(Some(format!(
+            "foreign-code in one loader, {} and another class of the patch are of different versions",
+            shown(name)
+        ))),
+    };
+    match prepared {
+        Ok(()) => Some(host.new.clone()),
+        // No class file has one byte, so the whole switch fails.
+        Err(Some(refusal)) if is_switch => {
+            STATE
+                .with(|state| state.switching.iter_mut().for_each(|own| own.refusal = Some(refusal.clone())));
+            Some(alloc::vec![0])
+        }
+        Err(_) => {
+            STATE.with(|state| state.miss(name));
+            None
+        }
+    }
+}
+
+/// A class has been loaded, or linked.
+pub fn class(jvm: &Jvm, class: Object, is_linked: bool) {
+    let name = jvm.name(class).unwrap_or_default();
+    let Some((patch, index)) = STATE.with(|state| state.host(&name)) else { return };
+    let loader = jvm.loader(class);
+    let hash = jvm.hash(loader);
+    let (is_missed, fits) = STATE.with(|state| {
+        let is_missed = state.switching.is_none() && !state.round.seen.contains(&(hash, name.clone()));
+        (is_missed, state.round.fits.get(&(hash, patch.id.clone())) == Some(&true))
+    });
+    let waiting = patch.hosts.get(index).filter(|_| !is_linked).map_or(&[][..], |host| &host.after_link);
+    if is_missed || fits && define(jvm, loader, &patch, false, waiting, &[]).is_err() {
+        STATE.with(|state| state.miss(&name));
+    }
+}
+
+/// Defines the added classes that a loader lacks, except those in the two lists.
+fn define(
+    jvm: &Jvm,
+    loader: Object,
+    patch: &Patch,
+    verifies: bool,
+    later: &[u32],
+    last: &[u32],
+) -> Result<(), Option<String>> {
+    // The definition of a class loads its supertypes. Their events leave the rest to the first one.
+    let is_nested = jvm.flags() & DEFINES != 0;
+    let now = (0..).zip(&patch.added).filter(|(index, added)| {
+        !(later.contains(index) || last.contains(index) || is_nested && added.extends_old)
+    });
+    jvm.with_flag(DEFINES, || {
+        let refusal = |name: &str, why| Some(format!("unsupported the JVM refuses {}: {why}", shown(name)));
+        let classes: Result<Vec<_>, _> = now
+            .map(|(_, own)| {
+                jvm.define(loader, &own.name, &own.content)
+                    .map(|class| (class, &own.name))
+                    .map_err(|why| refusal(&own.name, why))
+            })
+            .collect();
+        classes?
+            .into_iter()
+            .filter(|_| verifies)
+            .try_for_each(|(class, name)| jvm.verify(class).map_err(|why| refusal(name, why)))
+    })
+}

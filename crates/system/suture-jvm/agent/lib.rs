@@ -1,0 +1,51 @@
+//! The library that runs inside a JVM. `suture` decides, and this switches.
+//!
+//! ```text
+//!  request file ─► patches ─► RetransformClasses ─► hook ─► answer file, record
+//!                                  later loads ─────┘
+//! ```
+//!
+//! It takes a few functions from whichever C library the JVM has. A panic would end the JVM, so nothing here may cause one.
+#![no_std]
+#![deny(unsafe_code)]
+
+extern crate alloc;
+
+mod events;
+#[expect(unsafe_code, reason = "the JVM is called through tables of functions")]
+mod jvm;
+mod request;
+mod state;
+mod switch;
+#[expect(unsafe_code, reason = "memory and files come from the C library")]
+mod system;
+
+use alloc::format;
+use alloc::string::String;
+
+use jvm::Jvm;
+use request::Request;
+use state::STATE;
+
+/// Carries out the request in a file, and writes the answer beside it.
+fn attached(jvm: Result<Jvm, String>, path: &str) {
+    let answer = jvm.map_err(|why| format!("unsupported {why}")).and_then(|jvm| {
+        let request = system::read(path).and_then(|bytes| Request::read(&bytes).ok());
+        let request = request.ok_or("unsupported its request can't be read")?;
+        if STATE.with(|state| state.serial) != request.serial {
+            return Err("another-surgeon".into());
+        }
+        // Without a record, nobody could tell later what the process has.
+        if !STATE.with(state::State::publish) {
+            return Err("no-resources it can't open another file".into());
+        }
+        let done = request.change.map_or(Ok(0), |change| switch::carry_out(&jvm, change));
+        let frames = switch::old_frames(&jvm);
+        STATE.with(|state| {
+            state.old_frames = frames;
+            state.publish()
+        });
+        done.map(|micros| format!("done {micros}"))
+    });
+    system::write(&format!("{path}.answer"), &answer.unwrap_or_else(|refusal| refusal));
+}

@@ -1,0 +1,76 @@
+//! Reads a request, which `src/request.rs` writes.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use suture_classfile::{ClassFile, Error, Reader};
+
+pub struct Request {
+    /// That of the record which `suture` has read.
+    pub serial: u32,
+    /// `None` only counts old frames.
+    pub change: Option<Change>,
+}
+
+pub struct Change {
+    /// The line about the patches that the record is to have.
+    pub listing: String,
+    /// All patches that stay, and whether each is on. One without hosts is there already.
+    pub patches: Vec<(Patch, bool)>,
+}
+
+pub struct Patch {
+    pub id: String,
+    pub hosts: Vec<Host>,
+    pub added: Vec<Added>,
+}
+
+pub struct Host {
+    pub name: String,
+    pub old: Vec<u8>,
+    pub new: Vec<u8>,
+    pub after_load: Vec<u32>,
+    pub after_link: Vec<u32>,
+}
+
+pub struct Added {
+    pub name: String,
+    pub content: Vec<u8>,
+    pub extends_old: bool,
+}
+
+fn bytes(reader: &mut Reader<'_>) -> Result<Vec<u8>, Error> {
+    let len = reader.u32()?;
+    reader.take(len as usize).map(Vec::from)
+}
+
+fn text(reader: &mut Reader<'_>) -> Result<String, Error> {
+    String::from_utf8(bytes(reader)?).map_err(|_| Error("it is no text"))
+}
+
+impl Request {
+    pub fn read(file: &[u8]) -> Result<Self, Error> {
+        let reader = &mut Reader(file);
+        let serial = reader.u32()?;
+        if reader.0.is_empty() {
+            return Ok(Self { serial, change: None });
+        }
+        let host = |reader: &mut Reader<'_>| {
+            let (old, new) = (bytes(reader)?, bytes(reader)?);
+            let (after_load, after_link) = (reader.list(Reader::u32)?, reader.list(Reader::u32)?);
+            Ok(Host { name: ClassFile::read(&old)?.name()?, old, new, after_load, after_link })
+        };
+        let added = |reader: &mut Reader<'_>| {
+            let content = bytes(reader)?;
+            Ok(Added { name: ClassFile::read(&content)?.name()?, content, extends_old: reader.u8()? != 0 })
+        };
+        let listing = text(reader)?;
+        let patches = reader.list(|reader| {
+            Ok((
+                Patch { id: text(reader)?, hosts: reader.list(host)?, added: reader.list(added)? },
+                reader.u8()? != 0,
+            ))
+        })?;
+        Ok(Self { serial, change: Some(Change { listing, patches }) })
+    }
+}

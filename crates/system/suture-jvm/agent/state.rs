@@ -1,0 +1,84 @@
+//! What the agent remembers, and the record of it that `suture` reads through `/proc`.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use suture_classfile::shown;
+
+use crate::request::Patch;
+use crate::system::{self, Lock};
+
+/// No call of the JVM is made while it is held.
+pub static STATE: Lock<State> = Lock::new(State {
+    serial: 0,
+    listing: String::new(),
+    patches: Vec::new(),
+    round: Round::of(Vec::new()),
+    switching: None,
+    old_frames: Vec::new(),
+    record: None,
+});
+
+pub struct State {
+    /// Counts the changes.
+    pub serial: u32,
+    pub listing: String,
+    pub patches: Vec<Arc<Patch>>,
+    pub round: Round,
+    pub switching: Option<Switching>,
+    pub old_frames: Vec<String>,
+    record: Option<i32>,
+}
+
+/// What holds from one switch to the next. A loader is known by its hash code.
+pub struct Round {
+    pub on: Vec<Arc<Patch>>,
+    /// For a loader and a patch, whether the first of its hosts was the old jar's.
+    pub fits: BTreeMap<(i32, String), bool>,
+    /// The hosts that have passed the hook.
+    pub seen: BTreeSet<(i32, String)>,
+    /// Those that are loaded, and don't have the new code.
+    pub unpatched: BTreeSet<String>,
+}
+
+#[derive(Default)]
+pub struct Switching {
+    /// Why the hook has made the switch fail.
+    pub refusal: Option<String>,
+    /// Whether a class has got new code that a failure doesn't take back.
+    pub has_effect: bool,
+}
+
+impl Round {
+    pub const fn of(on: Vec<Arc<Patch>>) -> Self {
+        Self { on, fits: BTreeMap::new(), seen: BTreeSet::new(), unpatched: BTreeSet::new() }
+    }
+}
+
+impl State {
+    /// The patch that is on for a class, and the index of the host.
+    pub fn host(&self, name: &str) -> Option<(Arc<Patch>, usize)> {
+        self.round.on.iter().find_map(|patch| {
+            patch.hosts.iter().position(|host| host.name == name).map(|index| (patch.clone(), index))
+        })
+    }
+
+    pub fn miss(&mut self, name: &str) {
+        if self.round.unpatched.insert(name.into()) {
+            self.publish();
+        }
+    }
+
+    /// Replaces the record, and says whether that has worked.
+    pub fn publish(&mut self) -> bool {
+        let mut text = format!("serial {}\npatches {}\n", self.serial, self.listing);
+        let frames = self.old_frames.iter().map(|name| ("frame", name));
+        for (word, name) in frames.chain(self.round.unpatched.iter().map(|name| ("unpatched", name))) {
+            text.extend([word, " ", &shown(name).replace('\n', " "), "\n"]);
+        }
+        system::replace_record(&mut self.record, &text)
+    }
+}

@@ -1,0 +1,77 @@
+//! Switches all loaded hosts in one safepoint.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::mem;
+
+use crate::events::SWITCHES;
+use crate::jvm::Jvm;
+use crate::request::{Change, Patch};
+use crate::state::{Round, STATE, Switching};
+use crate::system;
+
+/// Returns how long the JVM took, in microseconds.
+pub fn carry_out(jvm: &Jvm, Change { listing, patches }: Change) -> Result<u64, String> {
+    let (mut kept, mut on) = (Vec::new(), Vec::new());
+    for (patch, is_on) in patches {
+        let known = STATE.with(|state| state.patches.iter().find(|own| own.id == patch.id).cloned());
+        let patch =
+            known.or_else(|| (!patch.hosts.is_empty()).then(|| Arc::new(patch))).ok_or("not-applied")?;
+        on.extend(is_on.then(|| patch.clone()));
+        kept.push(patch);
+    }
+    let before = STATE.with(|state| {
+        state.switching = Some(Switching::default());
+        mem::replace(&mut state.round, Round::of(on.clone()))
+    });
+    let both: Vec<_> = before.on.iter().chain(&on).cloned().collect();
+    let done = turn(jvm, &both);
+    let Switching { refusal, has_effect } = STATE.with(|state| state.switching.take()).unwrap_or_default();
+    if done.is_ok() {
+        STATE.with(|state| {
+            (state.serial, state.listing, state.patches) = (state.serial.wrapping_add(1), listing, kept)
+        });
+    } else if has_effect {
+        STATE.with(|state| state.round = Round::of(before.on));
+        // Classes that fail here are in the record as unpatched, or have run before.
+        let _ = turn(jvm, &both);
+    } else {
+        STATE.with(|state| state.round = before);
+    }
+    let _ = jvm.listen(STATE.with(|state| !state.round.on.is_empty()));
+    done.map_err(|error| {
+        refusal.unwrap_or_else(|| format!("unsupported the JVM refuses the classes with {error}"))
+    })
+}
+
+fn turn(jvm: &Jvm, patches: &[Arc<Patch>]) -> Result<u64, String> {
+    let is_host = |name: &str| patches.iter().flat_map(|patch| &patch.hosts).any(|host| host.name == name);
+    jvm.listen(true)?;
+    let loaded = jvm.loaded(&is_host)?;
+    let start = system::micros();
+    jvm.with_flag(SWITCHES, || jvm.retransform(loaded.iter().map(|(class, _)| *class).collect()))?;
+    let micros = system::micros() - start;
+    STATE.with(|state| state.switching.iter_mut().for_each(|own| own.has_effect = true));
+    // A class may have passed the hook before the switch, and have been listed only afterwards.
+    let first: Vec<_> = loaded.into_iter().map(|(class, name)| (jvm.hash(jvm.loader(class)), name)).collect();
+    let late = jvm.loaded(&is_host)?.into_iter().filter(|(class, name)| {
+        let key = (jvm.hash(jvm.loader(*class)), name.clone());
+        !first.contains(&key) && !STATE.with(|state| state.round.seen.contains(&key))
+    });
+    let late = late.map(|(class, _)| class).collect();
+    jvm.with_flag(SWITCHES, || jvm.retransform(late)).map(|()| micros)
+}
+
+/// The method of each frame that runs an earlier body in a host that is on.
+pub fn old_frames(jvm: &Jvm) -> Vec<String> {
+    if STATE.with(|state| state.round.on.is_empty()) {
+        return Vec::new();
+    }
+    let Ok(frames) = jvm.obsolete_frames() else { return alloc::vec![String::new()] };
+    let frames = frames
+        .into_iter()
+        .filter(|(class, _)| class.is_empty() || STATE.with(|state| state.host(class).is_some()));
+    frames.map(|(class, method)| if class.is_empty() { class } else { format!("{class}.{method}") }).collect()
+}

@@ -1,0 +1,224 @@
+//! Speaks the attach protocol of `HotSpot`. Nothing of the JVM is run, and its files are touched only with its own user's rights.
+
+use std::fs::{self, File};
+use std::hash::{BuildHasher as _, RandomState};
+use std::io::Write as _;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::net::UnixStream;
+use std::time::{Duration, Instant};
+
+use rustix::fs::{AtFlags, Mode, OFlags, StatVfsMountFlags};
+use rustix::net::{AddressFamily, SocketAddrUnix, SocketFlags, SocketType};
+use rustix::process::{Gid, PidfdFlags, Signal, Uid};
+
+use crate::process::{Jvm, read};
+use crate::refusal::{RESTART, Refusal};
+
+const AGENT: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libagent.so"));
+const LIBRARY: &str = "suture-agent.so";
+/// Where the agent may lie. Each is tried until one takes a file that can be executed.
+const PLACES: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
+const PREFIX: &str = "/.suture-";
+/// How long a JVM may take for one request.
+const ANSWER_MAX: Duration = Duration::from_mins(1);
+
+/// An attachment that can take one request.
+struct Attachment<'j> {
+    jvm: &'j Jvm,
+    root: File,
+    user: (u32, u32),
+    /// Its id in its own namespace.
+    inner: String,
+    handle: Option<std::os::fd::OwnedFd>,
+}
+
+impl Jvm {
+    /// Has the agent carry out a request, and returns its answer.
+    pub(crate) fn ask(&self, request: &[u8], deadline: Instant) -> Result<String, Refusal> {
+        // The handle comes first, so that all that is checked afterwards is about its process.
+        let pid = rustix::process::Pid::from_raw(self.pid).ok_or_else(Refusal::gone)?;
+        let handle = rustix::process::pidfd_open(pid, PidfdFlags::empty()).ok();
+        let jvm = Self::of(self.pid).ok_or_else(Refusal::gone)?;
+        jvm.obstacle().map_or(Ok(()), Err)?;
+        let id = |key| jvm.status(key)?.get(1).and_then(|id| id.parse().ok()).ok_or_else(Refusal::gone);
+        let attachment = Attachment {
+            root: File::open(jvm.path("root"))
+                .map_err(|error| Refusal::system("open its root directory", error))?,
+            user: (id("Uid")?, id("Gid")?),
+            inner: jvm.status("NSpid")?.pop().ok_or_else(Refusal::gone)?,
+            jvm: &jvm,
+            handle,
+        };
+        let may_signal = jvm.check_signal();
+        // Linux keeps the user of each thread, so this one ends with the rights that it takes.
+        let work = || {
+            attachment
+                .become_user()
+                .map_err(|error| Refusal::system("take the rights of its user", error))?;
+            let socket = attachment.connect(&may_signal, deadline)?;
+            attachment.load(socket, request)
+        };
+        std::thread::scope(|scope| scope.spawn(work).join())
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+}
+
+impl Attachment<'_> {
+    fn become_user(&self) -> rustix::io::Result<()> {
+        let (user, group) = (Uid::from_raw(self.user.0), Gid::from_raw(self.user.1));
+        if (rustix::process::geteuid(), rustix::process::getegid()) == (user, group) {
+            return Ok(());
+        }
+        rustix::thread::set_thread_groups(&[])?;
+        rustix::thread::set_thread_res_gid(group, group, group)?;
+        rustix::thread::set_thread_res_uid(user, user, user)
+    }
+
+    /// Opens a directory of the JVM, and follows no link.
+    fn directory(&self, path: &str) -> std::io::Result<File> {
+        let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let mut names = path.split('/').filter(|name| !name.is_empty());
+        names.try_fold(self.root.try_clone()?, |parent, name| {
+            Ok(rustix::fs::openat(parent, name, flags, Mode::empty())?.into())
+        })
+    }
+
+    fn connect(&self, may_signal: &Result<(), Refusal>, deadline: Instant) -> Result<UnixStream, Refusal> {
+        let failed = |error| Refusal::system("attach in its /tmp", error);
+        let tmp = self.directory("/tmp").map_err(failed)?;
+        let connected = || -> Option<UnixStream> {
+            let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+            let place =
+                rustix::fs::openat(&tmp, format!(".java_pid{}", self.inner), flags, Mode::empty()).ok()?;
+            let socket = rustix::net::socket_with(
+                AddressFamily::UNIX,
+                SocketType::STREAM,
+                SocketFlags::CLOEXEC | SocketFlags::NONBLOCK,
+                None,
+            )
+            .ok()?;
+            rustix::net::connect(
+                &socket,
+                &SocketAddrUnix::new(format!("/proc/self/fd/{}", place.as_raw_fd())).ok()?,
+            )
+            .ok()?;
+            let peer = rustix::net::sockopt::socket_peercred(&socket).ok()?;
+            (peer.pid.as_raw_nonzero().get() == self.jvm.pid).then(|| socket.into())
+        };
+        if let Some(socket) = connected() {
+            return Ok(socket);
+        }
+        may_signal.clone()?;
+        let trigger = format!(".attach_pid{}", self.inner);
+        create(&tmp, &trigger, b"").map_err(failed)?;
+        let sent = self
+            .handle
+            .as_ref()
+            .ok_or(rustix::io::Errno::NOSYS)
+            .and_then(|handle| rustix::process::pidfd_send_signal(handle, Signal::QUIT));
+        let mut socket = None;
+        while sent.is_ok()
+            && socket.is_none()
+            && Instant::now() < deadline
+            && suture_os::process::runs_a_program(self.jvm.pid)
+        {
+            std::thread::sleep(Duration::from_millis(2));
+            socket = connected();
+        }
+        let _ = rustix::fs::unlinkat(&tmp, trigger, AtFlags::empty());
+        sent.map_err(|error| Refusal::system("signal it", error))?;
+        let help = "try again with a longer --timeout; a JVM before version 15 whose socket in /tmp was deleted needs a restart";
+        socket.ok_or_else(|| {
+            Refusal::new("attach-disabled", "the JVM has opened no socket for attachments", help)
+        })
+    }
+
+    /// The agent's directory, with its library in it.
+    fn home(&self, known: Option<&str>, unique: &str) -> Result<(String, File), Refusal> {
+        let make = |path: String| -> std::io::Result<(String, File)> {
+            let (place, name) = path.rsplit_once('/').unwrap_or_default();
+            let parent = self.directory(place)?;
+            let allows_code = !rustix::fs::fstatvfs(&parent)?.f_flag.contains(StatVfsMountFlags::NOEXEC);
+            if !allows_code || !PLACES.contains(&place) || !path[place.len()..].starts_with(PREFIX) {
+                return Err(std::io::Error::other("no code may be loaded from there"));
+            }
+            let made = rustix::fs::mkdirat(&parent, name, Mode::RWXU);
+            let home = self.directory(&path).map_err(|error| made.err().map_or(error, Into::into))?;
+            if (home.metadata()?.uid(), home.metadata()?.mode() & 0o077) != (self.user.0, 0) {
+                return Err(std::io::Error::other("another user has its directory"));
+            }
+            // musl knows a loaded library by its file, which therefore stays.
+            if rustix::fs::statat(&home, LIBRARY, AtFlags::SYMLINK_NOFOLLOW).is_err() {
+                create(&home, unique, AGENT)?;
+                rustix::fs::renameat(&home, unique, &home, LIBRARY)?;
+            }
+            Ok((path, home))
+        };
+        let first = make(known.map_or_else(|| format!("{}{PREFIX}{unique}", PLACES[0]), str::to_owned));
+        let others = || {
+            PLACES[1..]
+                .iter()
+                .filter(|_| known.is_none())
+                .find_map(|place| make(format!("{place}{PREFIX}{unique}")).ok())
+        };
+        first
+            .or_else(|error| others().ok_or(error))
+            .map_err(|error| Refusal::system("put the agent into its /tmp, /var/tmp or /dev/shm", error))
+    }
+
+    fn load(&self, mut socket: UnixStream, request: &[u8]) -> Result<String, Refusal> {
+        let unique = format!("{:016x}", RandomState::new().hash_one(self.jvm.pid));
+        // Under its first path, the JVM finds the loaded agent again.
+        let mapped = self.jvm.maps.lines().find_map(|line| {
+            line[line.find('/')?..].trim_end_matches(" (deleted)").strip_suffix(LIBRARY)?.strip_suffix('/')
+        });
+        let (path, home) = self.home(mapped, &unique)?;
+        let answer = format!("{unique}.answer");
+        let said = create(&home, &unique, request).and_then(|()| {
+            socket.set_nonblocking(false)?;
+            socket.set_read_timeout(Some(ANSWER_MAX))?;
+            socket.write_all(format!("1\0load\0{path}/{LIBRARY}\0true\0{path}/{unique}\0").as_bytes())?;
+            read(&socket).ok_or(std::io::ErrorKind::TimedOut.into())
+        });
+        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+        let answered =
+            rustix::fs::openat(&home, &answer, flags, Mode::empty()).ok().map(File::from).and_then(read);
+        let library = (!self.jvm.maps.contains("/ld-musl-")).then_some(LIBRARY);
+        for name in [unique.as_str(), &answer].into_iter().chain(library) {
+            let _ = rustix::fs::unlinkat(&home, name, AtFlags::empty());
+        }
+        if let Some((parent, name)) =
+            path.rsplit_once('/').and_then(|(place, name)| Some((self.directory(place).ok()?, name)))
+        {
+            let _ = rustix::fs::unlinkat(parent, name, AtFlags::REMOVEDIR);
+        }
+        let text = |bytes: &[u8]| {
+            String::from_utf8_lossy(&bytes[..bytes.len().min(1000)])
+                .split_whitespace()
+                .collect::<Vec<_>>()
+                .join(" ")
+        };
+        match (answered, said) {
+            (Some(answer), _) => Ok(text(&answer)),
+            _ if fs::metadata(self.jvm.path("exe"))
+                .is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound) =>
+            {
+                Err(Refusal::gone())
+            }
+            (None, Ok(said)) => Err(Refusal::new(
+                "attach-disabled",
+                format!("the JVM has not loaded the agent, and says \"{}\"", text(&said).escape_debug()),
+                RESTART,
+            )),
+            (None, Err(error)) => {
+                Err(Refusal::system("get its answer, so `suture ps` has to tell what it has done", error))
+            }
+        }
+    }
+}
+
+fn create(directory: &File, name: &str, content: &[u8]) -> std::io::Result<()> {
+    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    File::from(rustix::fs::openat(directory, name, flags, Mode::RWXU)?).write_all(content)
+}

@@ -1,0 +1,237 @@
+//! Decides from a JVM's record which patches it is to have, and has its agent switch to them.
+
+use std::time::{Duration, Instant, SystemTime};
+
+use sha2::{Digest as _, Sha256};
+use suture_delta::Delta;
+
+use crate::process::Jvm;
+use crate::record::{Listing, OldCode, Patch, Record};
+use crate::refusal::{RESTART, Refusal};
+use crate::request;
+
+/// The state to reach.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Goal {
+    /// The patch is in the process, and on unless it is dark.
+    Apply {
+        /// Whether the old code goes on running.
+        dark: bool,
+    },
+    /// It is on, or off.
+    Toggle(bool),
+    /// It is gone.
+    Revert,
+}
+
+/// A patch, as the user names it.
+#[derive(Debug, Clone, Copy)]
+pub struct Wanted<'w> {
+    /// Its id, or the beginning of that. An empty one names all patches.
+    pub id: &'w str,
+    /// Its delta, unless only the id is known.
+    pub delta: Option<&'w Delta>,
+}
+
+/// An operation on one JVM. All its patches switch at once.
+#[derive(Debug, Clone, Copy)]
+pub struct Order<'o> {
+    /// The state to reach.
+    pub goal: Goal,
+    /// The patches.
+    pub wanted: &'o [Wanted<'o>],
+    /// With `Some`, the other patches of the same jars go, except those with these ids.
+    pub replace: Option<&'o [String]>,
+    /// The name of the user.
+    pub by: &'o str,
+    /// How long to wait for a JVM that is starting, or that another `suture` works on.
+    pub timeout: Duration,
+}
+
+/// An operation that has reached its goal.
+#[derive(Debug, Clone, Default)]
+pub struct Done {
+    /// The ids of the patches that it was about.
+    pub ids: Vec<String>,
+    /// How long the JVM took for the switch, which includes its stop. `None` if nothing was to do.
+    pub micros: Option<u64>,
+    /// The patches that have made way.
+    pub replaced: Vec<Patch>,
+}
+
+impl Jvm {
+    /// Its patches, each with its old code. If there were old frames, the agent counts them again.
+    pub fn patches(&self) -> Result<Vec<(Patch, Vec<OldCode>)>, Refusal> {
+        let mut record = self.record()?;
+        let deadline = Instant::now() + Duration::from_secs(1);
+        if record.has_frames() && self.ask(&request::count(record.serial), deadline).is_ok() {
+            record = self.record()?;
+        }
+        Ok(record.listing.patches.iter().map(|patch| (patch.clone(), record.old_code(patch))).collect())
+    }
+
+    /// Carries out an order.
+    pub fn operate(&self, order: &Order<'_>) -> Result<Done, Refusal> {
+        let deadline = Instant::now() + order.timeout;
+        loop {
+            match self.try_once(order, deadline) {
+                Err(refusal) if refusal.is_waited_for() && Instant::now() < deadline => {
+                    std::thread::sleep(Duration::from_millis(10));
+                }
+                ended => return ended,
+            }
+        }
+    }
+
+    fn try_once(&self, order: &Order<'_>, deadline: Instant) -> Result<Done, Refusal> {
+        let record = self.record()?;
+        let (listing, mut done) = self.plan(&record, order)?;
+        // Applying again also reaches a class that was loaded during an earlier switch.
+        let has_missed = |patch: &Patch| {
+            done.ids.contains(&patch.id)
+                && record.old_code(patch).iter().any(|own| matches!(own, OldCode::Class(_)))
+        };
+        if listing.patches == record.listing.patches && !listing.patches.iter().any(has_missed) {
+            return Ok(done);
+        }
+        let is_new = |id: &str| record.listing.patches.iter().all(|patch| patch.id != id);
+        let deltas: Vec<_> = order
+            .wanted
+            .iter()
+            .filter(|own| is_new(own.id))
+            .filter_map(|own| Some((own.id, own.delta?)))
+            .collect();
+        let answer = self.ask(&request::change(record.serial, &listing, &deltas), deadline)?;
+        let (word, rest) = answer.split_once(' ').unwrap_or((&answer, ""));
+        let why = rest.escape_debug().to_string();
+        done.micros = Some(match word {
+            "done" => rest.parse().unwrap_or(0),
+            "another-surgeon" => {
+                return Err(Refusal::new(
+                    "another-surgeon",
+                    "another `suture` is working on it",
+                    "wait for it, or give a longer --timeout",
+                ));
+            }
+            "not-applied" => return Err(Refusal::not_applied()),
+            "foreign-code" => {
+                return Err(Refusal::new(
+                    "foreign-code",
+                    why,
+                    "take out the agent that rewrites the class, or restart the process with the fixed jar",
+                ));
+            }
+            "no-resources" => {
+                return Err(Refusal::new(
+                    "no-resources",
+                    why,
+                    "raise its limit of open files, and try again",
+                ));
+            }
+            _ => return Err(Refusal::new("unsupported", why, RESTART)),
+        });
+        Ok(done)
+    }
+
+    fn plan(&self, record: &Record, order: &Order<'_>) -> Result<(Listing, Done), Refusal> {
+        let (mut listing, mut done) = (record.listing.clone(), Done::default());
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        for wanted in order.wanted {
+            let has_it = listing.patches.iter().any(|patch| patch.id.starts_with(wanted.id));
+            match (order.goal, wanted.delta) {
+                (Goal::Apply { .. }, Some(delta)) if !has_it => {
+                    let patch = self.admit(wanted.id, delta, &mut listing)?;
+                    listing.patches.push(Patch { changed_at: now, by: order.by.to_owned(), ..patch });
+                }
+                (Goal::Revert, _) if !has_it && (wanted.id.is_empty() || wanted.delta.is_some()) => {
+                    done.ids.push(wanted.id.to_owned());
+                }
+                _ if !has_it => return Err(Refusal::not_applied()),
+                _ => {}
+            }
+            for patch in listing.patches.iter_mut().filter(|patch| patch.id.starts_with(wanted.id)) {
+                let is_on = match order.goal {
+                    Goal::Apply { dark } => !dark || patch.is_on,
+                    Goal::Toggle(is_on) => is_on,
+                    Goal::Revert => false,
+                };
+                patch.changed_at = if is_on == patch.is_on { patch.changed_at } else { now };
+                (patch.is_on, patch.was_on) = (is_on, patch.was_on || is_on);
+                done.ids.push(patch.id.clone());
+            }
+        }
+        let (own, others): (Vec<_>, Vec<_>) =
+            listing.patches.iter().cloned().partition(|patch| done.ids.contains(&patch.id));
+        let makes_way = |other: &Patch| {
+            order.replace.is_some_and(|stay| !stay.contains(&other.id))
+                && own.iter().any(|patch| patch.build_id == other.build_id)
+        };
+        done.replaced = others.into_iter().filter(makes_way).collect();
+        listing.patches.retain(|patch| {
+            !done.replaced.contains(patch) && (order.goal != Goal::Revert || !own.contains(patch))
+        });
+        for (index, patch) in listing.patches.iter().enumerate() {
+            let shared = listing.patches[..index].iter().find_map(|other| {
+                Some((&other.id, other.hosts.iter().find(|host| patch.hosts.contains(host))?))
+            });
+            if let Some((other, host)) = shared {
+                let why = format!("the patch {other:.16} changes {} too", host.replace('/', "."));
+                return Err(Refusal::new(
+                    "order",
+                    why,
+                    "make a delta with both fixes, and apply it with --replace",
+                ));
+            }
+        }
+        Ok((listing, done))
+    }
+
+    /// Checks that a delta is for this JVM, and notes its added classes.
+    fn admit(&self, id: &str, delta: &Delta, listing: &mut Listing) -> Result<Patch, Refusal> {
+        let (old, jars) = (&delta.meta.old, self.jars());
+        let classes = delta
+            .meta
+            .jvm
+            .as_ref()
+            .filter(|_| jars.iter().any(|jar| jar.build_id == old.build_id))
+            .ok_or_else(|| {
+                let other = jars
+                    .iter()
+                    .find(|jar| jar.is_version_of(&old.name))
+                    .map(|jar| format!("; its {} is build {}", jar.name().escape_debug(), jar.build_id));
+                let why =
+                    format!("no jar of the process is build {}{}", old.build_id, other.unwrap_or_default());
+                Refusal::new(
+                    "wrong-build",
+                    why,
+                    "make the delta against the jar that runs; `suture ps --json` shows the build-ids",
+                )
+            })?;
+        for class in &classes.added {
+            let digest = hex::encode(&Sha256::digest(delta.content(class.content).unwrap_or_default())[..16]);
+            if listing.added.insert(class.name.clone(), digest.clone()).is_some_and(|before| before != digest)
+            {
+                let why = format!(
+                    "an earlier patch has added another class {}, which a JVM can't forget",
+                    class.name.replace('/', ".")
+                );
+                return Err(Refusal::new(
+                    "foreign-code",
+                    why,
+                    "give the class another name in the fix, or restart the process",
+                ));
+            }
+        }
+        Ok(Patch {
+            id: id.to_owned(),
+            name: old.name.clone(),
+            build_id: old.build_id.clone(),
+            is_on: false,
+            was_on: false,
+            changed_at: 0,
+            by: String::new(),
+            functions: delta.meta.report.changed.iter().map(|method| method.name.clone()).collect(),
+            hosts: classes.hosts.iter().map(|host| host.name.clone()).collect(),
+        })
+    }
+}

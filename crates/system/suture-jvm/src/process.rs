@@ -1,0 +1,170 @@
+//! Tells from `/proc` whether a process is a JVM, and whether attaching to it is safe.
+
+use std::fs::{self, File};
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{Mode, OFlags};
+
+use crate::refusal::Refusal;
+
+/// The most that is read of a file of the JVM, in bytes.
+const FILE_BYTES_MAX: u64 = 16 << 20;
+const QUIT: u64 = 1 << (3 - 1);
+
+/// A running JVM.
+#[derive(Debug)]
+pub struct Jvm {
+    /// Its id.
+    pub pid: i32,
+    pub(crate) maps: String,
+}
+
+impl Jvm {
+    /// `None` unless the process has loaded a JVM.
+    pub fn of(pid: i32) -> Option<Self> {
+        let maps = String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/maps")).ok()?).into_owned();
+        maps.contains("/libjvm.so").then_some(Self { pid, maps })
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        PathBuf::from(format!("/proc/{}/{name}", self.pid))
+    }
+
+    /// The words of a line of its status.
+    pub(crate) fn status(&self, key: &str) -> Result<Vec<String>, Refusal> {
+        let status = fs::read(self.path("status")).map_err(|_| Refusal::gone())?;
+        let status = String::from_utf8_lossy(&status);
+        let line = status
+            .lines()
+            .find_map(|line| line.strip_prefix(key)?.strip_prefix(':'))
+            .ok_or_else(Refusal::gone)?;
+        Ok(line.split_whitespace().map(str::to_owned).collect())
+    }
+
+    /// Its arguments or its environment.
+    pub(crate) fn texts(&self, file: &str) -> Vec<String> {
+        let all = fs::read(self.path(file)).unwrap_or_default();
+        all.split(|byte| *byte == 0).map(|text| String::from_utf8_lossy(text).into_owned()).collect()
+    }
+
+    /// Its options, in the order in which they take effect.
+    fn options(&self) -> Vec<String> {
+        let environment = self.texts("environ");
+        let of = |name: &'static str| {
+            environment
+                .iter()
+                .filter_map(move |own| own.strip_prefix(name))
+                .flat_map(str::split_whitespace)
+                .map(str::to_owned)
+        };
+        of("JAVA_TOOL_OPTIONS=")
+            .chain(of("JDK_JAVA_OPTIONS="))
+            .chain(self.texts("cmdline"))
+            .chain(of("_JAVA_OPTIONS="))
+            .collect()
+    }
+
+    fn flag(&self, name: &str) -> Option<bool> {
+        let options = self.options();
+        options
+            .iter()
+            .rev()
+            .find_map(|option| option.strip_prefix("-XX:")?.strip_suffix(name).map(|sign| sign == "+"))
+    }
+
+    /// Why it takes no agent, as far as that can be seen without touching it.
+    pub fn obstacle(&self) -> Option<Refusal> {
+        const NAME: &[u8] = b"sun.rt.jvmCapabilities\0";
+        let off = |why, help| Some(Refusal::new("attach-disabled", why, help));
+        let counters = self.maps.lines().find_map(|line| {
+            line.find('/').map(|at| &line[at..]).filter(|path| path.contains("/hsperfdata_"))
+        });
+        let counters = counters.and_then(|path| read(self.open(Path::new(path))?)).unwrap_or_default();
+        // The first digit of that counter says whether the JVM takes connections.
+        let capabilities = counters
+            .windows(NAME.len())
+            .position(|own| own == NAME)
+            .and_then(|at| counters[at + NAME.len()..].iter().find(|byte| **byte != 0));
+        if self.maps.contains("/libj9vm") {
+            Some(Refusal::new(
+                "unsupported-runtime",
+                "it is an OpenJ9 JVM, and Suture patches only HotSpot",
+                crate::refusal::RESTART,
+            ))
+        } else if capabilities
+            .map_or(self.flag("DisableAttachMechanism") == Some(true), |digit| *digit != b'1')
+        {
+            off("the JVM takes no attachment", "start it without -XX:+DisableAttachMechanism")
+        } else if self.flag("EnableDynamicAgentLoading") == Some(false) {
+            off("the JVM loads no agent after its start", "start it with -XX:+EnableDynamicAgentLoading")
+        } else {
+            None
+        }
+    }
+
+    /// Whether SIGQUIT reaches the JVM's own handler. It would end a process without one.
+    pub(crate) fn check_signal(&self) -> Result<(), Refusal> {
+        if self.flag("ReduceSignalUsage") == Some(true)
+            || self.options().iter().any(|option| option == "-Xrs")
+        {
+            let why = "its socket for attachments is gone, and with -Xrs it opens no other";
+            return Err(Refusal::new("attach-disabled", why, crate::refusal::RESTART));
+        }
+        let caught =
+            self.status("SigCgt")?.first().and_then(|mask| u64::from_str_radix(mask, 16).ok()).unwrap_or(0);
+        let mut threads = fs::read_dir(self.path("task")).into_iter().flatten().flatten();
+        let has_thread = threads.any(|thread| {
+            fs::read(thread.path().join("comm")).is_ok_and(|name| name.starts_with(b"Signal Dispatch"))
+        });
+        // Early releases of Java 8 give their threads no names. Their launcher has no handler of its own.
+        let is_old = self.maps.contains("/jli/libjli.so") && self.maps.contains("/amd64/");
+        if caught & QUIT != 0 && (has_thread || is_old) {
+            Ok(())
+        } else {
+            Err(Refusal::new(
+                "starting",
+                "the JVM doesn't handle signals yet",
+                "try again when it runs, or with a longer --timeout",
+            ))
+        }
+    }
+
+    /// Opens a regular file by a path of the process. No link leads out of its root.
+    pub(crate) fn open(&self, path: &Path) -> Option<File> {
+        let root = File::open(self.path("root")).ok()?;
+        let path = fs::read_link(self.path("cwd")).ok()?.join(path);
+        let resolve = rustix::fs::ResolveFlags::IN_ROOT | rustix::fs::ResolveFlags::NO_MAGICLINKS;
+        let place =
+            rustix::fs::openat2(root, path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty(), resolve).ok()?;
+        regular(&place.into())
+    }
+
+    /// Its descriptors, each with the path that it was opened by.
+    pub(crate) fn descriptors(&self) -> impl Iterator<Item = (PathBuf, String)> {
+        let entries = fs::read_dir(self.path("fd")).into_iter().flatten().flatten();
+        entries.filter_map(|entry| {
+            Some((entry.path(), fs::read_link(entry.path()).ok()?.to_string_lossy().into_owned()))
+        })
+    }
+}
+
+/// Opens the file behind a descriptor of a process, if it is a regular one.
+pub(crate) fn reopen(descriptor: &Path) -> Option<File> {
+    regular(&rustix::fs::open(descriptor, OFlags::PATH | OFlags::CLOEXEC, Mode::empty()).ok()?.into())
+}
+
+/// Opening a device or a pipe could have effects, or wait.
+fn regular(place: &File) -> Option<File> {
+    use std::os::fd::AsRawFd as _;
+    place
+        .metadata()
+        .ok()?
+        .is_file()
+        .then(|| File::open(format!("/proc/self/fd/{}", place.as_raw_fd())).ok())?
+}
+
+pub(crate) fn read(file: impl std::io::Read) -> Option<Vec<u8>> {
+    let mut content = Vec::new();
+    file.take(FILE_BYTES_MAX).read_to_end(&mut content).ok().map(|_| content)
+}

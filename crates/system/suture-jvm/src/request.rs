@@ -1,0 +1,59 @@
+//! Writes a request, which `agent/request.rs` reads.
+
+use suture_delta::Delta;
+
+use crate::record::Listing;
+
+#[derive(Default)]
+struct Writer(Vec<u8>);
+
+impl Writer {
+    fn number(&mut self, number: u32) {
+        self.0.extend(number.to_be_bytes());
+    }
+
+    fn bytes(&mut self, bytes: &[u8]) {
+        self.number(bytes.len() as u32);
+        self.0.extend(bytes);
+    }
+
+    /// A delta has fewer sections than a count can hold.
+    fn list<T>(&mut self, items: &[T], mut item: impl FnMut(&mut Self, &T)) {
+        self.0.extend((items.len() as u16).to_be_bytes());
+        for own in items {
+            item(self, own);
+        }
+    }
+}
+
+/// The request to count old frames again.
+pub(crate) fn count(serial: u32) -> Vec<u8> {
+    serial.to_be_bytes().into()
+}
+
+/// The request to have these patches. `deltas` has those that the agent lacks, by their ids.
+pub(crate) fn change(serial: u32, listing: &Listing, deltas: &[(&str, &Delta)]) -> Vec<u8> {
+    let mut out = Writer(count(serial));
+    out.bytes(&serde_json::to_vec(listing).expect("plain data with text keys"));
+    out.list(&listing.patches, |out, patch| {
+        out.bytes(patch.id.as_bytes());
+        let delta = deltas.iter().find(|(id, _)| *id == patch.id).map(|(_, delta)| *delta);
+        let (hosts, added) = delta
+            .and_then(|delta| delta.meta.jvm.as_ref())
+            .map_or((&[][..], &[][..]), |own| (&own.hosts, &own.added));
+        let content = |symbol| delta.and_then(|delta| delta.content(symbol)).unwrap_or_default();
+        out.list(hosts, |out, host| {
+            out.bytes(content(host.old));
+            out.bytes(content(host.new));
+            for indices in [&host.after_load, &host.after_link] {
+                out.list(indices, |out, index| out.number(*index));
+            }
+        });
+        out.list(added, |out, class| {
+            out.bytes(content(class.content));
+            out.0.push(class.extends_old.into());
+        });
+        out.0.push(patch.is_on.into());
+    });
+    out.0
+}
