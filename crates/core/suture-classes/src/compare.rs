@@ -18,6 +18,10 @@ use crate::jar::{Jar, JarError};
 use crate::versions::{Classes, Library, Versions};
 use crate::{emit, lower, numbered, report, selection, shapes};
 
+/// The files in `META-INF` that describe a jar, by the beginning of their names, and those that sign it, by the end.
+const ABOUT_JAR: [&str; 6] = ["MANIFEST.MF", "INDEX.LIST", "maven/", "LICENSE", "NOTICE", "DEPENDENCIES"];
+const SIGNATURES: [&str; 4] = [".SF", ".RSA", ".DSA", ".EC"];
+
 /// What is compared.
 #[derive(Clone, Copy)]
 pub struct Input<'i> {
@@ -159,7 +163,8 @@ fn classes(jar: &Jar<&[u8]>) -> Result<Classes, JarError> {
 fn resources(old: &Jar<&[u8]>, new: &Jar<&[u8]>, is_whole: bool, findings: &mut Findings<'_>) {
     let is_description = |path: &str| {
         let is_about_jar = path.strip_prefix("META-INF/").is_some_and(|name| {
-            !name.contains('/') && !name.starts_with("spring") || name.starts_with("maven/")
+            ABOUT_JAR.iter().any(|start| name.starts_with(start))
+                || SIGNATURES.iter().any(|end| name.ends_with(end))
         });
         is_about_jar || path.ends_with("-info.class")
     };

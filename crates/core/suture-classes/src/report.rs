@@ -67,10 +67,13 @@ pub(crate) fn describe(versions: &Versions<'_>, lowered: &Lowered, findings: &mu
                 })
             });
         if lost {
-            let class = names::class(names::outermost(&class.name));
-            findings.notes.insert(format!(
-                "lambdas and anonymous objects that {class} has made earlier may keep their old code"
-            ));
+            let message = "lambdas or anonymous objects that it has made earlier keep their old code, and are not counted";
+            findings.refuse_or_leave(
+                RefusalCode::UnresolvedReference,
+                Some(class),
+                &names::class(names::outermost(&class.name)),
+                message,
+            );
         }
         let fields = new
             .get(&class.name)
@@ -105,14 +108,13 @@ fn methods(side: &Classes) -> impl Iterator<Item = (&Class, &Method)> {
     side.values().flat_map(|class| class.methods.iter().map(move |own| (&**class, own)))
 }
 
-/// The size of a method is the number of its instructions.
 fn function(class: &Class, method: &Method) -> FunctionRef {
     FunctionRef {
         name: names::method(&class.name, method),
         symbol: shown(&format!("{}.{}{}", class.name, method.name, method.descriptor)),
         file: names::file(class),
         line: method.code.as_ref().map_or(0, |code| code.line().into()),
-        size: method.code.as_ref().map_or(0, |code| code.instructions.len() as u64),
+        size: method.code.as_ref().map_or(0, |code| code.stored_bytes as u64),
     }
 }
 

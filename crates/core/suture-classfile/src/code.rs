@@ -17,6 +17,8 @@ pub struct Code {
     pub stack_slots: u16,
     /// The slots that its variables need.
     pub local_slots: u16,
+    /// The length of its instructions in the file that it was read from.
+    pub stored_bytes: usize,
     /// What it does.
     pub instructions: Vec<Instruction>,
     /// In the order in which they are tried.

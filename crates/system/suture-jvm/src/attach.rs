@@ -20,8 +20,6 @@ const LIBRARY: &str = "suture-agent.so";
 /// Where the agent may lie. Each is tried until one takes a file that can be executed.
 const PLACES: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 const PREFIX: &str = "/.suture-";
-/// How long a JVM may take for one request.
-const ANSWER_MAX: Duration = Duration::from_mins(1);
 
 /// An attachment that can take one request.
 struct Attachment<'j> {
@@ -34,13 +32,21 @@ struct Attachment<'j> {
 }
 
 impl Jvm {
-    /// Has the agent carry out a request, and returns its answer.
-    pub(crate) fn ask(&self, request: &[u8], deadline: Instant) -> Result<String, Refusal> {
+    /// Has the agent carry out a request, and returns its answer. The socket has to open by `deadline`, and the answer to come within `answer_max`.
+    pub(crate) fn ask(
+        &self,
+        request: &[u8],
+        deadline: Instant,
+        answer_max: Duration,
+    ) -> Result<String, Refusal> {
         // The handle comes first, so that all that is checked afterwards is about its process.
         let pid = rustix::process::Pid::from_raw(self.pid).ok_or_else(Refusal::gone)?;
         let handle = rustix::process::pidfd_open(pid, PidfdFlags::empty()).ok();
+        // Two first attachments at once would each load an agent. Only its user can open this directory, and so hold the lock.
+        let lock = File::open(self.path("fd")).map_err(|error| Refusal::system("list its files", error))?;
+        lock.try_lock().map_err(|_| Refusal::another_patcher())?;
         let jvm = Self::of(self.pid).ok_or_else(Refusal::gone)?;
-        jvm.obstacle().map_or(Ok(()), Err)?;
+        jvm.attach_obstacle().map_or(Ok(()), Err)?;
         let id = |key| jvm.status(key)?.get(1).and_then(|id| id.parse().ok()).ok_or_else(Refusal::gone);
         let attachment = Attachment {
             root: File::open(jvm.path("root"))
@@ -57,7 +63,7 @@ impl Jvm {
                 .become_user()
                 .map_err(|error| Refusal::system("take the rights of its user", error))?;
             let socket = attachment.connect(&may_signal, deadline)?;
-            attachment.load(socket, request)
+            attachment.load(socket, request, answer_max)
         };
         std::thread::scope(|scope| scope.spawn(work).join())
             .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
@@ -128,7 +134,7 @@ impl Attachment<'_> {
         }
         let _ = rustix::fs::unlinkat(&tmp, trigger, AtFlags::empty());
         sent.map_err(|error| Refusal::system("signal it", error))?;
-        let help = "try again with a longer --timeout; a JVM before version 15 whose socket in /tmp was deleted needs a restart";
+        let help = "try again with a longer --timeout; an old JVM whose socket in /tmp was deleted may need a restart";
         socket.ok_or_else(|| {
             Refusal::new("attach-disabled", "the JVM has opened no socket for attachments", help)
         })
@@ -167,7 +173,7 @@ impl Attachment<'_> {
             .map_err(|error| Refusal::system("put the agent into its /tmp, /var/tmp or /dev/shm", error))
     }
 
-    fn load(&self, mut socket: UnixStream, request: &[u8]) -> Result<String, Refusal> {
+    fn load(&self, mut socket: UnixStream, request: &[u8], answer_max: Duration) -> Result<String, Refusal> {
         let unique = format!("{:016x}", RandomState::new().hash_one(self.jvm.pid));
         // Under its first path, the JVM finds the loaded agent again.
         let mapped = self.jvm.maps.lines().find_map(|line| {
@@ -177,7 +183,7 @@ impl Attachment<'_> {
         let answer = format!("{unique}.answer");
         let said = create(&home, &unique, request).and_then(|()| {
             socket.set_nonblocking(false)?;
-            socket.set_read_timeout(Some(ANSWER_MAX))?;
+            socket.set_read_timeout(Some(answer_max))?;
             socket.write_all(format!("1\0load\0{path}/{LIBRARY}\0true\0{path}/{unique}\0").as_bytes())?;
             read(&socket).ok_or(std::io::ErrorKind::TimedOut.into())
         });

@@ -10,6 +10,11 @@ use crate::record::{Listing, OldCode, Patch, Record};
 use crate::refusal::{RESTART, Refusal};
 use crate::request;
 
+/// How long a JVM may take for a switch.
+const SWITCH_MAX: Duration = Duration::from_mins(1);
+/// The same for counting frames. A stopped JVM must not hold up a listing, so its last count then stands.
+const COUNT_MAX: Duration = Duration::from_secs(1);
+
 /// The state to reach.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Goal {
@@ -63,8 +68,8 @@ impl Jvm {
     /// Its patches, each with its old code. If there were old frames, the agent counts them again.
     pub fn patches(&self) -> Result<Vec<(Patch, Vec<OldCode>)>, Refusal> {
         let mut record = self.record()?;
-        let deadline = Instant::now() + Duration::from_secs(1);
-        if record.has_frames() && self.ask(&request::count(record.serial), deadline).is_ok() {
+        let deadline = Instant::now() + COUNT_MAX;
+        if record.has_frames() && self.ask(&request::count(record.serial), deadline, COUNT_MAX).is_ok() {
             record = self.record()?;
         }
         Ok(record.listing.patches.iter().map(|patch| (patch.clone(), record.old_code(patch))).collect())
@@ -101,17 +106,13 @@ impl Jvm {
             .filter(|own| is_new(own.id))
             .filter_map(|own| Some((own.id, own.delta?)))
             .collect();
-        let answer = self.ask(&request::change(record.serial, &listing, &deltas), deadline)?;
+        let answer = self.ask(&request::change(record.serial, &listing, &deltas), deadline, SWITCH_MAX)?;
         let (word, rest) = answer.split_once(' ').unwrap_or((&answer, ""));
         let why = rest.escape_debug().to_string();
         done.micros = Some(match word {
             "done" => rest.parse().unwrap_or(0),
             "another-surgeon" => {
-                return Err(Refusal::new(
-                    "another-surgeon",
-                    "another `suture` is working on it",
-                    "wait for it, or give a longer --timeout",
-                ));
+                return Err(Refusal::another_patcher());
             }
             "not-applied" => return Err(Refusal::not_applied()),
             "foreign-code" => {

@@ -74,7 +74,7 @@ impl Jvm {
     }
 
     /// Why it takes no agent, as far as that can be seen without touching it.
-    pub fn obstacle(&self) -> Option<Refusal> {
+    pub(crate) fn attach_obstacle(&self) -> Option<Refusal> {
         const NAME: &[u8] = b"sun.rt.jvmCapabilities\0";
         let off = |why, help| Some(Refusal::new("attach-disabled", why, help));
         let counters = self.maps.lines().find_map(|line| {

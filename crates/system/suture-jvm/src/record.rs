@@ -60,6 +60,11 @@ pub enum OldCode {
 }
 
 impl Jvm {
+    /// Why it takes no patch, as far as that can be seen without touching it.
+    pub fn obstacle(&self) -> Option<Refusal> {
+        self.attach_obstacle().or_else(|| self.record().err())
+    }
+
     pub(crate) fn record(&self) -> Result<Record, Refusal> {
         let Some((descriptor, _)) =
             self.descriptors().find(|(_, path)| path == "/memfd:suture-jvm (deleted)")

@@ -22,6 +22,14 @@ impl Refusal {
         Self::new("gone", "no process has this id now", "`suture ps` lists the running processes")
     }
 
+    pub(crate) fn another_patcher() -> Self {
+        Self::new(
+            "another-surgeon",
+            "another `suture` is working on it",
+            "wait for it, or give a longer --timeout",
+        )
+    }
+
     pub(crate) fn not_applied() -> Self {
         Self::new(
             "not-applied",

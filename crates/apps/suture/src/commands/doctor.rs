@@ -80,7 +80,7 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
     let progress = Progress::start("looking at each function");
     let content = files::read_build(&content, "the program")?;
     let is_jvm = process.as_ref().is_some_and(|process| jvm::obstacle(process.pid).is_some());
-    if is_jvm || jar::is_one(&content) {
+    if is_jvm || jar::is_one(&content) && Runtime::of_file(&content) == Some(Runtime::Jvm) {
         drop(progress);
         return of_java(process, &path, &content, console);
     }

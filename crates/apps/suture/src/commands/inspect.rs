@@ -50,6 +50,10 @@ fn show_code(
     id: &DeltaId,
     console: &Console,
 ) -> Result<(), Failure> {
+    if delta.meta.jvm.is_some() {
+        return Err(Failure::usage("--disasm shows machine code, and the delta has classes")
+            .help("compare the two jars with `javap -c -p`"));
+    }
     let old = args.old.as_ref().map(|path| files::read_build(path, "the old build")).transpose()?;
     let build = old.as_ref().map(|bytes| Build::parse(bytes)).transpose();
     let build = build.map_err(|error| Failure::usage("the old build can't be read").why(&error))?;

@@ -15,6 +15,7 @@ impl Code {
     pub(crate) fn decode(mut reader: Reader<'_>, pool: &Pool, entry: Frame) -> Result<Self, Error> {
         let mut code = Self { stack_slots: reader.u16()?, local_slots: reader.u16()?, ..Self::default() };
         let len = reader.u32()? as usize;
+        code.stored_bytes = len;
         let (mut bytes, mut offsets) = (Reader(reader.take(len)?), Vec::new());
         while !bytes.0.is_empty() {
             let offset = len - bytes.0.len();

@@ -83,6 +83,37 @@ fn a_second_fix_of_a_class_replaces_the_first_also_after_the_jar_is_gone() {
 }
 
 #[test]
+fn patchers_that_attach_at_once_load_one_agent() {
+    let pair = gate();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    assert_eq!(target.ask("ask"), "old");
+    let apply = || pair.operation(&["apply"], &target, &crate::support::LONG);
+    let mut outcomes = std::thread::scope(|scope| {
+        [apply(), apply(), apply()]
+            .map(|mut own| scope.spawn(move || finish(&mut own).outcome().to_owned()))
+            .map(|own| own.join().unwrap())
+    });
+    outcomes.sort();
+    assert_eq!(outcomes, ["already", "already", "done"]);
+    done(&pair, &["revert"], &target);
+    assert_eq!(target.ask("ask"), "old");
+}
+
+#[test]
+fn a_record_that_cannot_be_read_is_told() {
+    let pair = gate();
+    let target = start(INSTALLED, &pair.old, &[]);
+    done(&pair, &["apply"], &target);
+    let mut files =
+        fs::read_dir(format!("/proc/{}/fd", target.pid())).unwrap().map(|file| file.unwrap().path());
+    let record = files
+        .find(|file| fs::read_link(file).is_ok_and(|path| path.to_string_lossy().contains("suture-jvm")));
+    fs::write(record.unwrap(), "damaged").unwrap();
+    assert_eq!(pair.ps(&target)["patchable"], false);
+    assert_eq!(pair.operate(&["apply"], &target, &[]).code(), "home");
+}
+
+#[test]
 fn a_process_that_takes_no_agent_gets_no_signal() {
     let pair = gate();
     for option in ["-XX:+DisableAttachMechanism", "-XX:-EnableDynamicAgentLoading", "-Xrs"] {

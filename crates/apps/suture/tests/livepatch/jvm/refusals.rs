@@ -1,6 +1,9 @@
 //! A change that a running JVM would not follow is refused with its cause.
 
+use std::process::Command;
+
 use super::jars;
+use crate::support::{finish, run};
 
 const REFUSED: &str = r#"
 // app/Classes
@@ -12,6 +15,7 @@ class Mutates { static final List<String> ALL = new ArrayList<>(); «|static fin
 class Table { static final int[] ALL = make(); private static int[] make() { return new int[«1|2»]; } }
 class Parent «|extends Random» {}
 class Serial implements java.io.Serializable { «|private void readObject(java.io.ObjectInputStream in) {}» }
+class Maker { Runnable make(«|int more») { return () -> System.out.println("«old|new»"); } }
 enum Colour { RED«|, BLUE» }
 @java.lang.annotation.Retention(java.lang.annotation.RetentionPolicy.RUNTIME) @interface Role { String value(); }
 class Guarded { @Role("«guest|admin»") void delete() {} «|synchronized» void count() {} }
@@ -36,6 +40,7 @@ fn each_cause_is_named() {
         "init-changed app.Mutates.<clinit>",
         "init-changed app.Table.make",
         "vtable-changed app.Parent",
+        "unresolved-reference app.Maker",
         "vtable-changed app.Serial.readObject",
         "type-layout-changed app.Colour.BLUE",
         "type-layout-changed app.Guarded.delete",
@@ -56,4 +61,10 @@ fn each_cause_is_named() {
     assert_eq!(pair.try_diff(&[]).exit, Some(2));
     std::fs::copy(&pair.old, &pair.new).unwrap();
     assert_eq!(refusals(&[]), ["no-difference "]);
+    let script = "mkdir META-INF; echo changed > META-INF/web-fragment.xml; jar uf app.new.jar META-INF; jar cMf plain.zip META-INF";
+    run(Command::new("sh").args(["-ec", script]).current_dir(pair.directory()));
+    assert_eq!(refusals(&[]), ["initialiser-changed META-INF/web-fragment.xml"]);
+    let doctor =
+        |file| finish(pair.suture().args(["--json", "doctor"]).arg(pair.directory().join(file))).exit;
+    assert_eq!(["app.old.jar", "plain.zip"].map(doctor), [Some(0), Some(2)]);
 }

@@ -128,7 +128,8 @@ pub(in crate::engine) fn lasting_old_code(pid: i32, id_start: &str) -> Vec<OldCo
     let look = || match TargetProcess::examine(pid) {
         Ok(target) => {
             let images = target.applied().filter(|image| image.record.id.starts_with(id_start));
-            let in_jvm = of_jvm(&target).into_iter().filter(|patch| patch.id.starts_with(id_start));
+            let Some(in_jvm) = of_jvm(&target) else { return vec![UNKNOWN] };
+            let in_jvm = in_jvm.into_iter().filter(|patch| patch.id.starts_with(id_start));
             images
                 .flat_map(|image| old_code(&target, image))
                 .chain(in_jvm.flat_map(|patch| patch.old_code))
@@ -156,7 +157,7 @@ pub fn applied(target: &TargetProcess) -> Vec<Applied> {
             None => patches.push(vec![image]),
         }
     }
-    patches.iter().map(|images| patch(target, images)).chain(of_jvm(target)).collect()
+    patches.iter().map(|images| patch(target, images)).chain(of_jvm(target).into_iter().flatten()).collect()
 }
 
 /// Whether a process has loaded a JVM.
@@ -164,9 +165,10 @@ pub(super) fn is_jvm(target: &TargetProcess) -> bool {
     target.modules.iter().any(|module| module.name.starts_with("libjvm.so"))
 }
 
-fn of_jvm(target: &TargetProcess) -> Vec<Applied> {
-    let patches =
-        is_jvm(target).then(|| suture_jvm::Jvm::of(target.pid)?.patches().ok()).flatten().unwrap_or_default();
+/// `None` if the record of a JVM can't be read.
+fn of_jvm(target: &TargetProcess) -> Option<Vec<Applied>> {
+    let jvm = is_jvm(target).then(|| suture_jvm::Jvm::of(target.pid)).flatten();
+    let patches = jvm.map_or(Ok(Vec::new()), |jvm| jvm.patches()).ok()?;
     let old_code = |code| match code {
         suture_jvm::OldCode::Frames(name, count) => {
             OldCode { function: Some(name), frames: Some(count), ..UNKNOWN }
@@ -191,7 +193,7 @@ fn of_jvm(target: &TargetProcess) -> Vec<Applied> {
         functions: patch.functions,
         old_code: old.into_iter().map(old_code).collect(),
     };
-    patches.into_iter().map(applied).collect()
+    Some(patches.into_iter().map(applied).collect())
 }
 
 fn patch(target: &TargetProcess, images: &[&PatchImage]) -> Applied {

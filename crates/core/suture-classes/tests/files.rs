@@ -1,0 +1,75 @@
+//! The readers of classes and jars, on the JDK's own classes and on damaged ones.
+
+use std::path::PathBuf;
+
+use suture_classes::jar::Jar;
+use suture_classfile::{Class, ClassFile};
+
+fn module(name: &str) -> Vec<u8> {
+    let path = std::env::var_os("PATH").unwrap();
+    let compiler: PathBuf =
+        std::env::split_paths(&path).find_map(|own| own.join("javac").canonicalize().ok()).expect("a JDK");
+    std::fs::read(compiler.ancestors().nth(2).unwrap().join(format!("jmods/{name}.jmod"))).unwrap()
+}
+
+fn classes(name: &str) -> Vec<Vec<u8>> {
+    let module = module(name);
+    let jar = Jar::open(&module[..], module.len() as u64).unwrap();
+    jar.names()
+        .filter(|name| name.strip_suffix(".class").is_some())
+        .map(|name| jar.read(name).unwrap())
+        .collect()
+}
+
+/// The class with each method encoded anew.
+fn encoded_again(class: &Class) -> Result<Vec<u8>, suture_classfile::Error> {
+    let mut file = class.file.clone();
+    for (entry, method) in file.methods.iter_mut().zip(&class.methods) {
+        method.code.iter().try_for_each(|code| entry.set_code(&mut file.pool, code))?;
+    }
+    file.write()
+}
+
+#[test]
+fn each_class_is_written_back_byte_for_byte_and_keeps_its_code_when_that_is_encoded_again() {
+    let all = classes("java.base");
+    assert!(all.len() > 5000);
+    for bytes in all {
+        let class = Class::read(&bytes).unwrap();
+        assert!(ClassFile::read(&bytes).unwrap().write().unwrap() == bytes, "{}", class.name);
+        let again = Class::read(&encoded_again(&class).unwrap()).unwrap();
+        let frames = |class: &Class| {
+            class.methods.iter().flat_map(|own| &own.code).map(|code| code.frames.clone()).collect::<Vec<_>>()
+        };
+        assert!(again.runs_as(&class) && frames(&again) == frames(&class), "{}", class.name);
+    }
+}
+
+/// Changes a few bytes, the same ones in each run.
+fn damaged(bytes: &[u8], seed: &mut u64) -> Vec<u8> {
+    let mut bytes = bytes.to_vec();
+    for _ in 0..3 {
+        *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        let at = (*seed >> 33) as usize % bytes.len();
+        bytes[at] = (*seed >> 24) as u8;
+    }
+    bytes
+}
+
+/// The agent reads classes inside a JVM, which a panic would end.
+#[test]
+fn no_damaged_class_or_jar_causes_a_panic() {
+    let (mut seed, mut ends) = (1, [0; 2]);
+    for bytes in classes("java.logging").iter().cycle().take(30_000) {
+        ends[usize::from(
+            Class::read(&damaged(bytes, &mut seed)).and_then(|class| encoded_again(&class)).is_ok(),
+        )] += 1;
+    }
+    assert!(ends.iter().all(|count| *count > 1000), "{ends:?}");
+    let module = module("java.transaction.xa");
+    let is_whole = |bytes: Vec<u8>| {
+        Jar::open(&bytes[..], bytes.len() as u64)
+            .is_ok_and(|jar| jar.names().all(|name| jar.read(name).is_ok()))
+    };
+    assert!((0..5000).filter(|_| !is_whole(damaged(&module, &mut seed))).count() > 1000);
+}
