@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo bench-go-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates go-fixes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo zookeeper-demo bench-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates go-fixes jvm-fixes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -34,10 +34,11 @@ build-tests:
 test-pause: setup ## the tests that stop processes, with the program as it is shipped
 	@PROFILE=release scripts/test --test livepatch --test cli
 
-real: real-clients ## runs real-clients, and patches a stock package, nginx, haproxy, unbound, memcached, redis and libexpat under load (half an hour more)
+real: real-clients ## runs real-clients, and patches a stock package, nginx, haproxy, unbound, memcached, redis, libexpat and Spring Boot (half an hour more)
 	$(CARGO) test --release --package suture --test real_programs -- --ignored
 
-real-clients: setup ## rolls a fix over three nodes of geth, of litecoind and of rnacos under load, and takes it back (an hour, the first time)
+real-clients: setup ## rolls a fix over three nodes of Kafka, of geth, of litecoind and of rnacos under load, and takes it back (an hour, the first time)
+	@demo/run --kafka good-patch bad-patch
 	@demo/run --geth good-patch
 	@demo/run --litecoind good-patch
 	@demo/run --rnacos good-patch
@@ -92,9 +93,13 @@ etcd-demo: setup ## rolls a security fix over three stock etcd members under loa
 cometbft-demo: setup ## rolls a security fix over four CometBFT validators, and changes a rule at one height (ten minutes, the first time)
 	@demo/run --cometbft good-patch rule-activation
 
-bench-go-groups: setup ## etcd and CometBFT under load, patched live and by rolling restart; table, and plot in demo/out (five minutes after the builds)
+zookeeper-demo: setup ## rolls a security fix over three stock ZooKeeper members under load, and takes a bad patch back (three minutes)
+	@demo/run --zookeeper good-patch bad-patch
+
+bench-groups: setup ## etcd, CometBFT and ZooKeeper under load, patched live and by rolling restart; table, and plot in demo/out (five minutes after the builds)
 	@demo/run --etcd-module beside-restart
 	@demo/run --cometbft beside-restart
+	@demo/run --zookeeper beside-restart
 
 agent-demo: setup ## the agent on a redis that is restarted and given a bad fix (five minutes, the first time)
 	@demo/run --agent
@@ -116,6 +121,7 @@ bench: setup ## the figures that the documents quote (about forty minutes; the f
 	  $$bench authorization; \
 	  $$bench calls; \
 	  $$bench go; \
+	  $$bench jvm --directory $(CACHE)/jvm-fixes; \
 	  $$bench statements; \
 	  $$bench pauses; \
 	  $$bench cycles --count 200; \
@@ -125,7 +131,7 @@ bench: setup ## the figures that the documents quote (about forty minutes; the f
 	$(CARGO) bench --quiet --package suture-policy --bench decision
 	$(CARGO) bench --quiet --package suture-fleet --bench judge
 	$(CARGO) bench --quiet --package suture-sim --bench figures
-	@$(MAKE) --no-print-directory bench-chain bench-go-groups
+	@$(MAKE) --no-print-directory bench-chain bench-groups
 	@PROFILE=release demo/run --drill slow-patch stalling-patch
 
 bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes); PARTS="sizing bad-patches exposure rollback restart long-log"
@@ -163,6 +169,9 @@ updates: ## tries security fixes of Rust crates in small daemons: do they go liv
 
 go-fixes: ## tries security fixes of Go modules: do they go live by `suture build --module` (an hour); ONLY="net geth"
 	@programs=$$(scripts/build suture suture-bench); $$programs/suture-bench --suture $$programs/suture go-fixes --directory $(CACHE)/go-fixes $(ONLY)
+
+jvm-fixes: setup ## tries security fixes of jars: do they go live by `suture build --to` (a quarter of an hour); ONLY="netty tomcat"
+	@programs=$$(scripts/build suture suture-bench); $$programs/suture-bench --suture $$programs/suture jvm-fixes --directory $(CACHE)/jvm-fixes $(ONLY)
 
 kernels: ## patches services on the oldest and the newest kernel of the Debian archives, and under their restrictions (some minutes)
 	$(CARGO) build --quiet --release --package suture

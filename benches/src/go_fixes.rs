@@ -88,7 +88,7 @@ impl Drop for Running {
 }
 
 /// Its standard output, if it has ended with one of these codes.
-fn ended(output: Output, codes: &[i32]) -> Result<String, Failure> {
+pub(crate) fn ended(output: Output, codes: &[i32]) -> Result<String, Failure> {
     let [said, complaint] =
         [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     if output.status.code().is_some_and(|code| codes.contains(&code)) {

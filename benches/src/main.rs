@@ -1,7 +1,7 @@
 //! Measures the figures in the documentation.
 //!
 //! The machine is shared, so each figure is printed beside a baseline from the same run. Only the
-//! leak check (`cycles`), `updates`, `go-fixes` and the restarts of `fleet` assert anything.
+//! leak check (`cycles`), `updates`, `go-fixes`, `jvm-fixes` and the restarts of `fleet` assert anything.
 #![expect(clippy::cast_precision_loss, reason = "times that people read have no 53 bits")]
 
 mod agent;
@@ -14,6 +14,7 @@ mod diffs;
 mod fleet;
 mod go;
 mod go_fixes;
+mod jvm;
 mod packages;
 mod pauses;
 mod program;
@@ -97,6 +98,20 @@ enum What {
         /// Only these programs or advisories
         names: Vec<String>,
     },
+    /// Which security fixes of jars go live
+    JvmFixes {
+        /// Where deltas and logs stay
+        #[arg(long)]
+        directory: PathBuf,
+        /// Only these jars or advisories
+        names: Vec<String>,
+    },
+    /// How long a JVM is stopped, and its throughput and memory with a patch
+    Jvm {
+        /// Where deltas and logs stay
+        #[arg(long)]
+        directory: PathBuf,
+    },
     /// Apply and revert again and again on a loaded target, and see that nothing is lost
     Cycles {
         /// How often
@@ -128,6 +143,8 @@ fn main() -> ExitCode {
         What::Packages { directory, names } => packages::measure(suture, directory, names),
         What::Updates { directory, names } => updates::measure(suture, directory, names),
         What::GoFixes { directory, names } => go_fixes::measure(suture, directory, names),
+        What::JvmFixes { directory, names } => jvm::fixes(suture, directory, names),
+        What::Jvm { directory } => jvm::costs(suture, directory),
         What::Cycles { count, mode } => cycles::measure(suture, *count, mode.as_deref()),
     };
     match measured {

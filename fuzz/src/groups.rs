@@ -3,7 +3,8 @@
 use serde_json::Value;
 use suture_agent::GroupMetrics;
 use suture_signals::groups::{
-    MEMBERS_MAX, cometbft, corosync, etcd, metrics, nats, redis_cluster, redis_sentinel,
+    JavaSettings, MEMBERS_MAX, cometbft, corosync, etcd, kraft, metrics, nats, redis_cluster, redis_sentinel,
+    zookeeper,
 };
 use suture_signals::resp::Reply;
 
@@ -15,6 +16,9 @@ pub fn texts(mut bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes).into_owned();
     let mut parts = text.split("\n%\n");
     let [first, second, third] = [(); 3].map(|()| parts.next().unwrap_or_default());
+    let settings = JavaSettings::parse(first.as_bytes());
+    let quorum =
+        kraft::description(bytes.rsplit(|byte| *byte == b'%').next().unwrap_or_default()).ok().flatten();
     let json = |text| serde_json::from_str::<Value>(text).ok();
     let [id, master, sentinels, replicas, info] =
         [(); 5].map(|()| Reply::read(&mut bytes).unwrap_or(Reply::List(Vec::new())));
@@ -28,6 +32,8 @@ pub fn texts(mut bytes: &[u8]) {
     let groups = [
         cometbft::membership(&chain, std::time::Duration::MAX, jiff::Timestamp::MAX),
         nats::membership(&nats::Pages { server: one, jetstream: two, routes: three, is_healthy: true }),
+        kraft::membership(&settings, quorum.as_ref()),
+        zookeeper::membership(&settings, 1, second),
         corosync::membership(first, second),
         etcd::Metrics::read(second)
             .and_then(|before| etcd::membership(json(first).as_ref(), &before, &etcd::Metrics::read(third)?)),

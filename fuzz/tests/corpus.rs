@@ -136,6 +136,11 @@ fn group_texts() {
 }
 
 #[test]
+fn jvm_texts() {
+    check("jvm_texts", suture_jvm::read_untrusted);
+}
+
+#[test]
 fn signal_texts() {
     check("signal_texts", suture_fuzz::gates::signal_texts);
 }

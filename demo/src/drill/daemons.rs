@@ -5,9 +5,12 @@ mod cometbft;
 mod corosync;
 mod etcd;
 mod geth;
+mod jvm;
+mod kafka;
 mod litecoind;
 mod redis;
 mod rnacos;
+mod zookeeper;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -35,12 +38,16 @@ pub(crate) enum Kind {
     Etcd,
     /// Three nodes of a private network
     Geth,
+    /// Three controllers of `KRaft`
+    Kafka,
     /// Three nodes of a private network
     Litecoind,
     /// A cluster of three masters and three replicas
     Redis,
     /// A Raft group of three members
     Rnacos,
+    /// An ensemble of three members
+    Zookeeper,
 }
 
 /// A running group. Its members are the processes that [`fleet::process_name`] names.
@@ -52,6 +59,8 @@ trait Group: Store + Sized {
     const MEMBERS: usize;
     /// Each with the name of its build.
     const PATCHES: &[(&str, Patch<'static>)];
+    /// Further options of `suture diff`, each after a space.
+    const CHOICES: &str = "";
     /// The files with the code that makes or takes the messages between members.
     const PROTOCOL: &str;
     /// For a group without a preset, which the plans declare: the time after which a silent member counts as lost.
@@ -65,7 +74,7 @@ trait Group: Store + Sized {
     fn start(site: &Site, network: &Network<'_>) -> Result<Self, Failure>;
 
     /// The keys of a member's `[[group]]`.
-    fn preset(&self, _member: usize) -> Option<String> {
+    fn preset(&self, _: &Site, _member: usize) -> Option<String> {
         None
     }
 
@@ -125,6 +134,8 @@ pub(crate) fn run(
         Kind::Corosync => run_on::<corosync::Ring>(suture, builds, &out.join("corosync"), chosen),
         Kind::Etcd => run_on::<etcd::Cluster>(suture, builds, &out.join("etcd"), chosen),
         Kind::Geth => run_on::<geth::Nodes>(suture, builds, &out.join("geth"), chosen),
+        Kind::Kafka => run_on::<kafka::Controllers>(suture, builds, &out.join("kafka"), chosen),
+        Kind::Zookeeper => run_on::<zookeeper::Ensemble>(suture, builds, &out.join("zookeeper"), chosen),
         Kind::Litecoind => run_on::<litecoind::Nodes>(suture, builds, &out.join("litecoind"), chosen),
         Kind::Redis => run_on::<redis::Cluster>(suture, builds, &out.join("redis-cluster"), chosen),
         Kind::Rnacos => run_on::<rnacos::Cluster>(suture, builds, &out.join("rnacos"), chosen),
@@ -145,7 +156,7 @@ fn run_on<G: Group>(suture: &Path, builds: &Path, out: &Path, chosen: &[String])
     fleet::start(site, network, |member| {
         let check = group.check(site, member).map(|check| format!("[[patch.check]]\n{check}\n"));
         let preset =
-            group.preset(member).map(|preset| format!("[[group]]\nname = '{}'\n{preset}", G::PROGRAM));
+            group.preset(site, member).map(|preset| format!("[[group]]\nname = '{}'\n{preset}", G::PROGRAM));
         check.into_iter().chain(preset).collect()
     })?;
     say("start", &format!("{} members of {}, with an agent each", G::MEMBERS, G::PROGRAM));
@@ -182,7 +193,8 @@ fn run_on<G: Group>(suture: &Path, builds: &Path, out: &Path, chosen: &[String])
     for name in scenarios.names(chosen)? {
         if name == beside_restart::NAME {
             let group = stage.group.clone();
-            let group = group.restartable().ok_or("only etcd and CometBFT are compared with a restart")?;
+            let group =
+                group.restartable().ok_or("only etcd, CometBFT and ZooKeeper are compared with a restart")?;
             beside_restart::compare(site, network, group, &old, || scenarios.run("good-patch", &mut stage))?;
         } else {
             scenarios.run(&name, &mut stage)?;
@@ -209,7 +221,7 @@ fn release<G: Group>(site: &Site, old: &Path) -> Result<toml::Table, Failure> {
     {
         let (role, new) = (patch.role, old.with_extension(build));
         site.run_with(
-            &format!("diff -o {role}.delta"),
+            &format!("diff -o {role}.delta{}", G::CHOICES),
             &["--old", &old.to_string_lossy(), "--new", &new.to_string_lossy()],
         )?;
         patch.bundle(site)?;

@@ -92,6 +92,8 @@ pub(crate) struct Observed {
     pub(crate) memory: u64,
     /// The longest stop of a process by an apply or revert of the bundle, in microseconds.
     pub(crate) pause_us: Option<u64>,
+    /// For a JVM, how long the load was slower after the patch than later.
+    pub(crate) warm_up: Option<Duration>,
     pub(crate) saved: Option<Saved>,
 }
 

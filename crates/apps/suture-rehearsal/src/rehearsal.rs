@@ -15,6 +15,8 @@ pub struct Outcome {
     pub checks: Vec<Check>,
     /// The longest stop of a process by an apply or revert, in microseconds. Absent if none succeeded.
     pub pause_us: Option<u64>,
+    /// For a JVM, how long the load was slower after the patch than later.
+    pub warm_up: Option<std::time::Duration>,
 }
 
 /// Rehearses a bundle, and tells `progress` of each copy that it starts.
@@ -50,7 +52,12 @@ pub fn rehearse(setup: &Setup<'_>, progress: Note<'_>) -> Result<Outcome, Failur
         }
         checks.extend(compared);
     }
-    let mut outcome = Outcome { deltas, checks, pause_us: protected.pause_us.max(patched.pause_us) };
+    let mut outcome = Outcome {
+        deltas,
+        checks,
+        pause_us: protected.pause_us.max(patched.pause_us),
+        warm_up: patched.warm_up,
+    };
     if setup.settings.has_snapshot() && outcome.checks.iter().all(|check| check.passed) {
         snapshots(setup, progress, &mut outcome)?;
     }

@@ -90,14 +90,19 @@ pub(crate) fn decide(
     let present = present
         .map(|signed| format!("{} by {} ({})", signed.statement.kind(), signed.principal, signed.team));
     let missing = if outcome.decision.allowed { Vec::new() } else { permission::reasons(&outcome, "") };
-    let pauses = outcome.verified.accepted.iter().filter_map(|signed| match &signed.statement.predicate {
-        Predicate::Rehearsed(result) => result.pause(),
-        _ => None,
-    });
+    let longest = |time: fn(&suture_trust::TestResult) -> Option<Duration>| {
+        let times = outcome.verified.accepted.iter().filter_map(|signed| match &signed.statement.predicate {
+            Predicate::Rehearsed(result) => time(result),
+            _ => None,
+        });
+        times.max()
+    };
+    let warms_up = patch.payloads.iter().any(|(_, facts)| facts.warms_up());
     Ok(Assessment {
         approvals: Approvals { present: present.collect(), missing },
         class: outcome.decision.class,
-        pause: pauses.max(),
+        pause: longest(suture_trust::TestResult::pause),
+        warm_up: warms_up.then(|| longest(suture_trust::TestResult::warm_up).unwrap_or_default()),
         mixing: mixing(patch),
         fix: patch.fix(),
     })

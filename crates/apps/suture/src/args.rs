@@ -238,6 +238,13 @@ pub(crate) struct ComparisonArgs {
     /// Can be repeated.
     #[arg(long = "class", value_name = "NAME")]
     pub(crate) classes: Vec<String>,
+
+    /// Say what a new field of a class begins with in live objects
+    ///
+    /// VALUE is null, true, false, a number, a "text", a static field, or a method of the new jar that
+    /// computes it from the object. Can be repeated.
+    #[arg(long = "value", value_name = "CLASS.FIELD=VALUE", value_parser = choices::field_value)]
+    pub(crate) values: Vec<(String, String)>,
 }
 
 /// Show what a delta or a bundle contains
@@ -302,11 +309,15 @@ pub(crate) struct PsArgs {
 pub(crate) struct DoctorArgs {
     /// An executable, a shared library, or the id of a process
     #[arg(value_name = "FILE|PID", value_hint = ValueHint::FilePath, conflicts_with = "ProcessArgs")]
-    #[arg(required_unless_present_any = ["pid", "name", "unit"])]
+    #[arg(required_unless_present_any = ["pid", "name", "unit", "jvm_agent"])]
     pub(crate) target: Option<PathBuf>,
 
     #[command(flatten)]
     pub(crate) processes: ProcessArgs,
+
+    /// Only write the library for a JVM that takes no attachment; start that with -agentpath:FILE
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = ["target", "ProcessArgs"])]
+    pub(crate) jvm_agent: Option<PathBuf>,
 }
 
 /// Apply a patch to running processes

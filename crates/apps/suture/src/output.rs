@@ -82,7 +82,7 @@ impl Kind {
             Self::Bundle => suture_bundle::begins_like_a_bundle(content),
             Self::Fix => content.starts_with(b"--- a/") || content.starts_with(b"--- /dev/null"),
             Self::Update => suture_bundle::update::Update::is_one(content),
-            Self::Build => is_linked(content),
+            Self::Build => is_linked(content) || suture_classes::jar::is_one(content),
             Self::LogExport => content.starts_with(EXPORT_HEADER.as_bytes()),
             // Three lines, an empty one, and signatures (C2SP tlog-checkpoint, signed-note).
             Self::Checkpoint => text().split("\n\n").nth(1).is_some_and(|rest| rest.starts_with("\u{2014} ")),

@@ -111,6 +111,11 @@ pub struct HookFact {
 }
 
 impl Facts {
+    /// Whether a process may be slower for a while after the patch, because it compiles its code again.
+    pub fn warms_up(&self) -> bool {
+        self.kind == BuildKind::Jar
+    }
+
     /// Summarizes `delta`, whose file has this id and length.
     pub fn of(delta: &Delta, id: &DeltaId, file_len: usize) -> Self {
         let meta = &delta.meta;

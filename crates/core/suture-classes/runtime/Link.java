@@ -14,7 +14,10 @@ import java.lang.ref.WeakReference;
 import java.lang.reflect.Constructor;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.util.HashMap;
+import java.util.Locale;
 import java.util.Map;
+import java.util.ResourceBundle;
 
 /**
  * Links what a loaded class has no room or no rights for. A delta has a copy in each package that needs one.
@@ -28,8 +31,11 @@ final class Link extends ClassValue<MethodHandle> {
     private final MethodType type;
     /** The companions' versions of an added method, each with its class as the first parameter. */
     private final MethodHandle[] added;
+    /** Whether the JVM has chosen among the loaded methods already. */
+    private final boolean isAmongAdded;
 
-    private Link(String name, MethodType type, MethodHandle[] added) {
+    private Link(String name, MethodType type, MethodHandle[] added, boolean isAmongAdded) {
+        this.isAmongAdded = isAmongAdded;
         this.name = name;
         this.type = type;
         this.added = added;
@@ -44,12 +50,14 @@ final class Link extends ClassValue<MethodHandle> {
             case "access":
                 return access(inside(load(how[1])), load(how[2]), (Integer) how[3], name, type);
             case "dispatch":
+            case "override":
                 MethodHandle[] added = new MethodHandle[how.length - 2];
                 for (int i = 0; i < added.length; i++) {
                     Class<?> host = load(how[i + 2]);
                     added[i] = inside(host).findStatic(load(host.getName().concat((String) how[1])), name, type.changeParameterType(0, host));
                 }
-                MethodHandle pick = own("pick", MethodHandle.class, Link.class, Object.class).bindTo(new Link(name, type, added));
+                Link choice = new Link(name, type, added, how[0].equals("override"));
+                MethodHandle pick = own("pick", MethodHandle.class, Link.class, Object.class).bindTo(choice);
                 return MethodHandles.foldArguments(MethodHandles.exactInvoker(type), pick);
             case "is":
             case "cast":
@@ -60,10 +68,19 @@ final class Link extends ClassValue<MethodHandle> {
                 Class<?> result = how[0].equals("is") ? boolean.class : Object.class;
                 return own((String) how[0], result, Class[].class, Object.class).bindTo(classes);
             case "get":
-                MethodHandle get = own("get", Object.class, Map.class, Object.class, Object.class);
-                return MethodHandles.insertArguments(get, 0, table(how, Map.class), how.length > 3 ? how[3] : null);
+                MethodHandle initial = OWN.findStatic(load(how[1]), name.concat("$initial"), methodType(type.returnType(), load(how[3])));
+                MethodHandle get = own("get", Object.class, Map.class, MethodHandle.class, Object.class);
+                return MethodHandles.insertArguments(get, 0, table(how, Map.class), initial.asType(methodType(Object.class, Object.class)));
             case "put":
-                return own("put", void.class, Map.class, Object.class, Object.class).bindTo(table(how, Map.class));
+            case "start":
+                return own((String) how[0], void.class, Map.class, Object.class, Object.class).bindTo(table(how, Map.class));
+            case "message":
+                String[] parts = ((String) how[1]).split("\1", -1);
+                Map<String, String> messages = new HashMap<>();
+                for (int i = 0; i + 2 < parts.length; i += 3) {
+                    messages.put(parts[i] + " " + parts[i + 1], parts[i + 2]);
+                }
+                return own("message", String.class, Map.class, ResourceBundle.class, String.class).bindTo(messages);
             case "give":
                 MethodHandle give = own("give", void.class, ThreadLocal.class, Object[].class);
                 return give.bindTo(table(how, ThreadLocal.class)).asCollector(Object[].class, type.parameterCount());
@@ -123,7 +140,7 @@ final class Link extends ClassValue<MethodHandle> {
                 return handle;
             }
         }
-        for (Method method : own.getDeclaredMethods()) {
+        for (Method method : isAmongAdded ? new Method[0] : own.getDeclaredMethods()) {
             boolean overrides = (method.getModifiers() & (Modifier.STATIC | Modifier.PRIVATE | Modifier.ABSTRACT)) == 0
                 && method.getName().equals(name)
                 && methodType(method.getReturnType(), Object.class, method.getParameterTypes()).equals(type);
@@ -179,16 +196,34 @@ final class Link extends ClassValue<MethodHandle> {
     }
 
     /** In a table, the table itself stands for null. */
-    static Object get(Map<Key, Object> table, Object initial, Object object) {
-        Object value = table.getOrDefault(new Key(object, null), initial);
+    static Object get(Map<Key, Object> table, MethodHandle initial, Object object) throws Throwable {
+        Object value = table.get(new Key(object, null));
+        if (value == null) {
+            start(table, object, (Object) initial.invokeExact(object));
+            value = table.get(new Key(object, null));
+        }
         return value == table ? null : value;
     }
 
     static void put(Map<Key, Object> table, Object object, Object value) {
+        table.put(key(table, object), value == null ? table : value);
+    }
+
+    static void start(Map<Key, Object> table, Object object, Object value) {
+        table.putIfAbsent(key(table, object), value == null ? table : value);
+    }
+
+    private static Key key(Map<Key, Object> table, Object object) {
         for (Reference<?> key = DEAD.poll(); key != null; key = DEAD.poll()) {
             ((Key) key).table.remove(key);
         }
-        table.put(new Key(object, table), value == null ? table : value);
+        return new Key(object, table);
+    }
+
+    /** A translation that has the key stays. */
+    static String message(Map<String, String> messages, ResourceBundle bundle, String key) {
+        String own = messages.get(bundle.getBaseBundleName() + " " + key);
+        return own != null && (Locale.ROOT.equals(bundle.getLocale()) || !bundle.containsKey(key)) ? own : bundle.getString(key);
     }
 
     static void give(ThreadLocal<Object[]> pending, Object[] arguments) {

@@ -4,23 +4,23 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use sha2::{Digest as _, Sha256};
+use suture_classfile::access::STATIC;
 use suture_classfile::{Class, shown};
-use suture_delta::RefusalCode::{
-    InitialiserChanged, NoDifference, StackMismatch, UnreadableCode, UnrelatedBuilds,
-};
+use suture_delta::RefusalCode::{NoDifference, UnreadableCode, UnrelatedBuilds};
 use suture_delta::Report;
 use suture_delta::model::{BuildKind, BuildRef, Range};
 use suture_delta::report::Verdict;
-use suture_diff::{Comparison, Options};
+use suture_diff::{Comparison, DataAction, Options};
+use suture_text::page::listed;
 
 use crate::findings::{Findings, RESTART};
-use crate::jar::{Jar, JarError};
+use crate::jar::{Jar, JarError, is_class};
+use crate::lower::Plan;
+use crate::renaming::Renaming;
 use crate::versions::{Classes, Library, Versions};
-use crate::{emit, lower, numbered, report, selection, shapes};
-
-/// The files in `META-INF` that describe a jar, by the beginning of their names, and those that sign it, by the end.
-const ABOUT_JAR: [&str; 6] = ["MANIFEST.MF", "INDEX.LIST", "maven/", "LICENSE", "NOTICE", "DEPENDENCIES"];
-const SIGNATURES: [&str; 4] = [".SF", ".RSA", ".DSA", ".EC"];
+use crate::{
+    emit, fields, forwarding, lower, names, numbered, report, resources, selection, shapes, stacking,
+};
 
 /// What is compared.
 #[derive(Clone, Copy)]
@@ -51,15 +51,6 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         );
         return Ok(refused(Report::default(), findings));
     }
-    if !options.below.is_empty() {
-        findings.refuse(
-            StackMismatch,
-            None,
-            "",
-            "a patch of a jar can't be based on another",
-            "leave out --base, and apply the delta with --replace",
-        );
-    }
     for name in options.only.iter().filter(|name| !new.keys().any(|class| selection::is_named(class, name))) {
         findings.refuse(
             UnrelatedBuilds,
@@ -70,8 +61,15 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         );
     }
     if !options.only.is_empty() {
-        let needed;
-        (new, needed) = selection::select(&old, &new, &options.only);
+        let (mixed, needed) = selection::select(&old, &new, &options.only);
+        let left = selection::neighbours(&old, &new, &mixed);
+        findings.notes.extend((!left.is_empty()).then(|| {
+            format!(
+                "these call the changed code or are called by it, have changed too, and are left out: {}",
+                listed(&left, 12)
+            )
+        }));
+        new = mixed;
         findings.notes.extend(
             needed.iter().map(|name| format!("{name} comes along, because the chosen classes need it")),
         );
@@ -83,18 +81,29 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         image: Range { start: 0, end: 0 },
         build_id_address: 0,
     });
-    resources(&old_jar, &new_jar, options.only.is_empty(), &mut findings);
     // Companions of different patches must not share a name.
     let identity = format!(
-        "{} {} {:?} {:?}",
-        builds[0].build_id, builds[1].build_id, options.only, options.ignored_symbols
+        "{} {} {:?}",
+        builds[0].build_id,
+        builds[1].build_id,
+        (BTreeSet::from_iter(&options.only), &options.ignored_symbols, &options.data, &options.values)
     );
     let suffix = format!("$$s{}", hex::encode(&Sha256::digest(identity)[..4]));
     let unwritable = |error: suture_classfile::Error| (1, JarError::Archive(error.to_string()));
-    let new = numbered::renumber(&old, &new, &suffix).map_err(unwritable)?;
+    let new = renaming(&old, &new, &suffix, &mut findings).apply(&new).map_err(unwritable)?;
     let versions = Versions::new(old, new, input.library);
     shapes::check(&versions, &mut findings);
-    let lowered = lower::lower(&versions, &suffix, &mut findings);
+    let plan = Plan {
+        versions: &versions,
+        options,
+        suffix: &suffix,
+        gained: versions.gained(),
+        forwarded: forwarding::forwarded(&versions, &mut findings),
+        starts: fields::starts(&versions, &mut findings),
+        messages: resources::carry([&old_jar, &new_jar], &versions, &mut findings),
+    };
+    let mut lowered = lower::lower(&plan, &mut findings);
+    stacking::cover_bases(&versions, &builds[0], &mut lowered, &mut findings);
     let mut report = report::describe(&versions, &lowered, &mut findings);
     for name in lowered.hosts.keys() {
         let path = format!("/{}.class", shown(name));
@@ -102,13 +111,13 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
             findings.refuse(
                 UnreadableCode,
                 Some(&versions.old[name]),
-                &crate::names::class(name),
+                &names::class(name),
                 "the jar has other versions of it for newer JVMs",
                 RESTART,
             );
         }
     }
-    if lowered.hosts.is_empty() && findings.refusals.is_empty() {
+    if lowered.changed.is_empty() && findings.refusals.is_empty() {
         findings.refuse(
             NoDifference,
             None,
@@ -123,8 +132,38 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     report.verdict = Verdict::Hot;
     report.reasons = vec!["each changed class keeps its members, and gets new bodies".to_owned()];
     report.notes = findings.notes.into_iter().collect();
-    let delta = emit::delta(&versions, lowered, builds, report.clone()).map_err(unwritable)?;
+    let delta = emit::delta(&versions, lowered, builds, report.clone(), options).map_err(unwritable)?;
     Ok(Comparison { report, delta: Some(delta) })
+}
+
+fn renaming<'s>(old: &Classes, new: &Classes, suffix: &'s str, findings: &mut Findings<'_>) -> Renaming<'s> {
+    let mut renaming = Renaming::new(suffix);
+    numbered::renumber(old, new, &mut renaming);
+    renaming.restyled_methods(old, new);
+    for (given, action) in &findings.options.data {
+        let fields = new.values().flat_map(|class| class.fields.iter().map(move |own| (&class.name, own)));
+        let mut meant = fields
+            .filter(|(class, own)| own.access & STATIC != 0 && names::is_member(given, class, &own.name));
+        let (Some((class, field)), None) = (meant.next(), meant.next()) else {
+            let message = "the new jar has no such static field, or several";
+            findings.refuse(
+                UnrelatedBuilds,
+                None,
+                given,
+                message,
+                "give --data a name such as org.example.Gate.LIMITS",
+            );
+            continue;
+        };
+        let what = if *action == DataAction::Overwrite {
+            renaming.static_field(new, [class, &field.name, &field.descriptor]);
+            "begins anew for the code of this jar; reflection, other jars and copies of it keep the old value"
+        } else {
+            "keeps its live value"
+        };
+        findings.notes.insert(format!("{} {what}", names::member(class, &field.name)));
+    }
+    renaming
 }
 
 fn refused(report: Report, findings: Findings<'_>) -> Comparison {
@@ -140,12 +179,6 @@ fn refused(report: Report, findings: Findings<'_>) -> Comparison {
     }
 }
 
-fn is_class(path: &str) -> bool {
-    let is_in_place =
-        !["META-INF/", "BOOT-INF/", "WEB-INF/"].iter().any(|directory| path.starts_with(directory));
-    path.strip_suffix(".class").is_some_and(|name| !name.ends_with("-info")) && is_in_place
-}
-
 fn classes(jar: &Jar<&[u8]>) -> Result<Classes, JarError> {
     let read = |path: &str| {
         let damaged = |why: String| JarError::Entry { name: path.to_owned(), why };
@@ -157,29 +190,4 @@ fn classes(jar: &Jar<&[u8]>) -> Result<Classes, JarError> {
         }
     };
     jar.names().filter(|path| is_class(path)).map(read).collect()
-}
-
-/// The process goes on reading the old jar's other files.
-fn resources(old: &Jar<&[u8]>, new: &Jar<&[u8]>, is_whole: bool, findings: &mut Findings<'_>) {
-    let is_description = |path: &str| {
-        let is_about_jar = path.strip_prefix("META-INF/").is_some_and(|name| {
-            ABOUT_JAR.iter().any(|start| name.starts_with(start))
-                || SIGNATURES.iter().any(|end| name.ends_with(end))
-        });
-        is_about_jar || path.ends_with("-info.class")
-    };
-    let paths: BTreeSet<&str> =
-        old.names().chain(new.names()).filter(|path| !is_class(path) && !is_description(path)).collect();
-    for path in paths.into_iter().filter(|path| old.read(path).ok() != new.read(path).ok()) {
-        if is_whole {
-            findings.refuse_or_leave(
-                InitialiserChanged,
-                None,
-                path,
-                "the file has changed, and the process reads the old jar",
-            );
-        } else {
-            findings.notes.insert(format!("{path} has changed too, and is left as it is"));
-        }
-    }
 }

@@ -6,6 +6,7 @@ use suture_classfile::{Error, shown};
 use suture_delta::jvm::{AddedClass, Classes, HostClass};
 use suture_delta::model::{BuildRef, Hooks, Meta, SCHEMA_JVM, Section, SectionKind, Symbol, SymbolKind};
 use suture_delta::{Delta, Report};
+use suture_diff::Options;
 
 use crate::lower::Lowered;
 use crate::versions::{Versions, lineage};
@@ -15,6 +16,7 @@ pub(crate) fn delta(
     lowered: Lowered,
     [old, new]: [BuildRef; 2],
     report: Report,
+    options: &Options,
 ) -> Result<Delta, Error> {
     let (mut sections, mut symbols) = (Vec::new(), Vec::new());
     let mut store = |side: &str, name: &str, data: Vec<u8>| {
@@ -71,7 +73,7 @@ pub(crate) fn delta(
         tool: format!("suture {}", env!("CARGO_PKG_VERSION")),
         old,
         new,
-        on: Vec::new(),
+        on: options.below.iter().map(|base| base.id.to_string()).collect(),
         sites: Vec::new(),
         overwrites: Vec::new(),
         hooks: Hooks::default(),

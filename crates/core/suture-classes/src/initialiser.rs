@@ -1,18 +1,27 @@
 //! Splits a static initialiser into statements, and finds those that only set up added fields.
 
+use suture_classfile::access::ENUM;
 use suture_classfile::descriptor::{parameter_slots, slots, split};
 use suture_classfile::opcode::{
     GETFIELD, GETSTATIC, INVOKESTATIC, NEW, NEWARRAY, PUTFIELD, PUTSTATIC, RETURN,
 };
-use suture_classfile::{Class, Code, Instruction, Member, Type};
+use suture_classfile::{Class, Code, Instruction, Member, Type, shown};
+use suture_diff::{DataAction, Options};
 
-use crate::names::INITIALISER;
+use crate::names::{self, INITIALISER};
 
 /// The statements that the fix adds. `None` if it changes what the old initialiser has done.
-pub(crate) fn added_statements(old: &Class, new: &Class) -> Option<Code> {
-    let [before, after] = [old, new].map(|class| {
-        class.method(INITIALISER, "()V").and_then(|own| own.code.as_ref()).map(statements).unwrap_or_default()
-    });
+pub(crate) fn added_statements(old: &Class, new: &Class, options: &Options) -> Option<Code> {
+    // Compilers differ in how they list the constants of an enum.
+    let constants = |class: &Class| class.fields.iter().filter(|own| own.access & ENUM != 0).count();
+    let is_kept = |statement: &Code| {
+        set_field(statement).is_some_and(|field| {
+            field.name == "$VALUES" && constants(old) == constants(new)
+                || decision(options, &field.owner, &field.name) == Some(DataAction::Keep)
+        })
+    };
+    let [before, after] =
+        [old, new].map(|class| of(class).into_iter().filter(|own| !is_kept(own)).collect::<Vec<_>>());
     // Such a statement sets a field, or calls a method of its value.
     let is_for_field = |statement: &Code, lacking: &Class| {
         let is_lacking = |field: &Member| {
@@ -28,13 +37,58 @@ pub(crate) fn added_statements(old: &Class, new: &Class) -> Option<Code> {
         is_about && !all.iter().any(writes_others)
     };
     let (added, kept): (Vec<_>, Vec<_>) = after.into_iter().partition(|own| is_for_field(own, old));
-    before.iter().filter(|own| !is_for_field(own, new)).eq(&kept).then(|| {
-        let mut code = Code::default();
-        for statement in added {
-            code.append(statement);
-        }
-        code
-    })
+    before
+        .iter()
+        .filter(|own| !is_for_field(own, new))
+        .eq(&kept)
+        .then(|| {
+            let mut code = Code::default();
+            for statement in added {
+                code.append(statement);
+            }
+            code
+        })
+        .or_else(|| whole(old, new, options))
+}
+
+/// All of it runs again if it sets only fields that are new or begin anew, and the author has asked for one of them.
+fn whole(old: &Class, new: &Class, options: &Options) -> Option<Code> {
+    let mut code = new.method(INITIALISER, "()V")?.code.clone()?;
+    let is_asked_for =
+        old.fields.iter().any(|own| decision(options, &old.name, &own.name) == Some(DataAction::Overwrite));
+    let sets_others = names::uses(&code).iter().any(|(opcode, field)| {
+        *opcode == PUTSTATIC
+            && (field.owner != old.name || old.field(&field.name, &field.descriptor).is_some())
+    });
+    (is_asked_for && !sets_others && code.instructions.pop() == Some(Instruction::Plain(RETURN)))
+        .then_some(code)
+}
+
+/// What the author has said about a static field with `--data`.
+pub(crate) fn decision(options: &Options, class: &str, field: &str) -> Option<DataAction> {
+    options.data.iter().find(|(name, _)| names::is_member(name, class, field)).map(|(_, action)| *action)
+}
+
+/// The old fields that the fix sets in another way, or else the only one that it sets.
+pub(crate) fn changed_fields(old: &Class, new: &Class) -> Vec<String> {
+    let (before, after) = (of(old), of(new));
+    let set = || after.iter().filter_map(|own| Some((own, set_field(own)?)));
+    let changed = set().filter(|(own, field)| {
+        (!before.contains(own) || set().count() == 1) && old.field(&field.name, &field.descriptor).is_some()
+    });
+    changed.map(|(_, field)| shown(&field.name)).collect()
+}
+
+fn set_field(statement: &Code) -> Option<&Member> {
+    if let Instruction::Member(PUTSTATIC, field) = statement.instructions.last()? {
+        Some(field)
+    } else {
+        None
+    }
+}
+
+fn of(class: &Class) -> Vec<Code> {
+    class.method(INITIALISER, "()V").and_then(|own| own.code.as_ref()).map(statements).unwrap_or_default()
 }
 
 fn statements(code: &Code) -> Vec<Code> {
@@ -81,7 +135,7 @@ fn statements(code: &Code) -> Vec<Code> {
 }
 
 /// By how many slots an instruction makes the stack grow.
-fn effect(instruction: &Instruction) -> i32 {
+pub(crate) fn effect(instruction: &Instruction) -> i32 {
     let call =
         |descriptor: &str| i32::from(slots(split(descriptor).1)) - i32::from(parameter_slots(descriptor));
     match instruction {

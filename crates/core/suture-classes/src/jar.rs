@@ -14,6 +14,10 @@ pub const UNPACKED_BYTES_MAX: u64 = 1 << 30;
 const ENTRIES_MAX: usize = 1 << 20;
 const ID_BYTES: usize = 20;
 
+/// The files in `META-INF` that describe a jar, by the beginning of their names, and those that sign it, by the end.
+const ABOUT_JAR: [&str; 6] = ["MANIFEST.MF", "INDEX.LIST", "maven/", "LICENSE", "NOTICE", "DEPENDENCIES"];
+const SIGNATURES: [&str; 4] = [".SF", ".RSA", ".DSA", ".EC"];
+
 /// Why a jar can't be read.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum JarError {
@@ -85,6 +89,12 @@ impl<R: ReaderAt> Jar<R> {
         hex::encode(&digest.finalize()[..ID_BYTES])
     }
 
+    /// The first file in which it differs from another jar. Those that only describe a jar don't count.
+    pub fn difference<'j>(&'j self, other: &'j Self) -> Option<&'j str> {
+        let mut paths = self.names().chain(other.names()).filter(|path| !is_description(path));
+        paths.find(|path| self.read(path).ok() != other.read(path).ok())
+    }
+
     /// The paths of its files, ascending.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.entries.keys().map(String::as_str)
@@ -122,4 +132,20 @@ impl<R: ReaderAt> Jar<R> {
             Err(damaged(&"its checksum is wrong"))
         }
     }
+}
+
+/// Whether a path is that of a class which a loader takes from the jar.
+pub(crate) fn is_class(path: &str) -> bool {
+    let is_in_place =
+        !["META-INF/", "BOOT-INF/", "WEB-INF/"].iter().any(|directory| path.starts_with(directory));
+    path.strip_suffix(".class").is_some_and(|name| !name.ends_with("-info")) && is_in_place
+}
+
+/// Whether a file only describes or signs its jar.
+pub(crate) fn is_description(path: &str) -> bool {
+    let is_about_jar = path.strip_prefix("META-INF/").is_some_and(|name| {
+        ABOUT_JAR.iter().any(|start| name.starts_with(start))
+            || SIGNATURES.iter().any(|end| name.ends_with(end))
+    });
+    is_about_jar || path.ends_with("-info.class")
 }

@@ -1,9 +1,9 @@
 //! Compares two jars, and rewrites the changed classes so that a running JVM takes them.
 //!
 //! ```text
-//!  jar ─► selection ─► numbered ─► shapes ─► lower ─► emit ─► delta
-//!         the chosen   lambdas by   what can't  old shape,  └► report
-//!         classes      content      go live     companions
+//!  jar ─► selection ─► renaming ─► shapes, fields, ───────► lower ──────► emit ─► delta
+//!         the chosen   lambdas by  forwarding, resources    old shape,  └► report
+//!         classes      content     what goes live, and how  companions
 //! ```
 //!
 //! A JVM lets a loaded class get new bodies, and nothing else. So the *host* keeps its members, and what the fix adds goes
@@ -13,16 +13,22 @@
 #![forbid(unsafe_code)]
 
 mod compare;
+pub mod copies;
 mod emit;
+mod fields;
 mod findings;
+mod forwarding;
 mod initialiser;
 pub mod jar;
 mod lower;
 mod names;
 mod numbered;
+mod renaming;
 mod report;
+mod resources;
 mod selection;
 mod shapes;
+mod stacking;
 mod versions;
 
 pub use compare::{Input, compare};

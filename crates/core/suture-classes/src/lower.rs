@@ -3,20 +3,22 @@
 mod bridges;
 mod companion;
 mod constructors;
+mod plan;
 mod references;
 
 use std::collections::BTreeMap;
 
 use suture_classfile::access::{PRIVATE, STATIC};
-use suture_classfile::opcode::INVOKESPECIAL;
+use suture_classfile::opcode::{INVOKESPECIAL, INVOKESTATIC};
 use suture_classfile::{Class, ClassFile, Code, Error, Instruction, Method};
 use suture_delta::RefusalCode;
 
 use self::bridges::Bridges;
-use self::references::{Plan, Site};
+pub(crate) use self::plan::Plan;
+use self::references::Site;
 use crate::findings::{Findings, RESTART};
 use crate::names::{self, CONSTRUCTOR, INITIALISER};
-use crate::versions::{Found, Versions};
+use crate::versions::Found;
 
 /// The classes that the process gets, by their names.
 #[derive(Default)]
@@ -27,11 +29,11 @@ pub(crate) struct Lowered {
     pub(crate) changed: Vec<(String, usize, &'static str)>,
 }
 
-pub(crate) fn lower(versions: &Versions<'_>, suffix: &str, findings: &mut Findings<'_>) -> Lowered {
-    let (plan, mut lowered) = (Plan { versions, suffix, gained: versions.gained() }, Lowered::default());
+pub(crate) fn lower(plan: &Plan<'_>, findings: &mut Findings<'_>) -> Lowered {
+    let (versions, suffix, mut lowered) = (plan.versions, plan.suffix, Lowered::default());
     for class in versions.new.values() {
         let mut bridges = Bridges::new(&class.name, suffix);
-        let mut site = Site { plan: &plan, class, is_moved: false, bridges: &mut bridges };
+        let mut site = Site { plan, class, is_moved: false, bridges: &mut bridges };
         let done = match versions.old.get(&class.name) {
             Some(old) => host(old, &mut site, &mut lowered, findings),
             None => newcomer(&mut site).and_then(|file| lowered.add(file)),
@@ -97,6 +99,17 @@ fn host(
         let Some(before) = &method.code else { continue };
         let after = new.method(&method.name, &method.descriptor).and_then(|own| own.code.clone());
         let (source, why) = match after {
+            Some(_) if let Some(overriders) = site.plan.overriders(&old.name, method) => {
+                let file: &mut ClassFile = file.get_or_insert_with(|| old.file.clone());
+                file.methods[index].set_code(&mut file.pool, &forwarding(site, method, overriders))?;
+                let why = if overriders.is_empty() {
+                    "it has become synchronized"
+                } else {
+                    "it passes calls on to a new override"
+                };
+                lowered.changed.push((old.name.clone(), index, why));
+                continue;
+            }
             Some(code) if code == *before => (Some(code), "what it refers to"),
             Some(code) => (Some(code), "code"),
             None => (inherited(site, method, findings), "it is removed, and calls the inherited one"),
@@ -121,6 +134,24 @@ fn host(
         lowered.hosts.insert(old.name.clone(), file.write()?);
     }
     companion::of(old, site)?.into_iter().try_for_each(|file| lowered.add(file))
+}
+
+/// The code of a method whose body has moved to the companion.
+fn forwarding(site: &mut Site<'_>, method: &Method, overriders: &[String]) -> Code {
+    let (class, Method { name, descriptor, .. }) = (&site.class.name, method);
+    let flat = if method.access & STATIC == 0 {
+        bridges::with_receiver(class, descriptor)
+    } else {
+        descriptor.clone()
+    };
+    let call = if overriders.is_empty() {
+        Instruction::Member(INVOKESTATIC, names::of_class(&site.plan.companion(class), name, &flat))
+    } else {
+        let classes = overriders.iter().chain([class]).map(String::as_str);
+        let texts: Vec<_> = [site.plan.suffix].into_iter().chain(classes).collect();
+        site.bridges.call((name, &bridges::with_receiver(names::OBJECT, descriptor)), "override", &texts, &[])
+    };
+    bridges::passing_on(&flat, call)
 }
 
 /// A removed method stays for old frames. If it was an override, it calls what it hid.

@@ -129,3 +129,16 @@ pub(crate) fn of_class(owner: &str, name: &str, descriptor: &str) -> Member {
         is_of_interface: false,
     }
 }
+
+/// Whether the author means a member, with or without the package of its class.
+pub(crate) fn is_member(given: &str, owner: &str, name: &str) -> bool {
+    member(owner, name).strip_suffix(given).is_some_and(|rest| rest.is_empty() || rest.ends_with(['.', '$']))
+}
+
+/// The texts that a method loads.
+pub(crate) fn texts(method: &Method) -> impl Iterator<Item = String> {
+    method.code.iter().flat_map(|code| &code.instructions).filter_map(|own| match own {
+        Instruction::Load(Value::Text(text)) => Some(shown(text)),
+        _ => None,
+    })
+}

@@ -4,13 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::rc::Rc;
 
 use sha2::{Digest as _, Sha256};
 use suture_classfile::access::SYNTHETIC;
-use suture_classfile::{Class, Error, Instruction, Member, Method};
+use suture_classfile::{Class, Member, Method};
 
 use crate::names::{self, outermost};
+use crate::renaming::Renaming;
 use crate::versions::Classes;
 
 /// How far the content of one thing includes that of the things that it uses.
@@ -32,68 +32,20 @@ pub(crate) fn is_numbered(method: &Method) -> bool {
     method.access & SYNTHETIC != 0 && ends_in_number && method.name.contains('$')
 }
 
-/// The new classes with the old numbers. `suffix` makes the other names unique.
-pub(crate) fn renumber(old: &Classes, new: &Classes, suffix: &str) -> Result<Classes, Error> {
+/// Gives the new things the old numbers, and the others a name with the suffix.
+pub(crate) fn renumber(old: &Classes, new: &Classes, renaming: &mut Renaming<'_>) {
     let pairs = pairs(old, new);
-    let fresh = |name: &str| format!("{name}{suffix}");
-    let mut classes = BTreeMap::new();
-    let mut methods = BTreeMap::new();
-    for thing in things(new)
-        .into_iter()
-        .filter(|thing| old.contains_key(outermost(&thing.0)) || pairs.contains_key(thing))
-    {
+    for thing in things(new) {
         let partner = pairs.get(&thing);
         match thing {
-            Thing(class, None) => drop(
-                classes.insert(class.clone(), partner.map_or_else(|| fresh(&class), |own| own.0.clone())),
-            ),
+            _ if partner.is_none() && !old.contains_key(outermost(&thing.0)) => {}
+            Thing(class, None) => renaming.class(&class, partner.map(|own| own.0.as_str())),
             Thing(class, Some((name, descriptor))) => {
-                let to = partner.and_then(|own| own.1.clone()).map_or_else(|| fresh(&name), |(name, _)| name);
-                methods.insert((class, name, descriptor), to);
+                let to = partner.and_then(|own| own.1.as_ref()).map(|(name, _)| name.as_str());
+                renaming.member([&class, &name, &descriptor], to);
             }
         }
     }
-    classes.retain(|from, to| from != to);
-    methods.retain(|(_, from, _), to| from != to);
-    let owners: BTreeSet<&str> = classes
-        .keys()
-        .chain(methods.keys().map(|(class, ..)| class))
-        .map(|name| names::package(name))
-        .collect();
-    let rename = |class: &Rc<Class>| {
-        if !owners.contains(names::package(&class.name)) {
-            return Ok((class.name.clone(), class.clone()));
-        }
-        let mut file = class.file.clone();
-        let to = |owner: &str, name: &str, descriptor: &str| {
-            methods.get(&(owner.to_owned(), name.to_owned(), descriptor.to_owned()))
-        };
-        for (entry, method) in file.methods.iter_mut().zip(&class.methods) {
-            if let Some(name) = to(&class.name, &method.name, &method.descriptor) {
-                entry.name = file.pool.add_text(name);
-            }
-            let Some(mut code) = method.code.clone() else { continue };
-            for instruction in &mut code.instructions {
-                let used: Vec<&mut Member> = match instruction {
-                    Instruction::Member(_, member) => vec![member],
-                    other => names::handles(other).into_iter().map(|(_, member)| member).collect(),
-                };
-                for member in used {
-                    if let Some(name) = to(&member.owner, &member.name, &member.descriptor) {
-                        member.name.clone_from(name);
-                    }
-                }
-            }
-            if method.code.as_ref() != Some(&code) {
-                entry.set_code(&mut file.pool, &code)?;
-            }
-        }
-        file.pool.change_texts(|text| {
-            text.contains('$').then(|| names::renamed(text, &|name| classes.get(name).cloned()))?
-        });
-        Class::read(&file.write()?).map(|class| (class.name.clone(), Rc::new(class)))
-    };
-    new.values().map(rename).collect()
 }
 
 fn things(side: &Classes) -> Vec<Thing> {

@@ -81,7 +81,7 @@ pub(crate) fn describe(versions: &Versions<'_>, lowered: &Lowered, findings: &mu
             .flat_map(|fixed| &fixed.fields)
             .filter(|own| class.field(&own.name, &own.descriptor).is_none());
         report.data.extend(fields.map(|field| DataChange {
-            name: names::member(&class.name, &field.name),
+            name: names::member(&class.name, field.name.split("$$s").next().unwrap_or_default()),
             symbol: shown(&format!("{}.{}:{}", class.name, field.name, field.descriptor)),
             change: "new".to_owned(),
             writable: field.constant.is_none(),

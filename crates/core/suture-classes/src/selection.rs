@@ -1,9 +1,10 @@
 //! Takes only some classes from a release, with all that they need.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
-use suture_classfile::Class;
 use suture_classfile::access::{PRIVATE, STATIC};
+use suture_classfile::{Class, Member, Method};
 
 use crate::names::{self, CONSTRUCTOR, outermost};
 use crate::versions::{Classes, lineage};
@@ -44,6 +45,40 @@ pub(crate) fn select(old: &Classes, new: &Classes, only: &[String]) -> (Classes,
     }
 }
 
+/// The methods of a class that the old jar has with other code.
+fn changed<'c>(class: &'c Class, old: &'c Classes) -> impl Iterator<Item = &'c Method> {
+    let before = old.get(&class.name);
+    class.methods.iter().filter(move |own| {
+        before
+            .and_then(|class| class.method(&own.name, &own.descriptor))
+            .is_some_and(|before| before.code != own.code)
+    })
+}
+
+/// The classes that are left out, although a changed method of theirs calls one that is taken, or is called by one.
+pub(crate) fn neighbours(old: &Classes, new: &Classes, mixed: &Classes) -> Vec<String> {
+    let all = new.values().flat_map(|class| changed(class, old).map(move |own| (class, own)));
+    let is_taken = |class: &Rc<Class>| mixed.get(&class.name).is_some_and(|own| Rc::ptr_eq(own, class));
+    let all: BTreeMap<_, _> = all
+        .map(|(class, own)| ((class.name.clone(), &own.name, &own.descriptor), (is_taken(class), own)))
+        .collect();
+    let mut found = BTreeSet::new();
+    for ((caller, ..), (is_taken, method)) in &all {
+        for (_, used) in method.code.iter().flat_map(names::uses) {
+            let Some((callee, _)) = declarer(new, &used.owner, &used.name, &used.descriptor) else {
+                continue;
+            };
+            if all
+                .get(&(callee.clone(), &used.name, &used.descriptor))
+                .is_some_and(|(other, _)| other != is_taken)
+            {
+                found.insert(names::class(outermost(if *is_taken { &callee } else { caller })));
+            }
+        }
+    }
+    found.into_iter().collect()
+}
+
 /// The class of `side` that declares a member, and the member's flags.
 fn declarer(side: &Classes, owner: &str, name: &str, descriptor: &str) -> Option<(String, u16)> {
     let mut lineage = lineage(owner, &|name| side.get(name).cloned())
@@ -72,6 +107,21 @@ fn needs(class: &Class, old: &Classes, new: &Classes) -> Vec<String> {
                 .into_iter()
                 .flat_map(|(own, _)| [own, used.owner.clone()]),
         );
+    }
+    // A superclass may have moved a step between its own code and the method that it calls here.
+    for (name, above) in lineage(&class.name, &|name| new.get(name).cloned()).into_iter().skip(1) {
+        let is_changed_here = |used: &Member| {
+            changed(class, old).any(|own| own.name == used.name && own.descriptor == used.descriptor)
+        };
+        let calls = |own: &Method| {
+            own.code
+                .iter()
+                .flat_map(names::uses)
+                .any(|(_, used)| used.owner == name && used.name != CONSTRUCTOR && is_changed_here(used))
+        };
+        if above.is_some_and(|above| changed(&above, old).any(calls)) {
+            needed.push(name);
+        }
     }
     // The pool names each class that its code or its members do.
     let mentioned = std::cell::RefCell::new(Vec::new());

@@ -6,11 +6,11 @@ use suture_classfile::access::{
     ABSTRACT, ENUM, FINAL, INTERFACE, NATIVE, PRIVATE, PUBLIC, STATIC, SYNCHRONIZED, SYNTHETIC, TRANSIENT,
     VOLATILE,
 };
-use suture_classfile::opcode::{ACONST_NULL, ALOAD, BIPUSH, PUTFIELD, SIPUSH};
 use suture_classfile::{Class, Field, Instruction, Method, Value};
 use suture_delta::RefusalCode::{InitChanged, TypeLayoutChanged, UnresolvedReference, VtableChanged};
 
 use crate::findings::{Findings, RESTART};
+use crate::initialiser;
 use crate::names::{self, CONSTRUCTOR, INITIALISER};
 use crate::versions::{Found, Versions};
 
@@ -19,11 +19,13 @@ const BY_REFLECTION: [&str; 5] =
     ["readObject", "writeObject", "readObjectNoData", "readResolve", "writeReplace"];
 
 pub(crate) fn check(versions: &Versions<'_>, findings: &mut Findings<'_>) {
-    for (old, new) in versions.old.values().filter_map(|old| Some((old, versions.new.get(&old.name)?))) {
+    for (old, new) in versions.pairs() {
         let name = names::class(&old.name);
         if (old.file.access ^ new.file.access) & INTERFACE != 0
             || !old.file.access & new.file.access & PUBLIC != 0
-            || old.file.access & !new.file.access & (FINAL | ABSTRACT) != 0
+            || old.file.access & !new.file.access & ABSTRACT != 0
+            || old.file.access & FINAL != 0
+                && versions.new.values().any(|own| own.parent.as_ref() == Some(&old.name))
         {
             findings.refuse(TypeLayoutChanged, Some(new), &name, "its modifiers have changed", RESTART);
         }
@@ -34,10 +36,22 @@ pub(crate) fn check(versions: &Versions<'_>, findings: &mut Findings<'_>) {
             .filter(|own| own.name != INITIALISER)
             .for_each(|own| method(versions, old, new, own, findings));
         if old.method(INITIALISER, "()V") != new.method(INITIALISER, "()V")
-            && crate::initialiser::added_statements(old, new).is_none()
+            && initialiser::added_statements(old, new, findings.options).is_none()
         {
-            let message = "it does something else than before, and it has run already";
-            findings.refuse_or_leave(InitChanged, Some(new), &names::member(&old.name, INITIALISER), message);
+            let (symbol, message) = (
+                names::member(&old.name, INITIALISER),
+                "it does something else than before, and it has run already",
+            );
+            let fields = initialiser::changed_fields(old, new);
+            if fields.is_empty() || findings.options.ignored_symbols.contains(&symbol) {
+                findings.refuse_or_leave(InitChanged, Some(new), &symbol, message);
+            } else {
+                let help = format!(
+                    "say --data '{name}.FIELD=keep' or '=overwrite' for {}; or else {RESTART}",
+                    fields.join(", ")
+                );
+                findings.refuse(InitChanged, Some(new), &symbol, message, &help);
+            }
         }
     }
     supertypes(versions, findings);
@@ -125,81 +139,10 @@ fn field(old: &Class, new: &Class, own: &Field, findings: &mut Findings<'_>) {
         }
         None if own.access & ENUM != 0 => "an enum can't get another constant",
         None if is_named() => "the field is new, and the class looks it up by its name",
-        None if own.access & STATIC != 0 => return,
-        None if own.access & SYNTHETIC != 0 => "live objects have not captured this value",
-        None => return instance_field(new, own, findings),
+        None if own.access & (STATIC | SYNTHETIC) == SYNTHETIC => "live objects have not captured this value",
+        None => return,
     };
     findings.refuse(TypeLayoutChanged, Some(new), &symbol, refusal, RESTART);
-}
-
-fn instance_field(new: &Class, own: &Field, findings: &mut Findings<'_>) {
-    let (class, symbol) = (names::class(&new.name), names::member(&new.name, &own.name));
-    if initial_value(new, own).is_some() {
-        findings.notes.insert(format!(
-            "{symbol} is new, and begins in live objects with the constant that each constructor gives it"
-        ));
-    } else if let Some(reason) = findings.options.compatible_types.get(&class) {
-        findings.notes.insert(format!(
-            "{symbol} is new, and begins in live objects with zero or null; the author says: {reason}"
-        ));
-    } else {
-        let help = format!(
-            "if zero or null is right for them, say --type '{class}=compatible: REASON'; or else {RESTART}"
-        );
-        findings.refuse(
-            TypeLayoutChanged,
-            Some(new),
-            &symbol,
-            "the field is new, and has no value in live objects",
-            &help,
-        );
-    }
-}
-
-/// The constant that all constructors give to a field. The list is empty for `null`.
-pub(crate) fn initial_value(class: &Class, field: &Field) -> Option<Vec<Value>> {
-    let mut values = BTreeSet::new();
-    for code in class.methods.iter().filter(|own| own.name == CONSTRUCTOR).flat_map(|own| &own.code) {
-        let is_write = |own: &Instruction| matches!(own, Instruction::Member(PUTFIELD, used) if used.owner == class.name && used.name == field.name);
-        let writes: Vec<_> = code
-            .instructions
-            .iter()
-            .enumerate()
-            .filter(|(_, own)| is_write(own))
-            .map(|(place, _)| place)
-            .collect();
-        let delegates =
-            names::uses(code).iter().any(|(_, used)| used.name == CONSTRUCTOR && used.owner == class.name);
-        match writes[..] {
-            [] if delegates => {}
-            [place @ (2..)]
-                if code.instructions[place - 2] == Instruction::Local(ALOAD, 0)
-                    && !is_skipped(&code.instructions[..place], place) =>
-            {
-                values.insert(constant(&code.instructions[place - 1])?);
-            }
-            _ => return None,
-        }
-    }
-    values.pop_first().filter(|_| values.is_empty())
-}
-
-/// Whether one of the instructions before `place` can jump past the start of its statement.
-fn is_skipped(before: &[Instruction], place: usize) -> bool {
-    before.iter().any(|own| own.clone().targets().iter().any(|target| **target > place - 2))
-}
-
-fn constant(instruction: &Instruction) -> Option<Vec<Value>> {
-    Some(vec![match *instruction {
-        Instruction::Plain(ACONST_NULL) => return Some(Vec::new()),
-        Instruction::Plain(opcode @ 2..=8) => Value::Int(i32::from(opcode) - 3),
-        Instruction::Plain(opcode @ 9..=10) => Value::Long(i64::from(opcode - 9)),
-        Instruction::Plain(opcode @ 11..=13) => Value::Float(f32::from(opcode - 11).to_bits()),
-        Instruction::Plain(opcode @ 14..=15) => Value::Double(f64::from(opcode - 14).to_bits()),
-        Instruction::Number(BIPUSH | SIPUSH, number) => Value::Int(number.into()),
-        Instruction::Load(ref value) if !matches!(value, Value::Dynamic(_)) => value.clone(),
-        _ => return None,
-    }])
 }
 
 fn method(versions: &Versions<'_>, old: &Class, new: &Class, own: &Method, findings: &mut Findings<'_>) {
@@ -211,10 +154,10 @@ fn method(versions: &Versions<'_>, old: &Class, new: &Class, own: &Method, findi
     annotations(new, &symbol, before.map_or(&[], |before| &before.annotations), &own.annotations, findings);
     let is_virtual = own.access & (STATIC | PRIVATE) == 0 && own.name != CONSTRUCTOR;
     let refusal = match before {
-        Some(before) if (before.access ^ own.access) & (STATIC | SYNCHRONIZED | NATIVE) != 0 => {
-            "its modifiers have changed"
+        Some(before) if (before.access ^ own.access) & (STATIC | NATIVE) != 0 => "its modifiers have changed",
+        Some(before) if before.access & !own.access & SYNCHRONIZED != 0 => {
+            return findings.refuse_or_leave(VtableChanged, Some(new), &symbol, "it would stay synchronized");
         }
-        Some(before) if before.access & !own.access & ABSTRACT != 0 => "it was abstract",
         Some(before)
             if is_virtual
                 && before.access & (PRIVATE | FINAL) & !own.access != 0
@@ -224,7 +167,6 @@ fn method(versions: &Versions<'_>, old: &Class, new: &Class, own: &Method, findi
         }
         None if own.access & NATIVE != 0 => "it is new and native",
         None if BY_REFLECTION.contains(&own.name.as_str()) => "it is new, and serialization won't find it",
-        None if is_virtual => return added_virtual(versions, new, own, findings),
         _ => return,
     };
     findings.refuse(VtableChanged, Some(new), &symbol, refusal, RESTART);
@@ -234,21 +176,6 @@ fn is_overridden(versions: &Versions<'_>, class: &Class, method: &Method) -> boo
     let mut others =
         versions.new.values().filter(|other| other.method(&method.name, &method.descriptor).is_some());
     others.any(|other| versions.supertypes(&versions.new, &other.name).contains(&class.name))
-}
-
-/// Calls that the fix doesn't touch would miss a new override.
-fn added_virtual(versions: &Versions<'_>, new: &Class, own: &Method, findings: &mut Findings<'_>) {
-    let symbol = names::member(&new.name, &own.name);
-    for (name, class) in versions.lineage(&versions.old, &new.name).into_iter().skip(1) {
-        match class.map(|class| class.access_of(&own.name, &own.descriptor)) {
-            None => findings.lack(new, &symbol, &name),
-            Some(Some(access)) if access & (PRIVATE | STATIC) == 0 => {
-                let message = format!("it newly overrides a method of {}", names::class(&name));
-                return findings.refuse(VtableChanged, Some(new), &symbol, &message, RESTART);
-            }
-            Some(_) => {}
-        }
-    }
 }
 
 /// New code may use only what the other jars of the process have.

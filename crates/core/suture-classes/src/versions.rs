@@ -68,6 +68,19 @@ impl<'l> Versions<'l> {
         self.old.get(class).is_some_and(|old| old.access_of(name, descriptor).is_none())
     }
 
+    /// Both versions of each class that both jars have.
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&Class, &Class)> {
+        self.old.values().filter_map(|old| Some((&**old, &**self.new.get(&old.name)?)))
+    }
+
+    /// Whether a method has code only in the new version of an old class.
+    pub(crate) fn gains_code(&self, class: &str, name: &str, descriptor: &str) -> bool {
+        let has_code = |side: &Classes| {
+            side.get(class).map(|own| own.method(name, descriptor).is_some_and(|own| own.code.is_some()))
+        };
+        (has_code(&self.old), has_code(&self.new)) == (Some(false), Some(true))
+    }
+
     /// The supertypes that classes of the old jar gain, each with those classes.
     pub(crate) fn gained(&self) -> BTreeMap<String, Vec<String>> {
         let mut gained = BTreeMap::<_, Vec<_>>::new();

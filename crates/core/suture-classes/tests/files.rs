@@ -73,3 +73,50 @@ fn no_damaged_class_or_jar_causes_a_panic() {
     };
     assert!((0..5000).filter(|_| !is_whole(damaged(&module, &mut seed))).count() > 1000);
 }
+
+/// A jar of these files.
+fn jar(files: &[(String, Vec<u8>)]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let mut archive = rawzip::ZipArchiveWriter::new(&mut bytes);
+    for (name, content) in files {
+        let (mut entry, settings) = archive.new_file(name).start().unwrap();
+        let mut writer = settings.wrap(&mut entry);
+        std::io::Write::write_all(&mut writer, content).unwrap();
+        let (_, description) = writer.finish().unwrap();
+        entry.finish(description).unwrap();
+    }
+    archive.finish().unwrap();
+    bytes
+}
+
+#[test]
+fn no_damaged_class_makes_the_comparison_panic() {
+    let named = |bytes: Vec<u8>| (format!("{}.class", Class::read(&bytes).unwrap().name), bytes);
+    let files: Vec<_> =
+        classes("java.logging").into_iter().map(named).filter(|(name, _)| name.contains("/Level")).collect();
+    let (sound, mut seed, mut deltas) = (jar(&files), 1, 0);
+    for round in 0..1000 {
+        let mut changed = files.clone();
+        let content = &mut changed[round % files.len()].1;
+        *content = damaged(content, &mut seed);
+        let changed = jar(&changed);
+        let jars = if round % 3 == 0 { [&changed[..], &sound] } else { [&sound[..], &changed] };
+        let compared = suture_classes::compare(
+            suture_classes::Input { jars, library: &|_| None },
+            &suture_diff::Options::default(),
+        );
+        deltas += usize::from(compared.is_ok_and(|own| own.delta.is_some()));
+    }
+    assert!(deltas > 10, "{deltas}");
+}
+
+#[test]
+fn a_jar_that_would_unpack_past_the_limit_is_refused_by_its_directory() {
+    let mut bytes = jar(&[("large".to_owned(), Vec::new())]);
+    let record = bytes.windows(4).position(|own| own == b"PK\x01\x02").unwrap();
+    bytes[record + 24..record + 28].copy_from_slice(&(1_u32 << 31).to_le_bytes());
+    assert_eq!(
+        Jar::open(&bytes[..], bytes.len() as u64).err(),
+        Some(suture_classes::jar::JarError::TooLarge)
+    );
+}

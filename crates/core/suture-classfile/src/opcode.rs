@@ -13,6 +13,7 @@ pub const ALOAD: u8 = 25;
 pub const ISTORE: u8 = 54;
 pub const POP: u8 = 87;
 pub const DUP: u8 = 89;
+pub const IF_ACMPNE: u8 = 166;
 pub const GOTO: u8 = 167;
 pub const IRETURN: u8 = 172;
 pub const RETURN: u8 = 177;

@@ -35,6 +35,8 @@ pub struct Options {
     pub below: Vec<Earlier>,
     /// The classes or packages of a jar that have the fix. With none, all changes count.
     pub only: Vec<String>,
+    /// What each new field of a class begins with in live objects, by `CLASS.FIELD`.
+    pub values: BTreeMap<String, String>,
     /// The patterns that mark critical code.
     pub marks: Marks,
     /// File names of the two builds, without directories.

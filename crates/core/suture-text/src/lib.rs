@@ -7,6 +7,7 @@
 
 pub mod duration;
 pub mod page;
+pub mod properties;
 mod spelling;
 mod written;
 

@@ -193,7 +193,15 @@ impl TestResult {
     /// The field in which `suture rehearse` gives the longest stop of a process, in microseconds.
     pub const PAUSE: &str = "longestPauseMicroseconds";
 
-    /// That stop, if the rehearsal has measured it.
+    /// The one for the time for which a JVM was slower after the patch, in milliseconds.
+    pub const WARM_UP: &str = "warmUpMilliseconds";
+
+    /// That time, if the rehearsal has measured it.
+    pub fn warm_up(&self) -> Option<std::time::Duration> {
+        self.fields.get(Self::WARM_UP)?.as_u64().map(std::time::Duration::from_millis)
+    }
+
+    /// The longest stop, if the rehearsal has measured it.
     pub fn pause(&self) -> Option<std::time::Duration> {
         self.fields.get(Self::PAUSE)?.as_u64().map(std::time::Duration::from_micros)
     }

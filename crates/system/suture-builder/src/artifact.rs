@@ -32,12 +32,14 @@ pub(crate) fn take(
         std::fs::read(&path).map_err(BuildError::doing(format!("reading {}", artifact.display())))?;
     check_runtime(artifact, &content)?;
     let content = with_link_map(&scratch.links(), content)?;
-    let build = Build::parse(&content)
+    let build = (!is_jar(&content))
+        .then(|| Build::parse(&content))
+        .transpose()
         .map_err(|error| BuildError::NotABuild { artifact: artifact.to_owned(), why: error.to_string() })?;
     if earlier.is_some() && earlier == made_at(scratch, artifact) {
         return Err(BuildError::NotMadeAnew { artifact: artifact.to_owned() });
     }
-    match lacking(&build) {
+    match build.as_ref().and_then(lacking) {
         Some((missing, cure)) => {
             Err(BuildError::FlagsMissed { artifact: artifact.to_owned(), missing, cure })
         }
@@ -69,7 +71,12 @@ pub(crate) fn remove_if_go(scratch: &Scratch, artifact: &Path) -> Result<(), Bui
     Ok(())
 }
 
-/// Refuses a file of a JVM, and one of Go that takes no patch.
+/// Whether a file is a jar, and not just any zip.
+pub fn is_jar(content: &[u8]) -> bool {
+    suture_classes::jar::is_one(content) && Runtime::of_file(content) == Some(Runtime::Jvm)
+}
+
+/// Refuses a file of a JVM that is no jar, and one of Go that takes no patch.
 pub(crate) fn check_runtime(artifact: &Path, content: &[u8]) -> Result<(), BuildError> {
     let subject = format!("`{}`", artifact.display());
     let why = match (Runtime::of_file(content), Build::parse(content)) {
@@ -77,7 +84,7 @@ pub(crate) fn check_runtime(artifact: &Path, content: &[u8]) -> Result<(), Build
             suture_go::obstacle(GoBuild { build: &build, file: content }, &subject)
                 .map(|refusal| refusal.message)
         }
-        (runtime, _) => runtime.map(|runtime| runtime.reason(&subject)),
+        (runtime, _) => runtime.filter(|_| !is_jar(content)).map(|runtime| runtime.reason(&subject)),
     };
     why.map_or(Ok(()), |why| Err(BuildError::UnsupportedRuntime { why }))
 }

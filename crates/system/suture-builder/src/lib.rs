@@ -38,12 +38,13 @@ mod tree;
 pub mod update;
 mod wrappers;
 
+pub use artifact::is_jar;
 pub use error::{BuildError, GoError, PackageError, TwinDifference};
 pub use go::recipe::Recipe;
 pub use go::versions::ModuleChange;
 pub use package::{
-    Fix, Installed, Origins, PackageOrder, Program, Waiting, build_package, installed, package_series,
-    prepare_package, program_of, update_cves,
+    Fix, Installed, Jars, Origins, PackageOrder, Program, Release, Waiting, build_package, installed,
+    package_series, prepare_package, program_of, update_cves,
 };
 pub use package_file::PackageFile;
 pub use provenance::{Provenance, Shipped, Tool};
@@ -99,6 +100,8 @@ pub enum Stage {
     Preparing,
     /// Building a package as it was shipped.
     BuildingTwin,
+    /// Downloading two published versions of a jar.
+    FetchingJars,
     /// Copying and digesting the source tree.
     Copying,
     /// Building without the fix.
@@ -113,6 +116,7 @@ impl std::fmt::Display for Stage {
             Self::FindingSources => "looking for the sources of the package",
             Self::Preparing => "getting the source of the package and what its build needs",
             Self::BuildingTwin => "building the package as it was shipped",
+            Self::FetchingJars => "fetching both versions of the jar",
             Self::Copying => "copying the source tree",
             Self::BuildingOld => "building without the fix",
             Self::BuildingNew => "building with the fix",

@@ -13,6 +13,8 @@
 mod built;
 mod debian;
 mod distribution;
+mod jars;
+mod maven;
 mod program;
 mod proof;
 mod root;
@@ -34,6 +36,7 @@ use debian::Debian;
 pub use debian::{Installed, Waiting, installed, update_cves};
 pub use distribution::Origins;
 use distribution::{Distribution, Package};
+pub use jars::{Jars, Release};
 pub use program::{Program, program_of};
 use root::Root;
 

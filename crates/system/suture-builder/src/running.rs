@@ -2,13 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use suture_classes::jar::Jar;
 use suture_elf::debug::{DebugInfo, DebugSections};
 use suture_elf::runtime::{GoBuildInfo, Runtime};
 use suture_elf::{Build, notes, twin};
 
+use crate::artifact::is_jar;
+
 /// A build of Go with the ids of the `running` one, if all else that is loaded is equal.
-/// Its id also depends on paths and on flags that change no code.
+/// Its id also depends on paths and on flags that change no code. That of a jar depends on its manifest.
 pub(crate) fn as_twin(made: &[u8], running: &[u8]) -> Option<Vec<u8>> {
+    if let Some([own, its]) = jars(made, running) {
+        return own.difference(&its).is_none().then(|| running.to_vec());
+    }
     let (build, running) = (Build::parse(made).ok()?, Build::parse(running).ok()?);
     let is_twin =
         Runtime::of_build(&build) == Some(Runtime::Go) && twin::differences(&running, &build).is_empty();
@@ -19,6 +25,13 @@ pub(crate) fn as_twin(made: &[u8], running: &[u8]) -> Option<Vec<u8>> {
 pub(crate) fn difference(made: &[u8], running: &[u8]) -> Option<String> {
     if made == running {
         return None;
+    }
+    if is_jar(made) {
+        let jars = jars(made, running);
+        let file = jars.as_ref().and_then(|[own, its]| own.difference(its));
+        return Some(
+            file.map_or("it is no jar".to_owned(), |file| format!("{} differs", file.escape_debug())),
+        );
     }
     let [own, its] = [made, running].map(|file| notes::identity(file).and_then(|identity| identity.build_id));
     let Ok(running) = Build::parse(running) else { return Some("it is not a linked program".to_owned()) };
@@ -34,6 +47,11 @@ pub(crate) fn difference(made: &[u8], running: &[u8]) -> Option<String> {
     };
     let options = options(&made, &running).map_or_else(String::new, |options| format!("; {options}"));
     Some(format!("its build-id is {}, and that of this build is {}: {what}{options}", named(its), named(own)))
+}
+
+fn jars<'j>(made: &'j [u8], running: &'j [u8]) -> Option<[Jar<&'j [u8]>; 2]> {
+    let open = |content: &'j [u8]| is_jar(content).then(|| Jar::open(content, content.len() as u64).ok())?;
+    Some([open(made)?, open(running)?])
 }
 
 /// Names of the loaded sections that differ, except the build-id.

@@ -1,4 +1,4 @@
-//! Finds the classes that a jar uses: in the jars beside it, and in a JDK.
+//! Finds the classes that a jar uses: in the jars beside it, in those of `CLASSPATH`, and in a JDK.
 
 use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
@@ -8,8 +8,15 @@ pub fn beside(jar: &Path) -> impl Fn(&str) -> Option<Vec<u8>> {
     let archives = LazyCell::new(move || {
         let own = jar.canonicalize().unwrap_or_default();
         let jdk = jdk().into_iter().flat_map(|home| [home.join("jmods"), home.join("jre/lib")]);
-        let mut paths = Vec::new();
-        for directory in jdk.chain([suture_os::files::directory_of(jar).to_owned()]) {
+        let given = std::env::var_os("CLASSPATH").unwrap_or_default();
+        let (wild, mut paths): (Vec<_>, Vec<_>) =
+            std::env::split_paths(&given).partition(|own| own.ends_with("*"));
+        let directories = wild
+            .iter()
+            .map(PathBuf::as_path)
+            .chain([jar])
+            .map(|own| suture_os::files::directory_of(own).to_owned());
+        for directory in jdk.chain(directories) {
             let files = std::fs::read_dir(directory)
                 .into_iter()
                 .flatten()

@@ -15,6 +15,7 @@ type Pointer = *mut c_void;
 const NULL: Pointer = null_mut();
 /// `ClassFileLoadHook`, `ClassLoad` and `ClassPrepare`.
 const EVENTS: [i32; 3] = [54, 55, 56];
+const VM_INIT: i32 = 50;
 const CAN_RETRANSFORM: [u64; 2] = [1 << 37, 0];
 
 static TOOLS: AtomicPtr<c_void> = AtomicPtr::new(NULL);
@@ -70,6 +71,43 @@ struct Frame {
 extern "C" fn Agent_OnAttach(vm: Pointer, path: *const c_char, _: Pointer) -> i32 {
     crate::attached(Jvm::of(vm), &shown(&text(path)));
     0
+}
+
+/// A JVM starts even if the agent fails.
+#[unsafe(no_mangle)]
+extern "C" fn Agent_OnLoad(vm: Pointer, _: *const c_char, _: Pointer) -> i32 {
+    if TOOLS.load(Ordering::Acquire).is_null() && let Some(tools) = tools(vm) && crate::started() {
+        call!(tools, 1, 1, VM_INIT, NULL => i32); // SetEventNotificationMode
+    }
+    0
+}
+
+extern "C" fn on_start(tools: Pointer, jni: Pointer, _: Object) {
+    extern "C" fn serve(tools: Pointer, jni: Pointer, _: Pointer) {
+        crate::serve(&|| Jvm::enter(tools, jni));
+    }
+    const PRIORITY: i32 = 5;
+    let jvm = Jvm::enter(tools, jni);
+    let class = call!(jni, 6, c"java/lang/Thread".as_ptr() => Object); // FindClass
+    let make = call!(jni, 33, class, c"<init>".as_ptr(), c"(Ljava/lang/String;)V".as_ptr() => Pointer); // GetMethodID
+    let name = call!(jni, 167, c"suture".as_ptr() => Object); // NewStringUTF
+    let thread = call!(jni, 30, class, make, &raw const name => Object); // NewObjectA
+    let _ = jvm.thrown().and_then(|()| tool!(jvm, 12, thread, serve as Pointer, NULL, PRIORITY)); // RunAgentThread
+}
+
+/// The agent's environment of JVMTI.
+fn tools(vm: Pointer) -> Option<Pointer> {
+    let mut tools = TOOLS.load(Ordering::Acquire);
+    if tools.is_null() {
+        let events = [on_file as Pointer, on_class::<false> as Pointer, on_class::<true> as Pointer];
+        let callbacks = [&[on_start as Pointer, NULL, NULL, NULL][..], &events].concat();
+        // GetEnv, AddCapabilities, SetEventCallbacks
+        let works = call!(vm, 6, &raw mut tools, 0x3001_0200 => i32) == 0
+            && call!(tools, 141, CAN_RETRANSFORM.as_ptr() => i32) == 0
+            && call!(tools, 121, callbacks.as_ptr(), size_of_val(&callbacks[..]) as i32 => i32) == 0;
+        TOOLS.store(works.then_some(tools)?, Ordering::Release);
+    }
+    Some(tools)
 }
 
 extern "C" fn on_file(
@@ -129,29 +167,10 @@ impl Jvm {
     }
 
     fn of(vm: Pointer) -> Result<Self, String> {
-        let (mut tools, mut jni) = (TOOLS.load(Ordering::Acquire), NULL);
-        // GetEnv
-        if call!(vm, 6, &raw mut jni, 0x0001_0008 => i32) != 0
-            || tools.is_null() && call!(vm, 6, &raw mut tools, 0x3001_0200 => i32) != 0
-        {
-            return Err("the JVM has no JVMTI".into());
-        }
-        let jvm = Self::enter(tools, jni);
-        if TOOLS.load(Ordering::Acquire).is_null() {
-            let callbacks = [
-                NULL,
-                NULL,
-                NULL,
-                NULL,
-                on_file as Pointer,
-                on_class::<false> as Pointer,
-                on_class::<true> as Pointer,
-            ];
-            tool!(jvm, 142, CAN_RETRANSFORM.as_ptr())?; // AddCapabilities
-            tool!(jvm, 122, callbacks.as_ptr(), size_of_val(&callbacks) as i32)?; // SetEventCallbacks
-            TOOLS.store(tools, Ordering::Release);
-        }
-        Ok(jvm)
+        let mut jni = NULL;
+        let has_jni = call!(vm, 6, &raw mut jni, 0x0001_0008 => i32) == 0; // GetEnv
+        let tools = tools(vm).filter(|_| has_jni).ok_or("the JVM lets no agent change classes")?;
+        Ok(Self::enter(tools, jni))
     }
 
     fn checked(&self, error: i32) -> Result<(), String> {

@@ -27,6 +27,26 @@ use jvm::Jvm;
 use request::Request;
 use state::STATE;
 
+/// Opens the pipe for requests, and tells of it in the record.
+fn started() -> bool {
+    let pipe = system::pipe();
+    STATE.with(|state| {
+        state.pipe = pipe;
+        pipe.is_some() && state.publish()
+    })
+}
+
+/// Carries out each request whose path comes through the pipe.
+fn serve(enter: &dyn Fn() -> Jvm) {
+    const FAILURES_MAX: u32 = 100;
+    let (Some([pipe, _]), mut failures) = (STATE.with(|state| state.pipe), 0) else { return };
+    while failures < FAILURES_MAX {
+        let path = system::read_line(pipe);
+        failures = if path.is_some() { 0 } else { failures + 1 };
+        path.into_iter().for_each(|path| attached(Ok(enter()), &String::from_utf8_lossy(&path)));
+    }
+}
+
 /// Carries out the request in a file, and writes the answer beside it.
 fn attached(jvm: Result<Jvm, String>, path: &str) {
     let answer = jvm.map_err(|why| format!("unsupported {why}")).and_then(|jvm| {

@@ -20,6 +20,7 @@ pub static STATE: Lock<State> = Lock::new(State {
     switching: None,
     old_frames: Vec::new(),
     record: None,
+    pipe: None,
 });
 
 pub struct State {
@@ -31,6 +32,8 @@ pub struct State {
     pub switching: Option<Switching>,
     pub old_frames: Vec<String>,
     record: Option<i32>,
+    /// Both ends of the pipe for requests, if a start option has loaded the agent.
+    pub pipe: Option<[i32; 2]>,
 }
 
 /// What holds from one switch to the next. A loader is known by its hash code.
@@ -59,9 +62,9 @@ impl Round {
 }
 
 impl State {
-    /// The patch that is on for a class, and the index of the host.
+    /// The topmost patch that is on for a class, and the index of the host.
     pub fn host(&self, name: &str) -> Option<(Arc<Patch>, usize)> {
-        self.round.on.iter().find_map(|patch| {
+        self.round.on.iter().rev().find_map(|patch| {
             patch.hosts.iter().position(|host| host.name == name).map(|index| (patch.clone(), index))
         })
     }
@@ -75,6 +78,7 @@ impl State {
     /// Replaces the record, and says whether that has worked.
     pub fn publish(&mut self) -> bool {
         let mut text = format!("serial {}\npatches {}\n", self.serial, self.listing);
+        text.extend(self.pipe.map(|[_, end]| format!("pipe {end}\n")));
         let frames = self.old_frames.iter().map(|name| ("frame", name));
         for (word, name) in frames.chain(self.round.unpatched.iter().map(|name| ("unpatched", name))) {
             text.extend([word, " ", &shown(name).replace('\n', " "), "\n"]);

@@ -22,6 +22,7 @@ const OPEN: c_long = 2;
 const CLOSE: c_long = 3;
 const CLOCK_GETTIME: c_long = 228;
 const DUP3: c_long = 292;
+const PIPE2: c_long = 293;
 const MEMFD_CREATE: c_long = 319;
 const CLOSE_ON_EXEC: c_long = 0o2_000_000;
 const WRITE_NEW: c_long = 0o301;
@@ -109,6 +110,25 @@ pub fn replace_record(record: &mut Option<i32>, text: &str) -> bool {
     }
     *record = Some(core::mem::ManuallyDrop::new(new).0 as i32);
     true
+}
+
+pub fn pipe() -> Option<[i32; 2]> {
+    let mut ends = [0; 2];
+    // SAFETY: it writes two descriptors.
+    (unsafe { syscall(PIPE2, ends.as_mut_ptr(), CLOSE_ON_EXEC) } == 0).then_some(ends)
+}
+
+/// Waits for a line from a pipe. `None` if a signal has come, or the pipe is gone.
+pub fn read_line(pipe: i32) -> Option<Vec<u8>> {
+    let (mut line, mut byte) = (Vec::new(), 0_u8);
+    // SAFETY: it writes one byte.
+    while unsafe { syscall(READ, c_long::from(pipe), &raw mut byte, 1 as c_long) } == 1 {
+        if byte == b'\n' {
+            return Some(line);
+        }
+        line.push(byte);
+    }
+    None
 }
 
 pub fn micros() -> u64 {

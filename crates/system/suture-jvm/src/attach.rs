@@ -13,13 +13,15 @@ use rustix::net::{AddressFamily, SocketAddrUnix, SocketFlags, SocketType};
 use rustix::process::{Gid, PidfdFlags, Signal, Uid};
 
 use crate::process::{Jvm, read};
-use crate::refusal::{RESTART, Refusal};
+use crate::refusal::{Refusal, START_OPTION};
 
-const AGENT: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libagent.so"));
+/// The library, which the start option `-agentpath` can load too.
+pub const AGENT: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libagent.so"));
 const LIBRARY: &str = "suture-agent.so";
 /// Where the agent may lie. Each is tried until one takes a file that can be executed.
 const PLACES: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 const PREFIX: &str = "/.suture-";
+const POLL: Duration = Duration::from_millis(2);
 
 /// An attachment that can take one request.
 struct Attachment<'j> {
@@ -46,7 +48,8 @@ impl Jvm {
         let lock = File::open(self.path("fd")).map_err(|error| Refusal::system("list its files", error))?;
         lock.try_lock().map_err(|_| Refusal::another_patcher())?;
         let jvm = Self::of(self.pid).ok_or_else(Refusal::gone)?;
-        jvm.attach_obstacle().map_or(Ok(()), Err)?;
+        let pipe = jvm.record()?.pipe;
+        jvm.attach_obstacle().filter(|_| pipe.is_none()).map_or(Ok(()), Err)?;
         let id = |key| jvm.status(key)?.get(1).and_then(|id| id.parse().ok()).ok_or_else(Refusal::gone);
         let attachment = Attachment {
             root: File::open(jvm.path("root"))
@@ -62,6 +65,9 @@ impl Jvm {
             attachment
                 .become_user()
                 .map_err(|error| Refusal::system("take the rights of its user", error))?;
+            if let Some(pipe) = pipe {
+                return attachment.through_pipe(pipe, request, answer_max);
+            }
             let socket = attachment.connect(&may_signal, deadline)?;
             attachment.load(socket, request, answer_max)
         };
@@ -129,7 +135,7 @@ impl Attachment<'_> {
             && Instant::now() < deadline
             && suture_os::process::runs_a_program(self.jvm.pid)
         {
-            std::thread::sleep(Duration::from_millis(2));
+            std::thread::sleep(POLL);
             socket = connected();
         }
         let _ = rustix::fs::unlinkat(&tmp, trigger, AtFlags::empty());
@@ -138,6 +144,62 @@ impl Attachment<'_> {
         socket.ok_or_else(|| {
             Refusal::new("attach-disabled", "the JVM has opened no socket for attachments", help)
         })
+    }
+
+    /// An agent that was there from the start reads the path of each request from a pipe.
+    fn through_pipe(&self, pipe: u32, request: &[u8], answer_max: Duration) -> Result<String, Refusal> {
+        let name = format!("{}{}", &PREFIX[1..], self.unique());
+        let found = PLACES.iter().find_map(|place| {
+            let directory = self.directory(place).ok()?;
+            create(&directory, &name, request).ok().map(|()| (place, directory))
+        });
+        let (place, directory) = found.ok_or_else(|| {
+            Refusal::system("write to its /tmp, /var/tmp or /dev/shm", rustix::io::Errno::ACCESS)
+        })?;
+        let (answer, deadline) = (format!("{name}.answer"), Instant::now() + answer_max);
+        let exchange = || -> std::io::Result<Vec<u8>> {
+            let end = rustix::fs::open(
+                self.jvm.path(&format!("fd/{pipe}")),
+                OFlags::PATH | OFlags::CLOEXEC,
+                Mode::empty(),
+            )?;
+            if rustix::fs::FileType::from_raw_mode(rustix::fs::fstat(&end)?.st_mode)
+                != rustix::fs::FileType::Fifo
+            {
+                return Err(std::io::Error::other("its record names no pipe"));
+            }
+            let flags = OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
+            let end = rustix::fs::open(format!("/proc/self/fd/{}", end.as_raw_fd()), flags, Mode::empty())?;
+            File::from(end).write_all(format!("{place}/{name}\n").as_bytes())?;
+            while Instant::now() < deadline && suture_os::process::runs_a_program(self.jvm.pid) {
+                if let Some(answer) = read_answer(&directory, &answer).filter(|own| !own.is_empty()) {
+                    return Ok(answer);
+                }
+                std::thread::sleep(POLL);
+            }
+            Err(std::io::ErrorKind::TimedOut.into())
+        };
+        let answered = exchange();
+        for name in [&name, &answer] {
+            let _ = rustix::fs::unlinkat(&directory, name, AtFlags::empty());
+        }
+        answered.map(|answer| words(&answer)).map_err(|error| self.unanswered(error))
+    }
+
+    fn unique(&self) -> String {
+        format!("{:016x}", RandomState::new().hash_one(self.jvm.pid))
+    }
+
+    fn is_gone(&self) -> bool {
+        fs::metadata(self.jvm.path("exe")).is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
+    }
+
+    fn unanswered(&self, error: std::io::Error) -> Refusal {
+        if self.is_gone() {
+            Refusal::gone()
+        } else {
+            Refusal::system("get its answer, so `suture ps` has to tell what it has done", error)
+        }
     }
 
     /// The agent's directory, with its library in it.
@@ -174,7 +236,7 @@ impl Attachment<'_> {
     }
 
     fn load(&self, mut socket: UnixStream, request: &[u8], answer_max: Duration) -> Result<String, Refusal> {
-        let unique = format!("{:016x}", RandomState::new().hash_one(self.jvm.pid));
+        let unique = self.unique();
         // Under its first path, the JVM finds the loaded agent again.
         let mapped = self.jvm.maps.lines().find_map(|line| {
             line[line.find('/')?..].trim_end_matches(" (deleted)").strip_suffix(LIBRARY)?.strip_suffix('/')
@@ -187,9 +249,7 @@ impl Attachment<'_> {
             socket.write_all(format!("1\0load\0{path}/{LIBRARY}\0true\0{path}/{unique}\0").as_bytes())?;
             read(&socket).ok_or(std::io::ErrorKind::TimedOut.into())
         });
-        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-        let answered =
-            rustix::fs::openat(&home, &answer, flags, Mode::empty()).ok().map(File::from).and_then(read);
+        let answered = read_answer(&home, &answer);
         let library = (!self.jvm.maps.contains("/ld-musl-")).then_some(LIBRARY);
         for name in [unique.as_str(), &answer].into_iter().chain(library) {
             let _ = rustix::fs::unlinkat(&home, name, AtFlags::empty());
@@ -199,29 +259,27 @@ impl Attachment<'_> {
         {
             let _ = rustix::fs::unlinkat(parent, name, AtFlags::REMOVEDIR);
         }
-        let text = |bytes: &[u8]| {
-            String::from_utf8_lossy(&bytes[..bytes.len().min(1000)])
-                .split_whitespace()
-                .collect::<Vec<_>>()
-                .join(" ")
-        };
         match (answered, said) {
-            (Some(answer), _) => Ok(text(&answer)),
-            _ if fs::metadata(self.jvm.path("exe"))
-                .is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound) =>
-            {
-                Err(Refusal::gone())
-            }
+            (Some(answer), _) => Ok(words(&answer)),
+            (None, Ok(_)) if self.is_gone() => Err(Refusal::gone()),
             (None, Ok(said)) => Err(Refusal::new(
                 "attach-disabled",
-                format!("the JVM has not loaded the agent, and says \"{}\"", text(&said).escape_debug()),
-                RESTART,
+                format!("the JVM has not loaded the agent, and says \"{}\"", words(&said).escape_debug()),
+                START_OPTION,
             )),
-            (None, Err(error)) => {
-                Err(Refusal::system("get its answer, so `suture ps` has to tell what it has done", error))
-            }
+            (None, Err(error)) => Err(self.unanswered(error)),
         }
     }
+}
+
+fn read_answer(directory: &File, name: &str) -> Option<Vec<u8>> {
+    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    rustix::fs::openat(directory, name, flags, Mode::empty()).ok().map(File::from).and_then(read)
+}
+
+/// The beginning of an answer, in one line.
+pub(crate) fn words(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(&bytes[..bytes.len().min(1000)]).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn create(directory: &File, name: &str, content: &[u8]) -> std::io::Result<()> {

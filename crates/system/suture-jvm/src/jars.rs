@@ -9,7 +9,8 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use suture_classes::jar::{Jar, ReaderAt};
+use suture_classes::copies::{self, Prints};
+use suture_classes::jar::{Jar, ReaderAt, UNPACKED_BYTES_MAX};
 
 use crate::process::{Jvm, reopen};
 
@@ -17,8 +18,10 @@ const KNOWN_MAX: usize = 10_000;
 
 /// Device, inode and the time of the last change.
 type FileKey = (u64, u64, i64, i64);
-/// For each file, its build-id and those of the jars in it, by the rest of their paths.
-static KNOWN: Mutex<BTreeMap<FileKey, Vec<(String, String)>>> = Mutex::new(BTreeMap::new());
+/// The rest of a jar's path, its build-id, and something that was found in it.
+type Found = [String; 3];
+/// By file and question.
+static KNOWN: Mutex<BTreeMap<(FileKey, String), Vec<Found>>> = Mutex::new(BTreeMap::new());
 
 /// A jar of a JVM.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,6 +66,13 @@ impl Window {
     fn jar(&self) -> Option<Jar<Self>> {
         Jar::open(self.clone(), self.1.end.saturating_sub(self.1.start)).ok()
     }
+
+    /// A jar and the jars in it, by the rest of their paths.
+    fn parts(&self) -> Vec<(String, Self)> {
+        let Some(jar) = self.jar() else { return Vec::new() };
+        let nested = jar.nested().map(|(name, place)| (format!("!/{name}"), Self(self.0.clone(), place)));
+        [(String::new(), self.clone())].into_iter().chain(nested).collect()
+    }
 }
 
 /// Reads the directory of a jar or a `jmod`, and leaves the rest on disk.
@@ -75,6 +85,58 @@ pub fn open(path: &Path) -> Option<Jar<impl ReaderAt + use<>>> {
 impl Jvm {
     /// Its jars, ascending by path.
     pub fn jars(&self) -> Vec<LoadedJar> {
+        self.search("", &|_| vec![String::new()]).into_iter().map(|(jar, _)| jar).collect()
+    }
+
+    /// The classes in its jars that have the old code of the patch `id`.
+    pub fn copies(&self, id: &str, prints: &Prints) -> Vec<(LoadedJar, String)> {
+        self.search(id, &|jar| copies::find(jar, prints))
+    }
+
+    /// The content of its jar with this path or file name, even if that was replaced since.
+    pub fn jar_content(&self, name: &str) -> Option<(LoadedJar, Vec<u8>)> {
+        let wanted = self
+            .jars()
+            .into_iter()
+            .find(|jar| jar.path.trim_end_matches(" (deleted)") == name || jar.name() == name)?;
+        let (path, _, whole) = self.files().into_iter().find(|(path, ..)| wanted.path.starts_with(path))?;
+        let (_, Window(file, place)) =
+            whole.parts().into_iter().find(|(inner, _)| format!("{path}{inner}") == wanted.path)?;
+        let mut content =
+            vec![
+                0;
+                usize::try_from(place.end.checked_sub(place.start).filter(|len| *len <= UNPACKED_BYTES_MAX)?)
+                    .ok()?
+            ];
+        File::read_exact_at(&file, &mut content, place.start).ok().map(|()| (wanted, content))
+    }
+
+    /// What `find` gives for each jar. That is remembered under the name of the `question`.
+    fn search(&self, question: &str, find: &dyn Fn(&Jar<Window>) -> Vec<String>) -> Vec<(LoadedJar, String)> {
+        let mut all = Vec::new();
+        for (path, key, whole) in self.files() {
+            let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+            if known.len() == KNOWN_MAX {
+                known.clear();
+            }
+            let found = known.entry((key, question.to_owned())).or_insert_with(|| {
+                let jars = whole.parts().into_iter().filter_map(|(inner, part)| Some((inner, part.jar()?)));
+                jars.flat_map(|(inner, jar)| {
+                    find(&jar).into_iter().map(move |own| [inner.clone(), jar.build_id(), own])
+                })
+                .collect()
+            });
+            all.extend(
+                found.iter().cloned().map(|[inner, build_id, own]| {
+                    (LoadedJar { path: format!("{path}{inner}"), build_id }, own)
+                }),
+            );
+        }
+        all.sort_by(|one, other| one.0.path.cmp(&other.0.path));
+        all
+    }
+
+    fn files(&self) -> Vec<(String, FileKey, Window)> {
         let is_jar = |path: &str| {
             Path::new(path.trim_end_matches(" (deleted)"))
                 .extension()
@@ -84,7 +146,7 @@ impl Jvm {
             .descriptors()
             .filter(|(_, path)| is_jar(path))
             .filter_map(|(descriptor, path)| Some((path, reopen(&descriptor)?)));
-        let (mut jars, mut seen, mut replaced) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+        let (mut files, mut seen, mut replaced) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
         let listed = self
             .class_path()
             .into_iter()
@@ -97,23 +159,13 @@ impl Jvm {
                 path.strip_suffix(" (deleted)")
                     .map(|path| path.rsplit('/').next().unwrap_or_default().to_owned()),
             );
-            if metadata.nlink() > 0 && replaced.contains(path.rsplit('/').next().unwrap_or_default())
-                || !seen.insert(key)
-            {
-                continue;
+            let is_hidden =
+                metadata.nlink() > 0 && replaced.contains(path.rsplit('/').next().unwrap_or_default());
+            if !is_hidden && seen.insert(key) {
+                files.push((path, key, Window(Arc::new(file), 0..metadata.len())));
             }
-            let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-            if known.len() == KNOWN_MAX {
-                known.clear();
-            }
-            let ids = known.entry(key).or_insert_with(|| ids(&Window(Arc::new(file), 0..metadata.len())));
-            jars.extend(
-                ids.iter()
-                    .map(|(inner, id)| LoadedJar { path: format!("{path}{inner}"), build_id: id.clone() }),
-            );
         }
-        jars.sort_by(|one, other| one.path.cmp(&other.path));
-        jars
+        files
     }
 
     /// The JVM opens these only when it first needs them.
@@ -138,12 +190,4 @@ impl Jvm {
         };
         given.into_iter().flat_map(|all| all.split(':')).flat_map(expanded).collect()
     }
-}
-
-fn ids(whole: &Window) -> Vec<(String, String)> {
-    let Some(jar) = whole.jar() else { return Vec::new() };
-    let nested = jar.nested().filter_map(|(name, place)| {
-        Some((format!("!/{name}"), Window(whole.0.clone(), place).jar()?.build_id()))
-    });
-    [(String::new(), jar.build_id())].into_iter().chain(nested).collect()
 }

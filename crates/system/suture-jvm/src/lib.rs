@@ -15,8 +15,18 @@ mod record;
 mod refusal;
 mod request;
 
+pub use attach::AGENT;
 pub use jars::{LoadedJar, open as open_jar};
 pub use operation::{Done, Goal, Order, Wanted};
 pub use process::Jvm;
 pub use record::{OldCode, Patch};
 pub use refusal::Refusal;
+
+/// Reads bytes as a record and as an answer of the agent, for fuzzing.
+#[doc(hidden)]
+pub fn read_untrusted(bytes: &[u8]) {
+    let _ = operation::micros(&attach::words(bytes));
+    if let Some(record) = record::Record::parse(&String::from_utf8_lossy(bytes)) {
+        record.listing.patches.iter().for_each(|patch| drop(record.old_code(patch)));
+    }
+}

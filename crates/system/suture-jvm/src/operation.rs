@@ -72,7 +72,25 @@ impl Jvm {
         if record.has_frames() && self.ask(&request::count(record.serial), deadline, COUNT_MAX).is_ok() {
             record = self.record()?;
         }
-        Ok(record.listing.patches.iter().map(|patch| (patch.clone(), record.old_code(patch))).collect())
+        let patches = &record.listing.patches;
+        let is_patched =
+            |class: &String| patches.iter().any(|patch| patch.is_on && patch.hosts.contains(class));
+        let with_old_code = |patch: &Patch| {
+            let copies = patch.is_on.then(|| self.copies(&patch.id, &patch.prints)).into_iter().flatten();
+            let copies = copies.filter(|(_, class)| !is_patched(class));
+            let copies =
+                copies.map(|(jar, class)| OldCode::Copy(class.replace('/', "."), jar.name().to_owned()));
+            (patch.clone(), record.old_code(patch).into_iter().chain(copies).collect())
+        };
+        Ok(patches.iter().map(with_old_code).collect())
+    }
+
+    /// How a patch of the process differs from the delta with its id.
+    pub fn difference(&self, patch: &Patch, delta: &Delta) -> Option<String> {
+        let (classes, listed) = (delta.meta.jvm.as_ref()?, self.record().ok()?.listing.added);
+        let is_same = classes.hosts.iter().map(|host| &host.name).eq(&patch.hosts)
+            && classes.added.iter().all(|own| listed.get(&own.name) == Some(&digest(delta, own.content)));
+        (!is_same).then(|| format!("the patch {:.16} has other classes than its delta", patch.id))
     }
 
     /// Carries out an order.
@@ -107,30 +125,7 @@ impl Jvm {
             .filter_map(|own| Some((own.id, own.delta?)))
             .collect();
         let answer = self.ask(&request::change(record.serial, &listing, &deltas), deadline, SWITCH_MAX)?;
-        let (word, rest) = answer.split_once(' ').unwrap_or((&answer, ""));
-        let why = rest.escape_debug().to_string();
-        done.micros = Some(match word {
-            "done" => rest.parse().unwrap_or(0),
-            "another-surgeon" => {
-                return Err(Refusal::another_patcher());
-            }
-            "not-applied" => return Err(Refusal::not_applied()),
-            "foreign-code" => {
-                return Err(Refusal::new(
-                    "foreign-code",
-                    why,
-                    "take out the agent that rewrites the class, or restart the process with the fixed jar",
-                ));
-            }
-            "no-resources" => {
-                return Err(Refusal::new(
-                    "no-resources",
-                    why,
-                    "raise its limit of open files, and try again",
-                ));
-            }
-            _ => return Err(Refusal::new("unsupported", why, RESTART)),
-        });
+        done.micros = Some(micros(&answer)?);
         Ok(done)
     }
 
@@ -166,30 +161,19 @@ impl Jvm {
         let makes_way = |other: &Patch| {
             order.replace.is_some_and(|stay| !stay.contains(&other.id))
                 && own.iter().any(|patch| patch.build_id == other.build_id)
+                && own.iter().all(|patch| !patch.bases.contains(&other.id))
         };
         done.replaced = others.into_iter().filter(makes_way).collect();
         listing.patches.retain(|patch| {
             !done.replaced.contains(patch) && (order.goal != Goal::Revert || !own.contains(patch))
         });
-        for (index, patch) in listing.patches.iter().enumerate() {
-            let shared = listing.patches[..index].iter().find_map(|other| {
-                Some((&other.id, other.hosts.iter().find(|host| patch.hosts.contains(host))?))
-            });
-            if let Some((other, host)) = shared {
-                let why = format!("the patch {other:.16} changes {} too", host.replace('/', "."));
-                return Err(Refusal::new(
-                    "order",
-                    why,
-                    "make a delta with both fixes, and apply it with --replace",
-                ));
-            }
-        }
+        check_order(&listing.patches)?;
         Ok((listing, done))
     }
 
     /// Checks that a delta is for this JVM, and notes its added classes.
     fn admit(&self, id: &str, delta: &Delta, listing: &mut Listing) -> Result<Patch, Refusal> {
-        let (old, jars) = (&delta.meta.old, self.jars());
+        let (old, jars, prints) = (&delta.meta.old, self.jars(), suture_classes::copies::prints(delta));
         let classes = delta
             .meta
             .jvm
@@ -200,6 +184,14 @@ impl Jvm {
                     .iter()
                     .find(|jar| jar.is_version_of(&old.name))
                     .map(|jar| format!("; its {} is build {}", jar.name().escape_debug(), jar.build_id));
+                let other = other.or_else(|| {
+                    let (jar, class) = self.copies(id, &prints).into_iter().next()?;
+                    Some(format!(
+                        "; its {} has the old code as {}",
+                        jar.name().escape_debug(),
+                        class.replace('/', ".").escape_debug()
+                    ))
+                });
                 let why =
                     format!("no jar of the process is build {}{}", old.build_id, other.unwrap_or_default());
                 Refusal::new(
@@ -209,7 +201,7 @@ impl Jvm {
                 )
             })?;
         for class in &classes.added {
-            let digest = hex::encode(&Sha256::digest(delta.content(class.content).unwrap_or_default())[..16]);
+            let digest = digest(delta, class.content);
             if listing.added.insert(class.name.clone(), digest.clone()).is_some_and(|before| before != digest)
             {
                 let why = format!(
@@ -233,6 +225,53 @@ impl Jvm {
             by: String::new(),
             functions: delta.meta.report.changed.iter().map(|method| method.name.clone()).collect(),
             hosts: classes.hosts.iter().map(|host| host.name.clone()).collect(),
+            bases: delta.meta.on.clone(),
+            prints,
         })
     }
+}
+
+fn digest(delta: &Delta, symbol: u32) -> String {
+    hex::encode(&Sha256::digest(delta.content(symbol).unwrap_or_default())[..16])
+}
+
+/// Each patch needs its bases, and shares a class only with them.
+fn check_order(patches: &[Patch]) -> Result<(), Refusal> {
+    for (index, patch) in patches.iter().enumerate() {
+        let below = &patches[..index];
+        let is_there = |id: &&String| below.iter().any(|own| own.id == **id && (own.is_on || !patch.is_on));
+        if let Some(base) = patch.bases.iter().find(|id| !is_there(id)) {
+            let why = format!("the patch {:.16} lies on {base:.16}, which would be missing or off", patch.id);
+            return Err(Refusal::new("order", why, "apply a base first, and take it back last"));
+        }
+        for other in below.iter().filter(|other| !patch.bases.contains(&other.id)) {
+            if let Some(host) = other.hosts.iter().find(|host| patch.hosts.contains(host)) {
+                let why = format!("the patch {:.16} changes {} too", other.id, host.replace('/', "."));
+                return Err(Refusal::new(
+                    "order",
+                    why,
+                    "make a delta with both fixes: with --base, or for `apply --replace`",
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// How long a switch took, as the agent answers.
+pub(crate) fn micros(answer: &str) -> Result<u64, Refusal> {
+    let (word, rest) = answer.split_once(' ').unwrap_or((answer, ""));
+    let why = rest.escape_debug().to_string();
+    Err(match word {
+        "done" => return Ok(rest.parse().unwrap_or(0)),
+        "another-surgeon" => Refusal::another_patcher(),
+        "not-applied" => Refusal::not_applied(),
+        "foreign-code" => Refusal::new(
+            "foreign-code",
+            why,
+            "take out the agent that rewrites the class, or restart the process with the fixed jar",
+        ),
+        "no-resources" => Refusal::new("no-resources", why, "raise its limit of open files, and try again"),
+        _ => Refusal::new("unsupported", why, RESTART),
+    })
 }

@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Mode, OFlags};
 
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, START_OPTION};
 
 /// The most that is read of a file of the JVM, in bytes.
 const FILE_BYTES_MAX: u64 = 16 << 20;
+/// A JVM loads the agents of its options within this time.
+const START_MAX: std::time::Duration = std::time::Duration::from_secs(10);
 const QUIT: u64 = 1 << (3 - 1);
 
 /// A running JVM.
@@ -65,6 +67,24 @@ impl Jvm {
             .collect()
     }
 
+    /// The options that load an agent.
+    fn agents(&self) -> impl Iterator<Item = String> {
+        let is_agent = |own: &String| {
+            ["-agentpath:", "-agentlib:", "-javaagent:", "-Xrun"].iter().any(|start| own.starts_with(start))
+        };
+        self.options().into_iter().filter(is_agent)
+    }
+
+    /// Only an agent can change a loaded class. These are the others that its options and its libraries show.
+    pub fn other_agents(&self) -> Vec<String> {
+        let named = self.agents().filter(|own| !own.contains("suture"));
+        let named: Vec<_> = named.map(|own| own.split('=').next().unwrap_or_default().to_owned()).collect();
+        let loaded = ["libinstrument.so", "libjdwp.so"]
+            .into_iter()
+            .filter(|name| named.is_empty() && self.maps.contains(&format!("/{name}")));
+        loaded.map(str::to_owned).chain(named.iter().cloned()).collect()
+    }
+
     fn flag(&self, name: &str) -> Option<bool> {
         let options = self.options();
         options
@@ -76,7 +96,7 @@ impl Jvm {
     /// Why it takes no agent, as far as that can be seen without touching it.
     pub(crate) fn attach_obstacle(&self) -> Option<Refusal> {
         const NAME: &[u8] = b"sun.rt.jvmCapabilities\0";
-        let off = |why, help| Some(Refusal::new("attach-disabled", why, help));
+        let off = |why| Some(Refusal::new("attach-disabled", why, START_OPTION));
         let counters = self.maps.lines().find_map(|line| {
             line.find('/').map(|at| &line[at..]).filter(|path| path.contains("/hsperfdata_"))
         });
@@ -92,12 +112,20 @@ impl Jvm {
                 "it is an OpenJ9 JVM, and Suture patches only HotSpot",
                 crate::refusal::RESTART,
             ))
+        } else if self.agents().any(|own| own.starts_with("-agentpath:") && own.contains("suture"))
+            && suture_os::process::age(self.pid).is_some_and(|age| age < START_MAX)
+        {
+            Some(Refusal::new(
+                "starting",
+                "the JVM has not loaded its agent yet",
+                "try again when it runs, or with a longer --timeout",
+            ))
         } else if capabilities
             .map_or(self.flag("DisableAttachMechanism") == Some(true), |digit| *digit != b'1')
         {
-            off("the JVM takes no attachment", "start it without -XX:+DisableAttachMechanism")
+            off("the JVM takes no attachment, because of -XX:+DisableAttachMechanism")
         } else if self.flag("EnableDynamicAgentLoading") == Some(false) {
-            off("the JVM loads no agent after its start", "start it with -XX:+EnableDynamicAgentLoading")
+            off("the JVM loads no agent after its start, because of -XX:-EnableDynamicAgentLoading")
         } else {
             None
         }

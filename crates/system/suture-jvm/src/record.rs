@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use suture_classes::copies::Prints;
 
 use crate::process::{Jvm, read, reopen};
 use crate::refusal::{RESTART, Refusal};
@@ -15,6 +16,8 @@ pub(crate) struct Record {
     /// The method of each frame in old code. An empty name stands for frames that could not be read.
     frames: Vec<String>,
     unpatched: Vec<String>,
+    /// The descriptor through which an agent from the start takes requests.
+    pub(crate) pipe: Option<u32>,
 }
 
 /// The part that `suture` writes, and the agent only keeps.
@@ -46,6 +49,12 @@ pub struct Patch {
     pub functions: Vec<String>,
     /// Their classes.
     pub hosts: Vec<String>,
+    /// The ids of the patches that it lies on.
+    #[serde(default)]
+    pub bases: Vec<String>,
+    /// What shows a copy of its old code.
+    #[serde(default)]
+    pub prints: Prints,
 }
 
 /// Old code that goes on although its patch is on.
@@ -55,6 +64,8 @@ pub enum OldCode {
     Frames(String, u64),
     /// A loader has a class of this name that is not the old jar's.
     Class(String),
+    /// A jar has a shaded copy of this class, with the old code.
+    Copy(String, String),
     /// The stacks could not be read.
     Unknown,
 }
@@ -62,7 +73,10 @@ pub enum OldCode {
 impl Jvm {
     /// Why it takes no patch, as far as that can be seen without touching it.
     pub fn obstacle(&self) -> Option<Refusal> {
-        self.attach_obstacle().or_else(|| self.record().err())
+        match self.record() {
+            Ok(Record { pipe: Some(_), .. }) => None,
+            record => self.attach_obstacle().or(record.err()),
+        }
     }
 
     pub(crate) fn record(&self) -> Result<Record, Refusal> {
@@ -81,11 +95,12 @@ impl Jvm {
 }
 
 impl Record {
-    fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut record = Self::default();
         for line in text.lines() {
             match line.split_once(' ')? {
                 ("serial", number) => record.serial = number.parse().ok()?,
+                ("pipe", number) => record.pipe = Some(number.parse().ok()?),
                 ("patches", "") => {}
                 ("patches", listing) => record.listing = serde_json::from_str(listing).ok()?,
                 ("frame", name) => record.frames.push(name.to_owned()),

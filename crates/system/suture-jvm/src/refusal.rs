@@ -11,6 +11,7 @@ pub struct Refusal {
     pub help: &'static str,
 }
 
+pub(crate) const START_OPTION: &str = "write the agent with `suture doctor --jvm-agent /opt/suture-agent.so`, and start the JVM with -agentpath:/opt/suture-agent.so";
 pub(crate) const RESTART: &str = "restart the process with the fixed jar";
 
 impl Refusal {

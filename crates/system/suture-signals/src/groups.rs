@@ -3,10 +3,13 @@
 pub mod cometbft;
 pub mod corosync;
 pub mod etcd;
+mod java_settings;
+pub mod kraft;
 pub mod metrics;
 pub mod nats;
 pub mod redis_cluster;
 pub mod redis_sentinel;
+pub mod zookeeper;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -17,6 +20,7 @@ use suture_agent::{GroupPreset, GroupSettings, HandOver};
 use suture_rollout::{Membership, Peer, Unit};
 
 use crate::{Error, probes, redis_client};
+pub use java_settings::Settings as JavaSettings;
 
 /// The most members of a group. Redis advises against larger clusters.
 pub const MEMBERS_MAX: usize = 1000;
@@ -31,7 +35,10 @@ type Own = BTreeSet<String>;
 /// Finds the mistakes in a member's settings that show without asking it.
 pub fn check(group: &GroupSettings) -> Result<(), Error> {
     let checked = match &group.preset {
-        None | Some(GroupPreset::Corosync(_)) => Ok(()),
+        None | Some(GroupPreset::Corosync(_) | GroupPreset::Kraft(_)) => Ok(()),
+        Some(GroupPreset::ZooKeeper(_, address)) => {
+            address.iter().try_for_each(|own| probes::host_and_port(own).map(drop))
+        }
         Some(GroupPreset::Etcd(site, _) | GroupPreset::CometBft(site) | GroupPreset::Nats(site)) => {
             crate::http::url(&site.url).map(drop)
         }
@@ -52,6 +59,8 @@ pub fn discover(group: &GroupSettings) -> Result<Membership, String> {
         GroupPreset::Etcd(site, login) => etcd::discover(site, login.as_ref(), timeout),
         GroupPreset::CometBft(site) => cometbft::discover(site, timeout, group.round_timeout),
         GroupPreset::Nats(site) => nats::discover(site, timeout),
+        GroupPreset::ZooKeeper(file, address) => zookeeper::discover(file, address.as_deref(), timeout),
+        GroupPreset::Kraft(file) => kraft::discover(file, timeout),
         GroupPreset::Corosync(enter) => corosync::discover(enter, timeout),
         GroupPreset::RedisCluster(login) => {
             redis_cluster::discover(login, timeout, group.round_timeout.is_none())
@@ -93,6 +102,8 @@ pub fn voting_state(group: &GroupSettings) -> Result<Vec<PathBuf>, String> {
         (Some(named), _) => return Ok(named.clone()),
         (None, None | Some(GroupPreset::Metrics(..) | GroupPreset::CometBft(_))) => Ok(Vec::new()),
         (None, Some(GroupPreset::Nats(site))) => nats::voting_state(site, timeout),
+        (None, Some(GroupPreset::ZooKeeper(file, _))) => zookeeper::voting_state(file),
+        (None, Some(GroupPreset::Kraft(file))) => kraft::voting_state(file),
         (None, Some(GroupPreset::Etcd(site, _))) => etcd::voting_state(site, timeout),
         (None, Some(GroupPreset::Corosync(enter))) => corosync::voting_state(enter, timeout),
         (None, Some(GroupPreset::RedisCluster(login))) => redis_cluster::voting_state(login, timeout),

@@ -18,7 +18,7 @@ use crate::scenario::say;
 use crate::site::{Site, WAIT_MAX};
 
 pub(super) const NAME: &str = "beside-restart";
-const GROUPS: [&str; 2] = ["etcd", "cometbft"];
+const GROUPS: [&str; 3] = ["etcd", "cometbft", "zookeeper"];
 const FIGURES: &str = "requests.json";
 /// How long the group is left alone: at first, and after each step, so that its requests have ended before the next.
 const QUIET: Duration = Duration::from_secs(20);
@@ -38,6 +38,11 @@ pub(super) trait Restartable: Sync {
 
     /// How many elections or further rounds there have been.
     fn upsets(&self) -> Option<u64>;
+
+    /// How many connections of clients have ended, if they have lasting ones.
+    fn lost_connections(&self) -> Option<u64> {
+        None
+    }
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
@@ -62,6 +67,7 @@ struct Phase {
     begin: f64,
     end: f64,
     upsets: u64,
+    lost: Option<u64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -72,7 +78,7 @@ struct Run {
     requests: Vec<Request>,
 }
 
-/// Measures one group. The table and the plot also have the last run of the other.
+/// Measures one group. The table and the plot also have the last run of each other one.
 pub(super) fn compare(
     site: &Site,
     network: &Network<'_>,
@@ -113,9 +119,10 @@ pub(super) fn compare(
     };
     let phase = |name: &str, work: &mut dyn FnMut() -> Result<(), Failure>| {
         let upsets = || group.upsets().ok_or("the group doesn't answer");
-        let (before, begin) = (upsets()?, now());
+        let (before, begin, lost) = (upsets()?, now(), group.lost_connections());
         work()?;
-        Ok::<_, Failure>(Phase { name: name.to_owned(), begin, end: now(), upsets: upsets()? - before })
+        let lost = group.lost_connections().zip(lost).map(|(after, before)| after - before);
+        Ok::<_, Failure>(Phase { name: name.to_owned(), begin, end: now(), upsets: upsets()? - before, lost })
     };
     let (phases, requests) = std::thread::scope(|scope| {
         let clients: Vec<_> = (0..members).map(|own| scope.spawn(move || client(own))).collect();
@@ -142,20 +149,21 @@ fn report(out: &Path) -> Result<(), Failure> {
     let stored = GROUPS.iter().filter_map(|name| fs::read(out.join(name).join(FIGURES)).ok());
     let runs = stored.map(|bytes| serde_json::from_slice(&bytes)).collect::<Result<Vec<Run>, _>>()?;
     println!(
-        "\n| group | phase | takes | writes | failed at a member | late | slowest | elections or further rounds |"
+        "\n| group | phase | takes | writes | failed at a member | late | slowest | elections or further rounds | lost connections |"
     );
-    println!("{}|", "| --- ".repeat(8));
+    println!("{}|", "| --- ".repeat(9));
     for run in &runs {
-        for Phase { name, begin, end, upsets } in &run.phases {
+        for Phase { name, begin, end, upsets, lost } in &run.phases {
             let own = || run.requests.iter().filter(|own| (*begin..*end).contains(&own.end()));
             println!(
-                "| {} | {name} | {:.0} s | {} | {} | {} | {:.0} ms | {upsets} |",
+                "| {} | {name} | {:.0} s | {} | {} | {} | {:.0} ms | {upsets} | {} |",
                 run.program,
                 end - begin,
                 own().count(),
                 own().filter(|own| own.failures > 0).count(),
                 own().filter(|own| own.took > run.late).count(),
-                own().map(|own| own.took * 1000.0).fold(0.0, f64::max)
+                own().map(|own| own.took * 1000.0).fold(0.0, f64::max),
+                lost.map(|count| count.to_string()).unwrap_or_default()
             );
         }
     }

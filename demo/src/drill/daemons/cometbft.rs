@@ -174,7 +174,7 @@ impl Group for Chain {
         Ok(chain)
     }
 
-    fn preset(&self, member: usize) -> Option<String> {
+    fn preset(&self, _: &Site, member: usize) -> Option<String> {
         Some(format!("preset = 'cometbft'\nurl = '{}'\n", self.0.url(member)))
     }
 

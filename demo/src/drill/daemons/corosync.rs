@@ -97,7 +97,7 @@ impl Group for Ring {
         Ok(ring)
     }
 
-    fn preset(&self, _: usize) -> Option<String> {
+    fn preset(&self, _: &Site, _: usize) -> Option<String> {
         Some("preset = 'corosync'".to_owned())
     }
 

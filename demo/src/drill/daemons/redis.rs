@@ -81,7 +81,7 @@ impl Group for Cluster {
         Ok(cluster)
     }
 
-    fn preset(&self, member: usize) -> Option<String> {
+    fn preset(&self, _: &Site, member: usize) -> Option<String> {
         Some(format!("preset = 'redis-cluster'\naddress = '{}'", self.addresses[member]))
     }
 

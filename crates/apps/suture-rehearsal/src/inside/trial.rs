@@ -1,5 +1,7 @@
 //! The steps of each trial.
 
+use std::time::{Duration, Instant};
+
 use suture_host::engine::engine;
 use suture_host::trust::permission;
 use suture_patch::PatchState;
@@ -8,10 +10,13 @@ use suture_text::page::{counted, listed};
 use super::patching::{Fault, Operation};
 use super::service::{self, Service};
 use super::snapshot;
-use crate::messages::{Answer, Broken, Check, Job, Observed, Phase, Trial, patch_path};
+use crate::messages::{Answer, Broken, Check, Job, Observed, Phase, TIMED, Trial, patch_path};
 
 /// After so many runs of the load, a service that has not run gets no requests from it.
 const IDLE_RUNS_MAX: u32 = 3;
+/// Beside the fastest run so far, one that shows a JVM still warming up, and one for which it was cold.
+const QUICKER: f64 = 0.95;
+const COLD: f64 = 1.25;
 
 /// The name of a check, and the step that makes it. A step that succeeds says what it saw.
 type Step<'j> = (&'static str, fn(&mut Run<'j>) -> Result<String, Fault>);
@@ -20,6 +25,8 @@ struct Run<'j> {
     job: &'j Job,
     service: Service<'j>,
     observed: Observed,
+    /// Whether the patch may make the service compile its code again.
+    warms_up: bool,
 }
 
 pub(super) fn run(job: &Job) -> Answer {
@@ -76,7 +83,8 @@ impl<'j> Run<'j> {
                 Broken::Setup(format!("for a base patch, {why}"))
             })?;
         }
-        Ok(Self { job, service, observed: Observed { deltas, ..Observed::default() } })
+        let warms_up = builds().any(|facts| facts.warms_up() && deltas.contains(&facts.id));
+        Ok(Self { job, service, warms_up, observed: Observed { deltas, ..Observed::default() } })
     }
 
     fn operate(&mut self, verb: &'static str) -> Result<(), Fault> {
@@ -173,10 +181,42 @@ impl<'j> Run<'j> {
     }
 
     fn timed_load(&mut self) -> Result<String, Fault> {
-        let detail = self.load(self.job.settings.compare.runs)?;
+        let detail = match &self.job.trial {
+            Trial::Control(runs) => {
+                self.load(runs.get(TIMED).copied().unwrap_or(self.job.settings.compare.runs))
+            }
+            _ if self.warms_up => self.load_until_warm(),
+            _ => self.load(self.job.settings.compare.runs),
+        }?;
         self.observed.memory =
             self.service.pids().into_iter().filter_map(suture_os::process::memory_in_use).sum();
         Ok(detail)
+    }
+
+    /// Repeats the load for as long as it gets quicker.
+    fn load_until_warm(&mut self) -> Result<String, Fault> {
+        let (settings, begun, mut runs) = (&self.job.settings, Instant::now(), Vec::new());
+        self.phase(|service, phase| {
+            let mut steady = 0;
+            while steady < settings.compare.runs
+                && (phase.runs < settings.compare.runs || begun.elapsed() < settings.timeout())
+            {
+                let (before, start) = (phase.fastest, Instant::now());
+                service.load(phase, |_, _| ())?;
+                runs.push((start.elapsed(), begun.elapsed()));
+                steady =
+                    if phase.runs == 1 || phase.fastest < before.mul_f64(QUICKER) { 0 } else { steady + 1 };
+            }
+            Ok(())
+        })?;
+        let fastest = runs.iter().map(|(took, _)| *took).min().unwrap_or_default();
+        let cold = runs.iter().take_while(|(took, _)| *took > fastest.mul_f64(COLD)).last();
+        let warm_up = *self.observed.warm_up.insert(cold.map_or(Duration::ZERO, |(_, end)| *end));
+        Ok(format!(
+            "{} without a failure; the JVM warmed up for {:.1} s",
+            counted(runs.len(), "run"),
+            warm_up.as_secs_f64()
+        ))
     }
 
     fn tests(&mut self) -> Result<String, Fault> {

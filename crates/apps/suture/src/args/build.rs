@@ -39,6 +39,8 @@ const OF_PACKAGES: [&str; 13] = [
 /// A Go program records how it was built, so --running is enough for it. Add --source if it was built
 /// in a checkout. The fix may be another version of one of its modules (--module).
 ///
+/// A published jar is not built: --to fetches its other version, from Debian or with Maven.
+///
 /// Then the two builds are compared as `suture diff` does. If an update or a series can't go live as a
 /// whole, the delta has the CVEs that can, and the exit code is 3.
 #[derive(Debug, Args)]
@@ -97,7 +99,7 @@ pub(crate) struct ProjectArgs {
     #[arg(long, value_name = "CMD", requires = "project")]
     pub(crate) run: Option<String>,
 
-    /// The executable or shared library that the build makes, relative to the source tree
+    /// The executable, shared library or jar that the build makes, relative to the source tree
     #[arg(long, value_name = "PATH", requires = "project")]
     pub(crate) artifact: Option<PathBuf>,
 
@@ -109,14 +111,14 @@ pub(crate) struct ProjectArgs {
 /// What is built of a package.
 #[derive(Debug, Args)]
 pub(crate) struct PackageArgs {
-    /// A package, installed or not
+    /// A package, installed or not, or a jar of Maven as GROUP:ARTIFACT:VERSION
     ///
     /// Suture takes the program with the name of the package, the only one in it, or the one that
     /// --installed names.
     #[arg(long, value_name = "NAME[=VERSION]", conflicts_with = "ProcessArgs")]
     pub(crate) package: Option<String>,
 
-    /// A program or library that a package has installed
+    /// A program or library that a package has installed, or a jar
     ///
     /// With --pid, --name or --unit, it is taken as that process runs it, even if the file was
     /// replaced since.

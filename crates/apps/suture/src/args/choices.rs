@@ -4,6 +4,7 @@ use super::ComparisonArgs;
 
 const DATA: &str = "--data";
 const TYPE: &str = "--type";
+const VALUE: &str = "--value";
 const CLASS: &str = "--class";
 const IGNORE: &str = "--ignore-symbol";
 
@@ -15,7 +16,9 @@ impl ComparisonArgs {
         let types = self.types.iter().map(|choice| format!("{TYPE} {choice}"));
         let ignored = self.ignore_symbol.iter().map(|name| format!("{IGNORE} {name}"));
         let classes = self.classes.iter().map(|name| format!("{CLASS} {name}"));
-        let mut choices: Vec<String> = data.chain(types).chain(ignored).chain(classes).collect();
+        let values = self.values.iter().map(|(field, value)| format!("{VALUE} {field}={value}"));
+        let mut choices: Vec<String> =
+            data.chain(types).chain(ignored).chain(classes).chain(values).collect();
         choices.sort();
         choices.dedup();
         choices
@@ -23,19 +26,28 @@ impl ComparisonArgs {
 
     /// Parses the output of [`Self::choices`].
     pub(crate) fn from_choices(choices: &[String]) -> Result<Self, String> {
-        let (mut data, mut types, mut ignore_symbol, mut classes) =
-            (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let (mut data, mut types, mut ignore_symbol, mut classes, mut values) =
+            (Vec::new(), Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for choice in choices {
             match choice.split_once(' ') {
                 Some((DATA, value)) => data.push(value.parse()?),
                 Some((TYPE, value)) => types.push(value.parse()?),
+                Some((VALUE, value)) => values.push(field_value(value)?),
                 Some((CLASS, value)) => classes.push(value.to_owned()),
                 Some((IGNORE, value)) => ignore_symbol.push(value.to_owned()),
                 _ => return Err(format!("`{}` is not a choice that is known", choice.escape_debug())),
             }
         }
-        Ok(Self { data, types, on: Vec::new(), critical: None, ignore_symbol, classes })
+        Ok(Self { data, types, on: Vec::new(), critical: None, ignore_symbol, classes, values })
     }
+}
+
+/// Reads `CLASS.FIELD=VALUE`.
+pub(super) fn field_value(text: &str) -> Result<(String, String), String> {
+    let parts = text.split_once('=').map(|(field, value)| (field.trim().to_owned(), value.trim().to_owned()));
+    parts
+        .filter(|(field, value)| field.contains('.') && !value.is_empty())
+        .ok_or_else(|| "write it as in Gate.limit=128".to_owned())
 }
 
 #[cfg(test)]
@@ -49,6 +61,7 @@ mod tests {
             "--ignore-symbol built at",
             "--type a=compatible: why",
             "--type ns::row=hooks",
+            "--value a.B.c=\"d=e\"",
         ]
         .map(str::to_owned);
         assert_eq!(ComparisonArgs::from_choices(&written).unwrap().choices(), written);

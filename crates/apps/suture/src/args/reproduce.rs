@@ -19,8 +19,8 @@ pub(crate) struct ReproduceArgs {
     #[arg(value_name = "BUNDLE", value_hint = ValueHint::FilePath)]
     pub(crate) file: PathBuf,
 
-    /// The source tree without the fix, at the revision that the dossier names
-    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, required_unless_present = "running")]
+    /// The source tree without the fix, at the revision that the dossier names; a published jar needs none
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) source: Option<PathBuf>,
 
     /// The file or process that runs, if the author has given it for a Go program

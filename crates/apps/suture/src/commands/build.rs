@@ -1,5 +1,6 @@
 //! `suture build --source DIR --patch FILE --run CMD --artifact PATH`.
 
+mod jar;
 mod package;
 mod series;
 
@@ -10,6 +11,7 @@ use suture_builder::{BuildError, Builds, Order, Pair, Recipe, Stage};
 use suture_elf::runtime::Runtime;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
+use suture_host::engine::jvm;
 use suture_host::engine::native::explanation;
 use suture_host::files;
 use suture_process::TargetProcess;
@@ -125,8 +127,11 @@ pub(super) fn running(named: &Path, artifact: Option<&Path>) -> Result<Vec<u8>, 
     const ROLE: &str = "the running program";
     let pid = named.to_str().and_then(|text| text.parse::<i32>().ok()).filter(|_| !named.exists());
     let Some(pid) = pid else { return files::read(named, ROLE) };
-    let process = examined(pid)?;
     let name = artifact.and_then(Path::file_name).unwrap_or_default().to_string_lossy();
+    if let Some((_, content)) = jvm::jar(pid, &name) {
+        return Ok(content);
+    }
+    let process = examined(pid)?;
     let library = process.modules.iter().find(|module| !module.is_executable && module.name == name);
     let Some(library) = library else { return files::read(Path::new(&format!("/proc/{pid}/exe")), ROLE) };
     // Only root can open a mapping, which works even after its file was replaced.
@@ -150,7 +155,7 @@ pub(super) fn make(order: Order<'_>) -> Result<Pair, Failure> {
 }
 
 /// Shows each stage of `work`.
-fn staged<T>(work: impl FnOnce(&mut dyn FnMut(Stage)) -> T) -> T {
+pub(super) fn staged<T>(work: impl FnOnce(&mut dyn FnMut(Stage)) -> T) -> T {
     let mut progress = None;
     work(&mut |stage| drop(progress.replace(Progress::step(&stage.to_string()))))
 }
@@ -197,7 +202,7 @@ impl Kept {
     }
 }
 
-fn failure(error: &BuildError) -> Failure {
+pub(super) fn failure(error: &BuildError) -> Failure {
     let what = "the two builds can't be made";
     let failure = match error {
         BuildError::Failed { .. } | BuildError::CommandFailed { .. } => Failure::unexpected(what),

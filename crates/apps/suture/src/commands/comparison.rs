@@ -163,10 +163,9 @@ pub(super) fn compare(
                 .help("name a whole jar, as the program loads it")
         });
     }
-    if !options.only.is_empty() {
-        return Err(
-            Failure::usage("--class chooses classes, and the builds are no jars").help("leave it out")
-        );
+    if !options.only.is_empty() || !options.values.is_empty() {
+        return Err(Failure::usage("--class and --value are about classes, and the builds are no jars")
+            .help("leave them out"));
     }
     let builds = parse(old, "old").and_then(|old| Ok((old, parse(new, "new")?)));
     let (old_build, new_build) = match builds {
@@ -238,6 +237,10 @@ pub(super) fn options(
             return Err(Failure::usage(format!("--data has conflicting choices for `{}`", choice.name)));
         }
     }
+    let values: BTreeMap<_, _> = args.values.iter().cloned().collect();
+    if let Some((field, _)) = args.values.iter().find(|(field, value)| values[field] != *value) {
+        return Err(Failure::usage(format!("--value has conflicting values for `{field}`")));
+    }
     Ok(Options {
         data,
         converted_types: args
@@ -254,6 +257,7 @@ pub(super) fn options(
         below: args.on.iter().map(|path| earlier(path)).collect::<Result<_, _>>()?,
         marks,
         only: args.classes.clone(),
+        values,
         ignored_symbols: args.ignore_symbol.iter().cloned().collect::<BTreeSet<_>>(),
         names: (file_name(old.path), file_name(new.path)),
     })

@@ -22,6 +22,7 @@ use super::comparison::unsupported_runtime;
 use crate::args::DoctorArgs;
 use crate::console::{Console, Progress};
 use crate::exit::Exit;
+use crate::output::{Kind, Output};
 
 #[derive(Default, Serialize)]
 struct Document {
@@ -61,6 +62,9 @@ struct Process {
 }
 
 pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure> {
+    if let Some(path) = &args.jvm_agent {
+        return write_agent(path, console);
+    }
     let named = match &args.target {
         Some(target) => target,
         None => &PathBuf::from(processes::of_one_program(&args.processes.selection())?.to_string()),
@@ -128,6 +132,22 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
         (true, false) => Exit::NotHot,
         (true, true) => Exit::Done,
     })
+}
+
+/// Suture knows its own agent among the options of a JVM by its name.
+fn write_agent(path: &Path, console: &Console) -> Result<Exit, Failure> {
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    if !path.to_string_lossy().contains("suture") {
+        return Err(Failure::usage("the path of the agent lacks the word `suture`")
+            .help("name a file such as /opt/suture-agent.so"));
+    }
+    Output::new(&path, Kind::Build, [])?.write(jvm::AGENT)?;
+    files::make_executable(&path)?;
+    let option = format!("-agentpath:{}", path.display());
+    console.answer(&serde_json::json!({"schema": 1, "option": option}), |_| {
+        format!("start the JVM with {option}\n")
+    })?;
+    Ok(Exit::Done)
 }
 
 /// A jar needs no preparation. A JVM has to take an agent.

@@ -36,6 +36,9 @@ struct Document {
     untried: Vec<String>,
     /// The longest stop of a process.
     longest_pause_us: Option<u64>,
+    /// How long a JVM was slower after the patch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warm_up_ms: Option<u64>,
     /// What the rehearsal file should check, and doesn't.
     warnings: Vec<&'static str>,
     signed: Option<Signed>,
@@ -66,7 +69,7 @@ pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<E
     let path = args.statements.clone().unwrap_or_else(|| statement_file::beside(&args.file));
     signer.as_ref().map_or(Ok(()), |_| files::check_directory_of(&path))?;
 
-    let Outcome { deltas, checks, pause_us } = rehearse(args, &settings, &bundle)?;
+    let Outcome { deltas, checks, pause_us, warm_up } = rehearse(args, &settings, &bundle)?;
     let is_unchecked = !settings.has_snapshot() && modifies_data(contents.dossier);
     let ids = contents.deltas.into_iter().map(|delta| delta.facts.id);
     let (deltas, untried) = ids.partition(|id| deltas.contains(id));
@@ -79,6 +82,7 @@ pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<E
         deltas,
         untried,
         longest_pause_us: pause_us,
+        warm_up_ms: warm_up.map(|time| time.as_millis() as u64),
         warnings: Vec::from_iter(is_unchecked.then_some(NO_SNAPSHOT)),
         signed: None,
     };
@@ -146,6 +150,7 @@ fn statement(args: &RehearseArgs, document: &Document, settings: Digest) -> Resu
         ("failedTests".to_owned(), checks(false)),
     ]);
     fields.extend(document.longest_pause_us.map(|pause| (TestResult::PAUSE.to_owned(), json!(pause))));
+    fields.extend(document.warm_up_ms.map(|time| (TestResult::WARM_UP.to_owned(), json!(time))));
     let subject = Subject { name: name(&args.file), digest: document.id };
     let now = Timestamp::now();
     Statement::from_fields(

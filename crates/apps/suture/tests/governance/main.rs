@@ -15,6 +15,7 @@ mod forge;
 mod gaps;
 mod half_done;
 mod interop;
+mod jars;
 mod killed;
 mod log;
 mod marks;

@@ -1,8 +1,10 @@
 //! Patches jars in running JVMs. The fixed jar in a JVM of its own tells what each answer must be.
 
+mod neighbours;
 mod operations;
 mod refusals;
 mod rewriting;
+mod state;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -29,7 +31,8 @@ fn java(version: &str) -> PathBuf {
     Path::new(String::from_utf8(prefix.stdout).unwrap().trim()).join("bin/java")
 }
 
-/// Makes the jars `app.old.jar` and `app.new.jar` of both sides of each `«…|…»`. Each `// PACKAGE/CLASS` begins a file.
+/// Makes the jars `app.old.jar` and `app.new.jar` of both sides of each `«…|…»`. Each `// PACKAGE/CLASS` begins a file,
+/// which is a resource if its name has a dot.
 fn jars(source: &str, release: u8) -> Pair {
     let directory = shared_builds::copy_of(&[source, &release.to_string()], |directory| {
         for (side, name) in ["old", "new"].into_iter().enumerate() {
@@ -44,11 +47,12 @@ fn jars(source: &str, release: u8) -> Pair {
             {
                 let package = path.split('/').next().unwrap();
                 fs::create_dir_all(directory.join(name).join(package)).unwrap();
-                fs::write(
-                    directory.join(name).join(format!("{path}.java")),
-                    format!("package {package}; {IMPORTS}\n{code}"),
-                )
-                .unwrap();
+                let (file, text) = if path.contains('.') {
+                    (path.to_owned(), code.to_owned())
+                } else {
+                    (format!("{path}.java"), format!("package {package}; {IMPORTS}\n{code}"))
+                };
+                fs::write(directory.join(name).join(file), text).unwrap();
             }
         }
         let script = format!(
@@ -56,6 +60,8 @@ fn jars(source: &str, release: u8) -> Pair {
             for side in old new; do
               javac $quick --release {release} -encoding UTF-8 -nowarn -Xlint:-options -d classes $side/*/*.java "$0"
               mv classes/Shell.class .
+              rm $side/*/*.java
+              cp -r $side/. classes
               jar $quick cf app.$side.jar -C classes .
               rm -r classes $side
             done"#

@@ -10,6 +10,7 @@ mod governed;
 mod haproxy;
 mod http;
 mod load;
+mod log4shell;
 mod memcached;
 mod nginx;
 mod packaged;

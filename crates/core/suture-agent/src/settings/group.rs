@@ -58,6 +58,10 @@ pub enum GroupPreset {
     CometBft(Website),
     /// The monitoring URL of a NATS server with JetStream.
     Nats(Website),
+    /// The `zoo.cfg` of a `ZooKeeper` server, and its client address if that file doesn't lead to it.
+    ZooKeeper(PathBuf, Option<String>),
+    /// The properties of a Kafka server in `KRaft` mode.
+    Kraft(PathBuf),
     /// A page of metrics.
     Metrics(Website, Quorum, Box<GroupMetrics>),
 }
@@ -158,6 +162,8 @@ enum Preset {
     RedisSentinel,
     Cometbft,
     Nats,
+    Zookeeper,
+    Kraft,
     Malachite,
     Prometheus,
 }
@@ -174,6 +180,7 @@ pub(super) struct GroupTable {
     activation: Option<PathBuf>,
     voting_state: Option<Vec<PathBuf>>,
     url: Option<String>,
+    file: Option<PathBuf>,
     ca: Option<PathBuf>,
     certificate: Option<PathBuf>,
     key: Option<PathBuf>,
@@ -255,6 +262,8 @@ impl GroupTable {
             },
             Preset::Cometbft => GroupPreset::CometBft(self.website()?),
             Preset::Nats => GroupPreset::Nats(self.website()?),
+            Preset::Zookeeper => GroupPreset::ZooKeeper(self.file()?, self.address.take()),
+            Preset::Kraft => GroupPreset::Kraft(self.file()?),
             Preset::Malachite => GroupPreset::Metrics(self.website()?, Quorum::Bft, Box::default()),
             Preset::Prometheus => GroupPreset::Metrics(
                 self.website()?,
@@ -262,6 +271,13 @@ impl GroupTable {
                 Box::new(self.metrics.take().unwrap_or_default()),
             ),
         })
+    }
+
+    fn file(&mut self) -> Result<PathBuf, &'static str> {
+        self.file
+            .take()
+            .filter(|file| file.is_absolute())
+            .ok_or("give the absolute path of the server's own settings as `file`")
     }
 
     fn website(&mut self) -> Result<Website, &'static str> {

@@ -18,7 +18,7 @@ const JAVA_8: u16 = 52;
 /// The bridges of one class.
 pub(super) struct Bridges {
     name: String,
-    /// The copy of `Link` in its package.
+    /// The copy of `Link` in its package. No companion has a name that begins so.
     link: String,
     links: Vec<Dynamic>,
 }
@@ -27,7 +27,7 @@ impl Bridges {
     pub(super) fn new(class: &str, suffix: &str) -> Self {
         Self {
             name: format!("{class}{suffix}$Bridges"),
-            link: format!("{}Link{suffix}", names::package(class)),
+            link: format!("{}{suffix}$Link", names::package(class)),
             links: Vec::new(),
         }
     }

@@ -6,13 +6,12 @@ use std::cmp::Reverse;
 
 use suture_classfile::access::visibility;
 use suture_classfile::descriptor::{opcode_offset, parameter_slots, split};
-use suture_classfile::opcode::{
-    ACONST_NULL, DCONST_0, FCONST_0, GETSTATIC, ICONST_0, IFNONNULL, INVOKEVIRTUAL, ISTORE, LCONST_0,
-};
+use suture_classfile::opcode::{GETSTATIC, IFNONNULL, INVOKEVIRTUAL, ISTORE};
 use suture_classfile::{Class, Code, Error, Frame, Instruction, Member, Method, Value};
 
 use super::bridges::parameters;
 use super::references::Site;
+use crate::fields::zero;
 use crate::names::{self, CONSTRUCTOR};
 
 pub(super) const PENDING: &str = "java/lang/ThreadLocal";
@@ -52,14 +51,6 @@ pub(super) fn call(site: &mut Site<'_>, member: &Member) -> Result<Call, Error> 
         &[&site.plan.companion(&member.owner), &field],
         &[],
     );
-    let zero = |of| {
-        Instruction::Plain(
-            [ICONST_0, LCONST_0, FCONST_0, DCONST_0]
-                .get(usize::from(opcode_offset(of)))
-                .copied()
-                .unwrap_or(ACONST_NULL),
-        )
-    };
     let before = [give].into_iter().chain(split(&stand_in.descriptor).0.into_iter().map(zero)).collect();
     Ok((before, Member { descriptor: stand_in.descriptor.clone(), ..member.clone() }, declared))
 }

@@ -1,26 +1,19 @@
 //! Redirects each use of an added member, and each use that the code has no rights for where it ends up.
 
-use std::collections::BTreeMap;
-
-use suture_classfile::access::{FINAL, PRIVATE, PROTECTED, visibility};
+use suture_classfile::access::{FINAL, PRIVATE, PROTECTED, STATIC, visibility};
 use suture_classfile::opcode::{
-    ANEWARRAY, CHECKCAST, DUP, GETFIELD, GETSTATIC, INSTANCEOF, INVOKEINTERFACE, INVOKESPECIAL, INVOKESTATIC,
-    INVOKEVIRTUAL, NEW, PUTFIELD, PUTSTATIC, STATIC_HANDLE,
+    ALOAD, ANEWARRAY, CHECKCAST, DUP, GETFIELD, GETSTATIC, INSTANCEOF, INVOKEINTERFACE, INVOKESPECIAL,
+    INVOKESTATIC, INVOKEVIRTUAL, NEW, PUTFIELD, PUTSTATIC, STATIC_HANDLE,
 };
 use suture_classfile::{Class, Code, Error, Instruction, Member, Type, Value};
 
 use super::bridges::{Bridges, with_receiver};
 use super::constructors;
+use super::plan::{Plan, SHORTCUT};
+use crate::fields::zero;
 use crate::names::{self, CONSTRUCTOR, OBJECT, package};
-use crate::shapes::initial_value;
-use crate::versions::{Found, Versions, lineage};
-
-pub(super) struct Plan<'p> {
-    pub(super) versions: &'p Versions<'p>,
-    /// Ends the name of each companion.
-    pub(super) suffix: &'p str,
-    pub(super) gained: BTreeMap<String, Vec<String>>,
-}
+use crate::resources;
+use crate::versions::{Found, lineage};
 
 /// Where code runs.
 pub(super) struct Site<'s> {
@@ -30,20 +23,6 @@ pub(super) struct Site<'s> {
     /// Whether it runs in the companion.
     pub(super) is_moved: bool,
     pub(super) bridges: &'s mut Bridges,
-}
-
-impl Plan<'_> {
-    pub(super) fn companion(&self, class: &str) -> String {
-        format!("{class}{}", self.suffix)
-    }
-
-    /// A loaded nest can't grow, so the private members of a newcomer are opened to its package.
-    pub(super) fn is_opened(&self, class: &Class) -> bool {
-        let old = &self.versions.old;
-        !old.contains_key(&class.name)
-            && !class.is_interface()
-            && class.nest_host.as_ref().is_some_and(|host| old.contains_key(host))
-    }
 }
 
 impl Site<'_> {
@@ -76,6 +55,10 @@ impl Site<'_> {
                             return Err(Error("it calls a constructor that is private to a loaded class"));
                         }
                     }
+                    if made.is_none() && self.class.parent.as_ref() == Some(&member.owner) {
+                        list.extend(self.zeros());
+                        lowered.stack_slots = lowered.stack_slots.max(code.stack_slots.saturating_add(3));
+                    }
                     list
                 }
                 Instruction::Member(opcode, member) => vec![self.member(*opcode, member)?],
@@ -89,6 +72,26 @@ impl Site<'_> {
         }
         lowered.replace(lists);
         Ok(lowered)
+    }
+
+    /// Gives a new object a zero in each added field that has another value in live ones.
+    fn zeros(&mut self) -> Vec<Instruction> {
+        let (class, mut all) = (self.class, Vec::new());
+        for field in &class.fields {
+            if self
+                .plan
+                .starts
+                .get(&(class.name.clone(), field.name.clone()))
+                .is_some_and(|own| own.is_for_live_only)
+            {
+                let (descriptor, companion) =
+                    (format!("(L{OBJECT};{})V", field.descriptor), self.plan.companion(&class.name));
+                let start =
+                    self.bridges.call((&field.name, &descriptor), "start", &[&companion, &field.name], &[]);
+                all.extend([Instruction::Local(ALOAD, 0), zero(&field.descriptor), start]);
+            }
+        }
+        all
     }
 
     fn other(&mut self, mut instruction: Instruction) -> Result<Instruction, Error> {
@@ -138,7 +141,11 @@ impl Site<'_> {
     }
 
     fn member(&mut self, opcode: u8, member: &Member) -> Result<Instruction, Error> {
-        let Plan { versions, suffix, gained } = self.plan;
+        let Plan { versions, gained, messages, .. } = self.plan;
+        if resources::is_lookup(member) && messages.readers.contains(&self.class.name) {
+            let descriptor = flat(opcode, member, &member.owner);
+            return Ok(self.bridges.call(("message", &descriptor), "message", &[&messages.table], &[]));
+        }
         if self.is_moved
             && (member.owner.as_str(), member.name.as_str()) == ("java/lang/invoke/MethodHandles", "lookup")
         {
@@ -151,7 +158,10 @@ impl Site<'_> {
         let declared =
             inside.find_map(|class| Some((class.access_of(&member.name, &member.descriptor)?, class)));
         let is_missing = |class: &Class| {
+            let has_moved = |own| self.plan.has_moved(&class.name, own);
             versions.is_added(&class.name, &member.name, &member.descriptor)
+                || opcode == INVOKESPECIAL
+                    && class.method(&member.name, &member.descriptor).is_some_and(has_moved)
                 || opcode >= INVOKEVIRTUAL && opcode != INVOKESTATIC && gained.contains_key(&class.name)
         };
         let Some((access, class)) = declared.clone().filter(|(_, class)| is_missing(class)) else {
@@ -170,36 +180,42 @@ impl Site<'_> {
                 Instruction::Member(opcode, names::of_class(&companion, name, descriptor))
             }
             GETFIELD | PUTFIELD => {
-                let initial = class
-                    .field(name, descriptor)
-                    .and_then(|field| initial_value(&class, field))
-                    .unwrap_or_default();
                 let kind = if opcode == GETFIELD { "get" } else { "put" };
                 self.bridges.call(
                     (name, &flat(opcode, member, &member.owner)),
                     kind,
-                    &[&companion, name],
-                    &initial,
+                    &[&companion, name, &class.name],
+                    &[],
                 )
             }
             _ if opcode == INVOKESPECIAL || is_final => Instruction::Member(
                 INVOKESTATIC,
                 names::of_class(&companion, name, &with_receiver(&class.name, descriptor)),
             ),
-            _ => {
-                let has_it = |own: &&std::rc::Rc<Class>| {
-                    let is_virtual = own.method(name, descriptor).is_some_and(|own| {
-                        own.code.is_some() && own.access & (PRIVATE | suture_classfile::access::STATIC) == 0
-                    });
-                    is_virtual && versions.is_added(&own.name, name, descriptor)
-                };
-                let texts: Vec<&str> = [*suffix]
-                    .into_iter()
-                    .chain(versions.new.values().filter(has_it).map(|own| own.name.as_str()))
-                    .collect();
-                self.bridges.call((name, &with_receiver(OBJECT, descriptor)), "dispatch", &texts, &[])
+            _ if class.method(name, descriptor).is_some_and(|own| self.plan.has_shortcut(&class, own)) => {
+                Instruction::Member(
+                    INVOKESTATIC,
+                    names::of_class(
+                        &companion,
+                        &format!("{name}{SHORTCUT}"),
+                        &with_receiver(&class.name, descriptor),
+                    ),
+                )
             }
+            _ => self.dispatch(name, descriptor),
         })
+    }
+
+    /// The call of an added virtual method, which chooses by the receiver's class.
+    pub(super) fn dispatch(&mut self, name: &str, descriptor: &str) -> Instruction {
+        let versions = self.plan.versions;
+        let has_it = |own: &&std::rc::Rc<Class>| {
+            own.access_of(name, descriptor).is_some_and(|access| access & (PRIVATE | STATIC) == 0)
+                && versions.gains_code(&own.name, name, descriptor)
+        };
+        let classes = versions.new.values().filter(has_it).map(|own| own.name.as_str());
+        let texts: Vec<&str> = [self.plan.suffix].into_iter().chain(classes).collect();
+        self.bridges.call((name, &with_receiver(OBJECT, descriptor)), "dispatch", &texts, &[])
     }
 
     /// A bridge with the rights of another class, if the code needs one. `declared` has the class and the flags of a member in the new jar.

@@ -30,12 +30,7 @@ impl Delta {
                 && symbols.all(|symbol| self.content(symbol).is_some())
                 && indices.all(|index| (*index as usize) < added.len())
                 && (meta.go.is_none() && meta.hooks == Hooks::default())
-                && meta.sites.len()
-                    + meta.overwrites.len()
-                    + meta.exports.len()
-                    + meta.on.len()
-                    + self.references.len()
-                    == 0
+                && meta.sites.len() + meta.overwrites.len() + meta.exports.len() + self.references.len() == 0
         });
         if is_sound { Ok(()) } else { Err(Rule::Classes) }
     }

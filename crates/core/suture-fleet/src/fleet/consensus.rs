@@ -23,10 +23,28 @@ pub struct Assessment {
     pub class: Class,
     /// The longest stop of a process in its rehearsals.
     pub pause: Option<Duration>,
+    /// If it patches a JVM, for how long that was slower in its rehearsals.
+    pub warm_up: Option<Duration>,
     /// How its nodes get on with unpatched ones.
     pub mixing: Mixing,
     /// What it changes and closes.
     pub fix: Fix,
+}
+
+impl Assessment {
+    /// The time after its patch in which a node's speed is not judged. A rehearsal has less code to compile than a node.
+    pub(super) fn time_to_warm_up(&self) -> Option<Duration> {
+        self.warm_up.map(|measured| measured.clamp(Duration::from_secs(20), Duration::from_mins(2)))
+    }
+
+    pub(super) fn warm_up_warning(&self) -> Option<String> {
+        Some(format!(
+            "a JVM may compile its code again after the patch, which took {:.1} s in rehearsals; gates on times, `cpu` and `throughput` \
+             leave out each node's first {} s, and a query or an alert needs its own `for`",
+            self.warm_up?.as_secs_f64(),
+            self.time_to_warm_up()?.as_secs()
+        ))
+    }
 }
 
 /// Answers the questions that need files or the database.

@@ -49,6 +49,7 @@ impl Fleet {
             });
         let measured = rollout.longest_pause_us.map(|micros| Duration::from_micros(micros.into()));
         let review = rollout.machine.review(assessment.pause.max(measured));
+        let warm_up = assessment.warm_up_warning();
         let refusals = review.refusals.into_iter().filter(|_| state.phase() == Phase::Planned);
         let stages = plan.stages.iter().enumerate().map(|(index, stage)| StageView {
             scope: scope(&stage.scope),
@@ -82,6 +83,7 @@ impl Fleet {
                 .warnings
                 .into_iter()
                 .chain(assessment.mixing.warnings(plan))
+                .chain(warm_up)
                 .chain(self.displacements(rollout))
                 .collect(),
             on_rollback: self.entangled(rollout).map(|entangled| entangled.text).collect(),

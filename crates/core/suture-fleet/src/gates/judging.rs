@@ -16,7 +16,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use suture_fleet_api::signal::{Answer, Query};
-use suture_fleet_api::view::{GateVerdict, GateView};
+use suture_fleet_api::view::{GateVerdict, GateView, SignalKind};
 use suture_rollout::Scope;
 use suture_rollout::judge::{Limits, Verdict};
 
@@ -72,6 +72,8 @@ struct Gate {
     stalls: stalls::Stalls,
     /// The gravest verdict that [`Gates::is_news`] has seen since the last pass.
     told: Option<Verdict>,
+    /// For so many seconds after its patch, a node may be slow.
+    warm_up: u64,
 }
 
 fn gravity(verdict: &Verdict) -> u8 {
@@ -110,6 +112,18 @@ impl Gate {
         if matches!(self.baseline.bad, Some(Bad::SlowerThan(_))) { 1.0 } else { ERRORS_WEIGHT }
     }
 
+    fn is_about_speed(&self, rule: &Rule, moment: &Moment<'_>) -> bool {
+        let is_time = |signal| {
+            moment
+                .canary
+                .iter()
+                .filter_map(|node| node.series(signal))
+                .any(|own| matches!(own.kind(), SignalKind::Histogram(_)))
+        };
+        matches!(self.baseline.bad, Some(Bad::SlowerThan(_)))
+            || rule.signal().is_some_and(|signal| ["cpu", "throughput"].contains(&signal) || is_time(signal))
+    }
+
     /// What the gate's own kind of rule says.
     fn measure(&mut self, rule: &Rule, moment: &Moment<'_>, weights: f64) -> Verdict {
         match rule {
@@ -131,7 +145,17 @@ impl Gate {
     }
 
     fn tick(&mut self, rule: &Rule, moment: &Moment<'_>, setting: &Setting<'_>) -> Verdict {
-        let own = self.measure(rule, moment, setting.weights);
+        let warm =
+            (self.warm_up > 0 && self.is_about_speed(rule, moment)).then(|| moment.after(self.warm_up));
+        let own = match (
+            self.measure(rule, warm.as_ref().unwrap_or(moment), setting.weights),
+            warm.and_then(|own| own.early()),
+        ) {
+            (Verdict::Pass(_) | Verdict::Wait(_), Some(node)) => {
+                Verdict::Unsure(format!("{node} is warming up after its patch"))
+            }
+            (own, _) => own,
+        };
         let stall = rule.signal().and_then(|signal| self.stalls.tick(signal, moment, setting.is_steered));
         let verdict = match (stall.into_iter().fold(own, graver), setting.overtaken_by) {
             // This is no missing data, so the plan's response to that doesn't apply.
@@ -213,6 +237,11 @@ impl Gates {
         gates.map(|(gate, rule)| (rule.name.clone(), gate.tick(&rule.rule, &moment, &setting))).collect()
     }
 
+    /// Has the gates on speed leave out this time after each node's patch.
+    pub fn allow_warm_up(&mut self, time: Duration) {
+        self.states.iter_mut().for_each(|gate| gate.warm_up = time.as_secs());
+    }
+
     /// An operator has acknowledged the alarms. What is suspect now counts no more.
     pub fn acknowledge(&mut self) {
         for gate in &mut self.states {
@@ -268,6 +297,7 @@ impl Gates {
     /// Goes on under a child plan. Gates keep their baselines, charts and stalled nodes, and judge anew.
     pub fn replace(&mut self, file: &PlanFile) {
         for old in std::mem::replace(self, Self::new(file)).states {
+            self.allow_warm_up(Duration::from_secs(old.warm_up));
             if let Some(gate) = self.successor(&old) {
                 (gate.baseline, gate.chart, gate.stalls) =
                     (old.baseline, old.chart, old.stalls.without_failures());

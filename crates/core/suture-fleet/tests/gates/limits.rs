@@ -254,3 +254,21 @@ fn an_alert_fails_a_gate_even_before_the_first_node() {
     says(&answer(&mut fleet, &[1.0]), "Fail", "1 firing alert");
     says(&answer(&mut fleet, &[]), "Pass", "no alert");
 }
+
+#[test]
+fn a_node_that_warms_up_may_be_slow_but_may_not_fail() {
+    let warming = |gate, usual: &_| {
+        let mut fleet = Fleet::new(3, gate).after(20, std::slice::from_ref(usual));
+        fleet.gates.allow_warm_up(std::time::Duration::from_secs(30));
+        fleet
+    };
+    let (quick, slow) = (latency([900, 90, 10, 0]), latency([0, 0, 0, 1000]));
+    for gate in ["threshold = 'errors'\nmax = 0.25", "compare = 'errors'"] {
+        for (later, kind) in [(&quick, "Pass"), (&slow, "Fail")] {
+            let mut fleet = warming(gate, &quick);
+            says(&fleet.run(25, &[slow.clone(), quick.clone()]), "Unsure", "n0 is warming up");
+            says(&fleet.run(90, &[later.clone(), quick.clone()]), kind, "");
+        }
+    }
+    says(&warming("threshold = 'errors'\nmax = 2", &errors(0)).run(15, &[errors(50)]), "Fail", "");
+}

@@ -22,6 +22,12 @@ pub enum PackageError {
     NotInPackage { package: String, file: PathBuf },
     #[error("the package {package} has {} programs or libraries: {}", programs.len(), list(programs.iter().map(|path| path.display())))]
     NotOneProgram { package: String, programs: Vec<PathBuf> },
+    #[error("`{}` belongs to no package, and doesn't say which release of Maven it is", file.display())]
+    UnknownJar { file: PathBuf },
+    #[error("{jar} or its version {} can't be fetched: {said}", to.escape_debug())]
+    NoJar { jar: String, to: String, said: String },
+    #[error("the jar is not the published {jar}: {why}")]
+    OtherJar { jar: String, why: String },
     #[error("a package is built in a root directory of its own, which needs the rights of root")]
     NotRoot,
     #[error("/etc/os-release names no release of Debian or Ubuntu")]
@@ -135,6 +141,14 @@ impl PackageError {
             Self::NotOneProgram { .. } => {
                 "name the program or library with --installed FILE, or a process with --pid"
             }
+            Self::UnknownJar { .. } => {
+                "name it with --package GROUP:ARTIFACT:VERSION, or compare two files with `suture diff`"
+            }
+            Self::NoJar { .. } => "check both versions, and that `mvn` reaches a repository that has them",
+            Self::OtherJar { .. } => {
+                "build it from its own source with --source, or compare two files with `suture diff`"
+            }
+            Self::ToolMissing { name } if name == "mvn" => "run `apt-get install maven`",
             Self::NotRoot => "run it with sudo; nothing is installed in the system itself",
             Self::UnknownDistribution => "build from source with --source, --run and --artifact",
             Self::ToolMissing { .. } => "run `apt-get install mmdebstrap dpkg-dev`",

@@ -27,6 +27,7 @@ use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::series::Series;
 use crate::{artifact, go, tree, wrappers};
+pub(super) use apt::candidate;
 use buildinfo::BuildInfo;
 pub use changelog::update_cves;
 pub use updates::{Installed, Waiting, installed};
@@ -249,7 +250,7 @@ impl Distribution for Debian {
 /// Another version of the source of a package.
 fn other(watch: &Watch, package: &Package, version: &str) -> Result<Package, BuildError> {
     let version = match version {
-        "candidate" => apt::candidate(watch, package)?,
+        "candidate" => candidate(watch, package)?,
         // Users name the version of the package, or that of its source.
         version => of_source(version, package).unwrap_or_else(|| split_rebuild(version).0.to_owned()),
     };

@@ -8,6 +8,7 @@ use suture_elf::Build;
 
 use super::debian::Debian;
 use super::distribution::{Distribution, Origins, Package};
+use crate::artifact::is_jar;
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::tree;
@@ -79,7 +80,10 @@ fn choose(
 ) -> Result<(PathBuf, Vec<u8>), PackageError> {
     let is_in_path =
         |file: &Path| file.parent().is_some_and(|parent| parent.ends_with("bin") || parent.ends_with("sbin"));
-    let read = |content: &Path| std::fs::read(content).ok().filter(|content| Build::parse(content).is_ok());
+    let is_build = |path: &Path, content: &[u8]| {
+        Build::parse(content).is_ok() || is_jar(content) && path.extension().is_some_and(|end| end == "jar")
+    };
+    let read = |path: &Path| std::fs::read(path).ok().filter(|content| is_build(path, content));
     let files: BTreeSet<(PathBuf, PathBuf)> = files.collect();
     if let Some(named) = named {
         let places = super::built::aliases(named);
@@ -93,10 +97,18 @@ fn choose(
     let builds = files.into_iter().filter_map(|(place, content)| Some((place, read(&content)?)));
     let (mut programs, others): (Vec<_>, Vec<_>) = builds.partition(|(place, _)| is_in_path(place));
     if programs.is_empty() {
-        programs = others;
+        let (jars, libraries): (Vec<_>, Vec<_>) =
+            others.into_iter().partition(|(_, content)| is_jar(content));
+        programs = if libraries.is_empty() { jars } else { libraries };
     }
     // Prefer the program named like the package: `haproxy`, for example, also ships tools.
-    let of_that_name = programs.iter().position(|(place, _)| place.file_name() == Some(package.as_ref()));
+    let jar = package
+        .strip_prefix("lib")
+        .and_then(|name| name.strip_suffix("-java"))
+        .map(|name| format!("{name}.jar"));
+    let of_that_name = programs
+        .iter()
+        .position(|(place, _)| place.file_name() == Some(jar.as_deref().unwrap_or(package).as_ref()));
     if let Some(index) = of_that_name.or_else(|| (programs.len() == 1).then_some(0)) {
         return Ok(programs.swap_remove(index));
     }

@@ -1,7 +1,7 @@
 //! Runs the tools of the package manager, and finds the cause when they fail.
 
 use std::io;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
@@ -29,14 +29,7 @@ pub(super) fn run(watch: &Watch, command: &mut Command) -> Result<String, BuildE
 /// Runs a tool. The inner error is the end of its output, for a caller that knows what the failure
 /// means. The outer error is a cause that any tool can have.
 pub(super) fn attempt(watch: &Watch, command: &mut Command) -> Result<Result<String, String>, BuildError> {
-    let name = command.get_program().to_string_lossy().into_owned();
-    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).env("LC_ALL", "C.UTF-8");
-    let output =
-        watch.run(command, Child::wait_with_output).and_then(|output| watch.check().map(|()| output));
-    let output = output.map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => PackageError::ToolMissing { name }.into(),
-        _ => BuildError::doing(format!("running `{name}`"))(error),
-    })?;
+    let output = output(watch, command)?;
     if output.status.success() {
         return Ok(Ok(String::from_utf8_lossy(&output.stdout).into_owned()));
     }
@@ -62,4 +55,16 @@ pub(super) fn query(command: &mut Command) -> Result<String, BuildError> {
     let output = command.env("LC_ALL", "C.UTF-8").stdin(Stdio::null()).output();
     let output = output.map_err(BuildError::doing(format!("running `{name}`")))?;
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Runs a tool until it ends, or a signal comes.
+pub(super) fn output(watch: &Watch, command: &mut Command) -> Result<Output, BuildError> {
+    let name = command.get_program().to_string_lossy().into_owned();
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).env("LC_ALL", "C.UTF-8");
+    let output =
+        watch.run(command, Child::wait_with_output).and_then(|output| watch.check().map(|()| output));
+    output.map_err(|error| match error.kind() {
+        io::ErrorKind::NotFound => PackageError::ToolMissing { name }.into(),
+        _ => BuildError::doing(format!("running `{name}`"))(error),
+    })
 }

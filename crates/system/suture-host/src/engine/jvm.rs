@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use suture_authorization::Patch;
 use suture_fleet_api::exposure::{Finding, Protection};
+pub use suture_jvm::AGENT;
 use suture_jvm::{Done, Jvm, Order, Wanted};
 use suture_livepatch::operation::Goal;
 use suture_livepatch::outcome::{End, Outcome, Refusal};
@@ -18,6 +19,12 @@ use super::{Module, OtherBuild};
 pub fn modules(pid: i32) -> Vec<Module> {
     let jars = Jvm::of(pid).into_iter().flat_map(|jvm| jvm.jars());
     jars.map(|jar| Module { path: jar.path, build: Some(jar.build_id), is_program: false }).collect()
+}
+
+/// The path and the content of a JVM's jar with this path or file name.
+pub fn jar(pid: i32, name: &str) -> Option<(String, Vec<u8>)> {
+    let (jar, content) = Jvm::of(pid)?.jar_content(name)?;
+    Some((jar.path.replace(" (deleted)", ""), content))
 }
 
 /// Whether a process is a JVM, and if so why it takes no patch.
@@ -108,23 +115,39 @@ pub(super) fn operate(
     Some(rows)
 }
 
-/// The jars of a process that are other versions of those that `bundles` patch. Their code is not compared.
+/// The jars of a process that have a copy of the old code of `bundles`, or are other versions of their jars.
 pub(super) fn other_builds(bundles: &[Patch], pid: i32) -> Vec<OtherBuild> {
-    let (jars, mut found) = (Jvm::of(pid).map(|jvm| jvm.jars()).unwrap_or_default(), Vec::new());
+    let Some(jvm) = Jvm::of(pid) else { return Vec::new() };
+    let (jars, mut found) = (jvm.jars(), Vec::new());
     for (bundle, patch) in bundles.iter().enumerate() {
-        let of_jars = || {
-            patch
-                .payloads
-                .iter()
-                .filter(|(payload, _)| payload.delta().is_some_and(|delta| delta.meta.jvm.is_some()))
-                .map(|(_, facts)| facts)
+        let of_jars = patch.payloads.iter().filter_map(|(payload, facts)| {
+            Some((payload.delta().filter(|own| own.meta.jvm.is_some())?, facts))
+        });
+        let of_jars: Vec<_> = of_jars
+            .map(|(delta, facts)| (facts, jvm.copies(&facts.id, &suture_classes::copies::prints(delta))))
+            .collect();
+        let is_named = |id: &String| {
+            of_jars.iter().any(|(facts, _)| facts.old_build_id == *id || facts.new_build_id == *id)
         };
-        for jar in jars.iter().filter(|jar| {
-            of_jars().all(|facts| facts.old_build_id != jar.build_id && facts.new_build_id != jar.build_id)
-        }) {
-            found.extend(of_jars().find(|facts| jar.is_version_of(&facts.program)).map(|facts| {
-                let why = Some(format!("{} is neither of the two versions of the patch", jar.name()));
-                let finding = Finding { state: Protection::Unknown, build: jar.build_id.clone(), why };
+        for jar in jars.iter().filter(|jar| !is_named(&jar.build_id)) {
+            let copied = of_jars.iter().find_map(|(facts, copies)| {
+                let (_, class) = copies.iter().find(|(own, _)| own == jar)?;
+                Some((
+                    facts,
+                    Protection::Exposed,
+                    format!("{} has the old code as {}", jar.name(), class.replace('/', ".")),
+                ))
+            });
+            let namesake = || {
+                let (facts, _) = of_jars.iter().find(|(facts, _)| jar.is_version_of(&facts.program))?;
+                Some((
+                    facts,
+                    Protection::Unknown,
+                    format!("{} is neither of the two versions of the patch", jar.name()),
+                ))
+            };
+            found.extend(copied.or_else(namesake).map(|(facts, state, why)| {
+                let finding = Finding { state, build: jar.build_id.clone(), why: Some(why) };
                 OtherBuild { bundle, delta: facts.id.clone(), finding, installed: None }
             }));
         }

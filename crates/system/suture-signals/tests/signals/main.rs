@@ -6,6 +6,7 @@ mod corosync;
 mod endpoints;
 mod etcd;
 mod groups;
+mod jvm_groups;
 mod local;
 mod nats;
 mod redis_groups;

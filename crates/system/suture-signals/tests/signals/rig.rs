@@ -105,10 +105,15 @@ pub(crate) fn serve(pages: Vec<String>) -> String {
 
 /// Builds the program of a Go package, once.
 pub(crate) fn go_program(package: &str) -> String {
+    format!("{}/program", foreign(&["go", package]))
+}
+
+/// The directory with something of a registry.
+pub(crate) fn foreign(arguments: &[&str]) -> String {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scripts/foreign");
-    let output = Command::new(script).args(["go", package]).output().unwrap();
+    let output = Command::new(script).args(arguments).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    format!("{}/program", String::from_utf8(output.stdout).unwrap().trim())
+    String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
 /// A process in a folder of its own. It is killed when this is dropped.

@@ -3,14 +3,15 @@
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use suture_builder::{BuildError, Fix, Origins, PackageOrder, Program, Shipped, Stage};
+use suture_builder::{BuildError, Fix, Origins, PackageOrder, Program, Release, Shipped, Stage};
 use suture_elf::Build;
 use suture_host::Failure;
+use suture_host::engine::jvm;
 use suture_host::files;
 use suture_host::processes;
 use suture_livepatch::modules::Module;
 
-use super::{Kept, examined, failure, series, single_patch, staged, tell_of_others};
+use super::{Kept, examined, failure, jar, series, single_patch, staged, tell_of_others};
 use crate::args::{BuildArgs, PackageArgs};
 use crate::commands::comparison::{self, BuildFile};
 use crate::console::Console;
@@ -21,7 +22,14 @@ const ROLE: &str = "the program of the package";
 pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> {
     let patch: Vec<&Path> = args.patch.iter().map(PathBuf::as_path).collect();
     let output = comparison::output(args.output.as_deref(), &patch, &args.comparison)?;
+    let of_jar = |release| jar::run(release, origins(&args.package)?, args, output.as_ref(), console);
+    if let Some(release) = args.package.package.as_deref().and_then(Release::of_maven) {
+        return of_jar(release);
+    }
     let program = program(&args.package)?;
+    if suture_builder::is_jar(&program.content) {
+        return of_jar(Release::of(program).map_err(|error| failure(&error))?);
+    }
     let file = &program.file;
     let kept = args.keep.as_deref().map(|directory| Kept::new(directory, file)).transpose()?;
     let cache = cache(&args.package)?;
@@ -124,6 +132,17 @@ fn of_process(pid: i32, library: Option<&Path>) -> Result<Program, Failure> {
     let failed = |why: &dyn std::fmt::Display| {
         Failure::usage(format!("the program of process {pid} can't be found")).why(why)
     };
+    let started = SystemTime::now() - suture_os::process::age(pid).unwrap_or_default();
+    if jvm::obstacle(pid).is_some()
+        && library.is_none_or(|file| file.extension().is_some_and(|end| end == "jar"))
+    {
+        let (path, content) =
+            library.and_then(|file| jvm::jar(pid, &file.to_string_lossy())).ok_or_else(|| {
+                failed(&"it is a JVM, and --installed names none of its jars")
+                    .help("`suture doctor PID` lists them")
+            })?;
+        return Ok(Program::running(path.into(), content, started));
+    }
     let process = examined(pid)?;
     let place = |module: &Module| PathBuf::from(module.path.strip_suffix(DELETED).unwrap_or(&module.path));
     let is_wanted = |module: &&Module| match library {
@@ -149,7 +168,6 @@ fn of_process(pid: i32, library: Option<&Path>) -> Result<Program, Failure> {
             .why(&drift)
             .help("remove probes and detach debuggers; to make the delta anyway, name the file alone with --installed"));
     }
-    let started = SystemTime::now() - suture_os::process::age(pid).unwrap_or_default();
     Ok(Program::running(place(module), content, started))
 }
 

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use suture_builder::Release;
 use suture_bundle::dossier::{Dossier, Origin};
 use suture_bundle::{Bundle, BundledDelta, Contents, Digest, Role};
 use suture_host::Failure;
@@ -38,11 +39,19 @@ pub(super) fn orders<'a>(
                 .why("the dossier has no record of its builds")
                 .help("ask its author for a bundle whose dossier was made with --provenance")
         })?;
+        if args.source.is_none() && args.running.is_none() && !Release::is_recorded(&origin.command) {
+            return Err(Failure::usage(format!("{} is built from source", delta.name))
+                .help("give the source tree with --source, or a Go program with --running"));
+        }
         match orders.iter_mut().find(|order| is_one_build(&order.origin, origin)) {
             Some(order) => order.deltas.push((delta, origin.clone())),
             None => orders.push(Order {
                 origin: origin.clone(),
-                patch: fixes.of(origin, bundle)?,
+                patch: if Release::is_recorded(&origin.command) {
+                    Vec::new()
+                } else {
+                    fixes.of(origin, bundle)?
+                },
                 deltas: vec![(delta, origin.clone())],
             }),
         }

@@ -3,9 +3,10 @@
 use std::io::Write as _;
 use std::path::Path;
 
-use suture_builder::{Order as BuildOrder, Pair};
+use suture_builder::{Order as BuildOrder, Origins, Pair, Release};
 use suture_bundle::BundledDelta;
 use suture_bundle::dossier::Origin;
+use suture_classes::jar::Jar;
 use suture_delta::format::{self, DeltaId};
 use suture_diff::critical::Marks;
 use suture_diff::{Earlier, Options};
@@ -17,7 +18,7 @@ use super::order::Order;
 use super::outcome::{Found, Outcome};
 use crate::args::{ComparisonArgs, ReproduceArgs};
 use crate::commands;
-use crate::commands::build::Tree;
+use crate::commands::build::{Tree, staged};
 use crate::commands::comparison::{self, BuildFile, PROJECT_FILE};
 use crate::commands::dossier::Record;
 use crate::console::{Console, Progress};
@@ -40,8 +41,19 @@ pub(super) fn rebuild(
     // Report missing inputs of the comparison before the two slow builds.
     let options = deltas.iter().map(|(delta, recorded)| options(delta, recorded, args, bundled));
     let options = options.collect::<Result<Vec<_>, _>>()?;
-    console.note(&format!("running `{}` twice, as the dossier says", clean(&recorded.command)));
-    let pair = build(order, args)?;
+    let (jars, built);
+    let (pair, path) = if Release::is_recorded(&recorded.command) {
+        let release = Release::recorded(&recorded.command, Path::new(&recorded.artifact));
+        let fetch = |release: Release| {
+            staged(|on_stage| release.fetch(&recorded.update, Origins::default(), on_stage))
+        };
+        jars = release.and_then(fetch).map_err(|error| commands::build::failure(&error))?;
+        (&jars.pair, jars.path.as_path())
+    } else {
+        console.note(&format!("running `{}` twice, as the dossier says", clean(&recorded.command)));
+        built = build(order, args)?;
+        (&built, Path::new(&recorded.artifact))
+    };
     let record = Record {
         builds: pair.provenance.clone(),
         choices: recorded.choices.clone(),
@@ -52,7 +64,7 @@ pub(super) fn rebuild(
     let progress = Progress::start("comparing the two builds");
     let mut outcomes = Vec::new();
     for ((delta, recorded), options) in deltas.iter().zip(&options) {
-        let (old, new) = (build_file(&pair.old, recorded), build_file(&pair.new, recorded));
+        let [old, new] = [&pair.old, &pair.new].map(|content| BuildFile { path, content });
         let comparison = comparison::compare(&old, &new, options)?;
         let rebuilt = comparison::written(&comparison)?.map(|file| format::id(&file).to_string());
         let found = Found { origin: &origin, build_ids: &build_ids, comparison: &comparison, id: rebuilt };
@@ -84,13 +96,10 @@ fn build(order: &Order<'_>, args: &ReproduceArgs) -> Result<Pair, Failure> {
     })
 }
 
-fn build_file<'a>(content: &'a [u8], recorded: &'a Origin) -> BuildFile<'a> {
-    BuildFile { path: Path::new(&recorded.artifact), content }
-}
-
 /// The build-id in hex; empty if there is none.
 fn build_id(content: &[u8]) -> String {
-    suture_elf::notes::identity(content).and_then(|identity| identity.build_id).unwrap_or_default()
+    let of_jar = || Jar::open(content, content.len() as u64).ok().map(|jar| jar.build_id());
+    suture_elf::notes::identity(content).map_or_else(of_jar, |identity| identity.build_id).unwrap_or_default()
 }
 
 /// Restores the author's comparison options.

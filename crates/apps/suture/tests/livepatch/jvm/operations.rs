@@ -2,9 +2,9 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
-use super::{INSTALLED, command, done, jars, start};
+use super::{INSTALLED, OLDEST, command, done, jars, start};
 use crate::agent::Agent;
 use crate::support::{Pair, Target, finish};
 use crate::surroundings::{require_root, until};
@@ -133,6 +133,54 @@ fn a_process_that_takes_no_agent_gets_no_signal() {
     let mut other = Target::start(Command::new("cat"));
     assert_eq!(pair.operate(&["apply"], &other, &[]).code(), "wrong-build");
     assert_eq!(other.ask("alive"), "alive");
+}
+
+#[test]
+fn the_start_option_needs_no_attachment() {
+    let pair = gate();
+    let written = finish(
+        pair.suture().args(["--json", "doctor", "--jvm-agent"]).arg(pair.directory().join("suture-agent.so")),
+    );
+    for version in [INSTALLED, OLDEST] {
+        let mut target = start(
+            version,
+            &pair.old,
+            &["-XX:+DisableAttachMechanism", written.json["option"].as_str().unwrap()],
+        );
+        assert_eq!(pair.ps(&target)["patchable"], true);
+        for (verb, answer) in [("apply", "new"), ("revert", "old"), ("apply", "new")] {
+            done(&pair, &[verb], &target);
+            assert_eq!(target.ask("ask"), answer);
+        }
+    }
+}
+
+/// Each patcher lives a little longer than the last.
+#[test]
+fn a_killed_patcher_leaves_a_running_jvm_with_a_true_record() {
+    let pair = gate();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    let mut wait = std::time::Duration::from_millis(1);
+    for verb in ["apply", "revert"].into_iter().cycle() {
+        let mut patcher = pair
+            .operation(&[verb], &target, &[])
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+        std::thread::sleep(wait);
+        patcher.kill().unwrap();
+        let has_finished = patcher.wait().unwrap().success();
+        until("the record is true", || (pair.state(&target) == "on") == (target.ask("ask") == "new"));
+        assert_eq!(pair.operate(&[verb], &target, &crate::support::LONG).exit, Some(0));
+        if has_finished && verb == "apply" {
+            break;
+        }
+        wait = wait.mul_f32(1.25);
+    }
+    until("the patch is on", || {
+        pair.operate(&["apply"], &target, &[]).exit == Some(0) && target.ask("ask") == "new"
+    });
 }
 
 #[test]

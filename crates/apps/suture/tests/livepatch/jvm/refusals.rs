@@ -7,18 +7,20 @@ use crate::support::{finish, run};
 
 const REFUSED: &str = r#"
 // app/Classes
-class Field { «|Object lock = new Object();» int get() { return «1|lock.hashCode()»; } }
+class Field { «|Object lock = new Date();» int get() { return «1|lock.hashCode()»; } }
 class Conditional { «|int limit;» Conditional(boolean on) { «|if (on) limit = 5;» } }
 class Overrides extends Thread { «|public void interrupt() {}» }
 class Start { static int limit = Integer.getInteger("limit", «1|2»); }
 class Mutates { static final List<String> ALL = new ArrayList<>(); «|static final String MORE = "more".trim(); static { ALL.add(MORE); }» }
 class Table { static final int[] ALL = make(); private static int[] make() { return new int[«1|2»]; } }
+abstract class Plan { «abstract void run();|void run() {}» }
+«|class Heir extends Plan {}»
 class Parent «|extends Random» {}
 class Serial implements java.io.Serializable { «|private void readObject(java.io.ObjectInputStream in) {}» }
 class Maker { Runnable make(«|int more») { return () -> System.out.println("«old|new»"); } }
 enum Colour { RED«|, BLUE» }
 @java.lang.annotation.Retention(java.lang.annotation.RetentionPolicy.RUNTIME) @interface Role { String value(); }
-class Guarded { @Role("«guest|admin»") void delete() {} «|synchronized» void count() {} }
+class Guarded { @Role("«guest|admin»") void delete() {} «synchronized|» void count() {} }
 "#;
 
 #[test]
@@ -39,6 +41,7 @@ fn each_cause_is_named() {
         "init-changed app.Start.<clinit>",
         "init-changed app.Mutates.<clinit>",
         "init-changed app.Table.make",
+        "vtable-changed app.Plan.run",
         "vtable-changed app.Parent",
         "unresolved-reference app.Maker",
         "vtable-changed app.Serial.readObject",

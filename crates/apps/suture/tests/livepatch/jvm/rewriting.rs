@@ -46,8 +46,31 @@ public class Big extends Square { public Big() { super(«9|3, 3.0, "big"»); } �
 «|interface Checked { boolean check(Checked other); }»
 // app/Huge
 «|class Huge extends Big { public String kind() { return "huge" + super.kind(); } }»
+// app/Animal
+public abstract class Animal {
+    public String sound() { return "sound"; }
+    «public abstract String legs();|public String legs() { return "four"; }»
+    «|synchronized» boolean isLocked() { return Thread.holdsLock(this); }
+    private «|static» String kind() { return "«animal|beast»"; }
+    String all() { return sound() + legs() + isLocked() + kind(); }
+}
+// app/Animals
+class Dog extends Animal { «public String legs() { return "4"; }|public String sound() { return "bark" + super.sound(); }» }
+class Puppy extends Dog { public String sound() { return "yip" + super.sound(); } }
+class Pug extends Puppy { «|public String sound() { return "snore" + super.sound(); }» }
+class Fish extends Animal { public String legs() { return "none"; } }
+interface Walks { default String gait() { return "walk"; } }
+class Horse implements Walks { «|public String gait() { return "trot" + Walks.super.gait(); }» }
+class Counter { «|int depth(int left) { return left == 0 ? 0 : 1 + depth(left - 1); }» }
+// app/Words.properties
+kept = old words
+changed = «before|after \u00e4»
+«|added = new words»
 // app/Main
 public class Main {
+    static final Animal[] ANIMALS = { new Dog(), new Puppy(), new Pug(), new Fish() };
+    static final Walks[] WALKERS = { new Horse(), new Walks() {} };
+    static final ResourceBundle WORDS = ResourceBundle.getBundle("app.Words");
     enum Mode { A, B }
     static final Square LIVE = new Square(2);
     static final Shape LINE = () -> 1;
@@ -65,6 +88,9 @@ public class Main {
         Object live = LIVE;
         switch (line) {
             case "roles": return ROLES.get("guest").get() + ROLES.get("admin").get() + ROLES.get("anonymous").get() + KEPT.get();
+            case "overrides": return ANIMALS[0].all() + ANIMALS[1].all() + ANIMALS[2].all() + ANIMALS[3].all() + WALKERS[0].gait() + WALKERS[1].gait();
+            case "words": return WORDS.getString("kept") + WORDS.getString("changed").hashCode() «|+ WORDS.getString("added")»;
+            «|case "deep": return "" + new Counter().depth(3000);»
             case "switch": switch (Mode.B) { «case A: return "a"; case B: return "b";|case B: return "fixed b"; case A: return "a";» default: return "";}
             «|case "virtual": return LIVE.kind() + ((Shape) LIVE).kind() + LINE.kind() + ((Shape) new Big()).kind() + ((Square) new Huge()).kind();
             case "interface": return (live instanceof Checked) + " " + (LINE instanceof Checked) + ((Checked) live).check(LIVE) + Square.widened;
@@ -76,8 +102,7 @@ public class Main {
 }
 "#;
 
-const LINES: &str =
-    "name roles switch inside lambda locks statics statics fields fields virtual interface constructor null";
+const LINES: &str = "overrides words deep name roles switch inside lambda locks statics statics fields fields virtual interface constructor null";
 
 fn answers_as_the_fixed_jar(version: &str, release: u8) {
     let pair = jars(ADDS, release);
@@ -124,7 +149,9 @@ fn a_chosen_class_brings_what_it_needs_and_nothing_else() {
 // app/Main
 public class Main { public static String answer(String line) { return Gate.check(line) + Other.name(); } }
 // app/Gate
-class Gate { static String check(String line) { return «"open"|Rules.verdict()»; } }
+class Gate extends Door { static String check(String line) { return new Gate().pass(); } String test() { «|once();» return «"open"|Rules.verdict()»; } }
+// app/Door
+abstract class Door { int tests; void once() { if (tests++ > 0) throw new IllegalStateException(); } abstract String test(); String pass() { «once();|» return test(); } }
 // app/Rules
 class Rules { «|static String verdict() { return Words.SHUT.toLowerCase(); }» }
 // app/Words

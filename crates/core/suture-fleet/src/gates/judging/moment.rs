@@ -32,6 +32,7 @@ pub(super) struct Timeline {
 }
 
 /// All that a gate looks at in one tick.
+#[derive(Clone)]
 pub(super) struct Moment<'a> {
     pub(super) plan: &'a Plan,
     pub(super) clock: Duration,
@@ -46,6 +47,7 @@ pub(super) struct Moment<'a> {
 }
 
 /// A node in an arm.
+#[derive(Clone)]
 pub(super) struct Member<'a> {
     pub(super) name: &'a str,
     /// Its first second that counts for this arm.
@@ -112,7 +114,19 @@ impl<'a> Member<'a> {
     }
 }
 
-impl Moment<'_> {
+impl<'a> Moment<'a> {
+    /// The same, with each node's first seconds after its patch left out.
+    pub(super) fn after(&self, seconds: u64) -> Self {
+        let mut later = self.clone();
+        later.canary.iter_mut().filter(|node| node.is_since_patch).for_each(|node| node.since += seconds);
+        later
+    }
+
+    /// A patched node of which no second counts yet.
+    pub(super) fn early(&self) -> Option<&'a str> {
+        self.canary.iter().find(|node| node.since >= self.seconds.end).map(|node| node.name)
+    }
+
     pub(super) fn time_of(&self, second: u64) -> Timestamp {
         self.now.checked_sub(self.clock.saturating_sub(Duration::from_secs(second))).unwrap_or(self.now)
     }

@@ -229,7 +229,7 @@ fn find_deb(directory: &Path, name: &str, version: Option<&str>) -> Option<PathB
 }
 
 /// The version of the source that the system's archives have for an installed package.
-pub(super) fn candidate(watch: &Watch, package: &Package) -> Result<String, BuildError> {
+pub(in crate::package) fn candidate(watch: &Watch, package: &Package) -> Result<String, BuildError> {
     let format = |text: &str, field: &str| -> Option<String> {
         text.lines().find_map(|line| line.strip_prefix(field)).map(|value| value.trim().to_owned())
     };

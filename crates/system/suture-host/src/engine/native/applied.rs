@@ -78,14 +78,31 @@ pub struct OldCode {
     /// Whether it is a class that a loader has in another version than the old jar.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub other_version: bool,
+    /// The jar that has it as a shaded copy of a class.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shaded_in: Option<String>,
 }
 
-const UNKNOWN: OldCode =
-    OldCode { function: None, goroutines: 0, closures: 0, frames: None, other_version: false };
+const UNKNOWN: OldCode = OldCode {
+    function: None,
+    goroutines: 0,
+    closures: 0,
+    frames: None,
+    other_version: false,
+    shaded_in: None,
+};
 
 impl fmt::Display for OldCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(function) = &self.function else { return f.write_str("its stacks can't be read") };
+        if let Some(jar) = &self.shaded_in {
+            return write!(
+                f,
+                "{} has the shaded copy {}, which needs a delta of its own",
+                jar.escape_debug(),
+                function.escape_debug()
+            );
+        }
         if self.other_version {
             return write!(
                 f,
@@ -174,6 +191,9 @@ fn of_jvm(target: &TargetProcess) -> Option<Vec<Applied>> {
             OldCode { function: Some(name), frames: Some(count), ..UNKNOWN }
         }
         suture_jvm::OldCode::Class(name) => OldCode { function: Some(name), other_version: true, ..UNKNOWN },
+        suture_jvm::OldCode::Copy(name, jar) => {
+            OldCode { function: Some(name), shaded_in: Some(jar), ..UNKNOWN }
+        }
         suture_jvm::OldCode::Unknown => UNKNOWN,
     };
     let applied = |(patch, old): (suture_jvm::Patch, Vec<_>)| Applied {

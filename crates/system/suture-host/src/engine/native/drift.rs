@@ -4,10 +4,12 @@
 //!  bundles ─► deltas ─► patches   each patch image against its delta, linked again
 //!                │         └─► what the patches wrote ─► code   each mapping against its file
 //!                └────► fix       a build that claims a fix against the delta's code
+//!                       classes   the patches of a JVM against their deltas
 //!                       other_builds   the same for any other build of that program
 //! ```
 
 mod bytes;
+mod classes;
 mod code;
 mod findings;
 mod fix;
@@ -41,6 +43,8 @@ struct Known {
     deltas: Deltas,
     /// These explain only the code that a reverted patch leaves.
     withdrawn: Deltas,
+    /// Those for jars.
+    of_jars: Deltas,
 }
 
 /// Audits the processes `pids`. `bundles` are the files of the patches that they may have, and
@@ -51,6 +55,9 @@ pub fn audit(bundles: &[PathBuf], withdrawn: &[PathBuf], pids: &[i32]) -> Memory
     for path in bundles {
         match read(path) {
             Ok(deltas) => {
+                let (of_jars, deltas): (Deltas, Deltas) =
+                    deltas.into_iter().partition(|(_, delta)| delta.meta.jvm.is_some());
+                known.of_jars.extend(of_jars);
                 ids.push(deltas.keys().cloned().collect());
                 known.deltas.extend(deltas);
             }
@@ -85,19 +92,13 @@ pub fn audit(bundles: &[PathBuf], withdrawn: &[PathBuf], pids: &[i32]) -> Memory
 
 fn read(bundle: &Path) -> Result<Deltas, Failure> {
     let payloads = permission::read_patch(bundle)?.payloads.into_iter();
-    Ok(payloads
-        .filter_map(|(payload, facts)| {
-            Some((facts.id, payload.delta().filter(|delta| delta.meta.jvm.is_none())?.clone()))
-        })
-        .collect())
+    Ok(payloads.filter_map(|(payload, facts)| Some((facts.id, payload.delta()?.clone()))).collect())
 }
 
 fn look(pid: i32, known: &Known, others: &mut OtherBuilds<'_>) -> Result<Findings, Refusal> {
     let target = TargetProcess::examine(pid)?;
     let mut found = Findings::default();
-    if super::applied::is_jvm(&target) {
-        found.unchecked.push("the classes of a JVM are not compared".to_owned());
-    }
+    classes::compare(pid, &known.of_jars, &mut found);
     let written = patches::compare(&target, &known.deltas, &known.withdrawn, &mut found);
     fix::compare(&target, &known.deltas, &mut found);
     others.compare(&target, &mut found);

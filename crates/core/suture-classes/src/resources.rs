@@ -1,0 +1,109 @@
+//! The process goes on reading the other files of the old jar. Messages are carried, and other changes refused.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use suture_classfile::{Class, Member, encoded};
+use suture_delta::RefusalCode::InitialiserChanged;
+use suture_text::page::listed;
+use suture_text::properties;
+
+use crate::findings::Findings;
+use crate::jar::{Jar, is_class, is_description};
+use crate::names;
+use crate::versions::Versions;
+
+const PROPERTIES: &str = ".properties";
+
+/// The messages of resource bundles that a fix adds or changes.
+#[derive(Default)]
+pub(crate) struct Messages {
+    /// The bundle, key and text of each, all separated by `\x01`.
+    pub(crate) table: String,
+    /// The classes that may look one up.
+    pub(crate) readers: BTreeSet<String>,
+}
+
+pub(crate) fn is_lookup(used: &Member) -> bool {
+    (used.owner.as_str(), used.name.as_str()) == ("java/util/ResourceBundle", "getString")
+}
+
+/// Of a release from which the author has chosen classes, only the files count that their new code names.
+pub(crate) fn carry(
+    [old, new]: [&Jar<&[u8]>; 2],
+    versions: &Versions<'_>,
+    findings: &mut Findings<'_>,
+) -> Messages {
+    let is_whole = findings.options.only.is_empty();
+    let (mut all_texts, mut new_texts) = (BTreeSet::new(), BTreeSet::new());
+    for (class, method) in
+        versions.new.values().flat_map(|class| class.methods.iter().map(move |own| (class, own)))
+    {
+        let before =
+            versions.old.get(&class.name).and_then(|old| old.method(&method.name, &method.descriptor));
+        all_texts.extend(names::texts(method));
+        new_texts.extend(names::texts(method).filter(|_| before != Some(method)));
+    }
+    let bundles: BTreeSet<_> =
+        new.names().filter_map(|path| Some(path.strip_suffix(PROPERTIES)?.replace('/', "."))).collect();
+    let (mut messages, mut table, mut left) = (Messages::default(), Vec::new(), Vec::new());
+    let paths: BTreeSet<&str> =
+        old.names().chain(new.names()).filter(|path| !is_class(path) && !is_description(path)).collect();
+    for path in paths.into_iter().filter(|path| old.read(path).ok() != new.read(path).ok()) {
+        let is_named = |texts: &BTreeSet<String>| {
+            texts.iter().any(|text| text.rsplit('/').next() == path.rsplit('/').next())
+        };
+        let bundle = path.strip_suffix(PROPERTIES).map(|name| name.replace('/', "."));
+        let is_translation = bundle
+            .as_ref()
+            .is_some_and(|name| name.match_indices('_').any(|(end, _)| bundles.contains(&name[..end])));
+        let [before, mut changed] = [old, new].map(|jar| match jar.read(path) {
+            Ok(bytes) if bundle.is_some() => properties::parse(&bytes),
+            _ => BTreeMap::new(),
+        });
+        changed.retain(|key, text| before.get(key) != Some(text) && (is_whole || new_texts.contains(key)));
+        if is_translation || !is_whole && changed.is_empty() && !is_named(&new_texts) {
+            left.push(path.to_owned());
+            continue;
+        }
+        let readers: Vec<_> = versions
+            .new
+            .values()
+            .filter(|class| bundle.as_ref().is_some_and(|own| may_read(class, own, &bundles)))
+            .collect();
+        let is_carried = !readers.is_empty()
+            && !before.is_empty()
+            && !is_named(&all_texts)
+            && changed.keys().all(|key| all_texts.contains(key));
+        match bundle {
+            Some(bundle)
+                if is_carried && !changed.is_empty() && !findings.options.ignored_symbols.contains(path) =>
+            {
+                let keys: Vec<_> = changed.keys().cloned().collect();
+                findings
+                    .notes
+                    .insert(format!("these messages of {path} come with the patch: {}", listed(&keys, 5)));
+                table.extend(changed.into_iter().flat_map(|(key, text)| [bundle.clone(), key, text]));
+                messages.readers.extend(readers.iter().map(|class| class.name.clone()));
+            }
+            _ => findings.refuse_or_leave(
+                InitialiserChanged,
+                None,
+                path,
+                "the file has changed, and the process reads the old jar",
+            ),
+        }
+    }
+    if !left.is_empty() {
+        findings
+            .notes
+            .insert(format!("other files have changed too, and are left as they are: {}", listed(&left, 5)));
+    }
+    Messages { table: encoded(&table.join("\x01")), ..messages }
+}
+
+/// Whether a class looks messages up, unless it names only other bundles.
+fn may_read(class: &Class, bundle: &str, bundles: &BTreeSet<String>) -> bool {
+    let named = || class.methods.iter().flat_map(names::texts).filter(|text| bundles.contains(text));
+    names::uses_in(class).any(|(_, used)| is_lookup(used))
+        && (named().next().is_none() || named().any(|own| own == bundle))
+}
