@@ -238,9 +238,16 @@ impl Jvm {
         let (mut len, mut all) = (0, null_mut::<Object>());
         tool!(self, 78, &raw mut len, &raw mut all)?;
         let named = slice(all, len).iter().filter_map(|class| Some((*class, self.name(*class).ok()?)));
-        let wanted = named.filter(|(_, name)| is_wanted(name)).collect();
+        let wanted = named.filter(|(class, name)| is_wanted(name) && !self.has_failed(*class)).collect();
         self.give_back(all.cast());
         Ok(wanted)
+    }
+
+    /// A class whose initialiser has thrown never runs, and the JVM refuses to change it.
+    fn has_failed(&self, class: Object) -> bool {
+        const ERROR: i32 = 8;
+        let mut status = 0_i32;
+        tool!(self, 49, class, &raw mut status).is_ok() && status & ERROR != 0
     }
 
     pub fn retransform(&self, classes: Vec<Object>) -> Result<(), String> {

@@ -79,3 +79,19 @@ fn a_patch_lies_on_its_base_and_goes_first() {
     done(&second, &["revert"], &target);
     assert_eq!(target.ask("ask"), "first first");
 }
+
+#[test]
+fn a_class_whose_initialiser_has_failed_holds_no_patch_up() {
+    const OPTIONAL: &str = r#"
+// app/Main
+public class Main { public static String answer(String line) { try { return Native.name(); } catch (LinkageError e) { return "«old|new»"; } } }
+// app/Native
+class Native { static { System.loadLibrary("missing"); } static String name() { return "«old|new» native"; } }
+"#;
+    let pair = jars(OPTIONAL, 8);
+    pair.diff();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    assert_eq!(target.ask("ask"), "old");
+    done(&pair, &["apply"], &target);
+    assert_eq!(target.ask("ask"), "new");
+}
