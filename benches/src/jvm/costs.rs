@@ -43,7 +43,9 @@ fn throughput_and_memory(trial: &Trial<'_>) -> Result<(f64, f64), Failure> {
     for _ in 0..PAIRS {
         let (mut patched, mut fixed) =
             (trial.start(0, &HEAP, "Cost", &[])?, trial.start(1, &HEAP, "Cost", &[])?);
-        time(&mut patched)?;
+        for _ in 0..WARM_UP_ROUNDS {
+            time(&mut patched).and_then(|_| time(&mut fixed))?;
+        }
         trial.operate("apply", &patched)?;
         let rounds = (0..WARM_UP_ROUNDS + ROUNDS).map(|_| Ok(1000 * time(&mut fixed)? / time(&mut patched)?));
         shares.push(median(rounds.collect::<Result<Vec<_>, Failure>>()?.split_off(WARM_UP_ROUNDS)));

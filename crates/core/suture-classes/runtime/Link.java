@@ -197,10 +197,10 @@ final class Link extends ClassValue<MethodHandle> {
 
     /** In a table, the table itself stands for null. */
     static Object get(Map<Key, Object> table, MethodHandle initial, Object object) throws Throwable {
-        Object value = table.get(new Key(object, null));
+        Object value = table.get(new Query(object));
         if (value == null) {
             start(table, object, (Object) initial.invokeExact(object));
-            value = table.get(new Key(object, null));
+            value = table.get(new Query(object));
         }
         return value == table ? null : value;
     }
@@ -234,13 +234,32 @@ final class Link extends ClassValue<MethodHandle> {
         return pending.get()[index];
     }
 
+    /** Finds the key of an object. Unlike a reference, it costs compiled code no memory. */
+    static final class Query {
+        final Object object;
+
+        Query(Object object) {
+            this.object = java.util.Objects.requireNonNull(object);
+        }
+
+        @Override
+        public int hashCode() {
+            return System.identityHashCode(object);
+        }
+
+        @Override
+        public boolean equals(Object key) {
+            return ((Reference<?>) key).get() == object;
+        }
+    }
+
     /** An object by its identity. Keys of copies of this class are equal too. */
     static final class Key extends WeakReference<Object> {
         final int hash;
         final Map<Key, Object> table;
 
         Key(Object object, Map<Key, Object> table) {
-            super(object, table == null ? null : DEAD);
+            super(object, DEAD);
             this.hash = System.identityHashCode(java.util.Objects.requireNonNull(object));
             this.table = table;
         }

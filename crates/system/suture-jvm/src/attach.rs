@@ -272,9 +272,11 @@ impl Attachment<'_> {
     }
 }
 
+/// In a shared directory, another user could have put a file there.
 fn read_answer(directory: &File, name: &str) -> Option<Vec<u8>> {
     let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-    rustix::fs::openat(directory, name, flags, Mode::empty()).ok().map(File::from).and_then(read)
+    let file = File::from(rustix::fs::openat(directory, name, flags, Mode::empty()).ok()?);
+    (file.metadata().ok()?.uid() == rustix::process::geteuid().as_raw()).then(|| read(file))?
 }
 
 /// The beginning of an answer, in one line.

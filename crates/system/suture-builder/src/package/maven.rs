@@ -79,6 +79,8 @@ impl Coordinates {
         );
         let failed = || BuildError::doing("fetching the jars");
         std::fs::write(into.join("pom.xml"), project).map_err(failed())?;
+        // Maven takes options and extensions from the nearest such directory, which anybody could make in /tmp.
+        std::fs::create_dir(into.join(".mvn")).map_err(failed())?;
         let mut command = Command::new("mvn");
         command.args([
             "--batch-mode",
