@@ -18,7 +18,8 @@ fn mistakes_are_named() {
     let group = |keys: &str| format!("{SERVER}[[group]]\nname = 'g'\n{}", keys.replace(';', "\n"));
     for (text, expected) in [
         (group(""), "line 5, column 1: a group needs a `preset`"),
-        (group("preset = 'zookeeper'"), "`etcd`"),
+        (group("preset = 'paxos'"), "`etcd`"),
+        (group("preset = 'zookeeper'"), "as `file`"),
         (group("preset = 'etcd'; url = 'u'; user = 'root'"), "both `user` and `password_file`"),
         (group("preset = 'etcd'"), "give the `url`"),
         (group("preset = 'etcd'; url = 'u'; key = 'k'"), "both `certificate` and `key`"),
