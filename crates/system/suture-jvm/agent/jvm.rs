@@ -76,7 +76,10 @@ extern "C" fn Agent_OnAttach(vm: Pointer, path: *const c_char, _: Pointer) -> i3
 /// A JVM starts even if the agent fails.
 #[unsafe(no_mangle)]
 extern "C" fn Agent_OnLoad(vm: Pointer, _: *const c_char, _: Pointer) -> i32 {
-    if TOOLS.load(Ordering::Acquire).is_null() && let Some(tools) = tools(vm) && crate::started() {
+    if TOOLS.load(Ordering::Acquire).is_null()
+        && let Some(tools) = tools(vm)
+        && crate::started()
+    {
         call!(tools, 1, 1, VM_INIT, NULL => i32); // SetEventNotificationMode
     }
     0
