@@ -80,9 +80,7 @@ impl Fleet {
                 let rollout = self.find(rollout)?;
                 let request = self.check_request(rollout, act, request, source)?;
                 if request == suture_rollout::Request::Start {
-                    let bundle = self.rollouts[rollout].bundle();
-                    let warm_up = source.assess(bundle, &self.bundles[bundle])?.time_to_warm_up();
-                    self.rollouts[rollout].gates.allow_warm_up(warm_up.unwrap_or_default());
+                    self.allow_warm_up(rollout, source)?;
                 }
                 let signed =
                     suture_rollout::Signed { by: sender.name.clone(), reason: act.reason.clone(), request };

@@ -57,6 +57,18 @@ pub trait BundleSource {
 }
 
 impl Fleet {
+    /// Tells the gates of a rollout that is about to start how long its nodes may be slow.
+    pub(super) fn allow_warm_up(
+        &mut self,
+        rollout: usize,
+        source: &mut dyn BundleSource,
+    ) -> Result<(), ApiError> {
+        let bundle = self.rollouts[rollout].bundle();
+        let time = source.assess(bundle, &self.bundles[bundle])?.time_to_warm_up();
+        self.rollouts[rollout].gates.allow_warm_up(time.unwrap_or_default());
+        Ok(())
+    }
+
     /// Refuses a bundle that leads back to a build which a completed rollout has fixed on one of `nodes`.
     pub(super) fn check_floor(
         &self,

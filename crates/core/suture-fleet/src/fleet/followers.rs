@@ -16,6 +16,9 @@ impl Fleet {
                 continue;
             }
             let reason = format!("rollout {} has completed", earlier.name);
+            if self.allow_warm_up(rollout, source).is_err() {
+                continue;
+            }
             self.tell(
                 rollout,
                 Input::Request(Signed { by: SERVER.to_owned(), reason, request: Request::Start }),

@@ -178,3 +178,34 @@ fn a_share_of_unavailable_nodes_is_one_of_the_fleet() {
     counts.dedup();
     assert_eq!(counts, [0, 1, 3, 5]);
 }
+
+#[test]
+fn a_jvm_may_be_busy_only_while_it_warms_up() {
+    let busy = |world: &mut World, seconds| {
+        for _ in 0..seconds {
+            world.pass(Duration::from_secs(1));
+            for node in ["a", "b"] {
+                let signals = [("cpu".to_owned(), Reading::Gauge(90.0))].into();
+                world
+                    .report(node, |report| {
+                        report.samples = vec![Sample { sequence: report.sequence, age_ms: 0, signals }];
+                    })
+                    .unwrap();
+            }
+            world.fleet.tick();
+        }
+        world.view("fix").summary.state == RolledBack
+    };
+    for warm_up in [None, Some(Duration::from_secs(40))] {
+        let mut world = World::new(&["a", "b"]);
+        world.facts.warm_up = warm_up;
+        world
+            .start("fix", "gate = [{ name = 'g', threshold = 'cpu', max = 50, action = 'roll-back' }]")
+            .unwrap();
+        assert_eq!(
+            world.view("fix").warnings.iter().any(|own| own.contains("first 40 s")),
+            warm_up.is_some()
+        );
+        assert_eq!([busy(&mut world, 30), busy(&mut world, 30)], [warm_up.is_none(), true]);
+    }
+}
