@@ -3,6 +3,7 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use suture_elf::{Build, twin};
 
@@ -11,6 +12,9 @@ use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::package_file::PackageFile;
 use crate::tree;
+
+/// A split asks for the same builds again for each file of the package.
+const KEPT_MAX: usize = 8;
 
 /// The packages of one build, unpacked.
 pub(super) struct Built {
@@ -22,12 +26,14 @@ impl Built {
         Self { directory: root.builds().join("shipped/packages") }
     }
 
-    /// The build with the fix of this digest. Only the last one is kept.
+    /// The build with the fix of this digest. The [`KEPT_MAX`] that were used last are kept.
     pub(super) fn with_fix(root: &Root, digest: &str) -> Self {
         Self { directory: root.builds().join("fixed").join(digest) }
     }
 
+    /// Whether it has been made. The question counts as a use.
     pub(super) fn exists(&self) -> bool {
+        let _ = fs::File::open(&self.directory).and_then(|own| own.set_modified(SystemTime::now()));
         self.directory.exists()
     }
 
@@ -35,7 +41,7 @@ impl Built {
     pub(super) fn fill(&self, build: impl FnOnce(&Path) -> Result<(), BuildError>) -> Result<(), BuildError> {
         let failed = || BuildError::doing("keeping the results of the build");
         let parent = self.directory.parent().unwrap_or(&self.directory);
-        tree::remove(parent).and_then(|()| fs::create_dir_all(parent)).map_err(failed())?;
+        fs::create_dir_all(parent).and_then(|()| make_room(parent)).map_err(failed())?;
         let unfinished = tempfile::tempdir_in(parent).map_err(failed())?;
         build(unfinished.path())?;
         fs::rename(unfinished.keep(), &self.directory).map_err(failed())
@@ -71,6 +77,14 @@ impl Built {
     }
 }
 
+/// Removes unfinished builds, and the oldest of too many.
+fn make_room(builds: &Path) -> io::Result<()> {
+    let (unfinished, mut kept): (Vec<_>, Vec<_>) =
+        builds.read_dir()?.flatten().partition(|build| build.file_name().as_encoded_bytes().starts_with(b"."));
+    kept.sort_by_cached_key(|build| build.metadata().and_then(|own| own.modified()).ok());
+    kept.iter().rev().skip(KEPT_MAX - 1).chain(&unfinished).try_for_each(|build| tree::remove(&build.path()))
+}
+
 fn differ(old: &[u8], new: &[u8]) -> bool {
     old != new
         && matches!((Build::parse(old), Build::parse(new)), (Ok(old), Ok(new)) if !twin::differences(&old, &new).is_empty())
@@ -98,6 +112,17 @@ fn relative(file: &Path) -> &Path {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_build_in_use_outlasts_later_ones() {
+        let here = tempfile::tempdir().unwrap();
+        let built = |number: usize| Built { directory: here.path().join(number.to_string()) };
+        for number in 0..2 * KEPT_MAX {
+            built(number).fill(|_| Ok(())).unwrap();
+            assert!(built(0).exists());
+        }
+        assert_eq!(here.path().read_dir().unwrap().count(), KEPT_MAX);
+    }
 
     #[test]
     fn files_are_found_on_both_sides_of_the_link() {
