@@ -17,8 +17,15 @@ const ENGINES: [&str; 9] = [
 /// The crates that may use them: those that read a payload, make one or carry one out, and the command line.
 const AT_THE_SEAM: [&str; 4] = ["suture-bundle", "suture-builder", "suture-host", "suture"];
 /// The ways to an engine through those crates.
-const NAMES: [&str; 6] =
-    ["engine::jvm", "engine::native", "Payload::Native", ".delta()", "Relocation", "PatchImage"];
+const NAMES: [&str; 7] = [
+    "engine::jvm",
+    "engine::live",
+    "engine::native",
+    "Payload::Native",
+    ".delta()",
+    "Relocation",
+    "PatchImage",
+];
 
 /// Whether a path is in a crate above the seam.
 fn is_above(path: &str) -> bool {

@@ -88,7 +88,7 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         builds[1].build_id,
         (BTreeSet::from_iter(&options.only), &options.ignored_symbols, &options.data, &options.values)
     );
-    let suffix = format!("$$s{}", hex::encode(&Sha256::digest(identity)[..4]));
+    let suffix = format!("{}{}", names::SUFFIX_START, hex::encode(&Sha256::digest(identity)[..4]));
     let unwritable = |error: suture_classfile::Error| (1, JarError::Archive(error.to_string()));
     let new = renaming(&old, &new, &suffix, &mut findings).apply(&new).map_err(unwritable)?;
     let versions = Versions::new(old, new, input.library);

@@ -12,6 +12,7 @@
 //! Pure: bytes and values in, values out.
 #![forbid(unsafe_code)]
 
+pub mod added;
 mod compare;
 pub mod copies;
 mod emit;

@@ -6,6 +6,8 @@ use suture_classfile::{Class, Code, Instruction, Member, Method, Value, descript
 pub(crate) const CONSTRUCTOR: &str = "<init>";
 pub(crate) const INITIALISER: &str = "<clinit>";
 pub(crate) const OBJECT: &str = "java/lang/Object";
+/// With eight digits, it makes the names that one patch gives differ from those of all others.
+pub(crate) const SUFFIX_START: &str = "$$s";
 
 /// Such as `a.b.Gate`.
 pub(crate) fn class(name: &str) -> String {

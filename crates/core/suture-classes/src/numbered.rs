@@ -202,7 +202,7 @@ fn spelled(method: &Method) -> String {
 }
 
 /// A text without the digits after each `$`.
-fn erased(text: &str) -> String {
+pub(crate) fn erased(text: &str) -> String {
     let mut parts = text.split_inclusive('$');
     parts
         .next()

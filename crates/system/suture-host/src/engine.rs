@@ -1,53 +1,28 @@
 //! The seam between engines and all that decides. Above it, no code knows how a process is patched.
 //!
-//! A full update is no [`Engine`]: it changes the files of a service, and its work goes on while no process runs.
+//! A full update is no engine: it changes the files of a service, and its work goes on while no process runs.
 
+mod engines;
 pub mod jvm;
+pub mod live;
 pub mod native;
 pub mod update;
 
-use std::any::Any;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use suture_authorization::Patch;
 use suture_fleet_api::exposure::Finding;
-use suture_fleet_api::node::MemoryAudit;
-use suture_patch::{Goal, Heeded, Outcome, PatchState, Refusal, Told};
+use suture_patch::{Goal, PatchState};
 
+pub use self::engines::Engines;
 use crate::Failure;
 
-/// Patches running processes of one kind.
-pub trait Engine: Sync {
-    /// Finds the builds and the patches of a process, without stopping it.
-    fn examine(&self, pid: i32) -> Result<Examined, Refusal>;
-
-    /// Makes the next operation of this process quicker, for as long as the result lives.
-    fn warm_up(&self) -> Box<dyn Any>;
-
-    /// Brings processes to a goal, and records that in the audit log. `authorize` runs inside that record.
-    fn operate(&self, operation: &Operation<'_>, authorize: Authorize<'_>) -> Result<Vec<Outcome>, Failure>;
-
-    /// Tells the payloads with these ids in a process about their point of activation.
-    fn tell(&self, pid: i32, ids: &[String], told: Told) -> Result<Heeded, Refusal>;
-
-    /// Compares the code of processes with their builds. `bundles` are the files of the patches that they
-    /// may have, and `withdrawn` those of patches that they may have had. The result has no id.
-    fn audit(&self, bundles: &[PathBuf], withdrawn: &[PathBuf], pids: &[i32]) -> MemoryAudit;
-
-    /// Looks for the fixes of `bundles` in builds of a process that they don't name. Unless it `is_thorough`,
-    /// only files with the name of a patched build are read.
-    fn search(
-        &self,
-        pid: i32,
-        bundles: &[Patch],
-        is_thorough: bool,
-    ) -> Result<(Examined, Vec<OtherBuild>), Refusal>;
-}
-
-/// The engine for the processes of this machine.
-pub fn engine() -> &'static dyn Engine {
-    &native::Native
+/// The engines for the processes of this machine.
+pub fn engine() -> &'static Engines {
+    // The native one is the first: each process has a program.
+    static ALL: Engines = Engines(&[&native::Native, &jvm::Classes]);
+    &ALL
 }
 
 /// What a process runs.
@@ -92,7 +67,7 @@ pub struct Operation<'a> {
     pub beside: &'a [String],
     /// How long to wait for a busy process.
     pub timeout: Duration,
-    /// Whether a point of activation comes by [`Engine::tell`]. Otherwise a new rule holds at once.
+    /// Whether a point of activation comes by [`Engines::tell`]. Otherwise a new rule holds at once.
     pub awaits_point: bool,
 }
 

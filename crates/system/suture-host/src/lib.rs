@@ -1,7 +1,7 @@
 //! Authorizes, records and carries out operations on the processes of this machine.
 //!
 //! ```text
-//! FILE ─► trust::permission ─► audit::Act ─► engine::Engine ─────► an outcome for each process
+//! FILE ─► trust::permission ─► audit::Act ─► engine::Engines ────► an outcome for each process
 //!          trust root, rules,   the log        every process that is
 //!          statements, age      before it      chosen, in parallel
 //! ```

@@ -16,7 +16,8 @@ const NULL: Pointer = null_mut();
 /// `ClassFileLoadHook`, `ClassLoad` and `ClassPrepare`.
 const EVENTS: [i32; 3] = [54, 55, 56];
 const VM_INIT: i32 = 50;
-const CAN_RETRANSFORM: [u64; 2] = [1 << 37, 0];
+/// `can_get_constant_pool` and `can_retransform_classes`.
+const CAPABILITIES: [u64; 2] = [1 << 35 | 1 << 37, 0];
 
 static TOOLS: AtomicPtr<c_void> = AtomicPtr::new(NULL);
 
@@ -36,6 +37,8 @@ macro_rules! tool {
     };
 }
 
+mod stacks;
+
 /// A local reference, which holds until the [`Jvm`] that has made it is dropped.
 #[derive(Clone, Copy)]
 #[repr(transparent)]
@@ -51,20 +54,6 @@ impl Object {
 pub struct Jvm {
     tools: Pointer,
     jni: Pointer,
-}
-
-#[repr(C)]
-struct Stack {
-    thread: Pointer,
-    state: i32,
-    frames: *const Frame,
-    len: i32,
-}
-
-#[repr(C)]
-struct Frame {
-    method: Pointer,
-    place: i64,
 }
 
 #[unsafe(no_mangle)]
@@ -106,7 +95,7 @@ fn tools(vm: Pointer) -> Option<Pointer> {
         let callbacks = [&[on_start as Pointer, NULL, NULL, NULL][..], &events].concat();
         // GetEnv, AddCapabilities, SetEventCallbacks
         let works = call!(vm, 6, &raw mut tools, 0x3001_0200 => i32) == 0
-            && call!(tools, 141, CAN_RETRANSFORM.as_ptr() => i32) == 0
+            && call!(tools, 141, CAPABILITIES.as_ptr() => i32) == 0
             && call!(tools, 121, callbacks.as_ptr(), size_of_val(&callbacks[..]) as i32 => i32) == 0;
         TOOLS.store(works.then_some(tools)?, Ordering::Release);
     }
@@ -257,36 +246,19 @@ impl Jvm {
         if classes.is_empty() { Ok(()) } else { tool!(self, 152, classes.len() as i32, classes.as_ptr()) }
     }
 
-    /// The class and the method of each frame whose method has got another body since. Both are empty if they are unknown.
-    pub fn obsolete_frames(&self) -> Result<Vec<(String, String)>, String> {
-        // The deepest frames are the oldest, so no stack may be cut.
-        for depth in [256, 4096, 1 << 16] {
-            let (mut len, mut stacks) = (0, null_mut::<Stack>());
-            tool!(self, 100, depth, &raw mut stacks, &raw mut len)?;
-            let all = slice(stacks, len);
-            let frames = all.iter().flat_map(|stack| slice(stack.frames, stack.len));
-            let found = all.iter().all(|stack| stack.len < depth).then(|| {
-                frames
-                    .filter_map(|frame| self.obsolete(frame.method).unwrap_or(Some(Default::default())))
-                    .collect()
-            });
-            self.give_back(stacks.cast());
-            if let Some(found) = found {
-                return Ok(found);
-            }
-        }
-        Err("a stack is too deep".into())
+    pub fn is_initialised(&self, class: Object) -> bool {
+        const INITIALISED: i32 = 4;
+        let mut status = 0_i32;
+        tool!(self, 49, class, &raw mut status).is_err() || status & INITIALISED != 0
     }
 
-    fn obsolete(&self, method: Pointer) -> Result<Option<(String, String)>, String> {
-        let (mut is_obsolete, mut class, mut name) = (0_u8, Object(NULL), null_mut());
-        tool!(self, 91, method, &raw mut is_obsolete)?;
-        if is_obsolete == 0 {
-            return Ok(None);
-        }
-        tool!(self, 65, method, &raw mut class)?;
-        tool!(self, 64, method, &raw mut name, NULL, NULL)?;
-        Ok(Some((self.name(class)?, self.taken(name))))
+    /// The constant pool of a class, as in its file.
+    pub fn constants(&self, class: Object) -> Result<Vec<u8>, String> {
+        let (mut count, mut len, mut bytes) = (0_i32, 0, null_mut::<u8>());
+        tool!(self, 146, class, &raw mut count, &raw mut len, &raw mut bytes)?;
+        let copy = slice(bytes, len).into();
+        self.give_back(bytes.cast());
+        Ok(copy)
     }
 
     /// The exception that is pending, as text.

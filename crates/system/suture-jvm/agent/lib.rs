@@ -14,6 +14,7 @@ extern crate alloc;
 mod events;
 #[expect(unsafe_code, reason = "the JVM is called through tables of functions")]
 mod jvm;
+mod old_code;
 mod request;
 mod state;
 mod switch;
@@ -60,9 +61,9 @@ fn attached(jvm: Result<Jvm, String>, path: &str) {
             return Err("no-resources it can't open another file".into());
         }
         let done = request.change.map_or(Ok(0), |change| switch::carry_out(&jvm, change));
-        let frames = switch::old_frames(&jvm);
+        let found = old_code::find(&jvm);
         STATE.with(|state| {
-            state.old_frames = frames;
+            (state.old_frames, state.made) = found;
             state.publish()
         });
         done.map(|micros| format!("done {micros}"))

@@ -1,5 +1,6 @@
 //! Reads a request, which `src/request.rs` writes.
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -17,6 +18,19 @@ pub struct Change {
     pub listing: String,
     /// All patches that stay, and whether each is on. One without hosts is there already.
     pub patches: Vec<(Patch, bool)>,
+    pub earlier: Earlier,
+}
+
+/// The code of earlier patches that counts as old, as in `src/record/earlier.rs`.
+#[derive(Clone)]
+pub struct Earlier {
+    pub methods: BTreeSet<String>,
+    pub classes: BTreeSet<String>,
+    pub hosts: BTreeSet<String>,
+}
+
+impl Earlier {
+    pub const NONE: Self = Self { methods: BTreeSet::new(), classes: BTreeSet::new(), hosts: BTreeSet::new() };
 }
 
 pub struct Patch {
@@ -71,6 +85,13 @@ impl Request {
                 reader.u8()? != 0,
             ))
         })?;
-        Ok(Self { serial, change: Some(Change { listing, patches }) })
+        // The request of an older `suture` ends here.
+        let earlier = if reader.0.is_empty() {
+            Earlier::NONE
+        } else {
+            let mut names = || text(reader).map(|all| all.split_terminator(';').map(String::from).collect());
+            Earlier { methods: names()?, classes: names()?, hosts: names()? }
+        };
+        Ok(Self { serial, change: Some(Change { listing, patches, earlier }) })
     }
 }

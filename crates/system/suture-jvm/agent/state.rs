@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use suture_classfile::shown;
 
-use crate::request::Patch;
+use crate::request::{Earlier, Patch};
 use crate::system::{self, Lock};
 
 /// No call of the JVM is made while it is held.
@@ -18,7 +18,9 @@ pub static STATE: Lock<State> = Lock::new(State {
     patches: Vec::new(),
     round: Round::of(Vec::new()),
     switching: None,
+    earlier: Earlier::NONE,
     old_frames: Vec::new(),
+    made: Vec::new(),
     record: None,
     pipe: None,
 });
@@ -30,7 +32,11 @@ pub struct State {
     pub patches: Vec<Arc<Patch>>,
     pub round: Round,
     pub switching: Option<Switching>,
+    pub earlier: Earlier,
+    /// The method of each frame in old code. An empty name says that the count is incomplete.
     pub old_frames: Vec<String>,
+    /// What lambdas and objects were made of, among `earlier`.
+    pub made: Vec<String>,
     record: Option<i32>,
     /// Both ends of the pipe for requests, if a start option has loaded the agent.
     pub pipe: Option<[i32; 2]>,
@@ -79,8 +85,11 @@ impl State {
     pub fn publish(&mut self) -> bool {
         let mut text = format!("serial {}\npatches {}\n", self.serial, self.listing);
         text.extend(self.pipe.map(|[_, end]| format!("pipe {end}\n")));
+        let earlier = self.earlier.methods.len() + self.earlier.hosts.len();
+        text.extend((earlier > 0).then(|| format!("earlier {earlier}\n")));
+        let made = self.made.iter().map(|name| ("made", name));
         let frames = self.old_frames.iter().map(|name| ("frame", name));
-        for (word, name) in frames.chain(self.round.unpatched.iter().map(|name| ("unpatched", name))) {
+        for (word, name) in frames.chain(made).chain(self.round.unpatched.iter().map(|name| ("unpatched", name))) {
             text.extend([word, " ", &shown(name).replace('\n', " "), "\n"]);
         }
         system::replace_record(&mut self.record, &text)

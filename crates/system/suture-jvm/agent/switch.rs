@@ -13,7 +13,7 @@ use crate::state::{Round, STATE, Switching};
 use crate::system;
 
 /// Returns how long the JVM took, in microseconds.
-pub fn carry_out(jvm: &Jvm, Change { listing, patches }: Change) -> Result<u64, String> {
+pub fn carry_out(jvm: &Jvm, Change { listing, patches, earlier }: Change) -> Result<u64, String> {
     let (mut kept, mut on) = (Vec::new(), Vec::new());
     for (patch, is_on) in patches {
         let known = STATE.with(|state| state.patches.iter().find(|own| own.id == patch.id).cloned());
@@ -31,7 +31,9 @@ pub fn carry_out(jvm: &Jvm, Change { listing, patches }: Change) -> Result<u64, 
     let Switching { refusal, has_effect } = STATE.with(|state| state.switching.take()).unwrap_or_default();
     if done.is_ok() {
         STATE.with(|state| {
-            (state.serial, state.listing, state.patches) = (state.serial.wrapping_add(1), listing, kept)
+            (state.serial, state.listing, state.patches) = (state.serial.wrapping_add(1), listing, kept);
+            // Another thread may publish the record before the frames are counted.
+            (state.earlier, state.old_frames) = (earlier, alloc::vec![String::new()]);
         });
     } else if has_effect {
         STATE.with(|state| state.round = Round::of(before.on));
@@ -62,16 +64,4 @@ fn turn(jvm: &Jvm, patches: &[Arc<Patch>]) -> Result<u64, String> {
     });
     let late = late.map(|(class, _)| class).collect();
     jvm.with_flag(SWITCHES, || jvm.retransform(late)).map(|()| micros)
-}
-
-/// The method of each frame that runs an earlier body in a host that is on.
-pub fn old_frames(jvm: &Jvm) -> Vec<String> {
-    if STATE.with(|state| state.round.on.is_empty()) {
-        return Vec::new();
-    }
-    let Ok(frames) = jvm.obsolete_frames() else { return alloc::vec![String::new()] };
-    let frames = frames
-        .into_iter()
-        .filter(|(class, _)| class.is_empty() || STATE.with(|state| state.host(class).is_some()));
-    frames.map(|(class, method)| if class.is_empty() { class } else { format!("{class}.{method}") }).collect()
 }

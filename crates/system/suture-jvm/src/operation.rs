@@ -6,7 +6,7 @@ use sha2::{Digest as _, Sha256};
 use suture_delta::Delta;
 
 use crate::process::Jvm;
-use crate::record::{Listing, OldCode, Patch, Record};
+use crate::record::{Listing, OldCode, Patch, Record, Trace};
 use crate::refusal::{RESTART, Refusal};
 use crate::request;
 
@@ -85,6 +85,11 @@ impl Jvm {
         Ok(patches.iter().map(with_old_code).collect())
     }
 
+    /// The ids of its patches, without attaching.
+    pub fn patch_ids(&self) -> Result<Vec<String>, Refusal> {
+        Ok(self.record()?.listing.patches.into_iter().map(|patch| patch.id).collect())
+    }
+
     /// How a patch of the process differs from the delta with its id.
     pub fn difference(&self, patch: &Patch, delta: &Delta) -> Option<String> {
         let (classes, listed) = (delta.meta.jvm.as_ref()?, self.record().ok()?.listing.added);
@@ -137,6 +142,7 @@ impl Jvm {
             match (order.goal, wanted.delta) {
                 (Goal::Apply { .. }, Some(delta)) if !has_it => {
                     let patch = self.admit(wanted.id, delta, &mut listing)?;
+                    listing.traces.entry(patch.id.clone()).or_insert_with(|| Trace::of(&patch, delta));
                     listing.patches.push(Patch { changed_at: now, by: order.by.to_owned(), ..patch });
                 }
                 (Goal::Revert, _) if !has_it && (wanted.id.is_empty() || wanted.delta.is_some()) => {
@@ -164,6 +170,11 @@ impl Jvm {
                 && own.iter().all(|patch| !patch.bases.contains(&other.id))
         };
         done.replaced = others.into_iter().filter(makes_way).collect();
+        for (id, trace) in &mut listing.traces {
+            if done.replaced.iter().any(|gone| gone.id == *id || trace.successors.contains(&gone.id)) {
+                trace.successors.extend(done.ids.iter().cloned());
+            }
+        }
         listing.patches.retain(|patch| {
             !done.replaced.contains(patch) && (order.goal != Goal::Revert || !own.contains(patch))
         });

@@ -1,10 +1,15 @@
 //! The record that the agent keeps open in a JVM. It is read without attaching.
 
+mod earlier;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use suture_classes::copies::Prints;
+use suture_classfile::encoded;
 
+pub(crate) use self::earlier::Trace;
+use self::earlier::class_of;
 use crate::process::{Jvm, read, reopen};
 use crate::refusal::{RESTART, Refusal};
 
@@ -16,6 +21,10 @@ pub(crate) struct Record {
     /// The method of each frame in old code. An empty name stands for frames that could not be read.
     frames: Vec<String>,
     unpatched: Vec<String>,
+    /// The methods and classes of earlier patches that lambdas or objects were made of.
+    made: Vec<String>,
+    /// Whether the agent looks for the code of earlier patches. That of an older `suture` doesn't.
+    knows_earlier: bool,
     /// The descriptor through which an agent from the start takes requests.
     pub(crate) pipe: Option<u32>,
 }
@@ -26,6 +35,9 @@ pub(crate) struct Listing {
     pub(crate) patches: Vec<Patch>,
     /// The digest of each class that a patch has ever added. A loader can't forget one.
     pub(crate) added: BTreeMap<String, String>,
+    /// Of each patch that it has ever had, by id.
+    #[serde(default)]
+    pub(crate) traces: BTreeMap<String, Trace>,
 }
 
 /// A patch in a JVM.
@@ -62,6 +74,8 @@ pub struct Patch {
 pub enum OldCode {
     /// So many frames run the old body of a method.
     Frames(String, u64),
+    /// An earlier patch has made lambdas of this method, or objects of this class, which may still live.
+    Objects(String),
     /// A loader has a class of this name that is not the old jar's.
     Class(String),
     /// A jar has a shaded copy of this class, with the old code.
@@ -75,28 +89,38 @@ impl Jvm {
     pub fn obstacle(&self) -> Option<Refusal> {
         match self.record() {
             Ok(Record { pipe: Some(_), .. }) => None,
-            record => self.attach_obstacle().or(record.err()),
+            record => record.err().or_else(|| self.attach_obstacle()),
         }
     }
 
     pub(crate) fn record(&self) -> Result<Record, Refusal> {
-        let Some((descriptor, _)) =
-            self.descriptors().find(|(_, path)| path == "/memfd:suture-jvm (deleted)")
-        else {
-            return std::fs::read_dir(self.path("fd"))
-                .map(|_| Record::default())
-                .map_err(|error| Refusal::system("list its files", error));
-        };
-        let text = reopen(&descriptor).and_then(read).and_then(|bytes| String::from_utf8(bytes).ok());
-        text.as_deref()
-            .and_then(Record::parse)
-            .ok_or_else(|| Refusal::new("home", "its record of patches can't be read", RESTART))
+        // While the agent writes a record, that is open beside the last one.
+        let files = self.descriptors().filter(|(_, path)| path == "/memfd:suture-jvm (deleted)");
+        let texts: Vec<_> = files.map(|(descriptor, _)| reopen(&descriptor).and_then(read)).collect();
+        if let Some(record) =
+            texts.iter().flatten().find_map(|text| Record::parse(str::from_utf8(text).ok()?))
+        {
+            return Ok(record);
+        }
+        match (std::fs::read_dir(self.path("fd")), &texts[..]) {
+            (Err(_), _) if !suture_os::process::runs_a_program(self.pid) => Err(Refusal::gone()),
+            (Err(error), _) => Err(Refusal::system("list its files", error)),
+            (Ok(_), []) => Ok(Record::default()),
+            (Ok(_), [Some(first)]) if first.is_empty() => Err(Refusal::new(
+                "starting",
+                "its record of patches is empty",
+                "try again; if it stays so, restart the process with the fixed jar",
+            )),
+            (Ok(_), _) => Err(Refusal::new("home", "its record of patches can't be read", RESTART)),
+        }
     }
 }
 
 impl Record {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut record = Self::default();
+        // A record that is cut short must not read as one without patches.
+        text.strip_suffix('\n')?.lines().nth(1)?.strip_prefix("patches ")?;
         for line in text.lines() {
             match line.split_once(' ')? {
                 ("serial", number) => record.serial = number.parse().ok()?,
@@ -105,6 +129,8 @@ impl Record {
                 ("patches", listing) => record.listing = serde_json::from_str(listing).ok()?,
                 ("frame", name) => record.frames.push(name.to_owned()),
                 ("unpatched", name) => record.unpatched.push(name.to_owned()),
+                ("made", name) => record.made.push(name.to_owned()),
+                ("earlier", _) => record.knows_earlier = true,
                 _ => return None,
             }
         }
@@ -119,15 +145,21 @@ impl Record {
         let is_own =
             |class: &str| patch.is_on && (class.is_empty() || patch.hosts.iter().any(|host| host == class));
         let mut counts = BTreeMap::<&str, u64>::new();
-        for name in
-            self.frames.iter().filter(|name| is_own(name.rsplit_once('.').map_or("", |(class, _)| class)))
-        {
+        let earlier = self.listing.earlier(std::slice::from_ref(patch));
+        let is_earlier =
+            |name: &str| earlier.methods.contains(name) || earlier.hosts.contains(class_of(name));
+        for name in self.frames.iter().filter(|name| is_own(class_of(name)) || is_earlier(&encoded(name))) {
             *counts.entry(name).or_default() += 1;
         }
         let frames = counts.into_iter().map(|(name, count)| {
             if name.is_empty() { OldCode::Unknown } else { OldCode::Frames(name.replace('/', "."), count) }
         });
+        let made = self.made.iter().filter(|name| {
+            [&earlier.methods, &earlier.classes].iter().any(|names| names.contains(&encoded(name)))
+        });
         frames
+            .chain(made.map(|name| OldCode::Objects(name.replace('/', "."))))
+            .chain((!earlier.is_empty() && !self.knows_earlier).then_some(OldCode::Unknown))
             .chain(
                 self.unpatched
                     .iter()

@@ -55,5 +55,10 @@ pub(crate) fn change(serial: u32, listing: &Listing, deltas: &[(&str, &Delta)]) 
         });
         out.0.push(patch.is_on.into());
     });
+    let earlier = listing.earlier(&listing.patches);
+    for names in [earlier.methods, earlier.classes, earlier.hosts] {
+        // No name in a class file has a semicolon.
+        out.bytes(Vec::from_iter(names).join(";").as_bytes());
+    }
     out.0
 }

@@ -64,7 +64,7 @@ fn fixed() -> String {
 
 fn audit(here: &Path, server: &Server, patches: &[&str]) -> MemoryAudit {
     let paths: Vec<_> = patches.iter().map(|name| here.join(name)).collect();
-    suture_host::engine::native::drift::audit(&paths, &[], &[server.pid().parse().unwrap()])
+    suture_host::engine::engine().audit(&paths, &[], &[server.pid().parse().unwrap()])
 }
 
 fn clean() -> MemoryAudit {
@@ -104,11 +104,7 @@ fn a_patch_needs_its_bundle_and_a_replaced_file_is_no_drift() {
     assert_eq!(audit(&here, &server, &["fix.bundle"]), clean());
     assert_lines(&audit(&here, &server, &[]).drift, &["which is on and replaces check"]);
     let withdrawn = || {
-        suture_host::engine::native::drift::audit(
-            &[],
-            &[here.join("fix.bundle")],
-            &[server.pid().parse().unwrap()],
-        )
+        suture_host::engine::engine().audit(&[], &[here.join("fix.bundle")], &[server.pid().parse().unwrap()])
     };
     assert_lines(&withdrawn().drift, &["which is on and replaces check"]);
     server.operate(&here, 0, &["revert", "fix.bundle"]);
@@ -155,7 +151,7 @@ fn foreign_bytes_are_named() {
 fn what_can_not_be_compared_is_listed() {
     let here = project("drift-unchecked", "mmap(0, 4096, PROT_EXEC, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);");
     let server = Server::start(&here, "server");
-    let found = suture_host::engine::native::drift::audit(
+    let found = suture_host::engine::engine().audit(
         &[here.join("missing")],
         &[],
         &[server.pid().parse().unwrap(), i32::MAX],

@@ -1,6 +1,7 @@
 //! Patches jars in running JVMs. The fixed jar in a JVM of its own tells what each answer must be.
 
 mod neighbours;
+mod old_code;
 mod operations;
 mod refusals;
 mod rewriting;

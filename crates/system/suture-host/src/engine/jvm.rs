@@ -1,23 +1,86 @@
-//! The engine for classes. It gives its results in the form that the native engine has.
+//! The engine for classes.
+
+mod drift;
+mod record;
 
 use std::time::Duration;
 
 use suture_authorization::Patch;
+use suture_delta::Delta;
 use suture_fleet_api::exposure::{Finding, Protection};
 pub use suture_jvm::AGENT;
 use suture_jvm::{Done, Jvm, Order, Wanted};
 use suture_livepatch::operation::Goal;
 use suture_livepatch::outcome::{End, Outcome, Refusal};
 use suture_livepatch::switch::Direction;
+use suture_process::TargetProcess;
 
-use super::native::applied::lasting_old_code;
-use super::native::patch_name::Part;
-use super::native::row::{Replaced, Row};
+use super::live::Engine;
+use super::live::applied::{Applied, lasting_old_code};
+use super::live::audit::{Auditor, Known};
+use super::live::operate::{OperationRequest, StopOptions};
+use super::live::patch_name::Part;
+use super::live::row::{Replaced, Row};
 use super::{Module, OtherBuild};
+
+pub(super) struct Classes;
+
+impl Engine for Classes {
+    fn takes(&self, delta: &Delta) -> bool {
+        delta.meta.jvm.is_some()
+    }
+
+    fn modules(&self, target: &TargetProcess) -> Vec<Module> {
+        jvm_of(target).map(|jvm| jars(&jvm)).unwrap_or_default()
+    }
+
+    fn patches(&self, target: &TargetProcess) -> Result<Vec<Applied>, Refusal> {
+        jvm_of(target).map_or(Ok(Vec::new()), |jvm| record::applied(&jvm).map_err(refusal))
+    }
+
+    fn unreadable(&self, target: &TargetProcess) -> Option<Refusal> {
+        jvm_of(target)?.patch_ids().err().map(refusal)
+    }
+
+    fn concerns(&self, part: &Part<'_>, target: &TargetProcess) -> bool {
+        jvm_of(target).is_some_and(|jvm| concerns(part, &jvm))
+    }
+
+    fn has_left(&self, _: Goal, _: &Part<'_>, _: &TargetProcess) -> bool {
+        // A JVM patches the classes that it loads later by itself.
+        false
+    }
+
+    fn operate(
+        &self,
+        request: OperationRequest<'_>,
+        parts: &[Part<'_>],
+        pid: i32,
+        stop: StopOptions,
+    ) -> Option<Vec<Row>> {
+        operate(request.goal, request.replace.then_some(request.beside), parts, pid, stop.deadline)
+    }
+
+    fn auditor<'k>(&self, known: &'k Known) -> Auditor<'k> {
+        Box::new(|target, found| drift::compare(target.pid, &known.deltas, found))
+    }
+
+    fn other_builds(&self, bundles: &[Patch], target: &TargetProcess, _: bool) -> Vec<OtherBuild> {
+        jvm_of(target).map(|jvm| other_builds(bundles, &jvm)).unwrap_or_default()
+    }
+}
+
+fn jvm_of(target: &TargetProcess) -> Option<Jvm> {
+    target.modules.iter().any(|module| module.name.starts_with("libjvm.so")).then(|| Jvm::of(target.pid))?
+}
 
 /// The jars of a process. Only a JVM has any.
 pub fn modules(pid: i32) -> Vec<Module> {
-    let jars = Jvm::of(pid).into_iter().flat_map(|jvm| jvm.jars());
+    Jvm::of(pid).map(|jvm| jars(&jvm)).unwrap_or_default()
+}
+
+fn jars(jvm: &Jvm) -> Vec<Module> {
+    let jars = jvm.jars().into_iter();
     jars.map(|jar| Module { path: jar.path, build: Some(jar.build_id), is_program: false }).collect()
 }
 
@@ -44,17 +107,15 @@ fn wanted<'p>(part: &Part<'p>) -> Option<Wanted<'p>> {
     }
 }
 
-/// Whether a process is a JVM that has the jar of a part, or the part.
-pub(super) fn concerns(part: &Part<'_>, pid: i32) -> bool {
-    let Some((wanted, jvm)) = wanted(part).and_then(|wanted| Some((wanted, Jvm::of(pid)?))) else {
-        return false;
-    };
+/// Whether a JVM has the jar of a part, or the part.
+fn concerns(part: &Part<'_>, jvm: &Jvm) -> bool {
+    let Some(wanted) = wanted(part) else { return false };
     wanted.delta.is_some_and(|delta| jvm.jars().iter().any(|jar| jar.build_id == delta.meta.old.build_id))
-        || jvm.patches().iter().flatten().any(|(patch, _)| patch.id.starts_with(wanted.id))
+        || jvm.patch_ids().iter().flatten().any(|id| id.starts_with(wanted.id))
 }
 
 /// Operates with the parts that concern a JVM. `None` leaves the process to the native engine.
-pub(super) fn operate(
+fn operate(
     goal: Goal,
     replace: Option<&[String]>,
     parts: &[Part<'_>],
@@ -62,7 +123,11 @@ pub(super) fn operate(
     timeout: Duration,
 ) -> Option<Vec<Row>> {
     let is_for_jar = |part: &&Part<'_>| matches!(part, Part::Delta(delta, _) if delta.meta.jvm.is_some());
-    let mut chosen: Vec<_> = parts.iter().filter(|part| concerns(part, pid)).filter_map(wanted).collect();
+    let jvm = Jvm::of(pid);
+    // A record that can't be read may have any patch. The operation then says so.
+    let may_concern =
+        |part: &&Part<'_>| jvm.as_ref().is_some_and(|jvm| concerns(part, jvm) || jvm.patch_ids().is_err());
+    let mut chosen: Vec<_> = parts.iter().filter(may_concern).filter_map(wanted).collect();
     if chosen.is_empty() && parts.iter().all(|part| is_for_jar(&part)) {
         chosen.extend(parts.first().and_then(wanted));
     }
@@ -75,9 +140,9 @@ pub(super) fn operate(
     let user = nix::unistd::geteuid();
     let by =
         &nix::unistd::User::from_uid(user).ok().flatten().map_or_else(|| user.to_string(), |user| user.name);
-    let done = match Jvm::of(pid) {
+    let done = match jvm {
         Some(jvm) => jvm.operate(&Order { goal, wanted: &chosen, replace, by, timeout }).map_err(refusal),
-        None => Err(suture_process::TargetProcess::examine(pid).err().unwrap_or(Refusal::Jvm {
+        None => Err(TargetProcess::examine(pid).err().unwrap_or(Refusal::Jvm {
             code: "wrong-build",
             why: "the delta is for a jar, and the process is no JVM".to_owned(),
             help: "choose a process that runs that jar",
@@ -88,7 +153,11 @@ pub(super) fn operate(
         name: suture_os::process::name(pid),
         patch: patch.to_owned(),
         replaced: Vec::new(),
-        old_code: if matches!(end, End::Refused(_)) { Vec::new() } else { lasting_old_code(pid, patch) },
+        old_code: if matches!(end, End::Refused(_)) {
+            Vec::new()
+        } else {
+            lasting_old_code(&Classes, pid, patch)
+        },
         outcome: Outcome {
             end,
             pause_us: micros.unwrap_or(0),
@@ -116,8 +185,7 @@ pub(super) fn operate(
 }
 
 /// The jars of a process that have a copy of the old code of `bundles`, or are other versions of their jars.
-pub(super) fn other_builds(bundles: &[Patch], pid: i32) -> Vec<OtherBuild> {
-    let Some(jvm) = Jvm::of(pid) else { return Vec::new() };
+fn other_builds(bundles: &[Patch], jvm: &Jvm) -> Vec<OtherBuild> {
     let (jars, mut found) = (jvm.jars(), Vec::new());
     for (bundle, patch) in bundles.iter().enumerate() {
         let of_jars = patch.payloads.iter().filter_map(|(payload, facts)| {

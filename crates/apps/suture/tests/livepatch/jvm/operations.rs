@@ -108,9 +108,17 @@ fn a_record_that_cannot_be_read_is_told() {
         fs::read_dir(format!("/proc/{}/fd", target.pid())).unwrap().map(|file| file.unwrap().path());
     let record = files
         .find(|file| fs::read_link(file).is_ok_and(|path| path.to_string_lossy().contains("suture-jvm")));
-    fs::write(record.unwrap(), "damaged").unwrap();
-    assert_eq!(pair.ps(&target)["patchable"], false);
-    assert_eq!(pair.operate(&["apply"], &target, &[]).code(), "home");
+    let pid = target.pid().to_string();
+    for (text, code) in [("damaged", "home"), ("serial 1\n", "home"), ("", "starting")] {
+        fs::write(record.as_ref().unwrap(), text).unwrap();
+        assert_eq!(pair.ps(&target)["patchable"], false);
+        assert_eq!(pair.operate(&["apply"], &target, &["--timeout", "1ms"]).code(), code);
+        assert_eq!(
+            finish(pair.suture().args(["--json", "revert", "--timeout", "1ms", "--pid", &pid])).code(),
+            code
+        );
+        assert_eq!(suture_host::engine::engine().examine(target.pid()).unwrap_err().code, code);
+    }
 }
 
 #[test]

@@ -14,7 +14,7 @@ use suture_process::TargetProcess;
 use suture_text::page::counted;
 
 use super::bytes::{self, PLACES_MAX, Written};
-use super::findings::Findings;
+use crate::engine::live::findings::Findings;
 use crate::files;
 
 /// The kernel emulates this page, and nothing can write to it.

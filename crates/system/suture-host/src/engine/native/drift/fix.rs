@@ -10,7 +10,7 @@ use suture_elf::{Build, Slot};
 use suture_process::TargetProcess;
 
 use super::code;
-use super::findings::Findings;
+use crate::engine::live::findings::Findings;
 
 /// How the symbols of unnamed constants begin.
 const CONSTANT: &str = ".Lconstant.";

@@ -15,9 +15,9 @@ use suture_livepatch::modules::Module;
 use suture_process::TargetProcess;
 
 use super::code;
-use super::findings::Findings;
 use super::fix::{self, Proof};
 use crate::engine::OtherBuild;
+use crate::engine::live::findings::Findings;
 
 /// Without a symbol, a shorter function could be found by chance, in bytes.
 const SEARCHED_MIN: u64 = 24;
@@ -61,7 +61,11 @@ impl<'d> OtherBuilds<'d> {
 
 /// Looks for the fixes of `bundles` in the modules of a process. Unless it `is_thorough`, only files with
 /// the name of a patched build are read.
-pub fn other_builds(bundles: &[Bundle], target: &TargetProcess, is_thorough: bool) -> Vec<OtherBuild> {
+pub(in crate::engine) fn other_builds(
+    bundles: &[Bundle],
+    target: &TargetProcess,
+    is_thorough: bool,
+) -> Vec<OtherBuild> {
     let patches = bundles.iter().map(|bundle| {
         bundle.payloads.iter().filter_map(|(payload, facts)| {
             Some((&*facts.id, payload.delta().filter(|delta| delta.meta.jvm.is_none())?))

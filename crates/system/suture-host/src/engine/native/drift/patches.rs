@@ -11,7 +11,7 @@ use suture_livepatch::switch::jump_bytes;
 use suture_process::TargetProcess;
 
 use super::bytes::{self, Written};
-use super::findings::Findings;
+use crate::engine::live::findings::Findings;
 
 /// Compares every patch image. Returns the writes that explain differences from the modules' files.
 pub(super) fn compare(

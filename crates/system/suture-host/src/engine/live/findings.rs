@@ -11,20 +11,20 @@ const LINE_BYTES_MAX: usize = 400;
 
 /// What differs, and what couldn't be compared.
 #[derive(Default)]
-pub(super) struct Findings {
-    pub(super) drift: Vec<String>,
-    pub(super) unchecked: Vec<String>,
+pub(in crate::engine) struct Findings {
+    pub(in crate::engine) drift: Vec<String>,
+    pub(in crate::engine) unchecked: Vec<String>,
 }
 
 impl Findings {
     /// Adds the findings in one process.
-    pub(super) fn add(&mut self, process: &str, found: Self) {
+    pub(in crate::engine) fn add(&mut self, process: &str, found: Self) {
         for (all, lines) in [(&mut self.drift, found.drift), (&mut self.unchecked, found.unchecked)] {
             all.extend(at_most(OF_PROCESS_MAX, lines).map(|line| format!("{process}: {line}")));
         }
     }
 
-    pub(super) fn into_audit(self, processes: u32) -> MemoryAudit {
+    pub(in crate::engine) fn into_audit(self, processes: u32) -> MemoryAudit {
         let [drift, unchecked] = [self.drift, self.unchecked]
             .map(|lines| at_most(LINES_MAX, lines).map(|line| printable(&line)).collect());
         MemoryAudit { id: String::new(), processes, drift, unchecked }

@@ -2,8 +2,8 @@
 
 use suture_jvm::{Jvm, OldCode};
 
-use super::Deltas;
-use super::findings::Findings;
+use crate::engine::live::audit::Deltas;
+use crate::engine::live::findings::Findings;
 
 pub(super) fn compare(pid: i32, known: &Deltas, found: &mut Findings) {
     let Some(jvm) = Jvm::of(pid) else { return };

@@ -3,16 +3,15 @@
 //! A process created during the operation may have the old code, so the scan repeats until nothing
 //! is left to do. A forked child inherits the patch state of its parent.
 
-use suture_livepatch::image::PatchImage;
 use suture_livepatch::operation::Goal;
 use suture_livepatch::outcome::{End, Refusal};
-use suture_livepatch::switch::Direction;
 use suture_process::TargetProcess;
 
 use super::operate::concerns;
 use super::patch_name::Part;
 use super::row::{Row, Unexamined};
 use crate::Failure;
+use crate::engine::engine;
 
 /// Most rescans. The limit is reached only if unpatched processes keep starting.
 const PASSES_MAX: usize = 20;
@@ -56,29 +55,10 @@ fn drop_ended(rows: &mut Vec<Row>) {
 /// Whether a process needs this pass: it is new, or has since run another program or loaded a
 /// library.
 fn needs(goal: Goal, parts: &[Part<'_>], rows: &[Row], target: &TargetProcess) -> bool {
-    let concerned = || parts.iter().filter(|part| concerns(part, target));
     let mut known = rows.iter().filter(|row| row.pid == target.pid).peekable();
     if known.peek().is_none() {
-        return concerned().next().is_some();
+        return parts.iter().any(|part| concerns(part, target));
     }
-    // A JVM patches the classes that it loads later by itself.
-    !super::applied::is_jvm(target)
-        && known.all(|row| row.outcome.is_success())
-        && !concerned().all(|part| has_reached_goal(goal, part, target))
-}
-
-fn has_reached_goal(goal: Goal, part: &Part<'_>, target: &TargetProcess) -> bool {
-    let id = match part {
-        Part::Delta(_, id) | Part::Id(id) => id,
-        Part::Every => "",
-    };
-    let images: Vec<&PatchImage> = target.applied().filter(|image| image.record.id.starts_with(id)).collect();
-    let is_everywhere = !images.is_empty() && images.iter().all(|image| target.without(image).is_empty());
-    match goal {
-        Goal::Apply { dark } => is_everywhere && (dark || images.iter().all(|image| image.head.switch)),
-        Goal::Toggle(direction) => {
-            images.iter().all(|image| image.head.switch == (direction == Direction::On))
-        }
-        Goal::Revert => images.is_empty(),
-    }
+    let has_left = |part| engine().0.iter().any(|engine| engine.has_left(goal, part, target));
+    known.all(|row| row.outcome.is_success()) && parts.iter().any(has_left)
 }

@@ -1,0 +1,168 @@
+//! Asks all engines, and gives their answers in the terms of the seam.
+
+use std::any::Any;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use suture_audit_log::Outcome as Logged;
+use suture_authorization::Patch;
+use suture_fleet_api::node::MemoryAudit;
+use suture_livepatch::operation::Goal as LiveGoal;
+use suture_livepatch::outcome::{End, Refusal as LiveRefusal};
+use suture_livepatch::switch::Direction;
+use suture_patch::{Goal, Heeded, Outcome, PatchState, Refusal, Told};
+use suture_process::TargetProcess;
+
+use super::live::operate::{self, OperationRequest, StopOptions, Targets};
+use super::live::patch_name::PatchName;
+use super::live::row::Row;
+use super::live::{Engine, applied, audit, entries};
+use super::{Authorize, Authorized, Examined, Operation, OtherBuild};
+use crate::Failure;
+use crate::audit::Act;
+use crate::processes::Selection;
+
+/// A process younger than this is patched at real-time priority, if possible before it gets busy.
+const JUST_STARTED: Duration = Duration::from_secs(2);
+
+/// Patches running processes of any kind.
+pub struct Engines(pub(super) &'static [&'static dyn Engine]);
+
+impl Engines {
+    /// Finds the builds and the patches of a process, without stopping it.
+    pub fn examine(&self, pid: i32) -> Result<Examined, Refusal> {
+        self.examined(&target(pid)?)
+    }
+
+    /// Makes the next operation of this process quicker, for as long as the result lives.
+    pub fn warm_up(&self) -> Box<dyn Any> {
+        Box::new(self.0.iter().map(|engine| engine.warm_up()).collect::<Vec<_>>())
+    }
+
+    /// Brings processes to a goal, and records that in the audit log. `authorize` runs inside that record.
+    pub fn operate(
+        &self,
+        operation: &Operation<'_>,
+        authorize: Authorize<'_>,
+    ) -> Result<Vec<Outcome>, Failure> {
+        let (name, goal, replace) = match operation.goal {
+            Goal::Apply { dark, replace } => ("process.apply", LiveGoal::Apply { dark }, replace),
+            Goal::Off => ("process.toggle", LiveGoal::Toggle(Direction::Off), false),
+            Goal::Revert => ("process.revert", LiveGoal::Revert, false),
+        };
+        let is_young = |pid: &i32| suture_os::process::age(*pid).is_some_and(|age| age < JUST_STARTED);
+        let are_young = operation.pids.iter().all(is_young);
+        if are_young {
+            suture_process::use_realtime_priority();
+        }
+        let is_rollback = !matches!(operation.goal, Goal::Apply { .. });
+        let act = Act::begin(name, is_rollback, &|text| tracing::warn!("{text}"))?;
+        let request = OperationRequest {
+            goal,
+            replace,
+            beside: operation.beside,
+            awaits_point: operation.awaits_point,
+        };
+        let targets = Targets::Chosen(Selection { pids: operation.pids.to_vec(), ..Selection::default() });
+        // A new process has few threads. Stopping them all is faster than finding out which are blocked.
+        let stop = StopOptions { deadline: operation.timeout, stop_all: are_young };
+        let done = authorize().and_then(|patch| {
+            let names = match patch {
+                Authorized::Patch(patch) => {
+                    act.on(entries::subject(&patch));
+                    vec![PatchName::File(patch)]
+                }
+                Authorized::Ids(ids) => ids.into_iter().rev().map(PatchName::Id).collect(),
+            };
+            let rows = names.iter().map(|name| Ok(operate::run(request, name, &targets, stop, &act)?.rows));
+            Ok(rows.collect::<Result<Vec<_>, Failure>>()?.concat())
+        });
+        // The operation has taken effect anyway. The next one adds its entry to the log.
+        act.end(&done.as_deref().map_or_else(Failure::outcome, logged))
+            .unwrap_or_else(|failure| tracing::error!("{failure}"));
+        Ok(done?.iter().map(outcome).collect())
+    }
+
+    /// Tells the payloads with these ids in a process about their point of activation.
+    pub fn tell(&self, pid: i32, ids: &[String], told: Told) -> Result<Heeded, Refusal> {
+        let target = target(pid)?;
+        let heeded = self.0.iter().find_map(|engine| engine.tell(&target, ids, told));
+        heeded.unwrap_or(Ok(Heeded { is_on: false, passed: 0 })).map_err(|why| refusal(&why))
+    }
+
+    /// Compares the code of processes with their builds. `bundles` are the files of the patches that they
+    /// may have, and `withdrawn` those of patches that they may have had. The result has no id.
+    pub fn audit(&self, bundles: &[PathBuf], withdrawn: &[PathBuf], pids: &[i32]) -> MemoryAudit {
+        audit::audit(self.0, bundles, withdrawn, pids)
+    }
+
+    /// Looks for the fixes of `bundles` in builds of a process that they don't name. Unless it `is_thorough`,
+    /// only files with the name of a patched build are read.
+    pub fn search(
+        &self,
+        pid: i32,
+        bundles: &[Patch],
+        is_thorough: bool,
+    ) -> Result<(Examined, Vec<OtherBuild>), Refusal> {
+        let target = target(pid)?;
+        let others = self.0.iter().flat_map(|engine| engine.other_builds(bundles, &target, is_thorough));
+        Ok((self.examined(&target)?, others.collect()))
+    }
+
+    fn examined(&self, target: &TargetProcess) -> Result<Examined, Refusal> {
+        let state = |patch: &applied::Applied| match patch.state {
+            _ if patch.unfinished => PatchState::Partly,
+            applied::PatchState::On => PatchState::On,
+            applied::PatchState::Off | applied::PatchState::Dark => PatchState::Off,
+            applied::PatchState::Partly => PatchState::Partly,
+        };
+        let mut applied = Vec::new();
+        for engine in self.0 {
+            applied.extend(engine.patches(target).map_err(|why| refusal(&why))?);
+        }
+        let old_code: Vec<_> =
+            applied.iter().flat_map(|patch| &patch.old_code).map(ToString::to_string).collect();
+        Ok(Examined {
+            pid: target.pid,
+            modules: self.0.iter().flat_map(|engine| engine.modules(target)).collect(),
+            patches: applied.iter().map(|patch| (patch.id.clone(), state(patch))).collect(),
+            old_code: (!old_code.is_empty()).then(|| suture_text::page::listed(&old_code, 3)),
+        })
+    }
+}
+
+fn target(pid: i32) -> Result<TargetProcess, Refusal> {
+    TargetProcess::examine(pid).map_err(|why| refusal(&why))
+}
+
+fn refusal(why: &LiveRefusal) -> Refusal {
+    Refusal { code: why.code().to_owned(), why: why.to_string(), help: None }
+}
+
+/// The worst end of all processes.
+fn logged(rows: &[Row]) -> Logged {
+    if rows.iter().any(|row| matches!(row.outcome.end, End::Failed(_))) {
+        Logged::failed("unexpected")
+    } else if rows.iter().any(|row| matches!(row.outcome.end, End::Refused(_))) {
+        Logged::refused("target")
+    } else {
+        Logged::done()
+    }
+}
+
+fn outcome(row: &Row) -> Outcome {
+    let refusal = match &row.outcome.end {
+        End::Done | End::Already => None,
+        End::Failed(why) => Some(Refusal { code: "unexpected".to_owned(), why: why.to_string(), help: None }),
+        End::Refused(refusal) => {
+            let explained = row.explained(refusal);
+            Some(Refusal {
+                code: refusal.code().to_owned(),
+                why: explained.reason,
+                help: Some(explained.help),
+            })
+        }
+    };
+    let pause_us = row.outcome.pause_us + 1000 * u64::from(row.outcome.hooks_ms.unwrap_or(0));
+    Outcome { pid: row.pid, refusal, pause_us }
+}

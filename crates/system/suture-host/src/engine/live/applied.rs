@@ -1,0 +1,170 @@
+//! Lists the patches of a process, each with the old code that goes on.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::Serialize;
+use suture_livepatch::outcome::Refusal;
+use suture_process::TargetProcess;
+use suture_text::page::counted;
+
+use super::Engine;
+use crate::engine::engine;
+
+/// Which code runs where a patch is applied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum PatchState {
+    /// The new code runs.
+    On,
+    /// The old code runs again.
+    Off,
+    /// The old code runs, and the patch has never been on.
+    Dark,
+    /// Its module is loaded more than once, and old code runs in some of the copies.
+    Partly,
+}
+
+impl fmt::Display for PatchState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::On => "on",
+            Self::Off => "off",
+            Self::Dark => "dark",
+            Self::Partly => "partly",
+        })
+    }
+}
+
+/// A patch that a process has.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Applied {
+    /// SHA-256 of its delta.
+    pub id: String,
+    /// Which code runs.
+    pub state: PatchState,
+    /// How many copies of its module are loaded.
+    pub copies: usize,
+    /// In how many of them it is on.
+    pub copies_on: usize,
+    /// Whether an operation on it is running or was interrupted. The switch is definite, but data
+    /// that the patch overwrites may not match it.
+    pub unfinished: bool,
+    /// Module that it patches.
+    pub name: String,
+    /// The build-id of that module.
+    pub build_id: String,
+    /// Seconds since 1970 of the last change.
+    pub changed_at: u64,
+    /// User who applied it.
+    pub by: String,
+    /// The functions that it replaces.
+    pub functions: Vec<String>,
+    /// The old code that can still run although it is on. Only a Go program or a JVM has any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub old_code: Vec<OldCode>,
+}
+
+/// A function of the old build that can still run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct OldCode {
+    /// Its name. `None` if the process can't be read, and nothing was counted.
+    pub function: Option<String>,
+    /// How many goroutines are in it.
+    pub goroutines: u64,
+    /// How many closures lead to it, with those that the collector has yet to free.
+    pub closures: u64,
+    /// How many frames of a JVM are in it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub frames: Option<u64>,
+    /// Whether it is a class that a loader has in another version than the old jar.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub other_version: bool,
+    /// Whether an earlier patch of a JVM has made lambdas or objects with it, which may still live.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub earlier_objects: bool,
+    /// The jar that has it as a shaded copy of a class.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shaded_in: Option<String>,
+}
+
+pub(in crate::engine) const UNKNOWN: OldCode = OldCode {
+    function: None,
+    goroutines: 0,
+    closures: 0,
+    frames: None,
+    other_version: false,
+    earlier_objects: false,
+    shaded_in: None,
+};
+
+impl fmt::Display for OldCode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(function) = &self.function else { return f.write_str("its stacks can't be read") };
+        if let Some(jar) = &self.shaded_in {
+            return write!(
+                f,
+                "{} has the shaded copy {}, which needs a delta of its own",
+                jar.escape_debug(),
+                function.escape_debug()
+            );
+        }
+        if self.earlier_objects {
+            return write!(
+                f,
+                "objects that an earlier patch has made may still run {}",
+                function.escape_debug()
+            );
+        }
+        if self.other_version {
+            return write!(
+                f,
+                "a loader has another version of {}, or an agent has rewritten it",
+                function.escape_debug()
+            );
+        }
+        let counts =
+            [(self.goroutines, "goroutine"), (self.closures, "closure"), (self.frames.unwrap_or(0), "frame")]
+                .into_iter()
+                .filter(|(count, _)| *count > 0);
+        let counts: Vec<_> = counts.map(|(count, what)| counted(count as usize, what)).collect();
+        write!(f, "{} in {}", counts.join(" and "), function.escape_debug())
+    }
+}
+
+impl Applied {
+    /// Whether only new code can run.
+    pub fn protects(&self) -> bool {
+        self.state == PatchState::On && self.old_code.is_empty()
+    }
+}
+
+/// The old code of a patch that has just gone on, after calls that were under way have had time to return.
+pub(in crate::engine) fn lasting_old_code(engine: &dyn Engine, pid: i32, id_start: &str) -> Vec<OldCode> {
+    const LOOKS_MS: [u64; 4] = [10, 40, 150, 300];
+    let look = || match TargetProcess::examine(pid).and_then(|target| engine.patches(&target)) {
+        Ok(all) => {
+            all.into_iter().filter(|own| own.id.starts_with(id_start)).flat_map(|own| own.old_code).collect()
+        }
+        Err(Refusal::Gone) => Vec::new(),
+        Err(_) => vec![UNKNOWN],
+    };
+    let mut found: Vec<OldCode> = look();
+    for pause in LOOKS_MS {
+        if found.iter().any(|code| code.goroutines > 0 || code.frames.is_some() || code.function.is_none()) {
+            std::thread::sleep(Duration::from_millis(pause));
+            found = look();
+        }
+    }
+    found
+}
+
+/// The patches of a process that can be read.
+pub fn applied(target: &TargetProcess) -> Vec<Applied> {
+    engine().0.iter().flat_map(|engine| engine.patches(target).unwrap_or_default()).collect()
+}
+
+/// Why a process may have more patches than [`applied`] lists.
+pub(super) fn unreadable(target: &TargetProcess) -> Option<Refusal> {
+    engine().0.iter().find_map(|engine| engine.unreadable(target))
+}
