@@ -195,6 +195,44 @@ pub struct GoRuntime {
     pub thread: ThreadLayout,
     /// `mspan`.
     pub span: SpanLayout,
+    /// Only a patch that [`GoModule::is_preemptible`] has it. Without it, a switch reads each goroutine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scheduler: Option<Scheduler>,
+}
+
+/// Where the runtime keeps the goroutines that are ready to run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Scheduler {
+    /// `sched`.
+    pub state: Range,
+    /// `allp`.
+    pub processors: u64,
+    /// The offset of `runqhead` in `p`.
+    pub head: u64,
+    /// That of `runqtail`.
+    pub tail: u64,
+    /// That of `runq`.
+    pub queue: u64,
+    /// That of `runnext`, where `runq` ends.
+    pub next: u64,
+    /// The offset of `curg` in `m`.
+    pub current: u64,
+    /// That of `lockedg`.
+    pub locked: u64,
+    /// The offset of `schedlink` in `g`.
+    pub link: u64,
+}
+
+impl Scheduler {
+    /// The entries of `runq`.
+    pub const QUEUE_LEN: u64 = 256;
+
+    /// Whether all offsets are small, and the queue has that length.
+    pub fn is_plausible(&self) -> bool {
+        let Self { state, head, tail, queue, next, current, locked, link, .. } = *self;
+        let offsets = [state.end.wrapping_sub(state.start), head, tail, queue, next, current, locked, link];
+        offsets.into_iter().all(|offset| offset < OFFSET_MAX) && next == queue + 8 * Self::QUEUE_LEN
+    }
 }
 
 /// Offsets in `moduledata`.
@@ -270,6 +308,7 @@ impl GoRuntime {
         let others =
             [t.next, t.system, t.signals, s.start, s.end, s.state, s.object_size, s.first_free, s.allocated];
         module.into_iter().chain(goroutine).chain(others).all(|offset| offset < OFFSET_MAX)
+            && self.scheduler.is_none_or(|own| own.is_plausible())
     }
 }
 
@@ -360,6 +399,11 @@ impl<P: Copy> GoModule<P> {
         let ranges =
             self.filled.iter().chain(self.old_code.iter().map(|code| &code.range)).chain([&own.text]);
         let methods = self.methods.iter().flat_map(|method| [method.of_type, method.record]);
-        written.chain(read).chain(methods).chain(ranges.flat_map(|range| [range.start, range.end]))
+        let scheduler = own.scheduler.iter().flat_map(|own| [own.state.start, own.processors]);
+        written
+            .chain(read)
+            .chain(scheduler)
+            .chain(methods)
+            .chain(ranges.flat_map(|range| [range.start, range.end]))
     }
 }

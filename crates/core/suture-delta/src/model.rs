@@ -15,7 +15,7 @@ pub use crate::range::Range;
 use crate::report::Report;
 pub use crate::schema::{
     SCHEMA, SCHEMA_CONVERTED, SCHEMA_ENTERED, SCHEMA_EXPECTED, SCHEMA_EXPORTS, SCHEMA_FOLLOWED, SCHEMA_GO,
-    SCHEMA_JVM, SCHEMA_MARKED, SCHEMA_MARKS_TOLD, SCHEMA_NEWEST, SCHEMA_OWN_UNWINDER,
+    SCHEMA_JVM, SCHEMA_MARKED, SCHEMA_MARKS_TOLD, SCHEMA_NEWEST, SCHEMA_OWN_UNWINDER, SCHEMA_SCHEDULER,
 };
 
 /// The changes to one build.
@@ -112,7 +112,9 @@ impl Delta {
             matches!(reference.resolution, Resolution::Absent { .. } | Resolution::Chosen { .. })
         };
         let mut relocations = self.sections.iter().flat_map(|section| &section.relocations);
-        if self.meta.jvm.is_some() {
+        if self.meta.go.as_ref().is_some_and(|go| go.runtime.scheduler.is_some()) {
+            SCHEMA_SCHEDULER
+        } else if self.meta.jvm.is_some() {
             SCHEMA_JVM
         } else if self.meta.go.is_some()
             || relocations.clone().any(|relocation| relocation.kind == RelocationKind::Module32)

@@ -24,5 +24,7 @@ pub const SCHEMA_CONVERTED: u32 = 9;
 pub const SCHEMA_GO: u32 = 10;
 /// The version of a delta for a jar.
 pub const SCHEMA_JVM: u32 = 11;
+/// The version of a delta for a Go program that describes its scheduler.
+pub const SCHEMA_SCHEDULER: u32 = 12;
 /// The newest version.
-pub const SCHEMA_NEWEST: u32 = SCHEMA_JVM;
+pub const SCHEMA_NEWEST: u32 = SCHEMA_SCHEDULER;

@@ -159,8 +159,9 @@ impl Emitter<'_, '_> {
             uses: self.shared.get(id).into_iter().flatten().map(|word| Target::Symbol(*word)).collect(),
         };
         let itabs: Vec<_> = carried.iter().filter(is_itab).map(itab).collect();
+        let is_preemptible = self.changes.replaced.iter().any(|(before, ..)| is_preemptible(old, *before));
         let module = GoModule {
-            runtime: runtime::of(old)?,
+            runtime: runtime::of(old, is_preemptible)?,
             descriptor: Target::Symbol(described.descriptor),
             types_end: Target::Symbol(described.types_end),
             module_list: described
@@ -171,7 +172,7 @@ impl Emitter<'_, '_> {
             itabs,
             methods: self.changes.revived.iter().map(|revived| self.method(revived)).collect(),
             filled: self.filled(),
-            is_preemptible: self.changes.replaced.iter().any(|(before, ..)| is_preemptible(old, *before)),
+            is_preemptible,
             old_code: self.changes.old_code.iter().map(|(_, code)| code.clone()).collect(),
             awaited: self.awaited(),
             base_code: self.base_code(),
@@ -191,7 +192,7 @@ impl Emitter<'_, '_> {
             }
         });
         let meta = Meta {
-            schema: model::SCHEMA_GO,
+            schema: if is_preemptible { model::SCHEMA_SCHEDULER } else { model::SCHEMA_GO },
             tool: format!("suture {}", env!("CARGO_PKG_VERSION")),
             old: old_build,
             new: new_build,

@@ -15,7 +15,7 @@ use crate::image::Record;
 use crate::memory::{Memory, MemoryError, Paged};
 use crate::outcome::Refusal;
 use crate::switch::{Direction, Write};
-pub use goroutines::{Found, OldFrames};
+pub use goroutines::{Found, OldFrames, Roster};
 pub use hooks::HookState;
 
 /// The most threads and modules that are followed. A longer list has a loop.
@@ -27,6 +27,15 @@ pub struct Runtime<'r> {
     layout: &'r GoRuntime,
     bias: u64,
     memory: &'r dyn Memory,
+}
+
+/// The general registers of a stopped thread.
+#[derive(Debug, Clone, Copy)]
+pub struct Thread {
+    /// Its stack pointer.
+    pub rsp: u64,
+    /// The others, in any order.
+    pub others: [u64; 15],
 }
 
 /// A patch that a stop switches.
@@ -45,6 +54,12 @@ impl GoSwitch {
     pub fn registration(module: &GoModule<u64>, bias: u64) -> Self {
         let module = GoModule { awaited: Vec::new(), is_preemptible: false, ..module.clone() };
         Self { module: Box::new(module), bias, direction: Direction::On }
+    }
+
+    /// What shortens its stop, if that has to look for preempted goroutines. The process may run.
+    pub fn roster(&self, memory: &dyn Memory) -> Option<Roster> {
+        let is_needed = self.module.is_preemptible && self.direction == Direction::On;
+        is_needed.then(|| Roster::read(&Runtime::new(&self.module.runtime, self.bias, memory)).ok())?
     }
 
     /// Whether the runtime knows all of the patch. That is never undone, so the process may run.
@@ -147,14 +162,16 @@ impl<'r> Runtime<'r> {
 
 /// The writes that a stopped process needs before patches are switched, or why it has to run on first.
 ///
-/// No thread is in `forbidden`. `stack_pointers` are those of all threads.
+/// No thread is in `forbidden`. `roster` was read before the stop.
 pub fn before_switch(
     switches: &[GoSwitch],
     forbidden: &[(Range, String)],
-    stack_pointers: &[u64],
+    threads: &[Thread],
+    roster: Option<&Roster>,
     memory: &dyn Memory,
 ) -> Result<Vec<Write>, Refusal> {
     let (mut writes, memory) = (Vec::new(), Paged::new(memory));
+    let stack_pointers: &[u64] = &threads.iter().map(|thread| thread.rsp).collect::<Vec<_>>();
     for GoSwitch { module, bias, direction } in switches {
         let (runtime, awaited) = (
             Runtime::new(&module.runtime, *bias, &memory),
@@ -180,7 +197,7 @@ pub fn before_switch(
             continue;
         }
         if module.is_preemptible
-            && let Some(function) = goroutines::preempted_in(&runtime, forbidden, stack_pointers)?
+            && let Some(function) = goroutines::preempted_in(&runtime, forbidden, threads, roster)?
         {
             return Err(Refusal::RuntimeBusy(format!(
                 "a goroutine may go on in the first bytes of {function}"

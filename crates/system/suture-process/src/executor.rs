@@ -20,7 +20,7 @@ use suture_livepatch::switch::Write;
 use crate::address_space::{self, AddressSpace};
 use crate::arch::stubs;
 use crate::backoff::Backoff;
-use crate::go::{StackPointers, ThreadChecker};
+use crate::go::{StoppedThreads, ThreadChecker};
 use crate::install::{self, Caller, InstallError, Leftovers};
 use crate::journal::{Journal, JournalEntry};
 use crate::proc::ThreadPosition;
@@ -204,13 +204,19 @@ impl<'p, 'j> Executor<'p, 'j> {
         self.budget.each = if next > STEP_OUT_EACH_MAX { STEP_OUT_EACH_FIRST } else { next };
         let (stop_all, awaited) = (self.stop_all, self.backoff.take_awaited());
         if let Some(switches) = &commit.go {
-            let stack_pointers = StackPointers::default();
+            let roster = switches.iter().find_map(|switch| switch.roster(&target.memory));
+            let threads = StoppedThreads::default();
             let checker = || -> Box<dyn StackCheck> {
-                Box::new(ThreadChecker { forbidden: &commit.forbidden, stack_pointers: &stack_pointers })
+                Box::new(ThreadChecker { forbidden: &commit.forbidden, threads: &threads })
             };
             let action = |writer: &Writer<'_>, all_stopped: &dyn Fn() -> bool| {
-                let first =
-                    go::before_switch(switches, &commit.forbidden, &stack_pointers.all(), &target.memory);
+                let first = go::before_switch(
+                    switches,
+                    &commit.forbidden,
+                    &threads.all(),
+                    roster.as_ref(),
+                    &target.memory,
+                );
                 write(target, writer, commit, &first.map_err(StopError::Refused)?, all_stopped)
             };
             let memory = &target.memory;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use suture_delta::go::GoRuntime;
 use suture_delta::model::Range;
-use suture_livepatch::go::{HookState, OldFrames, Runtime};
+use suture_livepatch::go::{HookState, OldFrames, Runtime, Thread};
 use suture_livepatch::image::{PatchImage, Record};
 use suture_livepatch::memory::MemoryError;
 use suture_livepatch::outcome::Refusal;
@@ -49,26 +49,33 @@ pub(crate) fn await_hook(target: &TargetProcess, record: &Record, until: Instant
     Ok(())
 }
 
-/// The stack pointer of each stopped thread.
+/// The registers of each stopped thread.
 #[derive(Default)]
-pub(crate) struct StackPointers(Mutex<BTreeMap<i32, u64>>);
+pub(crate) struct StoppedThreads(Mutex<BTreeMap<i32, Thread>>);
 
-impl StackPointers {
-    pub(crate) fn all(&self) -> Vec<u64> {
+impl StoppedThreads {
+    pub(crate) fn all(&self) -> Vec<Thread> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).values().copied().collect()
     }
+}
+
+fn thread(Tracee { registers: r, .. }: &Tracee) -> Thread {
+    let others = [
+        r.rax, r.rbx, r.rcx, r.rdx, r.rsi, r.rdi, r.rbp, r.r8, r.r9, r.r10, r.r11, r.r12, r.r13, r.r14, r.r15,
+    ];
+    Thread { rsp: r.rsp, others }
 }
 
 /// Old frames may finish in old code, so only the next instruction of a thread matters.
 pub(crate) struct ThreadChecker<'c> {
     pub(crate) forbidden: &'c [(Range, String)],
-    pub(crate) stack_pointers: &'c StackPointers,
+    pub(crate) threads: &'c StoppedThreads,
 }
 
 impl StackCheck for ThreadChecker<'_> {
     fn check(&mut self, tracees: &[&Tracee]) -> Vec<Option<Obstacle>> {
-        let mut known = self.stack_pointers.0.lock().unwrap_or_else(PoisonError::into_inner);
-        known.extend(tracees.iter().map(|tracee| (tracee.tid, tracee.registers.rsp)));
+        let mut known = self.threads.0.lock().unwrap_or_else(PoisonError::into_inner);
+        known.extend(tracees.iter().map(|tracee| (tracee.tid, thread(tracee))));
         let obstacle = |tracee: &&Tracee| {
             let (_, function) =
                 self.forbidden.iter().find(|(range, _)| range.contains(tracee.registers.rip))?;

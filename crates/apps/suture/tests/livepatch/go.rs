@@ -2,6 +2,7 @@
 
 mod hooks;
 mod modules;
+mod preempted;
 mod refused;
 mod stacked;
 mod state;
@@ -280,7 +281,7 @@ fn the_other_commands_take_a_go_program() {
         r#""$SUTURE" build --source source --patch fix --run "go build -trimpath {STRIPPED} -o cases ." --artifact cases -o again.delta; cmp again.delta cases.delta"#
     );
     run(&mut shell(pair.directory(), INSTALLED, &again));
-    assert_eq!(pair.inspect()["meta"]["schema"], 10);
+    assert_eq!(pair.inspect()["meta"]["schema"], 12);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Describes the patch to the runtime, and the runtime to the patcher. All layouts come from the old build's debug information.
 
-use suture_delta::go::{GoRuntime, GoroutineLayout, ModuleLayout, SpanLayout, ThreadLayout};
+use suture_delta::go::{GoRuntime, GoroutineLayout, ModuleLayout, Scheduler, SpanLayout, ThreadLayout};
 use suture_delta::model::{Range, RelocationKind, Target};
 use suture_elf::runtime::GoBuildInfo;
 
@@ -98,7 +98,7 @@ pub(super) fn describe(
 }
 
 /// Where the patcher finds the runtime's state.
-pub(super) fn of(old: &Program<'_, '_>) -> Result<GoRuntime, GoError> {
+pub(super) fn of(old: &Program<'_, '_>, is_preemptible: bool) -> Result<GoRuntime, GoError> {
     let at = |name, member| old.facts.offset(name, member);
     let scheduled = |member| Ok::<_, GoError>(at("g", "sched")? + at("gobuf", member)?);
     let text_end = crate::module::pointer(old.build, old.module.address + at("moduledata", "etext")?);
@@ -147,5 +147,23 @@ pub(super) fn of(old: &Program<'_, '_>) -> Result<GoRuntime, GoError> {
             first_free: at("mspan", "freeindex")?,
             allocated: at("mspan", "allocBits")?,
         },
+        scheduler: is_preemptible.then(|| scheduler(old)).transpose()?,
     })
+}
+
+fn scheduler(old: &Program<'_, '_>) -> Result<Scheduler, GoError> {
+    let at = |name, member| old.facts.offset(name, member);
+    let start = old.variable("runtime.sched")?;
+    let scheduler = Scheduler {
+        state: Range { start, end: start.saturating_add(old.facts.layout("schedt")?.size) },
+        processors: old.variable("runtime.allp")?,
+        head: at("p", "runqhead")?,
+        tail: at("p", "runqtail")?,
+        queue: at("p", "runq")?,
+        next: at("p", "runnext")?,
+        current: at("m", "curg")?,
+        locked: at("m", "lockedg")?,
+        link: at("g", "schedlink")?,
+    };
+    if scheduler.is_plausible() { Ok(scheduler) } else { Err(GoError::damaged("its scheduler")) }
 }

@@ -1,16 +1,21 @@
 //! Looks at the stacks of goroutines.
 
+mod scheduled;
+
 use std::collections::BTreeSet;
 
 use suture_delta::go::OldCode;
 use suture_delta::model::Range;
 
-use super::Runtime;
+pub use self::scheduled::Roster;
+use super::{Runtime, Thread};
 use crate::memory::{MemoryError, Paged};
 
 /// States of a goroutine (`runtime/runtime2.go`), without the flag that the collector sets while it scans.
 const SCANNED: u64 = 0x1000;
+const READY: u64 = 1;
 const RUNNING: u64 = 2;
+const IN_SYSTEM_CALL: u64 = 3;
 const MOVING: u64 = 8;
 /// Not yet set up, ended, and kept for calls from C.
 const UNUSED: [u64; 3] = [0, 6, 11];
@@ -79,9 +84,13 @@ impl Runtime<'_> {
 pub(super) fn preempted_in<'n>(
     runtime: &Runtime<'_>,
     forbidden: &'n [(Range, String)],
-    stack_pointers: &[u64],
+    threads: &[Thread],
+    roster: Option<&Roster>,
 ) -> Result<Option<&'n str>, MemoryError> {
-    for own in runtime.stopped(|own| own.is_preempted || own.status == RUNNING)? {
+    let stack_pointers: &[u64] = &threads.iter().map(|thread| thread.rsp).collect::<Vec<_>>();
+    let is_wanted = |own: &Goroutine| own.is_preempted || own.status == RUNNING;
+    let scheduled = roster.and_then(|roster| scheduled::find(runtime, roster, threads));
+    for own in scheduled.map_or_else(|| runtime.stopped(is_wanted), Ok)?.into_iter().filter(is_wanted) {
         if let Some(function) = runtime.find_in(own.used_stack(stack_pointers), forbidden)? {
             return Ok(Some(function));
         }
