@@ -170,11 +170,11 @@ pub fn before_switch(
     roster: Option<&Roster>,
     memory: &dyn Memory,
 ) -> Result<Vec<Write>, Refusal> {
-    let (mut writes, memory) = (Vec::new(), Paged::new(memory));
+    let (mut writes, paged) = (Vec::new(), Paged::new(memory));
     let stack_pointers: &[u64] = &threads.iter().map(|thread| thread.rsp).collect::<Vec<_>>();
     for GoSwitch { module, bias, direction } in switches {
         let (runtime, awaited) = (
-            Runtime::new(&module.runtime, *bias, &memory),
+            Runtime::new(&module.runtime, *bias, &paged),
             module.awaited_before(*direction == Direction::On),
         );
         if *direction == Direction::Off && awaited.is_empty() {
@@ -196,8 +196,10 @@ pub fn before_switch(
         if *direction == Direction::Off {
             continue;
         }
+        // Goroutines lie far apart, so whole pages would only cost time.
         if module.is_preemptible
-            && let Some(function) = goroutines::preempted_in(&runtime, forbidden, threads, roster)?
+            && let Some(function) =
+                goroutines::preempted_in(&Runtime { memory, ..runtime }, forbidden, threads, roster)?
         {
             return Err(Refusal::RuntimeBusy(format!(
                 "a goroutine may go on in the first bytes of {function}"

@@ -76,4 +76,7 @@ fn a_stored_update_its_bundle_and_a_delta_of_schema_9_open() {
         (&delta["meta"]["schema"], &delta["meta"]["jvm"]["hosts"][0]["name"]),
         (&11.into(), &"Gate".into())
     );
+    let delta: serde_json::Value =
+        serde_json::from_str(&done(&here, &["--json", "inspect", "go-leaf.delta"])).unwrap();
+    assert!(delta["meta"]["schema"] == 12 && delta["meta"]["go"]["runtime"]["scheduler"].is_object());
 }
