@@ -50,6 +50,7 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
         flags: None,
         running: running.as_deref(),
     };
+    let artifact = &place_of_build(runs.as_deref(), artifact);
     if single_patch(args).is_none() && args.modules.is_empty() {
         let of_files = || Series::of_files(source, &args.patch);
         let series = args.commits.as_ref().map_or_else(of_files, |range| Series::of_commits(source, range));
@@ -122,11 +123,25 @@ fn place_of_fix(delta: &Output) -> Result<Output, Failure> {
     Output::new(&delta.path().with_added_extension("patch"), Kind::Fix, [])
 }
 
+fn pid_of(named: &Path) -> Option<i32> {
+    named.to_str().and_then(|text| text.parse().ok()).filter(|_| !named.exists())
+}
+
+/// The path under which `artifact` is compared. The libraries of a jar lie beside the one that runs.
+pub(super) fn place_of_build(running: Option<&Path>, artifact: &Path) -> PathBuf {
+    let name = artifact.file_name().unwrap_or_default();
+    let jar = running.and_then(|named| match pid_of(named) {
+        Some(pid) => jvm::jar(pid, &name.to_string_lossy())
+            .map(|(path, _)| Path::new(&format!("/proc/{pid}/cwd")).join(path)),
+        None => named.extension().is_some_and(|end| end == "jar").then(|| named.to_owned()),
+    });
+    jar.map_or_else(|| artifact.to_owned(), |jar| jar.with_file_name(name))
+}
+
 /// Reads the running program: the file `named`, or for a PID that process's copy of `artifact`.
 pub(super) fn running(named: &Path, artifact: Option<&Path>) -> Result<Vec<u8>, Failure> {
     const ROLE: &str = "the running program";
-    let pid = named.to_str().and_then(|text| text.parse::<i32>().ok()).filter(|_| !named.exists());
-    let Some(pid) = pid else { return files::read(named, ROLE) };
+    let Some(pid) = pid_of(named) else { return files::read(named, ROLE) };
     let name = artifact.and_then(Path::file_name).unwrap_or_default().to_string_lossy();
     if let Some((_, content)) = jvm::jar(pid, &name) {
         return Ok(content);

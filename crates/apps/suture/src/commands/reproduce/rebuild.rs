@@ -61,6 +61,8 @@ pub(super) fn rebuild(
     };
     let origin = record.origin();
     let build_ids = (build_id(&pair.old), build_id(&pair.new));
+    let path =
+        &commands::build::place_of_build(args.running.as_deref().filter(|_| args.source.is_some()), path);
     let progress = Progress::start("comparing the two builds");
     let mut outcomes = Vec::new();
     for ((delta, recorded), options) in deltas.iter().zip(&options) {

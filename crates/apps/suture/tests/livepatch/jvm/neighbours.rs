@@ -94,3 +94,18 @@ fn the_agent_needs_nothing_that_musl_lacks() {
     let script = r#"printf '#include <dlfcn.h>\nint main(int n, char **words) { return !dlopen(words[1], RTLD_NOW); }' | musl-gcc -xc - -o load; ./load "$0""#;
     run(Command::new("sh").args(["-ec", script]).arg(library).current_dir(pair.directory()));
 }
+
+#[test]
+fn deep_a_build_from_source_finds_the_libraries_beside_the_running_jar() {
+    let script = r#"mkdir a b lib
+        echo 'public class Rule { public static int limit() { return 1; } }' > Rule.java
+        javac Rule.java; jar cf lib/rule.jar Rule.class
+        echo 'class Gate { int limit() { return 0; } }' > a/Gate.java
+        sed 's/0;/own(); } private int own() { return Rule.limit();/' a/Gate.java > b/Gate.java
+        diff -ru a b > fix || true
+        javac -d old a/Gate.java; jar cf lib/app.jar -C old .
+        "$0" build --source a --patch fix --artifact app.jar --running lib/app.jar \
+            --run "javac -cp $PWD/lib/rule.jar -d out Gate.java && jar cf app.jar -C out .""#;
+    let here = tempfile::tempdir().unwrap();
+    run(Command::new("sh").args(["-ec", script, env!("CARGO_BIN_EXE_suture")]).current_dir(&here));
+}
