@@ -13,7 +13,7 @@ use rustix::net::{AddressFamily, SocketAddrUnix, SocketFlags, SocketType};
 use rustix::process::{Gid, PidfdFlags, Signal, Uid};
 
 use crate::process::{Jvm, read};
-use crate::refusal::{Refusal, START_OPTION};
+use crate::refusal::{RESTART, Refusal, START_OPTION};
 
 /// The library, which the start option `-agentpath` can load too.
 pub const AGENT: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libagent.so"));
@@ -241,6 +241,10 @@ impl Attachment<'_> {
         let mapped = self.jvm.maps.lines().find_map(|line| {
             line[line.find('/')?..].trim_end_matches(" (deleted)").strip_suffix(LIBRARY)?.strip_suffix('/')
         });
+        if !has_glibc(&self.jvm.maps) && self.jvm.maps.contains(&format!("/{LIBRARY} (deleted)")) {
+            let why = "the file of its agent was deleted, and musl would load a second agent";
+            return Err(Refusal::new("attach-disabled", why, RESTART));
+        }
         let (path, home) = self.home(mapped, &unique)?;
         let answer = format!("{unique}.answer");
         let said = create(&home, &unique, request).and_then(|()| {
@@ -250,7 +254,7 @@ impl Attachment<'_> {
             read(&socket).ok_or(std::io::ErrorKind::TimedOut.into())
         });
         let answered = read_answer(&home, &answer);
-        let library = (!self.jvm.maps.contains("/ld-musl-")).then_some(LIBRARY);
+        let library = has_glibc(&self.jvm.maps).then_some(LIBRARY);
         for name in [unique.as_str(), &answer].into_iter().chain(library) {
             let _ = rustix::fs::unlinkat(&home, name, AtFlags::empty());
         }
@@ -272,6 +276,11 @@ impl Attachment<'_> {
     }
 }
 
+/// Only glibc finds a loaded library by its path alone. The file of musl has another name in each distribution.
+fn has_glibc(maps: &str) -> bool {
+    !maps.contains("/ld-musl-") && ["/libc.so.6", "/libc-2."].iter().any(|name| maps.contains(name))
+}
+
 /// In a shared directory, another user could have put a file there.
 fn read_answer(directory: &File, name: &str) -> Option<Vec<u8>> {
     let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
@@ -287,4 +296,18 @@ pub(crate) fn words(bytes: &[u8]) -> String {
 fn create(directory: &File, name: &str, content: &[u8]) -> std::io::Result<()> {
     let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     File::from(rustix::fs::openat(directory, name, flags, Mode::RWXU)?).write_all(content)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_musl_of_alpine_and_of_debian_is_no_glibc() {
+        let files = [
+            "/lib/ld-musl-x86_64.so.1",
+            "/usr/lib/x86_64-linux-musl/libc.so",
+            "/lib/libc.so.6",
+            "/lib64/libc-2.28.so",
+        ];
+        assert_eq!(files.map(super::has_glibc), [false, false, true, true]);
+    }
 }
