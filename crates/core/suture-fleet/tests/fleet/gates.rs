@@ -196,12 +196,20 @@ fn a_jvm_may_be_busy_only_while_it_warms_up() {
         }
         world.view("fix").summary.state == RolledBack
     };
-    for warm_up in [None, Some(Duration::from_secs(40))] {
+    let gate = "gate = [{ name = 'g', threshold = 'cpu', max = 50, action = 'roll-back' }]";
+    let time = Some(Duration::from_secs(40));
+    for (warm_up, follows) in [(None, false), (time, false), (None, true), (time, true)] {
         let mut world = World::new(&["a", "b"]);
+        if follows {
+            world.start("earlier", "").unwrap();
+            serve(&mut world, 30, "");
+        }
         world.facts.warm_up = warm_up;
-        world
-            .start("fix", "gate = [{ name = 'g', threshold = 'cpu', max = 50, action = 'roll-back' }]")
-            .unwrap();
+        if follows {
+            assert!(world.follow("earlier", "fix", gate));
+        } else {
+            world.start("fix", gate).unwrap();
+        }
         assert_eq!(
             world.view("fix").warnings.iter().any(|own| own.contains("first 40 s")),
             warm_up.is_some()

@@ -247,6 +247,22 @@ impl World {
     }
 
     pub(crate) fn create_with(&mut self, name: &str, bundle: &str, plan: &str) -> Result<(), ApiError> {
+        self.create_after(None, name, bundle, plan)
+    }
+
+    /// Creates a rollout that follows another, and returns whether the server starts it.
+    pub(crate) fn follow(&mut self, earlier: &str, name: &str, keys: &str) -> bool {
+        self.create_after(Some(earlier.to_owned()), name, name, &format!("{keys}\n{STAGES}")).unwrap();
+        self.fleet.start_followers(&mut self.answers())
+    }
+
+    fn create_after(
+        &mut self,
+        after: Option<String>,
+        name: &str,
+        bundle: &str,
+        plan: &str,
+    ) -> Result<(), ApiError> {
         self.fleet.uploaded(
             "operator",
             bundle,
@@ -254,8 +270,8 @@ impl World {
         );
         let plan = format!("version = 1\n{plan}");
         self.act(
-            "operator",
-            Command::Create { after: None, rollout: name.to_owned(), bundle: bundle.to_owned(), plan },
+            if after.is_some() { "commander" } else { "operator" },
+            Command::Create { after, rollout: name.to_owned(), bundle: bundle.to_owned(), plan },
         )
     }
 
