@@ -64,7 +64,7 @@ fn cases(version: &str, flags: &str) -> Pair {
     let script = format!(
         r#"rm -rf source; mkdir source
         cp "$FIXTURES"/go/go.mod "$FIXTURES"/go/main.go "$FIXTURES"/go/cases.go source
-        case "{flags}" in *external*) cp "$FIXTURES"/go/cgo.go source; export CGO_ENABLED=1 ;; esac
+        case "{flags}" in *external*) cp "$FIXTURES"/go/cgo.go source; export CGO_ENABLED=1 CC=gcc ;; esac
         sed '1s/fixed/!fixed/' "$FIXTURES"/go/fixed.go | diff -u --label a/cases.go --label b/cases.go source/cases.go - > fix || true
         build="go build -trimpath {flags} -o cases ."
         (cd source && eval "$build" && cp cases ../stock)
