@@ -2,6 +2,8 @@ import io.netty.buffer.Unpooled;
 import io.netty.channel.embedded.EmbeddedChannel;
 import io.netty.handler.codec.http.HttpRequestDecoder;
 import io.netty.util.ReferenceCountUtil;
+import java.io.IOException;
+import java.io.InputStream;
 import java.lang.instrument.ClassDefinition;
 import java.lang.instrument.Instrumentation;
 import java.lang.management.ManagementFactory;
@@ -11,7 +13,10 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Answers `time` with the CPU time for some requests, and `DIRECTORY CLASS…` after it has redefined these classes itself. */
+/**
+ * Answers `time` with the CPU time for some requests, and `DIRECTORY CLASS…` after it has redefined these classes itself.
+ * The directory `same` stands for the files that they were loaded from.
+ */
 public final class Cost extends Trial {
     private static final byte[] REQUEST = ("POST /index.html HTTP/1.1\r\nHost: example.org\r\nAccept: */*\r\nUser-Agent: bench\r\n"
         + "Transfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n").getBytes(StandardCharsets.US_ASCII);
@@ -24,12 +29,24 @@ public final class Cost extends Trial {
         tools = given;
     }
 
+    public static void agentmain(String options, Instrumentation given) {
+        tools = given;
+    }
+
+    private static byte[] file(String directory, String name) throws IOException {
+        try (InputStream file = directory.equals("same")
+                ? ClassLoader.getSystemResourceAsStream(name.replace('.', '/') + ".class")
+                : Files.newInputStream(Path.of(directory, name))) {
+            return file.readAllBytes();
+        }
+    }
+
     @Override
     String answer(String line) throws Exception {
         String[] words = line.split(" ");
         List<ClassDefinition> classes = new ArrayList<>();
         for (int i = 1; i < words.length; i++) {
-            classes.add(new ClassDefinition(Class.forName(words[i]), Files.readAllBytes(Path.of(words[0], words[i]))));
+            classes.add(new ClassDefinition(Class.forName(words[i]), file(words[0], words[i])));
         }
         if (!classes.isEmpty()) {
             tools.redefineClasses(classes.toArray(new ClassDefinition[0]));

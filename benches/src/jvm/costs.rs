@@ -18,16 +18,24 @@ const HEAP: [&str; 4] = ["-XX:+UseSerialGC", "-Xms64m", "-Xmx64m", "-XX:+AlwaysP
 
 pub(crate) fn measure(suture: &Path, directory: &Path) -> Result<(), Failure> {
     println!(
-        "| fix | stop | bare | throughput | memory after {SWITCHES} switches |\n{}|",
-        "| --- ".repeat(5)
+        "| fix | stop | bare | throughput | control | memory after {SWITCHES} switches |\n{}|",
+        "| --- ".repeat(6)
     );
     for fix in list()?.iter().filter(|fix| FIXES.contains(&fix.advisory.as_str())) {
         let trial = Trial::new(suture, directory, fix)?;
         trial.build()?;
         trial.compile("Cost")?;
-        let (share, growth) = throughput_and_memory(&trial)?;
+        fs::write(
+            trial.work.join("manifest"),
+            "Premain-Class: Cost\nAgent-Class: Cost\nCan-Redefine-Classes: true\n",
+        )?;
+        ended(trial.command("jar").args(["cfm", "bare.jar", "manifest"]).output()?, &[0])?;
+        let ([share, control], growth) = throughput_and_memory(&trial)?;
         let [own, bare] = stops(&trial)?;
-        println!("| {} | {own:.2} ms | {bare:.2} ms | {share:.1} % | {growth:+.1} MiB |", fix.advisory);
+        println!(
+            "| {} | {own:.2} ms | {bare:.2} ms | {share} | {control} | {growth:+.1} MiB |",
+            fix.advisory
+        );
     }
     Ok(())
 }
@@ -36,20 +44,39 @@ fn time(jvm: &mut Running) -> Result<u64, Failure> {
     Ok(jvm.ask("time")?.parse()?)
 }
 
-/// One JVM may compile better than the next by chance, so several pairs are compared.
-fn throughput_and_memory(trial: &Trial<'_>) -> Result<(f64, f64), Failure> {
-    const PAIRS: usize = 5;
-    let (mut shares, mut last) = (Vec::new(), None);
-    for _ in 0..PAIRS {
-        let (mut patched, mut fixed) =
-            (trial.start(0, &HEAP, "Cost", &[])?, trial.start(1, &HEAP, "Cost", &[])?);
-        for _ in 0..WARM_UP_ROUNDS {
-            time(&mut patched).and_then(|_| time(&mut fixed))?;
+/// The times of JVMs that take turns.
+fn rounds(jvms: &mut [Running], count: usize) -> Result<Vec<Vec<u64>>, Failure> {
+    (0..count).map(|_| jvms.iter_mut().map(time).collect()).collect()
+}
+
+/// The median and the range of shares in thousandths.
+fn spread(mut shares: Vec<u64>) -> String {
+    shares.sort_unstable();
+    let [low, middle, high] = [0, shares.len() / 2, shares.len() - 1].map(|at| shares[at] as f64 / 10.0);
+    format!("{middle:.1} % ({low:.0} to {high:.0})")
+}
+
+/// The control runs the fixed jar, and redefines the same classes with their own files, without Suture.
+/// One JVM may compile better than the next by chance, so several are compared.
+fn throughput_and_memory(trial: &Trial<'_>) -> Result<([String; 2], f64), Failure> {
+    const STARTS: usize = 5;
+    let names: Vec<_> = trial.hosts()?.into_iter().map(|(name, _)| name).collect();
+    let (mut shares, mut last) = ([Vec::new(), Vec::new()], None);
+    for _ in 0..STARTS {
+        let start = |side| trial.start(side, &HEAP, "Cost", &[]);
+        let mut jvms = [start(0)?, start(1)?, start(1)?];
+        rounds(&mut jvms, WARM_UP_ROUNDS)?;
+        let [patched, control, _] = &mut jvms;
+        trial.operate("apply", patched)?;
+        let attach = [&control.0.id().to_string(), "JVMTI.agent_load", "bare.jar"];
+        ended(trial.command("jcmd").args(attach).output()?, &[0])?;
+        control.ask(&format!("same {}", names.join(" ")))?;
+        rounds(&mut jvms, WARM_UP_ROUNDS)?;
+        let times = rounds(&mut jvms, ROUNDS)?;
+        for (index, own) in shares.iter_mut().enumerate() {
+            own.push(median(times.iter().map(|round| 1000 * round[2] / round[index]).collect()));
         }
-        trial.operate("apply", &patched)?;
-        let rounds = (0..WARM_UP_ROUNDS + ROUNDS).map(|_| Ok(1000 * time(&mut fixed)? / time(&mut patched)?));
-        shares.push(median(rounds.collect::<Result<Vec<_>, Failure>>()?.split_off(WARM_UP_ROUNDS)));
-        last = Some(patched);
+        last = jvms.into_iter().next();
     }
     let mut jvm = last.ok_or("no JVM has run")?;
     let mut memory_after = |switches: usize| {
@@ -63,7 +90,7 @@ fn throughput_and_memory(trial: &Trial<'_>) -> Result<(f64, f64), Failure> {
         Ok::<_, Failure>(bytes as f64 / f64::from(1 << 20))
     };
     let before = memory_after(2)?;
-    Ok((median(shares) as f64 / 10.0, memory_after(SWITCHES)? - before))
+    Ok((shares.map(spread), memory_after(SWITCHES)? - before))
 }
 
 /// The median safepoint of `suture apply`, and that of `Instrumentation.redefineClasses` with the same files, in milliseconds.
@@ -75,8 +102,6 @@ fn stops(trial: &Trial<'_>) -> Result<[f64; 2], Failure> {
             .iter()
             .try_for_each(|(name, files)| fs::write(trial.work.join(directory).join(name), &files[side]))?;
     }
-    fs::write(trial.work.join("manifest"), "Premain-Class: Cost\nCan-Redefine-Classes: true\n")?;
-    ended(trial.command("jar").args(["cfm", "bare.jar", "manifest"]).output()?, &[0])?;
     let names: Vec<_> = hosts.into_iter().map(|(name, _)| name).collect();
     let options =
         [&HEAP[..], &["-javaagent:bare.jar", "-Xlog:safepoint:file=stops.log::filecount=0"]].concat();
