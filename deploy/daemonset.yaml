@@ -28,7 +28,7 @@ spec:
             allowPrivilegeEscalation: false
             capabilities:
               drop: [ALL]
-              add: [SYS_PTRACE, DAC_OVERRIDE, CHECKPOINT_RESTORE, SYS_ADMIN, NET_ADMIN, SYS_NICE]
+              add: [SYS_PTRACE, DAC_OVERRIDE, CHECKPOINT_RESTORE, SYS_ADMIN, NET_ADMIN, SYS_NICE, SETUID, SETGID]
             # The kernel shows the seccomp filters of other programs only to those who have none.
             seccompProfile: { type: Unconfined }
           resources:

@@ -17,6 +17,7 @@ pub mod patch_image;
 pub mod server;
 pub mod trust;
 
+use suture_advisory::incoming::{Published, Standing};
 use suture_advisory::leak::{Findings, Secrets, Watch};
 use suture_advisory::{Advisory, csaf, html, markdown, openvex, osv};
 use suture_case::names::VulnerabilityId;
@@ -42,6 +43,11 @@ use suture_text::page::Look;
 /// # Panics
 /// If an accepted advisory does not round-trip, or an error has no location.
 pub fn advisory_read(file: &[u8]) {
+    for package in Published::read(&String::from_utf8_lossy(file)).into_iter().flat_map(|own| own.packages) {
+        if let Standing::FixedIn(to) = package.standing("1.2.3") {
+            assert!(suture_advisory::incoming::compare(&package.ecosystem, to, "1.2.3").is_gt());
+        }
+    }
     let secrets = Secrets { symbols: vec!["strbuf_resize".to_owned()], ..Secrets::default() };
     if let Ok(watch) = Watch::new(&secrets) {
         watch.look("file", file, &mut Findings::default());

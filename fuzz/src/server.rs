@@ -10,7 +10,11 @@ use suture_server::traffic::nginx::upstreams::Upstreams;
 pub fn server_texts(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     let _ = (suture_server::database::Url::parse(&text), tables::servers(&text), tables::activities(&text));
-    let _ = tables::stick_tables(&text);
+    let _ = (
+        tables::stick_tables(&text),
+        suture_proposal::invitation::Invitation::read(&text),
+        suture_proposal::plan::lines(&text),
+    );
     let before = Upstreams::parse(&text);
     let drained = before.drained("a");
     let after = Upstreams::parse(&drained);

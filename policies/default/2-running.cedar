@@ -93,13 +93,13 @@ unless { context.signed.accept_laxer.count >= 1 };
 
 @id("replicated-goes-dark")
 @says("A patch that changes replicated behaviour must be applied dark, never live on one node.")
-@needs("applying it dark (--dark), and activating it everywhere at one agreed point")
+@needs("applying it dark (`suture apply --dark`), and activating it everywhere at one agreed point")
 forbid (principal, action == Action::"run", resource)
 when { context.patch.class == Class::"replicated" && context.switch != Switch::"dark" };
 
 @id("replicated-at-agreed-point")
 @says("A patch that changes replicated behaviour takes effect at one point that the whole group has agreed on.")
-@needs("a point of activation that the group has agreed on")
+@needs("a point of activation that the group has agreed on (`suture rollout arm`)")
 forbid (principal, action in [Action::"activate", Action::"install"], resource)
 when { context.patch.class == Class::"replicated" }
 unless { context.agreed_point };
@@ -108,13 +108,13 @@ unless { context.agreed_point };
 
 @id("full-update-is-not-hot")
 @says("A change that the analysis refuses may not go into a running process.")
-@needs("a delta that the analysis calls hot, or the full update")
+@needs("a delta that the analysis calls hot, or the full update (`suture diff --full-update`)")
 forbid (principal, action in [Action::"run", Action::"activate", Action::"publish"], resource)
 when { context.patch.verdict == Verdict::"full-update" };
 
 @id("layouts-need-hooks")
 @says("Hooks must convert each type whose layout changes.")
-@needs("hooks that convert the values of every type whose layout changes")
+@needs("hooks that convert the values of every type whose layout changes (`suture build --type NAME=hooks`)")
 forbid (principal, action in Action::"use", resource)
 when { context.patch.layouts > 0 && !context.patch.hooks };
 
@@ -122,7 +122,7 @@ when { context.patch.layouts > 0 && !context.patch.hooks };
 
 @id("embargo-is-encrypted")
 @says("A bundle under embargo goes into the channel only encrypted for its readers.")
-@needs("the bundle encrypted to its recipients, or the end of the embargo")
+@needs("the bundle encrypted to its recipients (`suture channel add --help`), or the end of the embargo")
 forbid (principal, action == Action::"publish", resource)
 when {
   context has case && context.case has embargo &&

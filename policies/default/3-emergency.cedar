@@ -13,7 +13,7 @@ unless { context.signed.declare_emergency.count >= 1 };
 
 @id("emergency-is-short")
 @says("An emergency lasts 72 hours at most, counted from its first declaration.")
-@needs("an emergency that ends within 72 hours of its start")
+@needs("an emergency that ends within 72 hours of its start (`suture sign --duration`)")
 forbid (principal, action in Action::"use", resource)
 when {
   context has emergency &&

@@ -7,14 +7,14 @@
 // --- hot patch -----------------------------------------------------------------------------------------------------
 
 @id("exploited-goes-hot")
-@says("An exploited vulnerability is patched hot within a day.")
+@says("A vulnerability that is being exploited must be patched within a day.")
 @within("24h")
 @roles("commander, author, reviewer, operator")
 permit (principal, action == Action::"hot-patch", resource)
 when { context.case.exploited };
 
 @id("exposed-and-severe-goes-hot")
-@says("An exposed vulnerability that is rated high or critical is patched hot within three days.")
+@says("An exposed vulnerability that is rated high or critical must be patched within three days.")
 @within("3d")
 @roles("commander, author, reviewer, operator")
 permit (principal, action == Action::"hot-patch", resource)
@@ -59,7 +59,7 @@ unless { context.case.exploited };
 // --- toggle --------------------------------------------------------------------------------------------------------
 
 @id("toggle-helps-now")
-@says("If a setting of the program turns the vulnerable part off, operators use it within a day.")
+@says("A setting of the program that turns the vulnerable part off must be used within a day.")
 @within("24h")
 @roles("commander, operator")
 permit (principal, action == Action::"mitigate-by-toggle", resource)

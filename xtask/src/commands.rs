@@ -97,7 +97,7 @@ fn parse(text: &str) -> Help {
         } else {
             match section {
                 "" => join(&mut help.about, line),
-                "Commands:" => entry(&mut help.commands, line),
+                _ if section.to_lowercase().contains("commands") => entry(&mut help.commands, line),
                 "Arguments:" => entry(&mut help.arguments, line),
                 "Options:" => entry(&mut help.options, line),
                 "Environment:" => entry(&mut help.environment, line),

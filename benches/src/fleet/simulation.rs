@@ -76,7 +76,7 @@ impl<'a> Simulation<'a> {
     fn enroll(&self, (node, behaviour): &(Node, Behaviour)) -> Result<Arc<Agent>, Failure> {
         let (token, key, expires) = (secret(), new_key()?, Timestamp::now() + Duration::from_hours(1));
         self.act(Command::Invite { node: node.clone(), token: digest(token.as_bytes()), expires })?;
-        let issued = join(&self.server.endpoint, &JoinRequest { token, csr: csr(&key)? })?;
+        let issued = join(&self.server.endpoint, &JoinRequest { token, csr: csr(&key)?, host: None })?;
         Agent::new(&self.server.endpoint, &issued.certificate, &key, *behaviour).map(Arc::new)
     }
 

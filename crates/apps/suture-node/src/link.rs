@@ -4,9 +4,12 @@
 mod download;
 mod identity;
 mod report;
+mod software;
 mod status;
+mod trust;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::path::PathBuf;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
@@ -18,6 +21,7 @@ use suture_agent::{
 use suture_fleet_api::exposure::ProcessGroup;
 use suture_fleet_api::node::{DesiredState, MemoryAudit, PatchReport};
 use suture_fleet_api::signal::Reading;
+use suture_fleet_api::software::Service;
 use suture_host::{Failure, files};
 use suture_rollout::Membership;
 use suture_transport::{Endpoint, NodeClient};
@@ -50,6 +54,9 @@ pub(crate) struct Outbox {
     pub(crate) signals: Vec<SignalSettings>,
     /// How many restarts were ordered, and whether one is under way.
     pub(crate) restarts: (u64, bool),
+    pub(crate) lists_software: bool,
+    /// The trust directory that the settings name.
+    pub(crate) trust: Option<PathBuf>,
 }
 
 #[derive(Default)]
@@ -64,6 +71,9 @@ struct Shared {
     last_report: Option<Instant>,
     /// Whether the server has told this machine to join its pool again, because it is a clone.
     must_rejoin: bool,
+    software: Option<Vec<Service>>,
+    /// How many signatures on changes of the trust root the server has.
+    amendments: Option<u64>,
     problems: Problems,
 }
 
@@ -112,6 +122,8 @@ impl Link {
         link.spawn(move |link| download::keep(link, &bundles));
         link.spawn(move |link| report::keep(link, &counters));
         link.spawn(report::sample);
+        link.spawn(software::keep);
+        link.spawn(trust::keep);
         Ok(link)
     }
 
@@ -186,6 +198,7 @@ impl Link {
                 self.change(|shared| {
                     shared.is_report_due |= is_due;
                     shared.report_every_ms = desired.report_every_ms;
+                    shared.amendments = desired.amendments;
                 });
                 (self.tell)(News::Desired(desired));
                 drop(self.wait(FIRST_REPORT_WAIT, |shared| !is_due || shared.last_report >= Some(arrived)));

@@ -1,10 +1,12 @@
 //! The part of a rehearsal that runs in a sandbox: receives a job, carries it out, and answers.
 
 mod child;
+mod connections;
 mod patching;
 mod service;
 mod snapshot;
 mod trial;
+mod unit;
 
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
@@ -13,7 +15,9 @@ use std::path::Path;
 use nix::sys::resource::{Resource, setrlimit};
 use suture_host::Failure;
 
-use crate::messages::{Answer, Broken, Observed, SNAPSHOT, SUTURE};
+pub use self::connections::connect;
+use crate::messages::{Answer, Broken, Observed, SNAPSHOT};
+use crate::settings::SUTURE;
 use crate::transfer;
 
 /// Carries out the job on standard input, and writes the answer to standard output. Call it before

@@ -17,8 +17,8 @@ mod sandbox;
 mod settings;
 mod transfer;
 
-pub use inside::serve;
+pub use inside::{connect, serve};
 pub use messages::Check;
 pub use rehearsal::{Outcome, rehearse};
 pub use sandbox::{INSIDE_COMMAND, Setup};
-pub use settings::Settings;
+pub use settings::{CONNECT_COMMAND, Settings};

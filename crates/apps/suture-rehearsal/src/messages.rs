@@ -9,8 +9,6 @@ use crate::settings::Settings;
 
 /// The working directory in a sandbox.
 pub(crate) const DIRECTORY: &str = "/rehearsal";
-/// This program in a sandbox.
-pub(crate) const SUTURE: &str = "/run/rehearsal/suture";
 
 /// The snapshot in a sandbox.
 pub(crate) const SNAPSHOT: &str = "/run/rehearsal/snapshot";

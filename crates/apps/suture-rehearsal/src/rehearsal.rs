@@ -26,8 +26,12 @@ pub struct Outcome {
 pub fn rehearse(setup: &Setup<'_>, progress: Note<'_>) -> Result<Outcome, Failure> {
     progress("probing a copy without the patch");
     let Observed { deltas, mut checks, .. } = unpatched(setup, Trial::Exposed)?;
-    progress("probing a copy with the patch");
-    let protected = setup.run(Trial::Protected)?;
+    let protected = if setup.settings.has_probe() {
+        progress("probing a copy with the patch");
+        setup.run(Trial::Protected)?
+    } else {
+        Observed::default()
+    };
     checks.extend(protected.checks);
     progress("patching a copy under load");
     let patched = setup.run(Trial::Patched)?;

@@ -15,7 +15,8 @@ use std::sync::mpsc;
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use suture_host::Failure;
 
-use crate::messages::{Answer, Broken, DIRECTORY, Job, Observed, SNAPSHOT, SUTURE, Trial, patch_path};
+use crate::messages::{Answer, Broken, DIRECTORY, Job, Observed, SNAPSHOT, Trial, patch_path};
+use crate::settings::SUTURE;
 use crate::settings::Settings;
 use crate::transfer::Sender;
 
@@ -30,6 +31,10 @@ const OWN_SETTINGS: &str = "/etc/suture";
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// Even without capabilities, root could read `/etc/shadow` and write to `/proc/sys`.
 const NOBODY: u32 = 65_534;
+/// Shows the system `$0` at `/run`, since nobody may pass through root's cache, and becomes that user.
+const AS_NOBODY: &str = r#"mount --no-mtab --bind "$0" /run && exec setpriv --reuid=65534 --regid=65534 --clear-groups bwrap "$@""#;
+/// A copy gets its own of all that lies in these directories of such a system, except for the package manager's.
+const WRITABLE: [&str; 8] = ["etc", "run", "srv", "var/cache", "var/lib", "var/log", "var/spool", "var/www"];
 const ANSWER_BYTES_MAX: u64 = 4 << 20;
 /// A trial takes fewer timeouts than this, besides its timed runs.
 const STEPS_MAX: u32 = 24;
@@ -46,6 +51,8 @@ pub struct Setup<'a> {
     pub bases: &'a [Vec<u8>],
     /// Files and sockets that a sandbox must not reach.
     pub secrets: &'a [PathBuf],
+    /// The root directory of a system with the `packages` of the settings. Only root can give one.
+    pub system: Option<&'a Path>,
 }
 
 /// The failure of a rehearsal that says nothing about the patch.
@@ -131,6 +138,13 @@ impl Setup<'_> {
 
     fn send(&self, pipe: ChildStdin, trial: Trial, snapshot: Option<&[u8]>) -> io::Result<()> {
         let mut sender = Sender::new(pipe, self.secrets);
+        for (system, top) in self.system.iter().flat_map(|system| WRITABLE.map(|top| (system, top))) {
+            let names =
+                system.join(top).read_dir().into_iter().flatten().flatten().map(|entry| entry.file_name());
+            for name in names.filter(|name| !["apt", "dpkg", "debconf"].iter().any(|own| name == own)) {
+                sender.entry(&system.join(top).join(&name), &Path::new("/").join(top).join(name))?;
+            }
+        }
         for path in &self.settings.copy {
             sender.tree(&self.directory.join(path), &Path::new(DIRECTORY).join(path))?;
         }
@@ -144,9 +158,14 @@ impl Setup<'_> {
     fn spawn(&self) -> io::Result<Child> {
         let program = File::open("/proc/self/exe")?;
         fcntl(&program, FcntlArg::F_SETFD(FdFlag::empty()))?;
-        let mut bwrap = Command::new("bwrap");
+        let mut bwrap = Command::new(if self.system.is_some() { "unshare" } else { "bwrap" });
         bwrap.env_clear().envs([("PATH", PATH), ("HOME", DIRECTORY)]).current_dir("/");
-        if suture_os::process::effective_uid() == 0 {
+        if let Some(system) = self.system {
+            bwrap
+                .args(["--mount", "sh", "-c", AS_NOBODY])
+                .arg(system)
+                .args(["--cap-add", "CAP_NET_BIND_SERVICE"]);
+        } else if suture_os::process::effective_uid() == 0 {
             bwrap.uid(NOBODY).gid(NOBODY);
         }
         bwrap.args(["--unshare-all", "--unshare-user", "--die-with-parent", "--new-session"]);
@@ -162,16 +181,22 @@ impl Setup<'_> {
         let space = self.space().to_string();
         let empty = ["--size", &space, "--tmpfs"];
         bwrap.args(empty).args(["/", "--proc", "/proc", "--dev", "/dev"]).args(empty).arg("/dev/shm");
-        for path in SYSTEM {
-            match fs::read_link(path) {
+        for path in SYSTEM.into_iter().filter(|path| self.system.is_none() || *path != "/etc") {
+            let system = self.system.filter(|_| !path.starts_with("/sys"));
+            match fs::read_link(system.unwrap_or(Path::new("/")).join(&path[1..])) {
                 Ok(target) => bwrap.arg("--symlink").arg(target).arg(path),
-                Err(_) => bwrap.args(["--ro-bind-try", path, path]),
+                Err(_) => {
+                    bwrap.args(["--ro-bind-try", &format!("{}{path}", system.map_or("", |_| "/run")), path])
+                }
             };
         }
         for path in [DIRECTORY, "/tmp", "/var/tmp", "/run"] {
             bwrap.args(["--dir", path]);
         }
         bwrap.args(["--symlink", "/run", "/var/run"]);
+        if self.system.is_some() {
+            return;
+        }
         // A read-only mount doesn't keep anybody from connecting to a socket.
         for path in self.secrets.iter().chain(&sockets()).filter_map(|path| visible(path)) {
             bwrap.args(["--ro-bind", "/dev/null"]).arg(path);

@@ -15,12 +15,18 @@ pub struct Settings {
     version: u32,
     #[serde(default)]
     pub(crate) copy: Vec<PathBuf>,
-    pub(crate) start: String,
+    /// With these, the copies see a system that has them, in place of this machine's.
+    #[serde(default)]
+    pub packages: Vec<String>,
+    pub(crate) start: Option<String>,
+    pub(crate) unit: Option<String>,
+    #[serde(default = "connections")]
     pub(crate) ready: String,
     pub(crate) warm_up: Option<String>,
+    #[serde(default = "connections")]
     pub(crate) load: String,
     pub(crate) tests: Option<String>,
-    pub(crate) probe: String,
+    pub(crate) probe: Option<String>,
     pub(crate) snapshot: Option<Snapshot>,
     /// Whether processes of the service, other than the first, end in normal use.
     #[serde(default)]
@@ -31,6 +37,15 @@ pub struct Settings {
     pub(crate) compare: Compare,
     #[serde(default)]
     pub(crate) limits: Limits,
+}
+
+/// This program in a sandbox.
+pub(crate) const SUTURE: &str = "/run/rehearsal/suture";
+/// The command of this program that must call [`connect`](crate::connect).
+pub const CONNECT_COMMAND: &str = "rehearsal-connections";
+
+fn connections() -> String {
+    format!("{SUTURE} {CONNECT_COMMAND}")
 }
 
 /// The commands for the state of the running service. `$SNAPSHOT` names the file.
@@ -84,12 +99,19 @@ impl Default for Limits {
 impl Settings {
     /// Parses a rehearsal file. The error is one line, which names the place or the key.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let settings: Self = toml::from_str(text).map_err(|error| {
+        let mut settings: Self = toml::from_str(text).map_err(|error| {
             let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
             let what = suture_text::mistake(error.message());
             clean(&format!("line {}: {what:.300}", before.matches('\n').count() + 1))
         })?;
+        // Connections print nothing, and a check of that would claim too much.
+        settings.compare.output &= settings.load != connections();
         settings.mistake().map_or(Ok(settings), Err)
+    }
+
+    /// Whether a rehearsal shows the vulnerability and its cure.
+    pub fn has_probe(&self) -> bool {
+        self.probe.is_some()
     }
 
     /// Whether a rehearsal checks snapshots.
@@ -115,12 +137,24 @@ impl Settings {
         let rules = [
             ("version", self.version == 1, "be 1"),
             ("copy", self.copy.iter().all(is_path), "name files or directories other than `/`, without `..`"),
-            ("start", is_command(&self.start), COMMAND),
+            (
+                "start",
+                self.start.iter().all(is_command) && self.start.is_some() != self.unit.is_some(),
+                "be a command, unless there is a `unit`",
+            ),
+            (
+                "unit",
+                self.unit.iter().all(|name| {
+                    is_command(name)
+                        && name.chars().all(|own| own.is_ascii_alphanumeric() || "-_.".contains(own))
+                }),
+                "be the name of a service",
+            ),
             ("ready", is_command(&self.ready), COMMAND),
             ("warm_up", self.warm_up.iter().all(is_command), COMMAND),
             ("load", is_command(&self.load), COMMAND),
             ("tests", self.tests.iter().all(is_command), COMMAND),
-            ("probe", is_command(&self.probe), COMMAND),
+            ("probe", self.probe.iter().all(is_command), COMMAND),
             ("snapshot.save", self.snapshot.iter().all(|keys| is_command(&keys.save)), COMMAND),
             ("snapshot.load", self.snapshot.iter().all(|keys| is_command(&keys.load)), COMMAND),
             ("snapshot.fingerprint", self.snapshot.iter().all(|keys| is_command(&keys.fingerprint)), COMMAND),

@@ -47,9 +47,18 @@ impl<W: Write> Sender<W> {
     /// Sends a file or a tree. Within a tree, links stay links, and private keys, sockets and
     /// devices are left out.
     pub(crate) fn tree(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        self.walk(from, to, true)
+    }
+
+    /// The same for what the user has not named, and so is treated as within a tree.
+    pub(crate) fn entry(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        self.walk(from, to, false)
+    }
+
+    fn walk(&mut self, from: &Path, to: &Path, is_named: bool) -> io::Result<()> {
         let mut queue = vec![(from.to_owned(), to.to_owned())];
         while let Some((source, target)) = queue.pop() {
-            let names = self.path(&source, &target, source == from).map_err(at(&source))?;
+            let names = self.path(&source, &target, is_named && source == from).map_err(at(&source))?;
             queue.extend(names.iter().map(|name| (source.join(name), target.join(name))));
         }
         Ok(())

@@ -43,6 +43,11 @@ export async function identify(token) {
   return (await request(token, "identity", { signal: AbortSignal.timeout(ANSWER_MAX_MS) })).json();
 }
 
+/** @type {(token: string, name: string, signal: AbortSignal) => Promise<import("./types.js").ReviewPage>} */
+export async function review(token, name, signal) {
+  return (await request(token, `proposals/${encodeURIComponent(name)}`, { signal })).json();
+}
+
 /** @type {(token: string, act: object) => Promise<unknown>} */
 export function send(token, act) {
   const signal = AbortSignal.timeout(ANSWER_MAX_MS);

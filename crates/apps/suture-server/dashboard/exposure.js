@@ -18,6 +18,9 @@ const REASONS_MAX = 3;
 
 /** @param {VulnerabilityView[]} vulnerabilities */
 export function exposureCard(vulnerabilities) {
+  if (vulnerabilities.length === 0) {
+    return card("Exposure", h("p.empty", {}, "No bundle and no proposal names a vulnerability."));
+  }
   const head = COLUMNS.map((column) => h("th", { scope: "col" }, column));
   return card(
     "Exposure",

@@ -4,11 +4,12 @@ import { h } from "./dom.js";
 import { exposureCard } from "./exposure.js";
 import { logCard } from "./log.js";
 import { nodesCard } from "./nodes.js";
-import { address, badge, count, coverage, notice, standing } from "./parts.js";
+import { address, badge, card, count, coverage, notice, standing } from "./parts.js";
+import { waitingCard } from "./proposals.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Choice, Row } from "./nodes.js" */
-/** @import { FleetView, LogLine, NodeView, VulnerabilityView } from "./types.js" */
+/** @import { FleetView, LogLine, NodeView, RolloutSummary, VulnerabilityView } from "./types.js" */
 
 const AT_REST = ["planned", "completed", "rolled-back", "aborted"];
 
@@ -42,11 +43,13 @@ export function navigation(fleet, current) {
 
 /** @type {(fleet: FleetView, vulnerabilities: VulnerabilityView[], log: LogLine[], choice: Choice) => Child[]} */
 export function fleetView(fleet, vulnerabilities, log, choice) {
+  const moving = fleet.rollouts.filter(({ state }) => !AT_REST.includes(state));
+  const waiting = fleet.proposals?.filter((each) => each.is_open) ?? [];
   const figures = Object.entries({
     Online: nodesIn(fleet, "online"),
     Silent: nodesIn(fleet, "silent"),
     Invited: nodesIn(fleet, "invited"),
-    "Active rollouts": fleet.rollouts.filter(({ state }) => !AT_REST.includes(state)).length,
+    "Active rollouts": moving.length,
   }).map(([name, value]) => h("div.card", {}, h("dt.muted", {}, name), h("dd", {}, count(value))));
   const drift = fleet.nodes.flatMap(
     ({ name, audit }) => audit?.drift?.map((text) => `${name}: ${text}`) ?? [],
@@ -56,11 +59,20 @@ export function fleetView(fleet, vulnerabilities, log, choice) {
     h("header", {}, h("h1", {}, "Fleet"), h("p.muted", {}, `Server ${fleet.leader} leads`)),
     notice("bad", "Drift", drift),
     notice("bad", "Clones", clones),
+    exposureCard(vulnerabilities),
+    waiting.length > 0 && waitingCard(waiting),
+    moving.length > 0 && card("Rolling out", h("ul.entries", {}, moving.map(progress))),
     h("dl.figures", {}, figures),
-    vulnerabilities.length > 0 && exposureCard(vulnerabilities),
     nodesCard(["Patches", "Region", "Labels", "Groups", "Agent"], fleet.nodes.map(row), choice),
     logCard(log, null),
   ];
+}
+
+/** @param {RolloutSummary} rollout */
+function progress(rollout) {
+  const { name, stage } = rollout;
+  const text = h("div", {}, h("a", { href: address(name) }, name), `, stage ${stage}: `, coverage(rollout));
+  return h("li", { "data-key": name }, badge(standing(rollout)), text);
 }
 
 /** @type {(node: NodeView) => Row} */

@@ -1,14 +1,15 @@
 // Holds the state of the page: who is logged in, what they look at, and what the server last said.
 
-import { explain, follow, identify, Refusal } from "./api.js";
+import { explain, follow, identify, Refusal, review } from "./api.js";
 import { find, h, part, show } from "./dom.js";
 import { fleetView, navigation } from "./fleet.js";
 import { extend } from "./log.js";
 import { capital, time, words } from "./parts.js";
+import { proposalView } from "./proposals.js";
 import { rolloutView } from "./rollout.js";
 import { confirm } from "./steering.js";
 
-/** @import { FleetView, Identity, LogLine, RolloutView, VulnerabilityView } from "./types.js" */
+/** @import { FleetView, Identity, LogLine, ReviewPage, RolloutView, VulnerabilityView } from "./types.js" */
 /** @import { Update } from "./api.js" */
 
 const TOKEN_KEY = "suture-token";
@@ -25,11 +26,12 @@ let frame = 0;
 
 /**
  * @param {string | null} name The rollout, or `null` for the fleet.
+ * @param {string | null} proposal The proposal that is shown in place of the fleet.
  * @returns {{ name: string | null, rollout?: RolloutView, log: LogLine[], vulnerabilities: VulnerabilityView[],
- *   filter: string, page: number }}
+ *   filter: string, page: number, proposal: string | null, review?: ReviewPage | string }}
  */
-function emptyView(name) {
-  return { name, log: [], vulnerabilities: [], filter: "", page: 0 };
+function emptyView(name, proposal = null) {
+  return { name, proposal, log: [], vulnerabilities: [], filter: "", page: 0 };
 }
 
 /** Follows the address, and takes a token out of it. */
@@ -40,7 +42,7 @@ function route() {
     fragment.delete("token");
     history.replaceState(null, "", location.pathname + (fragment.size > 0 ? `#${fragment}` : ""));
   }
-  view = emptyView(fragment.get("rollout") || null);
+  view = emptyView(fragment.get("rollout") || null, fragment.get("proposal"));
   stream.abort();
   show(part("view"));
   const token = given || sessionStorage.getItem(TOKEN_KEY);
@@ -78,7 +80,7 @@ function logOut(why) {
 /** @param {string} why */
 function askForToken(why) {
   stream.abort();
-  [session, fleet, outage, view] = [null, null, null, emptyView(view.name)];
+  [session, fleet, outage, view] = [null, null, null, emptyView(view.name, view.proposal)];
   find("dialog", HTMLDialogElement).close();
   for (const id of ["view", "navigation", "identity", "news"]) show(part(id));
   document.title = "Suture";
@@ -94,6 +96,15 @@ function connect() {
   stream = new AbortController();
   if (document.hidden) lost(new Refusal(0, "this tab was hidden"));
   else if (session) void follow(session.token, view.name, stream.signal, { updated, lost });
+  if (session && view.proposal && !document.hidden) void fetchReview(session.token, view.proposal);
+  redraw();
+}
+
+/** @type {(token: string, name: string) => Promise<void>} */
+async function fetchReview(token, name) {
+  const { signal } = stream;
+  const answer = await review(token, name, signal).catch(explain);
+  if (!signal.aborted) view.review = answer;
   redraw();
 }
 
@@ -137,6 +148,10 @@ function connection() {
 
 /** @param {Identity} identity */
 function content({ may }) {
+  if (view.proposal) {
+    if (typeof view.review === "object") return proposalView(view.proposal, view.review);
+    return [h("h1", {}, view.proposal), h("p.empty", {}, capital(view.review ?? "Loading…"))];
+  }
   if (view.rollout) return rolloutView(view.rollout, view.log, view, may);
   if (fleet && !view.name) return fleetView(fleet, view.vulnerabilities, view.log, view);
   return [h("h1", {}, view.name ?? "Fleet"), h("p.empty", {}, outage ? capital(outage.why) : "Loading…")];

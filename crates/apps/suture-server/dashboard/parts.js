@@ -7,12 +7,12 @@ import { h } from "./dom.js";
 /** The colour of each state. All others are grey. */
 const TONES = Object.entries({
   good: ["completed", "online", "pass", "passed", "patched", "present", "active", "closed", "fixed"],
-  busy: ["running", "soaking", "patching", "activating", "arming", "committed", "decided"],
+  busy: ["running", "soaking", "patching", "activating", "arming", "committed", "decided", "building"],
   warn: [
     ...["paused", "blocked", "waiting-for-window", "unsure", "silent", "partial", "missing", "reverting"],
-    ...["away", "calling-off", "called-off", "unknown", "gone", "incomplete"],
+    ...["away", "calling-off", "called-off", "unknown", "gone", "incomplete", "to-review", "assumed"],
   ],
-  bad: ["rolling-back", "rolled-back", "aborted", "fail", "revoked", "open", "exposed"],
+  bad: ["rolling-back", "rolled-back", "aborted", "fail", "revoked", "open", "exposed", "no-patch"],
 });
 
 export const count = new Intl.NumberFormat("en").format;

@@ -10,8 +10,13 @@ use suture_fleet_api::ErrorKind::{BadInput, Unavailable};
 use suture_fleet_api::act::{Act, Credentials};
 use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Peer, Receipt, RenewRequest};
+use suture_fleet_api::proposal::ReviewPage;
+use suture_fleet_api::software::SoftwareView;
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
+use suture_proposal::bundle::Opened;
+use suture_proposal::review;
 use suture_transport::{Ca, csr_key_digest};
+use suture_trust::Digest;
 use tokio::sync::{mpsc, watch};
 
 use crate::bundles;
@@ -54,10 +59,13 @@ impl Backend for Server {
         self.engine.metrics.text()
     }
 
-    fn join(&self, JoinRequest { token, csr }: JoinRequest) -> impl Reply<Issued> {
+    fn join(&self, JoinRequest { token, csr, host }: JoinRequest) -> impl Reply<Issued> {
         async move {
             let key = csr_key_digest(&csr).map_err(|error| BadInput.because(error.to_string()))?;
-            self.issue(self.engine.call(move |leader| leader.fleet.join(&token, &key)).await?, &csr)
+            self.issue(
+                self.engine.call(move |leader| leader.fleet.join_from(&token, &key, host.as_deref())).await?,
+                &csr,
+            )
         }
     }
 
@@ -108,6 +116,36 @@ impl Backend for Server {
 
     fn fleet(&self) -> impl Reply<FleetView> {
         self.engine.call(|leader| Ok(leader.fleet.view()))
+    }
+
+    fn software(&self) -> impl Reply<SoftwareView> {
+        self.engine.call(|leader| Ok(leader.fleet.software()))
+    }
+
+    fn proposed(&self, name: String) -> impl Reply<[Arc<[u8]>; 2]> {
+        self.engine.call(move |leader| leader.proposed(&name))
+    }
+
+    fn review(&self, name: String) -> impl Reply<ReviewPage> {
+        let found = self
+            .engine
+            .call(move |leader| Ok((leader.proposed(&name)?, leader.replica.trust.authority.root.clone())));
+        async move {
+            let ([bundle, statements], root) = found.await?;
+            let page = tokio::task::spawn_blocking(move || {
+                let opened = Opened::read(&bundle)
+                    .map_err(|why| BadInput.because(format!("the bundle can't be shown: {why}")))?;
+                Ok(review::page(&opened, Digest::of(&bundle), &statements, &root))
+            });
+            page.await.map_err(|error| Unavailable.because(error.to_string()))?
+        }
+    }
+
+    fn amendments(&self, peer: Option<Peer>) -> impl Reply<Vec<Act>> {
+        self.engine.call(move |leader| {
+            peer.map_or(Ok(()), |peer| leader.fleet.admit(&peer))?;
+            Ok(leader.fleet.amendments().to_vec())
+        })
     }
 
     fn rollout(&self, name: String) -> impl Reply<RolloutView> {

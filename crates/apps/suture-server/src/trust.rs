@@ -5,14 +5,17 @@ use std::path::{Path, PathBuf};
 
 use suture_authorization::Authority;
 use suture_fleet::{Access, Roles};
+use suture_fleet_api::act::Act;
 use suture_host::Failure;
-use suture_host::trust::trust_dir;
+use suture_host::trust::{amendments, trust_dir};
 
 pub(crate) struct Trust {
     directory: PathBuf,
     stamps: Vec<Stamp>,
     fleet: String,
     roles: Roles,
+    /// How many signatures on amendments it has read.
+    followed: usize,
     pub(crate) authority: Authority,
 }
 
@@ -33,6 +36,7 @@ impl Trust {
             directory,
             fleet,
             roles,
+            followed: 0,
         })
     }
 
@@ -50,6 +54,16 @@ impl Trust {
             Err(error) => tracing::error!(%error, "the earlier trust root and rules stay in effect"),
         }
         true
+    }
+
+    /// Writes the amendments that count into the directory. [`Self::refresh`] then reads them.
+    pub(crate) fn follow(&mut self, acts: &[Act]) {
+        if self.followed != acts.len() {
+            match amendments::follow(&self.directory, &self.fleet, acts) {
+                Ok(_) => self.followed = acts.len(),
+                Err(error) => tracing::error!(%error, "a change of the trust root can't be stored"),
+            }
+        }
     }
 
     pub(crate) fn access(&self) -> Access<'_> {

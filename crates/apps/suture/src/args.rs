@@ -16,6 +16,7 @@ pub(crate) mod drill;
 mod duration;
 pub(crate) mod exposure;
 pub(crate) mod fleet;
+mod help;
 mod key;
 pub(crate) mod leak_check;
 mod policy;
@@ -25,6 +26,7 @@ pub(crate) mod report;
 mod reproduce;
 pub(crate) mod rollout;
 pub(crate) mod server;
+pub(crate) mod short_way;
 mod sign;
 mod signer;
 pub(crate) mod sim;
@@ -45,6 +47,7 @@ pub(crate) use dossier::{
     DocumentChoice, DossierArgs, DossierCommand, DossierLintArgs, DossierNewArgs, DossierRenderArgs,
     FormatName,
 };
+pub(crate) use help::{described, parse};
 pub(crate) use key::{KeyArgs, KeyCommand, KeyNewArgs, KeyShowArgs, KeyType};
 pub(crate) use policy::{
     PolicyArgs, PolicyCheckArgs, PolicyCommand, PolicyRouteArgs, PolicyShowArgs, PolicyTestArgs,
@@ -58,44 +61,12 @@ pub(crate) use signer::SignerArgs;
 pub(crate) use statements::StatementsArgs;
 pub(crate) use type_choice::TypeChoice;
 
-use crate::topics;
-
-const AFTER_HELP: &str = "\
-More help:
-  suture help COMMAND  explains a command
-  suture help          lists topics, such as file formats";
-
-const AFTER_LONG_HELP: &str = "\
-Exit codes:
-  0  done, or there was nothing to do
-  1  an unexpected failure
-  2  the command line is wrong, or a file can't be used
-  3  the change can't be a hot patch
-  4  the process or the rollout refused, and nothing was changed in it
-  5  a policy or a signature refused
-  6  the patch is on, but old code still runs
-
-Environment:
-  SUTURE_LOG              what to log, such as `debug` or `suture_process=trace`; replaces -v
-  SUTURE_STATE_DIR        the directory of the journal
-  SUTURE_TRUST_DIR        the trust directory: people, keys and rules
-  SUTURE_AUDIT_DIR        the audit log that records every operation; without it, none is recorded
-  SUTURE_AUDIT_KEY        the private key of the audit log, a file or agent:NAME;
-                          without it, the key that its `log.toml` names
-  SUTURE_PASSPHRASE_FILE  a file whose first line is the passphrase of private keys
-  SUTURE_SERVER           the URL of a fleet's server
-  SUTURE_SERVER_CA        the file with the CA certificate of that fleet
-  SUTURE_TOKEN            a token of `suture fleet token`, used if no key is given
-  SSH_AUTH_SOCK           the socket of ssh-agent
-  NO_COLOR                print without colours";
-
 /// Patch running Linux programs without a restart
 ///
-/// Suture compares the build that runs with the build of the fixed source, and writes the difference
-/// to a small file, the delta. `suture apply` puts the delta into the running process.
+/// On one machine, `sudo suture fix` closes the holes for which there is an update. A team begins with
+/// `suture init`. The other commands are their single steps, and serve your own programs and fixes.
 #[derive(Debug, Parser)]
 #[command(name = "suture", version, max_term_width = 100)]
-#[command(after_help = AFTER_HELP, after_long_help = format!("{AFTER_LONG_HELP}\n\n{}", topics::list()))]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -116,6 +87,18 @@ pub(crate) struct Arguments {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    Fix(short_way::FixArgs),
+    Init(short_way::InitArgs),
+    #[command(name = suture_workflow::team::init::INSTALL_COMMAND, hide = true)]
+    InitServices {
+        #[arg(long)]
+        builder: bool,
+    },
+    Join(short_way::JoinArgs),
+    Propose(short_way::ProposeArgs),
+    Approve(short_way::ApproveArgs),
+    People(short_way::PeopleArgs),
+    Builder(short_way::BuilderArgs),
     Diff(DiffArgs),
     Build(Box<BuildArgs>),
     Inspect(InspectArgs),
@@ -143,6 +126,8 @@ pub(crate) enum Command {
     Rehearse(RehearseArgs),
     #[command(name = suture_rehearsal::INSIDE_COMMAND, hide = true)]
     RehearsalSandbox,
+    #[command(name = suture_rehearsal::CONNECT_COMMAND, hide = true)]
+    RehearsalConnections,
     Audit(audit::AuditArgs),
     Channel(channel::ChannelArgs),
     Fetch(channel::FetchArgs),

@@ -70,17 +70,26 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         | Command::Build(_)
         | Command::Inspect(_)
         | Command::RehearsalSandbox
+        | Command::RehearsalConnections
         | Command::Exposure(_)
         | Command::Report(_)
         | Command::Sim(_)
         | Command::Ps(_)
         | Command::Doctor(_)
         // The server records these in the fleet's log.
+        | Command::Init(_)
+        | Command::InitServices { .. }
+        | Command::Join(_)
+        | Command::Propose(_)
+        | Command::Approve(_)
+        | Command::People(_)
+        | Command::Builder(_)
         | Command::Fleet(_)
         | Command::Rollout(_)
         | Command::Drill(_)
         // The agent records each of its operations separately.
         | Command::Agent(_)
+        | Command::Fix(_)
         // The server has a log of its own.
         | Command::Server(_)
         | Command::Completions(_)

@@ -34,6 +34,7 @@ mod reproduce;
 mod revert;
 mod rollout;
 mod server;
+mod short_way;
 mod sign;
 mod sim;
 mod statements;
@@ -63,6 +64,14 @@ fn terms(args: &TrustArgs) -> Terms<'_> {
 /// Dispatches `command`.
 pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exit, Failure> {
     match command {
+        Command::Fix(args) => short_way::fix::run(args, console),
+        Command::Init(args) => short_way::setup::init(args, console),
+        Command::InitServices { builder } => short_way::setup::install(*builder, console),
+        Command::Join(args) => short_way::setup::join(args, console),
+        Command::Propose(args) => short_way::propose::run(args, console),
+        Command::Approve(args) => short_way::approve::run(args, console),
+        Command::People(args) => short_way::people::run(args, console),
+        Command::Builder(args) => short_way::propose::builder(args, console),
         Command::Diff(args) => diff::run(args, console),
         Command::Build(args) => build::run(args, console),
         Command::Inspect(args) => inspect::run(args, console),
@@ -84,6 +93,7 @@ pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exi
         Command::Bundle(args) => bundle::run(args, act, console),
         Command::Rehearse(args) => rehearse::run(args, act, console),
         Command::RehearsalSandbox => suture_rehearsal::serve().map(|()| Exit::Done),
+        Command::RehearsalConnections => suture_rehearsal::connect().map(|()| Exit::Done),
         Command::Reproduce(args) => reproduce::run(args, act, console),
         Command::Audit(args) => audit::run(args, console),
         Command::Channel(args) => channel::run(args, act, console),

@@ -89,6 +89,11 @@ impl Console {
         Ok(self.explain(unrecorded))
     }
 
+    /// Whether somebody is there to answer a question.
+    pub(crate) fn may_ask(&self) -> bool {
+        !self.json && io::stdin().is_terminal() && io::stderr().is_terminal()
+    }
+
     /// Whether `--json` was given.
     pub(crate) fn is_json(&self) -> bool {
         self.json
@@ -138,6 +143,22 @@ impl Console {
                     && std::env::var_os("TERM").is_none_or(|terminal| terminal != "dumb")
             }
         }
+    }
+}
+
+impl suture_workflow::Voice for Console {
+    fn step(&self, what: &str) {
+        let line = if self.colour_for(&io::stderr()) {
+            format!("\x1b[2m{}\x1b[0m", clean(what))
+        } else {
+            clean(what)
+        };
+        // Nobody may read it.
+        let _ = writeln!(io::stderr(), "{line}");
+    }
+
+    fn note(&self, text: &str) {
+        Self::note(self, text);
     }
 }
 

@@ -22,9 +22,6 @@ mod usage;
 
 use std::process::ExitCode;
 
-use clap::Parser as _;
-
-use args::Arguments;
 use console::Console;
 
 fn main() -> ExitCode {
@@ -39,7 +36,7 @@ fn main() -> ExitCode {
     if cfg!(linked_statically) {
         suture_process::leave_out_name_services();
     }
-    let arguments = match Arguments::try_parse() {
+    let arguments = match args::parse() {
         Ok(arguments) => arguments,
         Err(error) => return usage::explain(error).into(),
     };

@@ -29,6 +29,7 @@ pub mod from_bundle;
 pub mod from_case;
 mod history;
 pub mod html;
+pub mod incoming;
 pub mod leak;
 pub mod links;
 pub mod markdown;

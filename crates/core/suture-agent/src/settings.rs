@@ -44,6 +44,8 @@ pub struct Settings {
     /// Whether bundles may run although this machine has no trust root, so that nobody has approved
     /// them.
     pub unverified: bool,
+    /// Whether the server is told which packages the processes are made of.
+    pub list_software: bool,
     /// The address on which metrics are served, if any.
     pub metrics: Option<String>,
     /// How long a worker may take before it is killed.
@@ -162,6 +164,7 @@ struct File {
     metrics: Option<String>,
     worker_timeout: Option<toml::Spanned<String>>,
     unverified: Option<toml::Spanned<bool>>,
+    list_software: Option<bool>,
     #[serde(default)]
     signal: Vec<SignalSettings>,
     #[serde(default)]
@@ -329,6 +332,7 @@ impl Settings {
             source,
             groups,
             trust: file.trust,
+            list_software: file.list_software == Some(true),
             unverified: file.unverified.is_some_and(toml::Spanned::into_inner),
             signals: file.signal,
             metrics: file.metrics,

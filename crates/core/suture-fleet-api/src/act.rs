@@ -6,7 +6,9 @@ use suture_rollout::{Activation, Node};
 use suture_trust::{Digest, Envelope, SignError, Signer};
 use utoipa::ToSchema;
 
+use crate::amendment::Amendment;
 use crate::drill::{Report, Schedule};
+use crate::proposal::Proposal;
 
 /// The DSSE payload type under which acts are signed.
 pub const PAYLOAD_TYPE: &str = "application/vnd.suture.act+json";
@@ -115,6 +117,10 @@ pub enum Command {
     },
     /// Keeps the report of a drill.
     ReportDrill(Box<Report>),
+    /// Says that the fleet needs an update, and how far its patch is. It starts nothing.
+    Propose(Box<Proposal>),
+    /// Signs a change of the trust root.
+    Amend(Amendment),
 }
 
 /// What a rollout can be told. Stages count from 1.
@@ -225,6 +231,8 @@ impl Command {
             Self::IssueToken { .. } => "issue-token",
             Self::RevokeTokens(_) => "revoke-tokens",
             Self::Audit => "audit",
+            Self::Propose(_) => "propose",
+            Self::Amend(_) => "amend",
             Self::ScheduleDrill { .. } => "schedule-drill",
             Self::ReportDrill(_) => "report-drill",
         }

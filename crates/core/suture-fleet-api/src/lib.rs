@@ -10,12 +10,15 @@
 #![forbid(unsafe_code)]
 
 pub mod act;
+pub mod amendment;
 pub mod drill;
 mod error;
 pub mod exposure;
 pub mod node;
+pub mod proposal;
 pub mod record;
 pub mod signal;
+pub mod software;
 pub mod view;
 
 pub use error::{ApiError, ErrorKind};

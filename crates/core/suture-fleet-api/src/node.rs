@@ -10,6 +10,7 @@ use utoipa::ToSchema;
 use crate::act::Act;
 use crate::exposure::ProcessGroup;
 use crate::signal::Sample;
+use crate::software::Service;
 
 /// Asks for the first certificate of a node. It may be repeated with the same key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -18,7 +19,13 @@ pub struct JoinRequest {
     pub token: String,
     /// A certificate signing request in PEM. Only its key is used.
     pub csr: String,
+    /// The machine's host name. In the pool [`BY_HOST`], the node's name begins with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
 }
+
+/// The pool whose nodes are named after their machines.
+pub const BY_HOST: &str = "by-host";
 
 /// Asks for the next certificate of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -69,6 +76,9 @@ pub struct DesiredState {
     pub assignments: Vec<Assignment>,
     /// The id of an audit of the node's memory that is due.
     pub audit: Option<String>,
+    /// How many signatures on changes of the trust root the server has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub amendments: Option<u64>,
 }
 
 /// The part of a node in one rollout.
@@ -133,6 +143,9 @@ pub struct NodeReport {
     /// don't send them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub processes: Option<Vec<ProcessGroup>>,
+    /// What those processes are made of. It is sent after a change, and to each new leader.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub software: Option<Vec<Service>>,
     /// The samples since the last receipt, the oldest first.
     pub samples: Vec<Sample>,
     /// The result of the audit that is due.

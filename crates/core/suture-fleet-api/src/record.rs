@@ -61,6 +61,13 @@ pub enum Record {
     },
     /// The last invitation of this node also has what the node had before.
     Kept(Node),
+    /// A node runs a build that a proposal patches, and gets its label.
+    Runs {
+        /// The node's name.
+        node: String,
+        /// The subject of the proposal.
+        subject: String,
+    },
     /// A machine couldn't join a pool, because the token has expired or is used up.
     PoolClosed {
         /// The pool's name.

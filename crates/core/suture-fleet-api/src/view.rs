@@ -10,6 +10,7 @@ use suture_rollout::{Action, Class, Desired, Node, Observed};
 use utoipa::ToSchema;
 
 use crate::node::{MemoryAudit, Position};
+use crate::proposal::ProposalSummary;
 pub use consensus::{ActivationView, BandView, GroupView, VoterView};
 pub use signer::{SignedPatch, SignedStatement};
 pub use sources::{SignalKind, Sources};
@@ -53,6 +54,9 @@ pub struct FleetView {
     /// One for each token with which several machines can still join.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pools: Vec<PoolView>,
+    /// The proposals for builds that still run, the newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub proposals: Vec<ProposalSummary>,
 }
 
 /// A token for several machines.

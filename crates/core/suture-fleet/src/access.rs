@@ -14,7 +14,9 @@ use suture_trust::{KeyId, Principal, Role, RootKey, TrustRoot};
 use crate::limits::require;
 
 /// Operators may stop a rollout and look after machines. Moving it forward takes a commander.
-const DEFAULT_ROLES: [(&[&str], &[Role]); 4] = [
+const DEFAULT_ROLES: [(&[&str], &[Role]); 5] = [
+    // Only a fleet whose machines follow amendments gives it to somebody.
+    (&["amend"], &[]),
     (
         &["read", "issue-token"],
         &[Author, Builder, Rehearser, Reviewer, Approver, Operator, Commander, Witness],
@@ -22,6 +24,7 @@ const DEFAULT_ROLES: [(&[&str], &[Role]); 4] = [
     (
         &[
             "create",
+            "propose",
             "pause",
             "hold",
             "roll-back",

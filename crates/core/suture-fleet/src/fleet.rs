@@ -8,10 +8,12 @@ mod exposure;
 mod fixes;
 mod followers;
 mod joining;
+mod proposals;
 mod refusals;
 mod reports;
 mod signers;
 mod snapshot;
+mod software;
 mod steering;
 mod tick;
 mod traffic;
@@ -26,7 +28,9 @@ use jiff::tz::TimeZoneDatabase;
 use serde::{Deserialize, Serialize};
 use suture_drill::Calendar;
 use suture_fleet_api::act::{Act, Command, Steering};
+use suture_fleet_api::proposal::{Proposal, ProposalSummary, RUNS};
 use suture_fleet_api::record::{Record, RolloutRecord, cloned};
+use suture_fleet_api::software::Service;
 use suture_rollout::{Desired, Event, Input, Refusal, Rollout, Term};
 
 use crate::access::Token;
@@ -90,6 +94,13 @@ pub struct Fleet {
     new_plan: Option<String>,
     /// The id of the last audit.
     audit: Option<String>,
+    /// The oldest first.
+    proposals: Vec<ProposalSummary>,
+    /// The signatures on changes of the trust root.
+    amendments: Vec<Act>,
+    /// What each node has last listed.
+    #[serde(skip)]
+    software: BTreeMap<String, Vec<Service>>,
     drills: Calendar,
     signers: signers::Signers,
     traffic: traffic::Traffic,
@@ -128,6 +139,9 @@ impl Fleet {
             in_flight: BTreeSet::new(),
             new_plan: None,
             audit: None,
+            proposals: Vec::new(),
+            amendments: Vec::new(),
+            software: BTreeMap::new(),
             signers: signers::Signers::default(),
             traffic: traffic::Traffic::default(),
             history: History::default(),
@@ -175,6 +189,11 @@ impl Fleet {
     /// The bundle with this SHA-256.
     pub fn bundle(&self, digest: &str) -> Option<&Bundle> {
         self.bundles.get(digest)
+    }
+
+    /// The signatures on changes of the trust root, the oldest first.
+    pub fn amendments(&self) -> &[Act] {
+        &self.amendments
     }
 
     /// Records that the caller has stored a bundle, or more statements about it.
@@ -242,6 +261,14 @@ impl Fleet {
             Record::Acted { by, act, .. } => self.apply_act(by, act)?,
             Record::Joined { node, token, key } => self.apply_join(node, token, key)?,
             Record::Kept(node) => self.nodes.keep(node)?,
+            Record::Runs { node, subject } => {
+                self.nodes
+                    .by_name
+                    .get_mut(node)?
+                    .node
+                    .labels
+                    .insert(Proposal::label(subject), RUNS.to_owned());
+            }
             Record::PoolClosed { token, .. } => self.pools.0.get_mut(token)?.is_known_closed = true,
             Record::Cloned { node, machines } => {
                 let machine = self.nodes.by_name.get_mut(node)?;
@@ -336,6 +363,8 @@ impl Fleet {
                 let tokens = self.tokens.values_mut().filter(|token| token.principal == *principal);
                 tokens.for_each(|token| token.expires = Timestamp::MIN);
             }
+            Command::Propose(proposal) => self.apply_proposal(by, proposal),
+            Command::Amend(_) => self.amendments.push(act.clone()),
             Command::Audit => self.audit = Some(act.id.clone()),
         }
         Some(())

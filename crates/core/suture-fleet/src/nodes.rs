@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{NotFound, Unauthenticated};
+use suture_fleet_api::exposure::ProcessGroup;
 use suture_fleet_api::node::{MemoryAudit, NodeReport, PatchReport, Peer};
 use suture_fleet_api::view::{NodeState, NodeView};
 use suture_rollout::{Node, Observed};
@@ -66,6 +67,11 @@ impl Machine {
     pub(crate) fn report(&self, clock: Duration) -> Option<&NodeReport> {
         let (arrived, report) = self.last.as_ref()?;
         (clock.saturating_sub(*arrived) <= SILENCE).then_some(report)
+    }
+
+    /// The processes in its last report, however old that is.
+    pub(crate) fn last_groups(&self) -> impl Iterator<Item = &ProcessGroup> {
+        self.last.iter().flat_map(|(_, last)| last.processes.iter().flatten())
     }
 
     /// Whether rollouts count it.

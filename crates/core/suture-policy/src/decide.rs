@@ -84,6 +84,27 @@ pub struct Requirement {
     pub until: Option<Moment>,
 }
 
+impl Requirement {
+    /// The command that gives the statement which it asks for.
+    pub fn command(&self) -> Option<&'static str> {
+        Some(match self.kind? {
+            Kind::Authored => "suture sign --role author --key KEY BUNDLE",
+            Kind::Built => "suture sign --role builder --key KEY BUNDLE",
+            Kind::Reproduced => "suture reproduce --key KEY BUNDLE",
+            Kind::Rehearsed => "suture rehearse --key KEY BUNDLE",
+            Kind::Reviewed => "suture sign --role reviewer --key KEY BUNDLE",
+            Kind::Approved => "suture sign --role ROLE --statement approved --key KEY BUNDLE",
+            Kind::Refused | Kind::Withdrawn => "suture sign --role ROLE --withdraw --key KEY BUNDLE",
+            Kind::AcceptedLaxer => {
+                "suture sign --role reviewer --statement laxer --reason TEXT --key KEY BUNDLE"
+            }
+            Kind::DeclaredEmergency => {
+                "suture sign --role commander --statement emergency --duration TIME --reason TEXT --key KEY BUNDLE"
+            }
+        })
+    }
+}
+
 /// Whether the requirement is met.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]

@@ -43,11 +43,12 @@ pub use error::{BuildError, GoError, PackageError, TwinDifference};
 pub use go::recipe::Recipe;
 pub use go::versions::ModuleChange;
 pub use package::{
-    Fix, Installed, Jars, Origins, PackageOrder, Program, Release, Waiting, build_package, installed,
-    package_series, prepare_package, program_of, update_cves,
+    Database, Fix, Installed, Jars, News, Origins, PackageOrder, Program, Release, System, Upgrade, Waiting,
+    build_package, contained, installed, is_newer, news, package_series, prepare_package, program_of,
+    update_cves, upgrade,
 };
 pub use package_file::PackageFile;
-pub use provenance::{Provenance, Shipped, Tool};
+pub use provenance::{Provenance, Record, Shipped, Tool};
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

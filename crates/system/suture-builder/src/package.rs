@@ -11,6 +11,7 @@
 //! file or the next fix. [`Distribution`] is the interface to one family of distributions.
 
 mod built;
+mod contents;
 mod debian;
 mod distribution;
 mod jars;
@@ -32,8 +33,11 @@ use crate::provenance::{Provenance, Shipped};
 use crate::series::{self, Series};
 use crate::{Pair, Stage, artifact, patch};
 use built::Built;
+pub use contents::contained;
 use debian::Debian;
-pub use debian::{Installed, Waiting, installed, update_cves};
+pub use debian::{
+    Database, Installed, News, System, Upgrade, Waiting, installed, is_newer, news, update_cves, upgrade,
+};
 pub use distribution::Origins;
 use distribution::{Distribution, Package};
 pub use jars::{Jars, Release};

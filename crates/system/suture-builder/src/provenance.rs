@@ -6,6 +6,7 @@ use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+use suture_bundle::dossier::Origin;
 
 use crate::environment::{self, Environment};
 use crate::package_file::PackageFile;
@@ -126,6 +127,47 @@ impl Provenance {
     /// Adds the digests of both builds.
     pub(crate) fn with_builds(&self, fix: &[u8], old: &[u8], new: &[u8]) -> Self {
         Self { patch_sha256: sha256(fix), old_sha256: sha256(old), new_sha256: sha256(new), ..self.clone() }
+    }
+}
+
+/// Where a delta comes from.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Record {
+    /// The two builds.
+    #[serde(flatten)]
+    pub builds: Provenance,
+    /// The comparison options, as they are typed.
+    #[serde(default)]
+    pub choices: Vec<String>,
+    /// SHA-256 of the file of critical marks; empty if there is none.
+    #[serde(default)]
+    pub critical_sha256: String,
+}
+
+impl Record {
+    /// Converts the record to the dossier's form.
+    pub fn origin(self) -> Origin {
+        let Self { builds, choices, critical_sha256 } = self;
+        Origin {
+            source_revision: builds.source_revision,
+            builder: String::new(),
+            unrecorded: String::new(),
+            source_sha256: builds.source_sha256,
+            patch_sha256: builds.patch_sha256,
+            update: builds.package.and_then(|package| package.update).unwrap_or_default(),
+            old_sha256: builds.old_sha256,
+            new_sha256: builds.new_sha256,
+            directory: builds.directory,
+            command: builds.command,
+            artifact: builds.artifact,
+            flags: builds.flags,
+            tools: builds.tools.into_iter().map(|tool| format!("{}: {}", tool.name, tool.version)).collect(),
+            closes: Vec::new(),
+            leaves_open: Vec::new(),
+            choices,
+            critical_sha256,
+            environment: builds.environment,
+        }
     }
 }
 

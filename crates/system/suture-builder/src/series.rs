@@ -41,6 +41,8 @@ pub struct Series {
     pub(crate) named: BTreeSet<String>,
     /// Why the update is more than these patches.
     pub(crate) unsplit: Option<String>,
+    /// For another version of a package: the diff between the two sources, for people.
+    pub changes: Option<Vec<u8>>,
     /// The files that the patches change, as they are without them.
     base: TempDir,
 }
@@ -169,7 +171,7 @@ impl Series {
             patch.find_files(tree);
             copy(&patch.files, tree, base.path())?;
         }
-        Ok(Self { patches, named: BTreeSet::new(), unsplit: None, base })
+        Ok(Self { patches, named: BTreeSet::new(), unsplit: None, changes: None, base })
     }
 
     /// Takes the CVEs from the changelog entries that came with the patches. A patch without one gets those of

@@ -19,6 +19,18 @@ pub const FILE_BYTES_MAX: u64 = 8 << 30;
 /// Longest small file that people write, in bytes.
 pub const TEXT_BYTES_MAX: u64 = 16 << 20;
 
+/// The directory in which builds are kept: the one that is `named`, or else the user's.
+pub fn cache(named: Option<&Path>) -> Result<std::path::PathBuf, Failure> {
+    let of_user = || {
+        let under = |name: &str, more: &str| std::env::var_os(name).map(|path| Path::new(&path).join(more));
+        under("XDG_CACHE_HOME", "suture").or_else(|| under("HOME", ".cache/suture"))
+    };
+    let directory = named.map(Path::to_owned).or_else(of_user);
+    directory.ok_or_else(|| {
+        Failure::usage("there is no directory for the build cache").help("name a directory with --cache")
+    })
+}
+
 /// Whether an optional file has to be read. Unlike [`Path::exists`], this is true for a dangling
 /// link and inside a directory that can't be searched, so that reading reports the problem.
 pub fn may_exist(path: &Path) -> bool {

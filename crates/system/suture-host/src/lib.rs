@@ -19,6 +19,7 @@ pub mod java_library;
 pub mod processes;
 pub mod publishing;
 pub mod signer;
+pub mod software;
 pub mod trust;
 
 pub use failure::Failure;

@@ -1,6 +1,7 @@
 //! Decides whether a patch may run on this machine, from the trust root, the statements and the
 //! policy.
 
+pub mod amendments;
 pub mod channel_failure;
 pub mod freshness;
 pub mod permission;

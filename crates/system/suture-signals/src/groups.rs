@@ -52,6 +52,14 @@ pub fn check(group: &GroupSettings) -> Result<(), Error> {
     checked.map_err(|what| Error { place: format!("group `{}`", group.name), what })
 }
 
+/// Whether a server has other members beside it. The error says why it can't be asked.
+pub fn has_peers(group: &GroupSettings) -> Result<bool, String> {
+    match discover(group) {
+        Err(why) if [zookeeper::ALONE, nats::ALONE].contains(&why.as_str()) => Ok(false),
+        answer => answer.map(|own| own.peers.len() > 1),
+    }
+}
+
 /// Asks a member how it sees its group.
 pub fn discover(group: &GroupSettings) -> Result<Membership, String> {
     let timeout = group.timeout;

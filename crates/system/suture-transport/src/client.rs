@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use suture_fleet_api::act::{self, Act, Credentials};
 use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Receipt, RenewRequest};
+use suture_fleet_api::software::SoftwareView;
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_fleet_api::{ApiError, ErrorKind};
 use suture_text::page::clean;
@@ -53,6 +54,11 @@ impl NodeClient {
     /// Tells the state of the node.
     pub fn report(&self, report: &NodeReport) -> Result<Receipt> {
         post(&self.0, "report", report)
+    }
+
+    /// The signatures on changes of the trust root. The caller checks them.
+    pub fn amendments(&self) -> Result<Vec<Act>> {
+        parse(&self.0.send(&Method::GET, &["trust"], VIEW, &|request| request)?)
     }
 
     /// Asks for the next certificate.
@@ -114,6 +120,22 @@ impl OperatorClient {
     /// All nodes and rollouts.
     pub fn fleet(&self, by: &Credentials) -> Result<FleetView> {
         parse(&self.get(by, &["fleet"], VIEW)?)
+    }
+
+    /// What the nodes run.
+    pub fn software(&self, by: &Credentials) -> Result<SoftwareView> {
+        parse(&self.get(by, &["software"], VIEW)?)
+    }
+
+    /// The bundle of a proposal, and its statements.
+    pub fn proposed(&self, by: &Credentials, name: &str) -> Result<[Vec<u8>; 2]> {
+        let file = |part| self.get(by, &["proposals", name, part], FILE);
+        Ok([file("bundle")?, file("statements")?])
+    }
+
+    /// The signatures on changes of the trust root. The caller checks them.
+    pub fn amendments(&self, by: &Credentials) -> Result<Vec<Act>> {
+        parse(&self.get(by, &["amendments"], VIEW)?)
     }
 
     /// One rollout.

@@ -200,6 +200,8 @@ impl Driver {
             files: fleet.member.assignments().files(),
             pids: self.agent.service_processes(self.begun.elapsed()),
             signals: self.settings.signals.clone(),
+            lists_software: self.settings.list_software,
+            trust: self.settings.trust.clone(),
             restarts: fleet.member.ordered_restarts(),
         });
         if let Some(id) = fleet.audit_due.clone().filter(|_| fleet.audit.is_none() && !fleet.is_auditing) {

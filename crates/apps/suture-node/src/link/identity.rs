@@ -130,7 +130,8 @@ impl Identity {
         self.is_written &= self.stored.joining.replace(key.clone()).is_some();
         self.write()?;
         let digest = Digest::of(token.as_bytes());
-        let issued = suture_transport::join(&self.endpoint, &JoinRequest { token, csr: csr(&key)? })?;
+        let host = nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok());
+        let issued = suture_transport::join(&self.endpoint, &JoinRequest { token, csr: csr(&key)?, host })?;
         tracing::info!("the node has joined as `{}`", issued.node.escape_debug());
         self.adopt(Certified { issued, key, received: Timestamp::now(), token: digest }, link)?;
         (self.stored.joining, self.is_written) = (None, false);

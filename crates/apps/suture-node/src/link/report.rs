@@ -11,7 +11,9 @@ use suture_agent::{Sequence, report_interval};
 use suture_fleet_api::ErrorKind;
 use suture_fleet_api::node::{NodeReport, Position, Remedy};
 use suture_fleet_api::signal::Sample;
+use suture_fleet_api::software::Service;
 use suture_host::files;
+use suture_rollout::Term;
 use suture_signals::Sampler;
 
 use super::{Link, REQUEST_GAP, Retry};
@@ -41,6 +43,8 @@ struct Reporter<'a> {
     seen: Position,
     /// The number of the last receipt.
     receipt: Option<u64>,
+    /// The list of software that a leader has taken, with its term and the name that the node had.
+    listed: Option<(Term, Option<String>, Vec<Service>)>,
     /// The samples without a receipt, and when they were taken.
     samples: VecDeque<(Instant, Sample)>,
 }
@@ -59,6 +63,7 @@ pub(super) fn keep(link: &Link, path: &Path) {
         sequence,
         seen,
         receipt: None,
+        listed: None,
         samples: VecDeque::new(),
     }
     .run();
@@ -101,6 +106,11 @@ impl Reporter<'_> {
                 let mut shared = self.link.lock();
                 shared.must_rejoin =
                     receipt.cloned.is_some_and(|remedy| shared.must_rejoin || remedy == Remedy::Rejoin);
+                let term = receipt.position.term;
+                self.listed =
+                    report.software.map(|list| (term, shared.node.clone(), list)).or(self.listed.take());
+                shared.is_report_due |=
+                    self.listed.take_if(|(known, node, _)| *known != term || *node != shared.node).is_some();
                 shared.last_report = Some(sent);
                 self.link.changed.notify_all();
                 // With one report for each sample, it goes out at once, and gates see harm a second sooner.
@@ -132,6 +142,11 @@ impl Reporter<'_> {
             groups: shared.outbox.groups.clone(),
             signals: Sampler::names(&shared.outbox.signals),
             processes: Some(shared.outbox.processes.clone()),
+            software: shared
+                .software
+                .as_ref()
+                .filter(|list| self.listed.as_ref().is_none_or(|(.., sent)| sent != *list))
+                .cloned(),
             sequence: self.sequence.take(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             machine: Some(machine()),

@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::child::Child;
 use super::service::Service;
-use crate::messages::SUTURE;
+use crate::settings::SUTURE;
 
 /// Refusals that come from the sandbox or the command line, not from the patch.
 const OF_SETUP: [&str; 7] =

@@ -43,7 +43,8 @@ pub(super) fn activity(pids: &[i32]) -> (u64, Duration) {
 impl<'s> Service<'s> {
     /// Starts the service, and warms it up.
     pub(super) fn start(settings: &'s Settings, builds: Vec<String>) -> Result<Self, String> {
-        let start = Child::shell("start", &settings.start, settings)?;
+        let line = settings.start.clone().or_else(|| settings.unit.as_deref().map(super::unit::start));
+        let start = Child::shell("start", &line.unwrap_or_default(), settings)?;
         let mut service = Self { settings, start, builds, watched: Vec::new() };
         service.await_ready()?;
         if let Some(line) = &settings.warm_up {
@@ -125,7 +126,8 @@ impl<'s> Service<'s> {
     pub(super) fn probe(&mut self) -> Result<Option<String>, String> {
         // A service that was dead before proves nothing.
         self.await_ready()?;
-        let mut probe = Child::shell("probe", &self.settings.probe, self.settings)?;
+        let mut probe =
+            Child::shell("probe", self.settings.probe.as_deref().unwrap_or_default(), self.settings)?;
         let status = probe.wait();
         let says_hole = status.as_ref().is_ok_and(|status| status.code() == Some(1));
         if let Err(why) = if says_hole { self.alive() } else { self.await_ready() } {

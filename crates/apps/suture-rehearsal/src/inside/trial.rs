@@ -31,6 +31,7 @@ struct Run<'j> {
 
 pub(super) fn run(job: &Job) -> Answer {
     let steps: &[Step<'_>] = match job.trial {
+        Trial::Exposed if !job.settings.has_probe() => &[("same-build", Run::code)],
         Trial::Exposed => &[("same-build", Run::code), ("hole-shown", Run::hole_shown)],
         Trial::Protected => &[("hole-closed", Run::hole_closed), ("hole-returns", Run::hole_returns)],
         Trial::Patched | Trial::Control(_) => &[

@@ -41,6 +41,13 @@ impl Leader<'_> {
         self.replica.bundles.get(&mut self.replica.store, digest)
     }
 
+    pub(crate) fn proposed(&mut self, name: &str) -> Result<[Arc<[u8]>; 2], ApiError> {
+        let Replica { store, bundles, .. } = &mut *self.replica;
+        let bundle = self.fleet.proposed_bundle(name)?;
+        let statements = self.fleet.bundle(bundle).map_or("", |known| &known.statements);
+        Ok([bundles.get(store, bundle)?, bundles.get(store, statements)?])
+    }
+
     pub(crate) fn identify(&mut self, credentials: &Credentials) -> Result<Identity, ApiError> {
         self.fleet.identify(&self.replica.trust.access(), credentials)
     }
@@ -87,7 +94,8 @@ impl Leader<'_> {
         patch: &Patch,
         bytes: &[u8],
     ) -> Result<Approvals, ApiError> {
-        if !may_create(by) && self.fleet.bundle(&patch.digest.to_string()).is_none() {
+        let may_propose = by.may.iter().any(|command| command == "propose");
+        if !may_create(by) && !may_propose && self.fleet.bundle(&patch.digest.to_string()).is_none() {
             return Err(
                 Forbidden.because("only those who may `create` rollouts upload new bundles; ask one of them")
             );

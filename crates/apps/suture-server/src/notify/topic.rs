@@ -35,7 +35,8 @@ impl Topic {
             (
                 "operator",
                 "start" | "pause" | "hold" | "resume" | "promote" | "waive" | "abort" | "roll-back" | "skip"
-                | "retry" | "rescue" | "replace" | "roll-back-now" | "arm" | "activate" | "call-off",
+                | "retry" | "rescue" | "replace" | "roll-back-now" | "arm" | "activate" | "call-off"
+                | "propose" | "amend",
             ) => Self::Decisions,
             ("rollout", "operated" | "node") | ("node", _) => Self::Nodes,
             ("operator", "refused") => Self::Refusals,

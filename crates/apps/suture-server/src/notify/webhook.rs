@@ -9,6 +9,7 @@ use hmac::{Hmac, Mac as _};
 use reqwest::blocking::{Client, ClientBuilder};
 use reqwest::{Certificate, Url, redirect};
 use serde::Deserialize;
+use serde_json::json;
 use sha2::Sha256;
 
 use crate::notify::channel::{Channel, Message, TIMEOUT, read, read_roots};
@@ -19,8 +20,46 @@ type Key = Hmac<Sha256>;
 #[serde(deny_unknown_fields)]
 pub(crate) struct Webhook {
     url: String,
-    secret_file: PathBuf,
+    #[serde(default)]
+    format: Format,
+    secret_file: Option<PathBuf>,
     ca_file: Option<PathBuf>,
+}
+
+/// The form of the body.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Format {
+    #[default]
+    Standard,
+    /// An incoming webhook of Slack.
+    Slack,
+    /// `POST /api/v2/alerts`.
+    Alertmanager,
+}
+
+impl Format {
+    fn body(self, message: &Message) -> serde_json::Value {
+        let (Message { fleet, line }, text) = (message, message.text());
+        match self {
+            Self::Standard => {
+                let data =
+                    json!({ "fleet": fleet, "index": line.index, "rollout": line.rollout, "text": text });
+                json!({ "type": line.kind, "timestamp": line.at, "data": data })
+            }
+            Self::Slack => {
+                let text = line.rollout.iter().fold(text, |text, rollout| format!("{rollout}: {text}"));
+                json!({ "text": text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"), "mrkdwn": false })
+            }
+            Self::Alertmanager => {
+                let mut labels = json!({ "alertname": "Suture", "kind": line.kind, "message": message.id() });
+                if let Some(rollout) = &line.rollout {
+                    labels["rollout"] = json!(rollout);
+                }
+                json!([{ "labels": labels, "annotations": { "summary": text } }])
+            }
+        }
+    }
 }
 
 impl fmt::Debug for Webhook {
@@ -36,7 +75,14 @@ impl Webhook {
     }
 
     fn keys(&self) -> Result<Vec<Key>, String> {
-        read("secret_file", &self.secret_file, |text| {
+        let Some(file) = &self.secret_file else {
+            return if self.format == Format::Standard {
+                Err("a webhook needs a `secret_file`".into())
+            } else {
+                Ok(Vec::new())
+            };
+        };
+        read("secret_file", file, |text| {
             let keys: Option<Vec<_>> = text.split_whitespace().map(key).collect();
             keys.filter(|keys| !keys.is_empty())
                 .ok_or("a secret is at least 24 bytes in base64; make one with `openssl rand -base64 32`")
@@ -73,9 +119,7 @@ impl Channel for Webhook {
     }
 
     fn send(&self, message: &Message) -> Result<(), String> {
-        let Message { fleet, line } = message;
-        let data = serde_json::json!({ "fleet": fleet, "index": line.index, "rollout": line.rollout, "text": message.text() });
-        let body = serde_json::json!({ "type": line.kind, "timestamp": line.at, "data": data }).to_string();
+        let body = self.format.body(message).to_string();
         let (id, now) = (message.id(), jiff::Timestamp::now().as_second());
         let signed = format!("{id}.{now}.{body}");
         let signatures: Vec<_> = self.keys()?.into_iter().map(|key| signature(key, &signed)).collect();

@@ -4,6 +4,7 @@ mod events;
 mod nodes;
 mod openapi;
 mod operators;
+mod proposals;
 mod request;
 
 use std::sync::Arc;
@@ -32,6 +33,12 @@ pub(crate) fn router<B: Backend>(backend: Arc<B>) -> Router {
         .route("/v1/rollouts/{name}", get(operators::rollout::<B>))
         .route("/v1/signers/{name}", get(operators::signer::<B>))
         .route("/v1/exposure", get(operators::exposure::<B>))
+        .route("/v1/software", get(proposals::software::<B>))
+        .route("/v1/proposals/{name}", get(proposals::review::<B>))
+        .route("/v1/proposals/{name}/bundle", get(proposals::bundle::<B>))
+        .route("/v1/proposals/{name}/statements", get(proposals::statements::<B>))
+        .route("/v1/amendments", get(proposals::amendments::<B>))
+        .route("/v1/trust", get(proposals::trust::<B>))
         .route("/v1/log", get(operators::log::<B>))
         .route("/v1/export", get(operators::export::<B>))
         .route("/v1/events", get(events::events::<B>))

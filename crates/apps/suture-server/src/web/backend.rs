@@ -7,6 +7,8 @@ use suture_fleet_api::ApiError;
 use suture_fleet_api::act::{Act, Credentials};
 use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Peer, Receipt, RenewRequest};
+use suture_fleet_api::proposal::ReviewPage;
+use suture_fleet_api::software::SoftwareView;
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use tokio::sync::{mpsc, watch};
 
@@ -59,6 +61,14 @@ pub trait Backend: Send + Sync + 'static {
     fn upload_statements(&self, by: Identity, bundle: String, statements: Vec<u8>) -> impl Reply<Approvals>;
     /// All nodes and rollouts.
     fn fleet(&self) -> impl Reply<FleetView>;
+    /// What the nodes run.
+    fn software(&self) -> impl Reply<SoftwareView>;
+    /// The bundle of the proposal with this name, and its statements.
+    fn proposed(&self, name: String) -> impl Reply<[Arc<[u8]>; 2]>;
+    /// The page of that proposal.
+    fn review(&self, name: String) -> impl Reply<ReviewPage>;
+    /// The signatures on changes of the trust root, for a node or else for a person.
+    fn amendments(&self, peer: Option<Peer>) -> impl Reply<Vec<Act>>;
     /// One rollout.
     fn rollout(&self, name: String) -> impl Reply<RolloutView>;
     /// The bundles about which a principal has signed something, and whether the log had that `before` a time.

@@ -33,6 +33,7 @@ const FILES: &[(&str, &str, &str)] = &[
     embed!("main.js", SCRIPT),
     embed!("nodes.js", SCRIPT),
     embed!("parts.js", SCRIPT),
+    embed!("proposals.js", SCRIPT),
     embed!("rollout.js", SCRIPT),
     embed!("steering.js", SCRIPT),
 ];

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::server::Server;
 
 /// The messages that the page reads.
-const ROOTS: [&str; 5] = ["Identity", "FleetView", "RolloutView", "ExposureView", "LogLine"];
+const ROOTS: [&str; 6] = ["ReviewPage", "Identity", "FleetView", "RolloutView", "ExposureView", "LogLine"];
 
 fn items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()

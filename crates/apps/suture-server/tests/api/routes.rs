@@ -32,7 +32,7 @@ fn the_clients_arguments_arrive_unchanged() {
         assert_eq!(operator.log(by, None, None).unwrap()[0].rollout, None);
         assert_eq!(operator.export(by).unwrap(), b"log");
     }
-    let request = JoinRequest { token: odd.to_owned(), csr: String::new() };
+    let request = JoinRequest { token: odd.to_owned(), csr: String::new(), host: None };
     assert_eq!(suture_transport::join(&server.endpoint, &request).unwrap().node, odd);
     assert_eq!(node.renew(&RenewRequest { csr: String::new() }).unwrap().node, "web");
     assert_eq!(node.file(&digest(b"web")).unwrap(), b"web");

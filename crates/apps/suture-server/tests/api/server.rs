@@ -13,6 +13,8 @@ use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{
     DesiredState, Issued, JoinRequest, NodeReport, Peer, Position, Receipt, RenewRequest,
 };
+use suture_fleet_api::proposal::ReviewPage;
+use suture_fleet_api::software::SoftwareView;
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_fleet_api::{ApiError, ErrorKind};
 use suture_server::web::{Backend, Route};
@@ -93,6 +95,18 @@ impl Backend for Echo {
             pools: vec![],
             sources: vec![],
         })
+    }
+    async fn software(&self) -> Result<SoftwareView> {
+        Ok(SoftwareView::default())
+    }
+    async fn proposed(&self, name: String) -> Result<[Arc<[u8]>; 2]> {
+        Ok([name.as_bytes().into(), Arc::default()])
+    }
+    async fn review(&self, title: String) -> Result<ReviewPage> {
+        Ok(ReviewPage { title, ..ReviewPage::default() })
+    }
+    async fn amendments(&self, _: Option<Peer>) -> Result<Vec<Act>> {
+        Ok(Vec::new())
     }
     async fn rollout(&self, name: String) -> Result<RolloutView> {
         Err(ErrorKind::NotFound.because(name))

@@ -64,6 +64,10 @@ function views() {
     activation: null,
   };
   const fleet = { leader: "one", nodes: names.map((name) => ({ name, ...machine })), rollouts: [summary] };
+  fleet.proposals = [{ ready: rollout.bundle }, { failed: MARKUP }, "building"].map((progress, index) => ({
+    proposal: { name: `web-${index}`, title: `update ${index}`, progress },
+    ...{ by: "ann", at: AT, is_open: true },
+  }));
   const processes = names.slice(0, 10).map((node) => ({ node, since: AT, why: MARKUP }));
   const counts = { exposed: 10, unknown: 1, patched: 4989, fixed: 0 };
   const hole = { id: "CVE-2026-0001", title: LONG, bundles: [rollout.bundle], rollouts: ["large"] };
@@ -112,6 +116,10 @@ async function serve(t) {
     if (pathname === "/v1/acts") server.acts.push(await json(request));
     const failure = request.headers.authorization === "Bearer secret" ? server.failure : 401;
     if (failure) return response.writeHead(failure).end(JSON.stringify({ message: `failure ${failure}` }));
+    if (pathname === "/v1/proposals/web-0") {
+      const sections = [{ title: "What you confirm", rows: [{ basis: "assumed", text: MARKUP }] }];
+      return response.end(JSON.stringify({ title: "update 0", sections, diff: `-${LONG}\n+${MARKUP}` }));
+    }
     if (pathname !== "/v1/events") {
       const may = ["pause", "call-off", "roll-back"];
       return response.end(JSON.stringify({ name: "otto", roles: ["operator"], may }));
@@ -154,6 +162,17 @@ test("the page before a scripted server", async (t) => {
     await sees(region(page, "Exposure"), /^Open$/);
     await sees(region(page, "Exposure"), MARKUP);
     assert.equal(await page.locator("main img, main b").count(), 0);
+  });
+
+  await t.test("a waiting proposal leads to its page, whose text stays text", async () => {
+    await sees(region(page, "Waiting"), "For a reviewer other than ann");
+    await sees(region(page, "Rolling out"), "stage 2");
+    await region(page, "Waiting").getByRole("link", { name: "update 0" }).click();
+    await sees(region(page, "What you confirm"), /^Assumed$/);
+    await sees(region(page, "Source change"), MARKUP);
+    await inspect(page, "proposal");
+    assert.equal(await page.locator("main img, main b").count(), 0);
+    await visit(page, "Fleet");
   });
 
   await t.test("5,000 nodes come in pages, and the one in trouble comes first", async () => {

@@ -1,5 +1,6 @@
 //! Notifications, as Python's HTTP server and aiosmtpd receive them.
 
+mod formats;
 mod receiver;
 
 use serde_json::json;

@@ -76,6 +76,10 @@ pub(crate) struct BuildArgs {
     #[arg(long, value_name = "PATH", requires = "modules")]
     pub(crate) only: Vec<PathBuf>,
 
+    /// End with 0 if another version leaves the file as it is
+    #[arg(long, conflicts_with_all = ["patch", "commits", "prepare"])]
+    pub(crate) if_changed: bool,
+
     /// Where to write the delta; without this option the builds are only compared
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) output: Option<PathBuf>,

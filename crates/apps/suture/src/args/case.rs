@@ -38,8 +38,12 @@ pub(crate) enum CaseCommand {
 #[derive(Debug, Args)]
 pub(crate) struct NewArgs {
     /// The id of the case and name of its directory: small letters, digits, `-`, `_` and `.`
-    #[arg(value_name = "CASE")]
-    pub(crate) id: CaseId,
+    #[arg(value_name = "CASE", required_unless_present = "from", value_parser = |text: &str| text.to_ascii_lowercase().parse::<CaseId>())]
+    pub(crate) id: Option<CaseId>,
+
+    /// Take id, title, program, versions and scores from an advisory in OSV or CSAF
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(crate) from: Option<PathBuf>,
 
     #[command(flatten)]
     pub(crate) changes: ChangeArgs,

@@ -115,6 +115,10 @@ pub(crate) struct InviteArgs {
     #[arg(long, value_name = "N")]
     pub(crate) count: Option<u32>,
 
+    /// Print the whole `suture join` line, from your login
+    #[arg(long, conflicts_with = "server")]
+    pub(crate) line: bool,
+
     /// How long the token can be used
     #[arg(long, value_name = "TIME", default_value = "24h", value_parser = duration::span)]
     pub(crate) duration: Duration,
@@ -176,7 +180,7 @@ pub(crate) struct SignerArgs {
     pub(crate) at: Option<Timestamp>,
 }
 
-fn label(text: &str) -> Result<(String, String), &'static str> {
+pub(super) fn label(text: &str) -> Result<(String, String), &'static str> {
     let parts = text.split_once('=').filter(|(name, _)| !name.is_empty());
     let (name, value) = parts.ok_or("write NAME=VALUE, such as service=web")?;
     Ok((name.to_owned(), value.to_owned()))

@@ -21,7 +21,10 @@ const FILE: &str = r#"The rehearsal file (a shell runs the commands):
   short_lived_workers = false
   environment = {}
   compare = { output = true, runs = 3, time_ratio = 1.5, memory_ratio = 1.25 }
-  limits = { timeout = "5m", space_mib = 1024 }"#;
+  limits = { timeout = "5m", space_mib = 1024 }
+  # For a stock package, two keys are enough. `ready` and `load` then only connect to its ports.
+  # packages = ["pgbouncer=1.18.0-1"]  # needs root
+  # unit = "pgbouncer"                 # in place of `start`"#;
 
 /// Try a bundle on copies of the service, and sign the result
 ///
@@ -47,6 +50,14 @@ pub(crate) struct RehearseArgs {
     /// A bundle or delta that every copy gets first; can be repeated, oldest first
     #[arg(long = "base", value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) bases: Vec<PathBuf>,
+
+    /// A directory with `packages` that the archives don't have
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    pub(crate) sources: Option<PathBuf>,
+
+    /// Where to keep their system [default: ~/.cache/suture]
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    pub(crate) cache: Option<PathBuf>,
 
     #[command(flatten)]
     pub(crate) signer: super::SignerArgs,

@@ -81,7 +81,10 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
             place.write(&fix)?;
             console.note(&format!("the fix is in {}", place.path().display()));
         }
-        staged(|on_stage| Builds::start(order, &fix, on_stage)?.with(&fix, on_stage)).map_err(failed)?
+        match staged(|on_stage| Builds::start(order, &fix, on_stage)?.with(&fix, on_stage)) {
+            Err(BuildError::SameArtifact { .. }) if args.if_changed => return unchanged(artifact, console),
+            pair => pair.map_err(failed)?,
+        }
     };
     if let Some(kept) = &kept {
         kept.write(&pair)?;
@@ -89,6 +92,14 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
     let old = BuildFile { path: artifact, content: &pair.old };
     let new = BuildFile { path: artifact, content: &pair.new };
     comparison::run(&old, &new, &comparison, output.as_ref(), console, Some(&pair.provenance))
+}
+
+/// The answer of `--if-changed`.
+fn unchanged(file: &Path, console: &Console) -> Result<Exit, Failure> {
+    let document = serde_json::json!({ "schema": 1, "id": null, "unchanged": true });
+    console
+        .answer(&document, |_| format!("the update doesn't change {}\n", file.display()))
+        .map(|()| Exit::Done)
 }
 
 /// The source tree of a build.

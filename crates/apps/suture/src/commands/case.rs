@@ -13,8 +13,8 @@ mod judge;
 mod list;
 mod page;
 mod prompts;
+mod published;
 
-use std::io::IsTerminal as _;
 use std::path::Path;
 
 use suture_audit_log::Subject;
@@ -63,14 +63,14 @@ pub(super) fn subject(cases: &Path, id: &CaseId) -> Result<Subject, Failure> {
 
 fn new(args: &NewArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let store = Store::at(&args.place.cases);
-    store.refuse_existing(&args.id)?;
+    let (id, mut asked) = published::completed(args)?;
+    store.refuse_existing(&id)?;
     if args.changes.embargo_until.is_none() {
-        act.on(Subject::id("case", args.id.as_str()));
+        act.on(Subject::id("case", id.as_str()));
     }
     let by = who(args.changes.by.as_ref())?;
-    let (mut title, mut program) = (args.changes.title.clone(), args.changes.program.clone());
-    let mut asked = args.changes.clone();
-    if may_ask(console) && (title.is_none() || program.is_none()) {
+    let (mut title, mut program) = (asked.title.clone(), asked.program.clone());
+    if console.may_ask() && (title.is_none() || program.is_none()) {
         prompts::for_new(&mut asked)?;
         (title, program) = (asked.title.clone(), asked.program.clone());
     }
@@ -79,7 +79,7 @@ fn new(args: &NewArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
             .help("give --title and --program, or run it on a terminal"));
     };
     let now = now()?;
-    let mut case = Case::new(args.id.clone(), title, program, now);
+    let mut case = Case::new(id, title, program, now);
     let mut changes = Changes::default();
     changes.apply(&asked, &mut case, now)?;
     let judge = Judge::new(&args.rules)?;
@@ -96,7 +96,7 @@ fn classify(args: &ClassifyArgs, act: &Act, console: &Console) -> Result<Exit, F
     let judge = Judge::new(&args.rules)?;
     let mut asked = args.changes.clone();
     let says_nothing = asked.is_empty() && args.kev.is_none() && args.epss.is_none() && !args.has_analysis();
-    if says_nothing && may_ask(console) {
+    if says_nothing && console.may_ask() {
         // Prompt without holding the lock. The case is read again before the answers are applied.
         let case = store.open(&args.id)?.case;
         prompts::for_open(&case, &judge.classify(&case), &mut asked)?;
@@ -181,12 +181,6 @@ fn look_up(args: &ClassifyArgs, case: &mut Case, changes: &mut Changes) -> Resul
 
 fn read(path: &Path, role: &str, limit: usize) -> Result<String, Failure> {
     files::read_text_up_to(path, role, limit as u64)
-}
-
-/// The failure for a file that can't be parsed, with its line number.
-/// Whether interactive prompts are possible.
-fn may_ask(console: &Console) -> bool {
-    !console.is_json() && std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
 pub(super) fn now() -> Result<Moment, Failure> {

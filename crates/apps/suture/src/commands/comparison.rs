@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use suture_builder::Provenance;
+use suture_builder::{Provenance, Record};
 use suture_bundle::Digest;
 use suture_classes::{Input, jar};
 use suture_delta::format;
@@ -23,7 +23,6 @@ use suture_host::Failure;
 use suture_host::{files, java_library};
 use suture_text::page::{INDENT, Look, Page, Tone};
 
-use super::dossier::Record;
 use crate::args::ComparisonArgs;
 use crate::console::{Console, Progress};
 use crate::exit::Exit;

@@ -1,47 +1,24 @@
-//! An operator's requests to the server: proves who sends them, and repeats them while it is unavailable.
+//! Finds the server and the key of a command: in its options, in the environment, or in the user's login.
 
-use std::cell::RefCell;
+use std::ops::{Deref, DerefMut};
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
 
-use jiff::Timestamp;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use serde::Serialize;
-use suture_fleet_api::act::{Act, Command, Credentials, digest};
-use suture_fleet_api::view::LogLine;
-use suture_fleet_api::{ApiError, ErrorKind};
-use suture_host::signer::{self, BoxedSigner};
-use suture_host::{Failure, files};
+use suture_fleet_api::act::Command;
+use suture_host::{Failure, signer};
 use suture_text::page::clean;
-use suture_transport::{Endpoint, OperatorClient, secret};
+pub(super) use suture_workflow::connection::UNAVAILABLE;
+use suture_workflow::connection::{self, NAME_THE_CA, Proof};
+use suture_workflow::team::Login;
 
 use crate::args::connection::{ConnectionArgs, Reason};
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// The code of a failure that may pass by itself.
-pub(super) const UNAVAILABLE: &str = "unavailable";
-const TIMEOUT: Duration = Duration::from_secs(30);
-const REPEAT_AFTER: Duration = Duration::from_millis(250);
-/// Well below the life of a signature, because the server logs each expired one as a refusal.
-const RENEW_LOGIN_AFTER: Duration = Duration::from_mins(2);
-
-/// The server of a fleet, as one operator reaches it.
+/// A connection to the server that can print its answers.
 pub(super) struct Connection<'c> {
-    client: OperatorClient,
-    /// The digest of the CA that the operator named.
-    fleet: String,
-    proof: Proof,
-    login: RefCell<Option<(Instant, Credentials)>>,
-    /// How long a request is repeated.
-    pub(super) timeout: Duration,
+    server: connection::Connection<'c>,
     console: &'c Console,
-}
-
-enum Proof {
-    Key(BoxedSigner),
-    Token(String),
 }
 
 /// `content` as a document, with its keys beside `schema`.
@@ -56,28 +33,41 @@ pub(super) fn document(content: impl Serialize) -> impl Serialize {
 }
 
 impl<'c> Connection<'c> {
-    /// Reads the options and the environment. Nothing is sent yet.
+    /// Nothing is sent yet.
     pub(super) fn new(args: &ConnectionArgs, console: &'c Console) -> Result<Self, Failure> {
         let missing = |what: &str, help: &str| Failure::usage(format!("no {what} is given")).help(help);
-        let urls = args.server.clone().or_else(|| variable("SUTURE_SERVER"));
-        let urls = urls.ok_or_else(|| missing("server", "give --server URL, or set SUTURE_SERVER"))?;
-        let path = args.ca.clone().or_else(|| variable("SUTURE_SERVER_CA").map(PathBuf::from));
-        let help = "name the fleet's ca.pem with --ca, or in SUTURE_SERVER_CA";
-        let path = path.ok_or_else(|| missing("CA certificate", help))?;
-        let ca = files::read_text(&path, "the CA certificate")?;
-        let fleet =
-            CertificateDer::from_pem_slice(ca.as_bytes()).map(|der| digest(&der)).map_err(|error| {
-                Failure::usage(format!("`{}` is not a CA certificate", path.display())).why(&error).help(help)
-            })?;
-        let endpoint = Endpoint { urls: urls.split(',').map(|url| url.trim().to_owned()).collect(), ca };
-        let client = OperatorClient::new(&endpoint)
-            .map_err(|error| Failure::usage(format!("the server `{urls}` can't be used")).why(&error))?;
-        let key = signer::named(args.key.as_deref(), args.agent.as_deref())?.map(Proof::Key);
-        let proof = key.or_else(|| variable("SUTURE_TOKEN").map(Proof::Token));
-        let proof =
-            proof.ok_or_else(|| missing("key or token", "give --key or --agent, or set SUTURE_TOKEN"))?;
-        let timeout = args.timeout.unwrap_or(TIMEOUT);
-        Ok(Self { client, fleet, proof, login: RefCell::new(None), timeout, console })
+        let login = if Self::is_named(args) { None } else { Login::if_any()? };
+        let urls = args
+            .server
+            .clone()
+            .or_else(|| variable("SUTURE_SERVER"))
+            .or(login.as_ref().map(|own| own.server.clone()));
+        let urls = urls.ok_or_else(|| {
+            missing("server", "give --server URL, or set SUTURE_SERVER; `suture join` logs you in for good")
+        })?;
+        let ca = args
+            .ca
+            .clone()
+            .or_else(|| variable("SUTURE_SERVER_CA").map(PathBuf::from))
+            .or(login.as_ref().map(Login::ca));
+        let proof = || match (
+            signer::named(args.key.as_deref(), args.agent.as_deref())?,
+            variable("SUTURE_TOKEN"),
+            &login,
+        ) {
+            (Some(key), ..) => Ok(Proof::Key(key.into())),
+            (_, Some(token), _) => Ok(Proof::Token(token)),
+            (.., Some(login)) => Ok(Proof::Key(login.signer()?.into())),
+            _ => Err(missing("key or token", "give --key or --agent, or set SUTURE_TOKEN")),
+        };
+        let mut server = connection::Connection::new(
+            &urls,
+            &ca.ok_or_else(|| missing("CA certificate", NAME_THE_CA))?,
+            proof,
+            console,
+        )?;
+        server.timeout = args.timeout.unwrap_or(server.timeout);
+        Ok(Self { server, console })
     }
 
     /// Whether an option or the environment names a server.
@@ -85,23 +75,9 @@ impl<'c> Connection<'c> {
         args.server.is_some() || variable("SUTURE_SERVER").is_some()
     }
 
-    /// Has the server carry out `command` once, however often it must be sent. Returns the id of the act.
+    /// Has the server carry out `command`. Returns the id of the act.
     pub(super) fn act(&self, command: Command, reason: &Reason) -> Result<String, Failure> {
-        let act = Act { id: secret(), reason: reason.text.clone(), command, signature: None };
-        let mut was_sent = false;
-        let answer = self.repeat(|| {
-            let (token, act) = match &self.proof {
-                Proof::Key(key) => (None, self.sign(act.clone(), key)?),
-                Proof::Token(token) => (Some(token.as_str()), act.clone()),
-            };
-            was_sent = true;
-            self.client.act(token, &act).map_err(failure)
-        });
-        match answer {
-            Err(failure) if was_sent && failure.code == UNAVAILABLE => Err(failure
-                .help("the request may have arrived; look at `suture fleet log` when the server is back")),
-            answer => answer.map(|()| act.id),
-        }
+        self.server.act(command, &reason.text)
     }
 
     /// Like [`Self::act`], and prints `done` as the answer of the command.
@@ -117,103 +93,22 @@ impl<'c> Connection<'c> {
         self.console.answer(&answer, |_| clean(done) + "\n")?;
         Ok(Exit::Done)
     }
+}
 
-    /// Sends a request that reads or uploads.
-    pub(super) fn ask<T>(
-        &self,
-        request: impl Fn(&OperatorClient, &Credentials) -> Result<T, ApiError>,
-    ) -> Result<T, Failure> {
-        self.repeat(|| {
-            if let Some((_, login)) =
-                self.login.borrow().as_ref().filter(|(at, _)| at.elapsed() < RENEW_LOGIN_AFTER)
-            {
-                match request(&self.client, login) {
-                    // A clock has jumped, or this machine was suspended.
-                    Err(error) if error.code == ErrorKind::Unauthenticated => {}
-                    answer => return answer.map_err(failure),
-                }
-            }
-            request(&self.client, &self.log_in()?).map_err(failure)
-        })
+impl<'c> Deref for Connection<'c> {
+    type Target = connection::Connection<'c>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.server
     }
+}
 
-    /// All lines of the log from the entry `from` on.
-    pub(super) fn log_from(&self, rollout: Option<&str>, from: u64) -> Result<Vec<LogLine>, Failure> {
-        let (mut lines, mut next) = (Vec::new(), Some(from));
-        while let Some(from) = next {
-            let page = self.ask(|client, login| client.log(login, rollout, Some(from)))?;
-            next = page.last().filter(|last| last.index > from).and_then(|last| last.index.checked_add(1));
-            lines.extend(page);
-        }
-        Ok(lines)
-    }
-
-    /// The time on the server's clock after `life`.
-    pub(super) fn expiry(&self, life: Duration) -> Result<Timestamp, Failure> {
-        Ok(self.repeat(|| self.now())?.checked_add(life).unwrap_or(Timestamp::MAX))
-    }
-
-    fn log_in(&self) -> Result<Credentials, Failure> {
-        let key = match &self.proof {
-            Proof::Key(key) => key,
-            Proof::Token(token) => return Ok(Credentials::Token(token.clone())),
-        };
-        let act = Act { id: secret(), reason: String::new(), command: Command::Login, signature: None };
-        let login = Credentials::Login(Box::new(self.sign(act, key)?));
-        self.login.replace(Some((Instant::now(), login.clone())));
-        Ok(login)
-    }
-
-    fn sign(&self, act: Act, key: &BoxedSigner) -> Result<Act, Failure> {
-        act.sign(&self.fleet, self.now()?, key.as_ref())
-            .map_err(|error| Failure::unexpected("the request can't be signed").why(&error))
-    }
-
-    fn now(&self) -> Result<Timestamp, Failure> {
-        let info = self.client.info().map_err(failure)?;
-        if info.fleet == self.fleet {
-            return Ok(info.now);
-        }
-        Err(Failure::refused("the server belongs to another fleet")
-            .with_code("other-fleet")
-            .why(&format!(
-                "it names fleet {:.12}, and the CA certificate is of {:.12}",
-                info.fleet, self.fleet
-            ))
-            .help("check --server, and give --ca a file with only that fleet's certificate"))
-    }
-
-    fn repeat<T>(&self, mut request: impl FnMut() -> Result<T, Failure>) -> Result<T, Failure> {
-        let (began, mut is_noted) = (Instant::now(), false);
-        loop {
-            match request() {
-                Err(failure) if failure.code == UNAVAILABLE && began.elapsed() < self.timeout => {
-                    if !std::mem::replace(&mut is_noted, true) {
-                        let why = failure.why.unwrap_or_default();
-                        self.console.note(&format!("waiting up to {:?} for the server: {why}", self.timeout));
-                    }
-                    std::thread::sleep(REPEAT_AFTER);
-                }
-                answer => return answer,
-            }
-        }
+impl DerefMut for Connection<'_> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.server
     }
 }
 
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
-}
-
-fn failure(ApiError { code, message }: ApiError) -> Failure {
-    match code {
-        ErrorKind::BadInput => Failure::usage(message),
-        ErrorKind::NotFound => Failure::usage(message).with_code("not-found"),
-        ErrorKind::Conflict => Failure::by_target(message).with_code("conflict"),
-        ErrorKind::Unauthenticated => Failure::refused(message).with_code("unauthenticated"),
-        ErrorKind::Forbidden => Failure::refused(message).with_code("forbidden"),
-        ErrorKind::Unavailable => Failure::unexpected("the server is unavailable")
-            .with_code(UNAVAILABLE)
-            .why(&message)
-            .help("check --server and --ca, and that the server runs"),
-    }
 }

@@ -7,8 +7,6 @@ mod render;
 
 use std::path::Path;
 
-pub(super) use provenance::Record;
-
 use serde::Serialize;
 use suture_bundle::dossier::{Dossier, Finding, ParseError, lint};
 use suture_bundle::{Digest, Facts, begins_like_a_bundle};

@@ -14,6 +14,7 @@ use suture_host::Failure;
 use suture_rollout::Node;
 use suture_text::page::{Cell, Column, Look, Page, Tone, clean, counted};
 use suture_transport::{OperatorClient, secret};
+use suture_workflow::team::{Login, Member};
 
 use super::connection::{Connection, document};
 use crate::args::connection::Reason;
@@ -36,11 +37,12 @@ pub(super) fn run(args: &FleetArgs, console: &Console) -> Result<Exit, Failure> 
                 Some(count) => Command::InvitePool { pool: node, token, expires, count },
                 None => Command::Invite { node, token, expires },
             };
-            issue(&server, command, args.duration, &args.node.reason, console)
+            let member = args.line.then(|| Member::connect(Login::own()?, console)).transpose()?;
+            issue(&server, command, args.duration, &args.node.reason, member.map(|own| own.login), console)
         }
         FleetCommand::Token(args) => {
             let command = |token, expires| Command::IssueToken { token, role: args.role.clone(), expires };
-            issue(&server, command, args.duration, &args.reason, console)
+            issue(&server, command, args.duration, &args.reason, None, console)
         }
         FleetCommand::Label(args) => label(&server, args),
         FleetCommand::Revoke(RevokeArgs { node: NodeArgs { name, reason }, pool: true }) => {
@@ -69,13 +71,17 @@ fn issue(
     command: impl FnOnce(String, Timestamp) -> Command,
     life: Duration,
     reason: &Reason,
+    login: Option<Login>,
     console: &Console,
 ) -> Result<Exit, Failure> {
     let (token, expires) = (secret(), server.expiry(life)?);
     let id = server.act(command(digest(token.as_bytes()), expires), reason)?;
-    console.answer(&document(json!({ "id": id, "token": token, "expires": expires })), |_| {
-        format!("{token}\n")
-    })?;
+    let whole = login.map(|login| login.join_line(Some(token.clone()))).transpose()?;
+    let mut answer = json!({ "id": id, "token": token, "expires": expires });
+    if let Some(whole) = &whole {
+        answer["line"] = json!(whole);
+    }
+    console.answer(&document(answer), |_| whole.unwrap_or(token) + "\n")?;
     Ok(Exit::Done)
 }
 

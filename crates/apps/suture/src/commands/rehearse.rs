@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use suture_agent::DataBoundary;
+use suture_builder::System;
 use suture_bundle::dossier::Dossier;
 use suture_host::audit::act::{Act, content};
 use suture_host::trust::statement_file;
@@ -22,6 +23,8 @@ use crate::exit::Exit;
 const SETTINGS: &str = "the rehearsal file";
 const NO_SNAPSHOT: &str = "the dossier says that the patch modifies data, but snapshots were not checked; \
                            add `[snapshot]` to the rehearsal file";
+const NO_PROBE: &str =
+    "nothing has shown that the patch closes the hole; add a `probe` to the rehearsal file";
 const SETTINGS_BYTES_MAX: u64 = 64 << 10;
 
 #[derive(Serialize)]
@@ -83,7 +86,11 @@ pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<E
         untried,
         longest_pause_us: pause_us,
         warm_up_ms: warm_up.map(|time| time.as_millis() as u64),
-        warnings: Vec::from_iter(is_unchecked.then_some(NO_SNAPSHOT)),
+        warnings: is_unchecked
+            .then_some(NO_SNAPSHOT)
+            .into_iter()
+            .chain((!settings.has_probe()).then_some(NO_PROBE))
+            .collect(),
         signed: None,
     };
     if let Some(signer) = signer {
@@ -125,7 +132,17 @@ fn rehearse(args: &RehearseArgs, settings: &Settings, bundle: &[u8]) -> Result<O
     let secrets: Vec<_> =
         named.into_iter().flatten().map(PathBuf::from).chain(args.signer.key.clone()).collect();
     let directory = args.settings.parent().unwrap_or(Path::new(""));
-    let setup = Setup { settings, directory, bundle, bases: &bases, secrets: &secrets };
+    let install = || {
+        let _progress = Progress::step("installing the service in a system of its own");
+        System::with(&settings.packages, args.sources.as_deref(), &files::cache(args.cache.as_deref())?)
+            .map_err(|error| Failure {
+                what: "the packages can't be installed".to_owned(),
+                ..super::build::failure(&error)
+            })
+    };
+    let installed = (!settings.packages.is_empty()).then(install).transpose()?;
+    let system = installed.as_ref().map(System::directory);
+    let setup = Setup { settings, directory, bundle, bases: &bases, secrets: &secrets, system };
     let progress = Cell::new(None);
     suture_rehearsal::rehearse(&setup, &|what| progress.set(Some(Progress::step(what))))
 }

@@ -110,3 +110,29 @@ fn undefined_vector_metrics_change_nothing() {
         assert_eq!(shown("vector", "--cvss-v4", &typed), expected, "{typed}");
     }
 }
+
+#[test]
+fn a_published_advisory_opens_a_case_however_it_is_saved() {
+    let here = directory("published");
+    let osv = include_str!("../../../../../fuzz/corpus/advisory_read/osv.json");
+    let csaf = include_str!("../../../../../fuzz/corpus/advisory_read/csaf.json");
+    for (text, id, affected) in [(osv, "go-2099-0001", ">=0, <1.9.4"), (csaf, "exsa-2099-1", "frames 1.9.3")]
+    {
+        for (way, content) in saved(text) {
+            fs::write(here.join("advisory.json"), content).unwrap();
+            let (case, severity) =
+                said(&document(&here, &["case", "new", "--from", "advisory.json", "--by=me"]));
+            let found = [
+                &case["id"],
+                &case["title"],
+                &case["ids"][0],
+                &case["program"]["affected"][0],
+                &severity["rating"],
+            ];
+            assert_eq!(found, [id, "A frame without an end", "CVE-2099-0001", affected, "high"], "{way}");
+            fs::remove_dir_all(here.join("cases")).unwrap();
+        }
+    }
+    fs::write(here.join("advisory.json"), "[]").unwrap();
+    assert_eq!(run(&here, &["case", "new", "--from", "advisory.json"]).status.code(), Some(2));
+}

@@ -33,7 +33,7 @@ impl Raw {
 
     fn node(fleet: &Fleet, name: &str) -> (Self, NodeClient) {
         let key = new_key().unwrap();
-        let request = JoinRequest { token: fleet.invite(name), csr: csr(&key).unwrap() };
+        let request = JoinRequest { token: fleet.invite(name), csr: csr(&key).unwrap(), host: None };
         let certificate = answered(|| join(&fleet.endpoint, &request)).unwrap().certificate;
         (
             Self::new(fleet, Some((&certificate, &key))),

@@ -16,6 +16,7 @@ impl Record {
             Self::EntriesLost(..) => "server.entries-lost",
             Self::Joined { .. } => "node.join",
             Self::Kept(_) => "node.keep",
+            Self::Runs { .. } => "node.runs",
             Self::PoolClosed { .. } => "node.pool-closed",
             Self::Cloned { .. } => "node.cloned",
             Self::Alone(_) => "node.alone",
@@ -41,6 +42,7 @@ impl Record {
                 format!("{by} was refused `{command}`: {why}")
             }
             Self::Refused { by: None, why, .. } => why.clone(),
+            Self::Runs { node, subject } => format!("{node} runs {subject}"),
             Self::Joined { node, .. } => format!("{node} joined"),
             Self::Kept(node) => format!("{} keeps the region, labels and groups that it had", node.name),
             Self::PoolClosed { pool, .. } => format!(
@@ -194,6 +196,8 @@ fn command(command: &Command) -> String {
         Command::Retire(node) => format!("retired {node}"),
         Command::IssueToken { role, expires, .. } => format!("made a token as {role}, until {expires:.0}"),
         Command::RevokeTokens(principal) => format!("revoked the tokens of {principal}"),
+        Command::Propose(proposal) => format!("reports {}; {}", proposal.title, proposal.state()),
+        Command::Amend(amendment) => format!("signed a change of the trust root: {}", amendment.summary),
         Command::Audit => "asked for an audit of all nodes".to_owned(),
         Command::ScheduleDrill { scenario, schedule: Some(schedule) } => {
             format!("scheduled the drill {scenario} for {:?} in {}", schedule.cron, schedule.zone)

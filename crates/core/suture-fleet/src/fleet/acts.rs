@@ -122,6 +122,15 @@ impl Fleet {
                 self.record(acted);
             }
             Command::Audit => self.record(acted),
+            Command::Propose(proposal) => self.propose(acted, proposal)?,
+            Command::Amend(_) => {
+                require(act.signature.is_some(), || {
+                    Forbidden.because(
+                        "each node checks who changes the trust root; sign with your key, not with a token",
+                    )
+                })?;
+                self.record(acted);
+            }
             Command::ScheduleDrill { scenario, schedule } => {
                 self.drills
                     .check(scenario, schedule.as_ref(), self.now)

@@ -47,7 +47,9 @@ impl Fleet {
             });
         }
         let (report_every_ms, audit) = (every.as_millis() as u32, self.due_audit(node).cloned());
-        let mut desired = DesiredState { version: String::new(), report_every_ms, assignments, audit };
+        let amendments = Some(self.amendments.len() as u64).filter(|count| *count > 0);
+        let mut desired =
+            DesiredState { version: String::new(), report_every_ms, assignments, audit, amendments };
         // The term is part of it, so that each node answers a new leader at once.
         let content = serde_json::to_vec(&(self.terms.current, &desired)).expect("it has no maps");
         desired.version = format!("{:.16}", digest(&content));
@@ -77,7 +79,7 @@ impl Fleet {
             | Record::Cloned { node, .. } => Some(node),
             Record::Acted { act, .. } => match &act.command {
                 Command::Revoke(node) | Command::Retire(node) => Some(node),
-                Command::Audit => None,
+                Command::Audit | Command::Amend(_) => None,
                 _ => return,
             },
             Record::Rollout(_, RolloutRecord::Event(event)) => match event {
@@ -99,6 +101,7 @@ impl Fleet {
             | Record::Refused { .. }
             | Record::Draining { .. }
             | Record::Kept(_)
+            | Record::Runs { .. }
             | Record::PoolClosed { .. }
             | Record::Alone(_)
             | Record::DrillOverdue { .. }

@@ -146,7 +146,7 @@ impl<'a> Vulnerability<'a> {
 
     /// The names of the processes that are known to run the program, on any node.
     fn names(&'a self, machines: impl Iterator<Item = &'a Machine>) -> BTreeSet<&'a str> {
-        let known = machines.flat_map(last_groups).filter(|group| self.of_group(group).is_some());
+        let known = machines.flat_map(Machine::last_groups).filter(|group| self.of_group(group).is_some());
         known.map(|group| group.name.as_str()).collect()
     }
 
@@ -184,7 +184,7 @@ impl<'a> Vulnerability<'a> {
             self.remedies.last().filter(|_| is_unplanned || is_late || self.may_concern(group, names))
         };
         let Some(report) = report.filter(|_| machine.cloned.is_none()) else {
-            let remedy = possible.or_else(|| last_groups(machine).find_map(suspected));
+            let remedy = possible.or_else(|| machine.last_groups().find_map(suspected));
             let why = machine.cloned.as_deref().unwrap_or("the node doesn't report");
             return rows.extend(remedy.map(|remedy| remedy.unknown(why)));
         };
@@ -229,19 +229,26 @@ fn runs(group: &ProcessGroup, part: &Part) -> bool {
     part.program.as_ref().is_some_and(|program| program == stem || is_cut && program.starts_with(stem))
 }
 
-/// The processes in the last report of a machine, however old it is.
-fn last_groups(machine: &Machine) -> impl Iterator<Item = &ProcessGroup> {
-    machine.last.iter().flat_map(|(_, last)| last.processes.iter().flatten())
-}
-
 impl Fleet {
     /// Where the vulnerability with this id, case, rollout or bundle is open. Without a name, all of them.
     pub fn exposure(&self, name: Option<&str>) -> Result<ExposureView, ApiError> {
         let name = name.map(str::trim);
         let mut all = self.vulnerabilities();
+        let mut proposed = self.proposed_holes(|id, proposal| {
+            let mut remedies = all.iter().filter(|own| own.id == id).flat_map(|own| &own.remedies);
+            // A bundle for the same vulnerability in another program tells nothing about this one.
+            !remedies.any(|remedy| proposal.builds.iter().any(|build| remedy.knows(build)))
+                && name.is_none_or(|name| id.eq_ignore_ascii_case(name) || proposal.name == name)
+        });
+        if name.is_none() {
+            proposed.retain(|view| view.counts.is_open());
+            for view in &mut proposed {
+                view.processes.truncate(LISTED_MAX);
+            }
+        }
         if let Some(name) = name {
             all.retain(|vulnerability| vulnerability.is_called(name));
-            if all.is_empty() {
+            if all.is_empty() && proposed.is_empty() {
                 return Err(NotFound.because(line(&format!(
                     "no bundle on the server names {name:?}, so the fleet can't tell where that is open; \
                      `suture exposure` lists what it knows"
@@ -249,6 +256,7 @@ impl Fleet {
             }
         }
         let mut views: Vec<_> = all.iter().map(|own| self.vulnerability_view(own, name.is_some())).collect();
+        views.append(&mut proposed);
         views.sort_by_key(|view| (view.counts.exposed == 0, view.counts.unknown == 0));
         Ok(ExposureView { vulnerabilities: views })
     }
@@ -303,6 +311,9 @@ impl Fleet {
         let machines = self.nodes.by_name.values().filter(|machine| machine.exists());
         let names = own.names(machines.clone());
         for machine in machines {
+            if own.remedies.iter().all(|remedy| self.is_unconcerned(machine, remedy.digest)) {
+                continue;
+            }
             own.of_node(machine, machine.report(self.clock), &names, &mut rows);
             for row in rows.drain(..) {
                 counts += (row.state, row.count);
@@ -345,6 +356,7 @@ impl Fleet {
             why: row
                 .why
                 .map(str::to_owned)
+                .or_else(|| self.awaited(row.remedy.digest).filter(|_| is_exposed))
                 .or_else(|| is_exposed.then(|| self.why_exposed(machine, rollout))),
         }
     }

@@ -3,7 +3,7 @@
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{BadInput, Conflict, NotFound, Unauthenticated};
 use suture_fleet_api::act::digest;
-use suture_fleet_api::node::Peer;
+use suture_fleet_api::node::{BY_HOST, Peer};
 use suture_fleet_api::record::Record;
 use suture_rollout::{Input, Node};
 
@@ -46,9 +46,14 @@ impl Fleet {
 
     /// Redeems a join token for the machine whose public key has this SHA-256.
     pub fn join(&mut self, secret: &str, key: &str) -> Result<Peer, ApiError> {
+        self.join_from(secret, key, None)
+    }
+
+    /// The same for a machine that tells its host name.
+    pub fn join_from(&mut self, secret: &str, key: &str, host: Option<&str>) -> Result<Peer, ApiError> {
         let token = digest(secret.as_bytes());
         let joined = if self.pools.0.contains_key(&token) {
-            self.join_pool(token, key)
+            self.join_pool(token, key, host)
         } else {
             self.join_as(token, key)
         };
@@ -68,7 +73,7 @@ impl Fleet {
         Ok(Peer { node, enrollment: token })
     }
 
-    fn join_pool(&mut self, token: String, key: &str) -> Result<Peer, ApiError> {
+    fn join_pool(&mut self, token: String, key: &str, host: Option<&str>) -> Result<Peer, ApiError> {
         let (pool, enrollment) = (&self.pools.0[&token], enrollment(&token, key));
         if self.nodes.invitations.contains_key(&enrollment) {
             // The answer to its first request was lost.
@@ -83,7 +88,10 @@ impl Fleet {
                 "the join token is revoked, used up or expired; make one with `suture fleet invite {name} --count N`"
             )));
         }
-        let node = node_name(&name, key);
+        let by_host = host.filter(|_| name == BY_HOST).map(|host| node_name(host, key));
+        let node = by_host
+            .filter(|node| check_name("a name", node).is_ok())
+            .unwrap_or_else(|| node_name(&name, key));
         require(!self.nodes.by_name.contains_key(&node), || {
             Conflict.because(format!("{node} has joined with this key; remove the agent's identity.json"))
         })?;

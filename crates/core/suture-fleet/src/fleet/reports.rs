@@ -26,6 +26,7 @@ impl Fleet {
         let (node, exists) = (machine.node.clone(), machine.exists());
         if !exists {
             self.history.forget(name);
+            self.software.remove(name);
         }
         for rollout in 0..self.rollouts.len() {
             if self.rollouts[rollout].concerns(&node, false) {
@@ -52,6 +53,7 @@ impl Fleet {
         if self.terms.is_beyond_log(report.seen) {
             self.note_loss(node, report.seen.term);
         }
+        self.software.extend(report.software.take().map(|services| (node.to_owned(), services)));
         if !is_late || receipt.cloned.is_some() {
             self.reports += 1;
             self.history.add(node, self.clock, &std::mem::take(&mut report.samples));
@@ -65,6 +67,7 @@ impl Fleet {
                 self.take_patch(rollout, node, patch.unwrap_or(&PatchReport::default()), &groups);
             }
             self.nodes.of_peer(peer)?.last = Some((self.clock, report));
+            self.label_for_proposals(node);
         }
         Ok(Receipt { position: self.terms.sealed_position(), ..receipt })
     }

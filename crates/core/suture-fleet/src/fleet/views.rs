@@ -33,6 +33,7 @@ impl Fleet {
                 .map(|rollout| self.summary(rollout, &rollout.machine.status()))
                 .collect(),
             sources: self.sources(),
+            proposals: self.proposal_summaries(),
         }
     }
 

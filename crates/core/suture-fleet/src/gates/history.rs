@@ -53,6 +53,17 @@ impl History {
         signals.map(|(name, series)| (name.as_str(), series.kind()))
     }
 
+    /// The signals of a node that count requests, and have had none in the last half minute.
+    pub fn idle(&self, node: &str) -> impl Iterator<Item = &str> {
+        const SECONDS: u64 = 30;
+        let is_idle =
+            |own: &Requests| own.last_served(own.latest()).is_none_or(|last| last + SECONDS < own.latest());
+        let signals = self.nodes.get(node).into_iter().flat_map(|history| &history.signals);
+        signals
+            .filter(move |(_, series)| series.requests().is_some_and(is_idle))
+            .map(|(name, _)| name.as_str())
+    }
+
     /// Drops all about a node.
     pub fn forget(&mut self, node: &str) {
         self.nodes.remove(node);

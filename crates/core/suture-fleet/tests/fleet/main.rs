@@ -1,5 +1,6 @@
 //! The server's state machine with invented operators and nodes.
 
+mod amendments;
 mod consensus;
 mod drills;
 mod fixes;
@@ -7,6 +8,7 @@ mod gates;
 mod machines;
 mod nodes;
 mod operators;
+mod proposals;
 mod rollouts;
 mod stored;
 mod world;

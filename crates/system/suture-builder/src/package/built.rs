@@ -79,8 +79,10 @@ impl Built {
 
 /// Removes unfinished builds, and the oldest of too many.
 fn make_room(builds: &Path) -> io::Result<()> {
-    let (unfinished, mut kept): (Vec<_>, Vec<_>) =
-        builds.read_dir()?.flatten().partition(|build| build.file_name().as_encoded_bytes().starts_with(b"."));
+    let (unfinished, mut kept): (Vec<_>, Vec<_>) = builds
+        .read_dir()?
+        .flatten()
+        .partition(|build| build.file_name().as_encoded_bytes().starts_with(b"."));
     kept.sort_by_cached_key(|build| build.metadata().and_then(|own| own.modified()).ok());
     kept.iter().rev().skip(KEPT_MAX - 1).chain(&unfinished).try_for_each(|build| tree::remove(&build.path()))
 }

@@ -6,8 +6,10 @@ mod buildinfo;
 mod changelog;
 mod control;
 mod database;
+mod owners;
 mod quilt;
 mod source;
+mod system;
 mod toolchain;
 mod updates;
 mod version;
@@ -29,8 +31,10 @@ use crate::series::Series;
 use crate::{artifact, go, tree, wrappers};
 pub(super) use apt::candidate;
 use buildinfo::BuildInfo;
-pub use changelog::update_cves;
-pub use updates::{Installed, Waiting, installed};
+pub use changelog::{News, news, update_cves};
+pub use owners::Database;
+pub use system::System;
+pub use updates::{Installed, Upgrade, Waiting, installed, is_newer, upgrade};
 use version::{of_source, split_rebuild, without_epoch};
 
 pub(super) struct Debian;
@@ -110,7 +114,9 @@ impl Distribution for Debian {
         let [old, new] = ["old", "new"].map(|name| trees.path().join(name));
         source::unpack(watch, root, package, &old)?;
         source::unpack(watch, root, other, &new)?;
-        quilt::series((&old, package), (&new, other))
+        let mut series = quilt::series((&old, package), (&new, other))?;
+        series.changes = Some(quilt::changes(watch, [&old, &new])?);
+        Ok(series)
     }
 
     fn prepare(

@@ -25,6 +25,8 @@ pub struct Origins<'a> {
     pub archives: &'a [String],
     /// The distribution's record of the environment in which it built the package.
     pub buildinfo: Option<&'a Path>,
+    /// The cache. It keeps downloaded packages, because archives drop a version when the next one comes.
+    pub cache: Option<&'a Path>,
 }
 
 /// A version of a package.

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc;
@@ -42,7 +43,9 @@ impl Root {
     pub(super) fn take(cache: &Path, name: &str) -> Result<Self, BuildError> {
         let roots = cache.join("roots");
         let taken = || -> io::Result<File> {
-            std::fs::create_dir_all(&roots)?;
+            std::fs::create_dir_all(cache)?;
+            // A root has set-user-id programs, which get no updates.
+            std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&roots)?;
             let lock = File::create(roots.join(format!("{name}.lock")))?;
             lock.lock()?;
             Ok(lock)
@@ -81,6 +84,11 @@ impl Root {
     /// Marks it as complete, so that the next build finds it so.
     pub(super) fn complete(&self) -> Result<(), BuildError> {
         File::create(self.mark()).map(drop).map_err(BuildError::doing("finishing a root directory"))
+    }
+
+    /// Takes that mark away before a change, and says whether it was there.
+    pub(super) fn reopen(&self) -> bool {
+        std::fs::remove_file(self.mark()).is_ok()
     }
 
     pub(super) fn is_complete(&self) -> bool {

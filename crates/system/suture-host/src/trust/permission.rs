@@ -195,7 +195,11 @@ pub fn reasons(authorization: &Authorization, mark: &str) -> Vec<String> {
     let lacking = decision.requirements.iter().filter(|requirement| {
         matches!(requirement.state, RequirementState::Missing | RequirementState::Overdue)
     });
-    let lines = lacking.map(|requirement| format!("{mark}{} ({})", requirement.needs, requirement.rule));
+    let lines = lacking.map(|requirement| {
+        let command =
+            requirement.command().map(|command| format!("; `{command}` gives it")).unwrap_or_default();
+        format!("{mark}{} ({}){command}", requirement.needs, requirement.rule)
+    });
     let failed =
         decision.failed.iter().map(|rule| format!("the rule {rule} can't be evaluated, and so denies"));
     let mut lines: Vec<String> = lines.chain(failed).collect();

@@ -32,6 +32,8 @@ pub struct Pages {
     pub is_healthy: bool,
 }
 
+pub(super) const ALONE: &str = "the server is in no cluster with JetStream";
+
 pub(super) fn discover(site: &Website, timeout: Duration) -> Result<Membership, String> {
     let own = Resource::of(site, timeout)?;
     let page = |name| own.json(name).map(|(_, json)| json);
@@ -43,7 +45,7 @@ pub(super) fn discover(site: &Website, timeout: Duration) -> Result<Membership, 
 pub fn membership(Pages { server, jetstream, routes, is_healthy }: &Pages) -> Result<Membership, String> {
     let member = server["server_name"].as_str().ok_or("the server has no name; check the URL")?.to_owned();
     let group = &jetstream["meta_cluster"];
-    let size = group["cluster_size"].as_u64().ok_or("the server is in no cluster with JetStream")?;
+    let size = group["cluster_size"].as_u64().ok_or(ALONE)?;
     let leader = group["leader"].as_str().filter(|name| !name.is_empty());
     let leads = leader == Some(&member);
     let mut seen = Membership {

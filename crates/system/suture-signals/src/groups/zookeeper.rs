@@ -14,11 +14,15 @@ use crate::probes;
 const ANSWER_BYTES_MAX: u64 = 1 << 20;
 /// `ZooKeeperServer.DEFAULT_TICK_TIME`.
 const TICK_MS: u32 = 3000;
+pub(super) const ALONE: &str = "the server is in no ensemble";
 
 pub(super) fn discover(file: &Path, address: Option<&str>, timeout: Duration) -> Result<Membership, String> {
     let mut settings = Settings::of(file)?;
     if let Some(members) = settings.get("dynamicConfigFile").map(PathBuf::from) {
         settings.0.extend(Settings::of(&members)?.0);
+    }
+    if !settings.0.keys().any(|key| key.starts_with("server.")) {
+        return Err(ALONE.to_owned());
     }
     let id = java_settings::read(&settings.directory(&["dataDir"])?.join("myid"))?;
     let id: u64 = String::from_utf8_lossy(&id).trim().parse().map_err(|_| "its file `myid` has no number")?;
@@ -78,7 +82,7 @@ pub fn membership(settings: &Settings, id: u64, answers: &str) -> Result<Members
     let powers: Vec<_> =
         servers.map(|(id, line)| (id, u64::from(!line.to_ascii_lowercase().contains(":observer")))).collect();
     if powers.is_empty() || mode == Some("standalone") {
-        return Err("the server is in no ensemble".to_owned());
+        return Err(ALONE.to_owned());
     }
     let count = |key| value(key).and_then(|own| own.parse::<u64>().ok());
     let synced = count("zk_synced_followers\t")

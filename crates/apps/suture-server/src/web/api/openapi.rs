@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use suture_fleet_api::ApiError;
 use utoipa::OpenApi;
 
-use super::{events, nodes, operators};
+use super::{events, nodes, operators, proposals};
 
 #[derive(OpenApi)]
 #[openapi(
@@ -18,6 +18,8 @@ use super::{events, nodes, operators};
         operators::info, operators::identity, operators::act, operators::upload_bundle,
         operators::upload_statements, operators::fleet, operators::rollout, operators::log,
         operators::signer, operators::exposure, operators::export, operators::metrics, events::events,
+        proposals::software, proposals::review, proposals::bundle, proposals::statements,
+        proposals::amendments, proposals::trust,
     ),
     components(schemas(ApiError)),
     security(("token" = []), ("login" = [])),

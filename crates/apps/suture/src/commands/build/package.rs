@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use suture_builder::{BuildError, Fix, Origins, PackageOrder, Program, Release, Shipped, Stage};
+use suture_builder::{
+    BuildError, Fix, Origins, PackageError, PackageOrder, Program, Release, Shipped, Stage,
+};
 use suture_elf::Build;
 use suture_host::Failure;
 use suture_host::engine::jvm;
@@ -11,7 +13,7 @@ use suture_host::files;
 use suture_host::processes;
 use suture_livepatch::modules::Module;
 
-use super::{Kept, examined, failure, jar, series, single_patch, staged, tell_of_others};
+use super::{Kept, examined, failure, jar, series, single_patch, staged, tell_of_others, unchanged};
 use crate::args::{BuildArgs, PackageArgs};
 use crate::commands::comparison::{self, BuildFile};
 use crate::console::Console;
@@ -22,21 +24,22 @@ const ROLE: &str = "the program of the package";
 pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> {
     let patch: Vec<&Path> = args.patch.iter().map(PathBuf::as_path).collect();
     let output = comparison::output(args.output.as_deref(), &patch, &args.comparison)?;
-    let of_jar = |release| jar::run(release, origins(&args.package)?, args, output.as_ref(), console);
+    let cache = files::cache(args.package.cache.as_deref());
+    let origins = Origins { cache: cache.as_deref().ok(), ..origins(&args.package)? };
+    let of_jar = |release| jar::run(release, origins, args, output.as_ref(), console);
     if let Some(release) = args.package.package.as_deref().and_then(Release::of_maven) {
         return of_jar(release);
     }
-    let program = program(&args.package)?;
+    let program = program(&args.package, origins)?;
     if suture_builder::is_jar(&program.content) {
         return of_jar(Release::of(program).map_err(|error| failure(&error))?);
     }
     let file = &program.file;
     let kept = args.keep.as_deref().map(|directory| Kept::new(directory, file)).transpose()?;
-    let cache = cache(&args.package)?;
     // Refusals print line breaks and tabs escaped, and users pass them back that way.
     let accepted: Vec<String> =
         args.package.accept.iter().map(|name| name.replace("\\n", "\n").replace("\\t", "\t")).collect();
-    let (origins, timeout) = (origins(&args.package)?, args.package.timeout);
+    let (cache, timeout) = (cache.clone()?, args.package.timeout);
     let order = PackageOrder { program: &program, accepted: &accepted, origins, cache: &cache, timeout };
     let failed = |error| failure(&error);
     if args.package.prepare {
@@ -68,6 +71,9 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
             }
         })
     });
+    if args.if_changed && matches!(pair, Err(BuildError::Package(PackageError::Unchanged { .. }))) {
+        return unchanged(file, console);
+    }
     let job = series::Job {
         series: &series,
         artifact: file,
@@ -77,7 +83,7 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
     };
     job.run(
         pair.map_err(failed)?,
-        fix,
+        fix.or_else(|| series.changes.clone()),
         &mut |fix| suture_builder::build_package(order, Fix::Patch(fix), &mut |_| ()),
         console,
     )
@@ -104,19 +110,18 @@ fn origins(args: &PackageArgs) -> Result<Origins<'_>, Failure> {
                 .help("--sources takes a directory")
         })?;
     }
-    Ok(Origins { directory, archives: &args.archives, buildinfo: args.buildinfo.as_deref() })
+    Ok(Origins { directory, archives: &args.archives, buildinfo: args.buildinfo.as_deref(), cache: None })
 }
 
 /// Finds the program to patch: its path in the package, and the content that runs.
-fn program(args: &PackageArgs) -> Result<Program, Failure> {
+fn program(args: &PackageArgs, origins: Origins<'_>) -> Result<Program, Failure> {
     let file = args.installed.as_ref().map(|file| file.canonicalize().unwrap_or_else(|_| file.clone()));
     let selection = args.processes.selection();
     let process = if selection.is_empty() { None } else { Some(processes::of_one_program(&selection)?) };
     let file = match (&args.package, process, file) {
         (Some(package), ..) => {
             let file = args.installed.as_deref();
-            return suture_builder::program_of(package, file, origins(args)?)
-                .map_err(|error| failure(&error));
+            return suture_builder::program_of(package, file, origins).map_err(|error| failure(&error));
         }
         (None, Some(pid), file) => return of_process(pid, file.as_deref()),
         (None, None, file) => file.unwrap_or_default(),
@@ -176,15 +181,4 @@ pub(super) fn mapped(pid: i32, address: u64) -> Option<PathBuf> {
     let begin = format!("{address:x}-");
     let mut links = std::fs::read_dir(format!("/proc/{pid}/map_files")).ok()?.flatten();
     links.find(|link| link.file_name().to_string_lossy().starts_with(&begin)).map(|link| link.path())
-}
-
-fn cache(args: &PackageArgs) -> Result<PathBuf, Failure> {
-    let of_user = || {
-        let under = |name: &str, more: &str| std::env::var_os(name).map(|path| Path::new(&path).join(more));
-        under("XDG_CACHE_HOME", "suture").or_else(|| under("HOME", ".cache/suture"))
-    };
-    let directory = args.cache.clone().or_else(of_user);
-    directory.ok_or_else(|| {
-        Failure::usage("there is no directory for the build cache").help("name a directory with --cache")
-    })
 }

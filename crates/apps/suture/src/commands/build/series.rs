@@ -41,7 +41,7 @@ struct Document<'a> {
 struct Built {
     pair: Pair,
     compared: Compared,
-    /// Its diff, unless it is another version of a package.
+    /// Its diff.
     fix: Option<Vec<u8>>,
 }
 

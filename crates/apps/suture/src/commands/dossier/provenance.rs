@@ -3,26 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use serde::{Deserialize, Serialize};
-use suture_builder::Provenance;
+use serde::Deserialize;
+use suture_builder::Record;
 use suture_builder::series::{self, Verdict};
 use suture_bundle::dossier::Origin;
 use suture_host::Failure;
 use suture_host::files;
-
-/// Where a delta comes from.
-#[derive(Serialize, Deserialize)]
-pub(in crate::commands) struct Record {
-    /// The two builds.
-    #[serde(flatten)]
-    pub(in crate::commands) builds: Provenance,
-    /// The comparison options: [`crate::args::ComparisonArgs::choices`].
-    #[serde(default)]
-    pub(in crate::commands) choices: Vec<String>,
-    /// SHA-256 of the file of critical marks; empty if there is none.
-    #[serde(default)]
-    pub(in crate::commands) critical_sha256: String,
-}
 
 #[derive(Deserialize)]
 struct Document {
@@ -62,31 +48,4 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<BTreeMap<String, Origin>, Failur
         (id, Origin { closes, leaves_open, ..record.origin() })
     };
     Ok(builds.into_iter().map(origin).collect())
-}
-
-impl Record {
-    /// Converts the record to the dossier's form.
-    pub(in crate::commands) fn origin(self) -> Origin {
-        let Self { builds, choices, critical_sha256 } = self;
-        Origin {
-            source_revision: builds.source_revision,
-            builder: String::new(),
-            unrecorded: String::new(),
-            source_sha256: builds.source_sha256,
-            patch_sha256: builds.patch_sha256,
-            update: builds.package.and_then(|package| package.update).unwrap_or_default(),
-            old_sha256: builds.old_sha256,
-            new_sha256: builds.new_sha256,
-            directory: builds.directory,
-            command: builds.command,
-            artifact: builds.artifact,
-            flags: builds.flags,
-            tools: builds.tools.into_iter().map(|tool| format!("{}: {}", tool.name, tool.version)).collect(),
-            closes: Vec::new(),
-            leaves_open: Vec::new(),
-            choices,
-            critical_sha256,
-            environment: builds.environment,
-        }
-    }
 }

@@ -266,6 +266,14 @@ fn text(about: &About<'_>, decision: &Decision, unknown_names: &[UnknownName], l
         }
     }
     reasons(&mut page, decision);
+    let lacking = decision.requirements.iter().filter(|own| own.state <= RequirementState::Missing);
+    let commands: std::collections::BTreeSet<_> = lacking.filter_map(Requirement::command).collect();
+    if !commands.is_empty() {
+        page.heading("Commands that give what is missing");
+        for command in commands {
+            page.line(&format!("  {command}"));
+        }
+    }
     if let Some(way_out) = about.way_out {
         page.gap();
         page.prose(0, "help:", Tone::Good, way_out);

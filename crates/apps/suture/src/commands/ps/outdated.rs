@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use serde::Serialize;
 use suture_host::Failure;
 use suture_host::engine::native::applied::PatchState;
+use suture_host::software::is_of_system;
 
 use super::Process;
 use super::cves::{Cves, Fix};
@@ -122,18 +122,6 @@ pub(super) fn mark(processes: &mut [Process], fixes: &[Fix]) -> Result<(), Failu
         process.outdated = outdated.collect();
     }
     Ok(())
-}
-
-/// Whether a process runs this system's packages. A container has its own. A chrooted daemon, such
-/// as haproxy or postfix, runs the system's.
-fn is_of_system(pid: i32) -> bool {
-    let identity = |path: &Path| fs::metadata(path).map(|file| (file.dev(), file.ino())).ok();
-    let root = PathBuf::from(format!("/proc/{pid}/root"));
-    let is_outside = |program: PathBuf| {
-        let program = on_disk(&program.to_string_lossy());
-        root.join(program.strip_prefix("/").unwrap_or(&program)).symlink_metadata().is_err()
-    };
-    identity(&root) == identity(Path::new("/")) || suture_os::process::program(pid).is_ok_and(is_outside)
 }
 
 fn on_disk(path: &str) -> PathBuf {

@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::path::Path;
 
-use suture_builder::{Order as BuildOrder, Origins, Pair, Release};
+use suture_builder::{Order as BuildOrder, Origins, Pair, Record, Release};
 use suture_bundle::BundledDelta;
 use suture_bundle::dossier::Origin;
 use suture_classes::jar::Jar;
@@ -20,7 +20,6 @@ use crate::args::{ComparisonArgs, ReproduceArgs};
 use crate::commands;
 use crate::commands::build::{Tree, staged};
 use crate::commands::comparison::{self, BuildFile, PROJECT_FILE};
-use crate::commands::dossier::Record;
 use crate::console::{Console, Progress};
 
 /// The result of one [`Order`].

@@ -18,6 +18,9 @@ use crate::package::root::Root;
 use crate::package::tool;
 use crate::tree;
 
+/// The directory of the cache with downloaded packages.
+const KEPT: &str = "packages";
+
 /// apt reads the system's settings, for its proxies. The system's hooks must not run for a root.
 const SETTINGS: &str = r#"#clear DPkg::Pre-Install-Pkgs;
 #clear DPkg::Pre-Invoke;
@@ -206,7 +209,7 @@ pub(super) fn download(
     origins: Origins<'_>,
     into: &Path,
 ) -> Result<PathBuf, BuildError> {
-    if let Some(package) = origins.directory.and_then(|directory| find_deb(directory, name, version)) {
+    if let Some(package) = at_hand(name, version, origins) {
         return Ok(package);
     }
     let wanted = version.map_or_else(|| name.to_owned(), |version| format!("{name}={version}"));
@@ -215,7 +218,48 @@ pub(super) fn download(
     let bare = name.split(':').next().unwrap_or(name);
     let file = tool::attempt(watch, &mut command)?
         .and_then(|_| find_deb(into, bare, None).ok_or_else(|| "apt fetched no such file".to_owned()));
-    Ok(file.map_err(|said| PackageError::NotInstalled { package: wanted, said })?)
+    let file = file.map_err(|said| PackageError::NotInstalled { package: wanted, said })?;
+    if let Some((kept, name)) = origins.cache.map(|cache| cache.join(KEPT)).zip(file.file_name()) {
+        let copy = |to: &mut fs::File| std::io::copy(&mut fs::File::open(&file)?, to).map(drop);
+        // Without the copy, it is downloaded again.
+        let _ = fs::create_dir_all(&kept).and_then(|()| suture_os::files::replace(&kept.join(name), copy));
+    }
+    Ok(file)
+}
+
+/// A binary package that needs no download.
+fn at_hand(name: &str, version: Option<&str>, origins: Origins<'_>) -> Option<PathBuf> {
+    let kept = || find_deb(&origins.cache?.join(KEPT), name, Some(version?));
+    origins.directory.and_then(|directory| find_deb(directory, name, version)).or_else(kept)
+}
+
+/// Installs `NAME` or `NAME=VERSION`. Other packages with such a version come in it too, since those of one source must match.
+pub(super) fn install_exactly(
+    watch: &Watch,
+    root: &Root,
+    packages: &[String],
+    origins: Origins<'_>,
+) -> Result<(), BuildError> {
+    let exact = || packages.iter().filter_map(|package| package.split_once('='));
+    let pins: Vec<_> = exact()
+        .map(|(_, version)| format!("Package: /./\nPin: version {version}\nPin-Priority: 1001\n"))
+        .collect();
+    prefer(root, &pins.join("\n"))?;
+    let is_loose = |package: &&String| !package.contains('=') && exact().all(|(name, _)| name != *package);
+    let mut wanted: Vec<PathBuf> = packages.iter().filter(is_loose).map(PathBuf::from).collect();
+    for (name, version) in exact() {
+        let copy = root.temporary().join(format!("{name}.deb"));
+        let is_copied =
+            at_hand(name, Some(version), origins).is_some_and(|file| fs::copy(file, &copy).is_ok());
+        wanted.push(if is_copied { copy } else { format!("{name}={version}").into() });
+    }
+    // The scripts of a service signal its processes, and must find none of this machine.
+    let mut apart = Command::new("unshare");
+    apart
+        .args(["--mount", "--pid", "--fork", "--kill-child"])
+        .arg(format!("--mount-proc={}", root.inside("proc").display()));
+    apart.arg("apt-get").args(command("apt-get", root).get_args());
+    install_by(watch, apart, &["install"], &wanted)
 }
 
 /// The file of a package in a directory. Archives leave the epoch out of its name, and apt doesn't.
@@ -254,7 +298,15 @@ fn prefer(root: &Root, pins: &str) -> Result<(), BuildError> {
 }
 
 fn install(watch: &Watch, root: &Root, verb: &[&str], packages: &[PathBuf]) -> Result<(), BuildError> {
-    let mut command = command("apt-get", root);
+    install_by(watch, command("apt-get", root), verb, packages)
+}
+
+fn install_by(
+    watch: &Watch,
+    mut command: Command,
+    verb: &[&str],
+    packages: &[PathBuf],
+) -> Result<(), BuildError> {
     command
         .env("DEBIAN_FRONTEND", "noninteractive")
         .env_remove("TMPDIR")

@@ -5,8 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
-use super::updates::Installed;
+use super::updates::{Installed, is_newer};
+use super::version::of_source;
 use super::{control, database};
+use crate::package::distribution::Package;
 use crate::package::tool;
 use crate::series::cves;
 
@@ -31,11 +33,32 @@ pub fn update_cves(
         Some(waiting) => downloaded(&installed.package, &waiting.version)?,
         None => read(&Path::new("/").join(DOCUMENTS).join(&installed.package))?,
     };
-    cves_since(&text, |version| {
-        let mut compare = Command::new("dpkg");
-        let output = compare.args(["--compare-versions", "--", version, "gt", &running]).output().ok()?;
-        output.status.code().filter(|code| *code < 2).map(|code| code == 0)
-    })
+    Some(since(&text, |version| is_newer(version, &running))?.cves())
+}
+
+/// The entries of a changelog that an update adds.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct News {
+    /// Each item in one line, with the urgency of its entry.
+    pub items: Vec<(String, String)>,
+}
+
+impl News {
+    /// The CVEs that they name.
+    pub fn cves(&self) -> BTreeSet<String> {
+        self.items.iter().flat_map(|(text, _)| cves(text)).collect()
+    }
+}
+
+/// Downloads the version `to` of a package, and reads what is new since `from`.
+pub fn news(package: &str, from: &str, to: &str) -> Option<News> {
+    let text = downloaded(package, to)?;
+    // The package may have other numbers than its source, which the changelog is about.
+    let version = text.split(['(', ')']).nth(1)?.to_owned();
+    let known =
+        Package { name: package.to_owned(), source: String::new(), version, binary_version: to.to_owned() };
+    let running = of_source(from, &known)?;
+    since(&text, |version| is_newer(version, &running))
 }
 
 /// Every mirror has the package, and few have its changelog alone.
@@ -70,18 +93,26 @@ fn read(documents: &Path) -> Option<String> {
     tool::query(Command::new("zcat").arg(file)).ok()
 }
 
-/// The CVEs of the entries that are newer. `None` unless there are such entries, and an older one.
-fn cves_since(changelog: &str, is_newer: impl Fn(&str) -> Option<bool>) -> Option<BTreeSet<String>> {
-    let mut found = None;
-    for line in changelog.lines() {
+/// The entries that are newer. `None` unless there are such entries, and an older one.
+fn since(changelog: &str, is_newer: impl Fn(&str) -> Option<bool>) -> Option<News> {
+    let (mut found, mut urgency) = (None::<News>, "");
+    for line in changelog.lines().filter(|line| !line.starts_with(" -- ") && !line.trim().is_empty()) {
         let title = line.split_once(" (").filter(|(source, _)| control::is_name(source));
-        if let Some((version, _)) = title.and_then(|(_, rest)| rest.split_once(") ")) {
+        if let Some((version, rest)) = title.and_then(|(_, rest)| rest.split_once(") ")) {
             if !is_newer(version)? {
                 return found;
             }
+            urgency = rest
+                .split_once("urgency=")
+                .and_then(|(_, own)| own.split([' ', ',']).next())
+                .unwrap_or_default();
             found.get_or_insert_default();
-        } else if let Some(found) = &mut found {
-            found.extend(cves(line));
+        } else if let Some(News { items }) = &mut found {
+            let begun = ["* ", "- ", "+ "].iter().find_map(|mark| line.trim().strip_prefix(mark));
+            match items.last_mut().filter(|_| begun.is_none()) {
+                Some((text, _)) => text.extend([" ", line.trim()]),
+                None => items.push((begun.unwrap_or(line).trim().to_owned(), urgency.to_owned())),
+            }
         }
     }
     None
@@ -97,7 +128,7 @@ mod tests {
                          p (2) stable; urgency=high\n\n  * CVE-2026-0002, CVE-2026-10001/CVE-2026-0003\n\n\
                          p (1) stable; urgency=low\n\n  * CVE-2020-0001\n";
         let since = |running: &str| {
-            let found = cves_since(changelog, |version| Some(version > running))?;
+            let found = super::since(changelog, |version| Some(version > running))?.cves();
             Some(Vec::from_iter(found).join(" "))
         };
         assert_eq!(since("2").as_deref(), Some("CVE-2026-0003"));

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::{CHANGELOG, upstream};
 use crate::error::BuildError;
+use crate::interrupt::Watch;
 use crate::package::distribution::Package;
 use crate::series::{Patch, Series, listed};
+use crate::{patch, tree};
 
 const PATCHES: &str = "debian/patches";
 
@@ -52,6 +54,28 @@ pub(super) fn series(
         series.patches.clear();
     }
     Ok(series)
+}
+
+/// The diff between two such trees. It has the effect of each patch, and not its file.
+pub(super) fn changes(watch: &Watch, trees: [&Path; 2]) -> Result<Vec<u8>, BuildError> {
+    let [old, new] = trees.map(|tree| {
+        tree::files(watch, tree).map(BTreeSet::from_iter).map_err(BuildError::doing("comparing the sources"))
+    });
+    let (files, mut diff) = ([old?, new?], Vec::new());
+    for file in
+        files[0].union(&files[1]).filter(|file| !file.starts_with(".pc") && !file.starts_with(PATCHES))
+    {
+        // A link on one side must not be followed.
+        let sides = [0, 1]
+            .map(|side| if files[side].contains(file) { trees[side].join(file) } else { PathBuf::new() });
+        let [before, after] = sides.each_ref().map(|path| fs::read(path).unwrap_or_default());
+        if before != after && (before.contains(&0) || after.contains(&0)) {
+            diff.extend(format!("Binary files a/{0} and b/{0} differ\n", file.display()).bytes());
+        } else if before != after {
+            diff.extend(patch::between(&file.to_string_lossy(), &sides)?);
+        }
+    }
+    Ok(diff)
 }
 
 /// The entries before the first that the old changelog has too.

@@ -1,0 +1,255 @@
+//! The agent that applies, watches and keeps the patches of `suture fix`. It has settings of its own.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use suture_agent::{BundleStatus, Probation, Wanted};
+use suture_host::{Failure, files, software};
+use suture_node::StateDirectory;
+use suture_patch::PatchState;
+use suture_proposal::bundle::{Opened, Record};
+use suture_proposal::daemons::{Daemon, rule, written};
+use suture_proposal::update::{Fate, Fates, Update};
+use toml::{Table, Value};
+
+use crate::Voice;
+use crate::machine::units::FIX;
+use crate::machine::{wait, write};
+
+const DIRECTORY: &str = "/var/lib/suture/fix";
+/// How long the agent may try a busy process.
+const PATIENCE: Duration = Duration::from_mins(1);
+
+pub(super) struct Keeper {
+    /// The oldest first.
+    patches: Vec<Kept>,
+    lock: Option<File>,
+}
+
+struct Kept {
+    file: String,
+    bundle: Vec<u8>,
+    record: Record,
+    /// Its `[[patch]]`.
+    rule: Table,
+}
+
+fn path(name: &str) -> PathBuf {
+    Path::new(DIRECTORY).join(name)
+}
+
+fn state() -> StateDirectory {
+    StateDirectory(path("state"))
+}
+
+/// Whether `suture fix` keeps a patch on this machine.
+pub(crate) fn has_patches() -> bool {
+    Keeper::read().is_ok_and(|keeper| !keeper.patches.is_empty())
+}
+
+impl Kept {
+    fn read(rule: Table) -> Result<Self, Failure> {
+        let file = rule.get("bundle").and_then(Value::as_str).unwrap_or_default().to_owned();
+        let place = path("bundles").join(&file);
+        let help =
+            format!("take its [[patch]] out of {}, and run `suture revert`", path("agent.toml").display());
+        let bundle = files::read_bundle(&place).map_err(|failure| failure.help(&help))?;
+        let opened = Opened::read(&bundle).map_err(|why| {
+            Failure::usage(format!("`{}` can't be used", place.display())).why(&why).help(help)
+        })?;
+        Ok(Self { file, record: opened.record, bundle, rule })
+    }
+
+    fn names(&self) -> Vec<String> {
+        self.rule.get("names").and_then(|names| names.clone().try_into().ok()).unwrap_or_default()
+    }
+
+    fn status(&self) -> Result<BundleStatus, String> {
+        let running = suture_node::status(&state()).map_err(|failure| failure.in_one_line())?;
+        let own =
+            running.status.bundles.into_iter().find(|own| own.file == self.file && own.wanted.is_some());
+        own.ok_or_else(|| format!("the agent has not read the patch. {}", running.problems.join("; ")))
+    }
+
+    /// Why it was taken back, or `None` once it has passed and protects each process. Until either, what it waits for.
+    fn outcome(&self) -> Result<Option<String>, String> {
+        let (status, names) = (self.status()?, self.names());
+        if status.probation == Probation::Failed {
+            return Ok(Some(format!(
+                "{}; after `suture fix --undo` it can be tried again",
+                status.why.unwrap_or_default()
+            )));
+        }
+        let own: Vec<_> =
+            status.processes.iter().filter(|process| names.contains(&software::name(process.pid))).collect();
+        if let Some(process) = own.iter().find(|process| !process.is_on() || process.why.is_some()) {
+            let why = process.why.as_deref().or(status.why.as_deref()).unwrap_or("it isn't patched yet");
+            return Err(format!("{} ({}): {why}; the agent keeps trying", process.name, process.pid));
+        }
+        match status.probation {
+            _ if own.is_empty() => Err("the agent finds no process with the build".to_owned()),
+            Probation::Before | Probation::Running => {
+                Err("the patch is on, but has not passed its checks".to_owned())
+            }
+            _ => Ok(None),
+        }
+    }
+}
+
+impl Keeper {
+    pub(super) fn read() -> Result<Self, Failure> {
+        let settings = path("agent.toml");
+        let text = if files::may_exist(&settings) {
+            files::read_text(&settings, "the settings")?
+        } else {
+            String::new()
+        };
+        let rules = text
+            .parse::<Table>()
+            .and_then(|mut own| own.remove("patch").map_or(Ok(Vec::new()), Value::try_into));
+        let rules = rules
+            .map_err(|error| Failure::usage(format!("`{}` can't be used", settings.display())).why(&error))?;
+        Ok(Self { patches: rules.into_iter().map(Kept::read).collect::<Result<_, _>>()?, lock: None })
+    }
+
+    /// The same, for a change. A second `suture fix` waits.
+    pub(super) fn locked() -> Result<Self, Failure> {
+        let lock = File::create("/run/suture-fix.lock").and_then(|file| file.lock().map(|()| file));
+        let lock = lock.map_err(|error| Failure::unexpected("no lock can be taken").why(&error))?;
+        Ok(Self { lock: Some(lock), ..Self::read()? })
+    }
+
+    fn covering(&self, update: &Update) -> Option<&Kept> {
+        let covers = |own: &Update| {
+            own.to == update.to
+                && own.builds().is_superset(&update.builds())
+                && update.holes.keys().all(|id| own.holes.contains_key(id))
+        };
+        self.patches.iter().rfind(|kept| covers(&kept.record.update))
+    }
+
+    /// The bundle of an update that has been built before.
+    pub(super) fn bundle_for(&self, update: &Update) -> Option<(Vec<u8>, Fates)> {
+        self.covering(update).map(|kept| (kept.bundle.clone(), kept.record.fates.clone()))
+    }
+
+    /// What has become of an update in these daemons, if the agent says that it is settled.
+    pub(super) fn in_force(&self, update: &Update, daemons: &[Daemon]) -> Option<Fates> {
+        let kept = self
+            .covering(update)
+            .filter(|kept| daemons.iter().all(|own| kept.names().contains(&own.name)))?;
+        Some(settled(kept.record.fates.clone(), kept.outcome().ok()?.as_deref()))
+    }
+
+    /// Gives the agent a bundle. Returns why it doesn't protect the daemons, if so.
+    pub(super) fn keep(
+        mut self,
+        name: &str,
+        bundle: &[u8],
+        daemons: &[Daemon],
+        probation: Duration,
+        voice: &dyn Voice,
+    ) -> Result<Option<String>, Failure> {
+        let earlier =
+            self.patches.iter().position(|kept| kept.bundle == bundle).map(|at| self.patches.remove(at));
+        // Of two bundles with the same fixes, the agent takes the last by name.
+        let file = earlier.as_ref().map_or_else(
+            || format!("{}-{name}.bundle", jiff::Timestamp::now().as_second()),
+            |kept| kept.file.clone(),
+        );
+        let named = earlier.iter().flat_map(Kept::names).map(|name| Daemon { name, ..Daemon::default() });
+        let mut rule = rule(&file, &named.chain(daemons.iter().cloned()).collect::<Vec<_>>());
+        rule.insert("probation".to_owned(), format!("{}ms", probation.as_millis()).into());
+        write(&path("bundles").join(file), 0o644, bundle)?;
+        self.patches.push(Kept::read(rule)?);
+        self.store(voice)?;
+        Ok(self
+            .patches
+            .last()
+            .and_then(|kept| wait(probation + PATIENCE, || kept.outcome()).unwrap_or_else(Some)))
+    }
+
+    pub(super) fn remove(
+        mut self,
+        is_meant: &dyn Fn(&Update, &[String]) -> bool,
+        is_dry: bool,
+        voice: &dyn Voice,
+    ) -> Result<Vec<String>, Failure> {
+        let is_meant = |kept: &Kept| is_meant(&kept.record.update, &kept.names());
+        let titles: Vec<_> = self
+            .patches
+            .iter()
+            .filter(|kept| is_meant(kept))
+            .map(|kept| kept.record.update.title())
+            .collect();
+        if is_dry || titles.is_empty() {
+            return Ok(titles);
+        }
+        for kept in self.patches.iter_mut().filter(|kept| is_meant(kept)) {
+            kept.rule.insert("state".to_owned(), "removed".into());
+        }
+        self.store(voice)?;
+        let gone: Vec<_> = self.patches.extract_if(.., |kept| is_meant(kept)).collect();
+        for kept in &gone {
+            let is_out = || {
+                let status = Some(kept.status()?)
+                    .filter(|own| own.wanted == Some(Wanted::Removed))
+                    .ok_or("the agent has not read its settings")?;
+                // An agent that has just started may not have seen the processes yet, so they are asked.
+                let ids: Vec<_> =
+                    Opened::read(&kept.bundle)?.facts.into_iter().map(|facts| facts.id).collect();
+                let mut all = suture_os::process::all()
+                    .unwrap_or_default()
+                    .into_iter()
+                    .flat_map(|pid| suture_host::engine::engine().examine(pid));
+                let Some(left) = all.find(|own| {
+                    own.patches.iter().any(|(id, state)| ids.contains(id) && *state != PatchState::Absent)
+                }) else {
+                    return Ok(());
+                };
+                let why = status.processes.into_iter().find_map(|own| own.why).unwrap_or_default();
+                Err(format!("process {} still has it. {why}", left.pid))
+            };
+            wait(PATIENCE, is_out).map_err(|why| {
+                Failure::by_target("the patch can't be taken back yet")
+                    .why(&why)
+                    .help("the agent keeps trying; run this again")
+            })?;
+            suture_node::retry(&state(), &kept.file)?;
+        }
+        self.store(voice)?;
+        for file in gone.iter().map(|kept| path("bundles").join(&kept.file)) {
+            fs::remove_file(&file).map_err(|error| files::unwritable(&file, &error))?;
+        }
+        if self.patches.is_empty() {
+            FIX.stop()?;
+        }
+        drop(self.lock);
+        Ok(titles)
+    }
+
+    fn store(&self, voice: &dyn Voice) -> Result<(), Failure> {
+        let rules = written("patch", &self.patches.iter().map(|kept| kept.rule.clone()).collect::<Vec<_>>());
+        let head = format!(
+            "# Written by `suture fix`.\nversion = 1\nfolder = \"{DIRECTORY}/bundles\"\nunverified = true\n"
+        );
+        write(&path("agent.toml"), 0o644, head + &rules)?;
+        if suture_node::status(&state()).is_err() {
+            FIX.start()?;
+            FIX.caveat().inspect(|caveat| voice.note(caveat));
+        }
+        Ok(())
+    }
+}
+
+/// The fates of a patch that the processes don't run, for the reason `refusal`.
+pub(super) fn settled(mut fates: Fates, refusal: Option<&str>) -> Fates {
+    if let Some(why) = refusal {
+        fates
+            .values_mut()
+            .filter(|fate| **fate == Fate::Live)
+            .for_each(|fate| *fate = Fate::Open(why.to_owned()));
+    }
+    fates
+}

@@ -1,0 +1,25 @@
+//! The short way: one command for a machine, and five for a team.
+//!
+//! ```text
+//!  fix:      processes ─► search ─► make ─► bundle ─► an agent of its own
+//!  propose:  the fleet's software ─► search ─► make ─► bundle ─► rehearse ─► sign ─► server
+//!  approve:  server ─► page ─► make again ─► sign ─► rollout
+//! ```
+//!
+//! `suture-proposal` derives the files. Builds and rehearsals are commands of the long way, which run as
+//! children: they need root and run other people's code, and the keys stay here.
+#![forbid(unsafe_code)]
+
+pub mod connection;
+pub mod fix;
+mod machine;
+pub mod patches;
+pub mod team;
+
+/// How work that takes long speaks to the user.
+pub trait Voice {
+    /// Says what is being done now.
+    fn step(&self, what: &str);
+    /// Says something that the user should know.
+    fn note(&self, text: &str);
+}

@@ -1,0 +1,33 @@
+//! From running services to a rehearsed patch.
+
+pub(crate) mod make;
+pub(crate) mod rehearse;
+pub(crate) mod search;
+
+use std::path::PathBuf;
+
+pub use search::Unchecked;
+use suture_host::Failure;
+
+/// Where updates come from, and how they are built. All paths are absolute.
+#[derive(Debug, Clone, Default)]
+pub struct Supply {
+    /// A directory with advisories in OSV.
+    pub advisories: Option<PathBuf>,
+    /// A directory with what the archives lack: packages, sources, Go programs, and rehearsal files.
+    pub sources: Option<PathBuf>,
+    /// More archives.
+    pub archives: Vec<String>,
+    /// The names in which twins may differ from the shipped programs.
+    pub accepted: Vec<String>,
+    /// Where builds are kept.
+    pub cache: PathBuf,
+    /// Whether a package is built even if its update is another upstream release.
+    pub new_releases: bool,
+}
+
+/// A failure as the reason why a hole stays open.
+pub(crate) fn reason(failure: &Failure) -> String {
+    let why = failure.why.as_ref().unwrap_or(&failure.what).split_whitespace().collect::<Vec<_>>().join(" ");
+    failure.help.iter().fold(format!("{why:.600}"), |why, help| format!("{why}; {help}"))
+}

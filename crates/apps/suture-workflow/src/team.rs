@@ -1,0 +1,13 @@
+//! The commands of a team, and the builder that proposes for it.
+
+pub mod approve;
+pub mod builder;
+pub mod init;
+pub mod join;
+mod login;
+mod member;
+pub mod people;
+pub mod propose;
+
+pub use login::Login;
+pub use member::Member;

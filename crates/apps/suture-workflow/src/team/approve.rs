@@ -1,0 +1,258 @@
+//! `suture approve`: a second person reads a proposal, builds it again, signs it and starts its rollout.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use suture_authorization::{Authorization, Patch, Use, authorize};
+use suture_fleet_api::act::{Command, Steering};
+use suture_fleet_api::proposal::{ProposalSummary, ReviewPage};
+use suture_fleet_api::software::Ecosystem;
+use suture_fleet_api::view::{FleetView, RolloutState};
+use suture_host::Failure;
+use suture_host::trust::permission;
+use suture_proposal::bundle::{Made, Opened};
+use suture_proposal::plan::Nodes;
+use suture_proposal::update::{Target, Update};
+use suture_proposal::{marks, review};
+use suture_text::page::listed;
+use suture_transport::OperatorClient;
+use suture_trust::{Kind, Role};
+
+use super::member::Member;
+use super::propose::require_stageable;
+use crate::patches::Supply;
+use crate::patches::make::Maker;
+use crate::patches::search::Search;
+
+/// A proposal in a reviewer's hands. All that they see comes from the signed bundle.
+pub struct Review<'a> {
+    /// Its name.
+    pub name: String,
+    /// What they read.
+    pub page: ReviewPage,
+    member: &'a Member<'a>,
+    fleet: FleetView,
+    opened: Opened,
+    patch: Patch,
+    statements: Vec<u8>,
+}
+
+impl Member<'_> {
+    /// The proposals that wait for somebody.
+    pub fn proposals(&self) -> Result<Vec<ProposalSummary>, Failure> {
+        Ok(self.server.ask(OperatorClient::fleet)?.proposals.into_iter().filter(|own| own.is_open).collect())
+    }
+
+    /// Fetches the proposal with this name, or the only waiting one with this subject or vulnerability.
+    pub fn review(&self, word: &str) -> Result<Review<'_>, Failure> {
+        let fleet = self.server.ask(OperatorClient::fleet)?;
+        let waiting = fleet.proposals.iter().filter(|own| own.is_open).map(|own| &own.proposal);
+        let meant = waiting.filter(|own| {
+            own.vulnerabilities.iter().chain([&own.subject]).any(|own| own.eq_ignore_ascii_case(word))
+        });
+        let name = match meant.map(|own| own.name.clone()).collect::<Vec<_>>().as_slice() {
+            [] => word.to_owned(),
+            [name] => name.clone(),
+            names => {
+                return Err(Failure::usage(format!("several proposals are for `{word}`"))
+                    .help(format!("name one of {}", listed(names, 8))));
+            }
+        };
+        let [bundle, statements] = self.server.ask(|client, login| client.proposed(login, &name))?;
+        let unusable = |why: &dyn std::fmt::Display| {
+            Failure::refused(format!("the bundle of {name} can't be used")).why(why)
+        };
+        let (opened, patch) = (
+            Opened::read(&bundle).map_err(|why| unusable(&why))?,
+            Patch::read(&bundle).map_err(|why| unusable(&why))?,
+        );
+        let page = review::page(&opened, patch.digest, &statements, &self.authority.root);
+        Ok(Review { name, page, member: self, fleet, opened, patch, statements })
+    }
+}
+
+impl Review<'_> {
+    /// Whether the reviewer must say why members with and without the patch agree. Nothing has computed that.
+    pub fn needs_reason(&self) -> Result<bool, Failure> {
+        Ok(self.judged("")?.facts.is_laxer())
+    }
+
+    /// Refuses the author before they read and build.
+    pub fn require_second_person(&self) -> Result<(), Failure> {
+        let accepted = self.judged("")?.verified.accepted;
+        if accepted
+            .iter()
+            .any(|own| own.statement.kind() == Kind::Authored && own.principal == self.member.name)
+        {
+            return Err(Failure::refused("an author may not approve their own patch")
+                .help(format!("ask a colleague to run `suture approve {}`", self.name)));
+        }
+        Ok(())
+    }
+
+    /// Signs a refusal, which no node passes over.
+    pub fn refuse(&self, reason: &str) -> Result<(), Failure> {
+        self.upload(&self.sign(Kind::Refused, json!({ "reason": reason }))?)
+    }
+
+    /// Nothing that is signed leaves this process unless the same deltas come out. Returns the rollout's state before.
+    pub fn approve(&self, reason: Option<&str>, supply: &Supply) -> Result<Option<RolloutState>, Failure> {
+        let mut statements = self.sign(Kind::Reviewed, json!({}))? + &self.sign(Kind::Approved, json!({}))?;
+        if let Some(reason) = reason.filter(|_| self.needs_reason().unwrap_or(true)) {
+            statements += &self.sign(Kind::Laxer, json!({ "reason": reason }))?;
+        }
+        let is_refused = !self.judged("")?.refusals.is_empty();
+        for delta in if is_refused { Vec::new() } else { self.build_again(supply)?.deltas } {
+            let name =
+                suture_bundle::payload_name(&delta.facts).map(|name| name.to_string()).unwrap_or_default();
+            let products = json!([{ "name": name, "digest": { "sha256": delta.facts.id } }]);
+            statements += &self.sign(
+                Kind::Reproduced,
+                json!({ "buildDefinition": delta.origin.build_definition(), "products": products }),
+            )?;
+        }
+        let judged = self.judged(&statements)?;
+        if !is_refused {
+            // Stricter rules may want a second reviewer, who finds these statements then.
+            self.upload(&statements)?;
+        }
+        if !judged.decision.allowed {
+            let help = if is_refused {
+                "`suture propose --again` makes a new proposal"
+            } else {
+                "your statements are on the server"
+            };
+            return Err(Failure::refused(format!("the policy does not let {} run", self.name))
+                .why(&permission::missing(&judged).join("\n"))
+                .help(help));
+        }
+        let (server, rollout, bundle) =
+            (&self.member.server, self.name.clone(), self.patch.digest.to_string());
+        let state = self.fleet.rollouts.iter().find(|own| own.name == rollout).map(|own| own.state);
+        if state.is_none() {
+            server.act(
+                Command::Create {
+                    rollout: rollout.clone(),
+                    bundle,
+                    plan: self.opened.plan.clone(),
+                    after: None,
+                },
+                "",
+            )?;
+        } else if server.ask(|client, login| client.rollout(login, &rollout))?.bundle != bundle {
+            return Err(Failure::by_target(format!("the rollout {rollout} has another bundle"))
+                .help("`suture propose --again` takes another name"));
+        }
+        if state.is_none_or(|state| state == RolloutState::Planned) {
+            server
+                .act(
+                    Command::Steer { rollout: rollout.clone(), request: Steering::Start },
+                    reason.unwrap_or_default(),
+                )
+                .map_err(|cause| {
+                    let why = cause.in_one_line();
+                    Failure { what: format!("{rollout} is approved, but can't start now"), ..cause }
+                        .why(&why)
+                        .help(format!("then run `suture rollout start {rollout}`"))
+                })?;
+        }
+        Ok(state.filter(|state| *state != RolloutState::Planned))
+    }
+
+    /// It takes the sources from this machine's archives, and the marks from the fleet as it is now.
+    fn build_again(&self, supply: &Supply) -> Result<Made, Failure> {
+        let (record, voice) = (&self.opened.record, self.member.voice);
+        let differs = |why: &str| {
+            Failure::refused(format!("{} can't be confirmed, and nothing was signed", self.name))
+                .with_code("not-reproduced")
+                .why(why)
+                .help(format!(
+                    "if the fault is the proposal's, run `suture approve {} --refuse REASON`",
+                    self.name
+                ))
+        };
+        let is_patched =
+            |target: &&Target| self.opened.facts.iter().any(|facts| facts.old_build_id == target.build);
+        let families: BTreeSet<_> =
+            record.update.targets.iter().filter(is_patched).map(Target::family).collect();
+        let targets = record
+            .update
+            .targets
+            .iter()
+            .filter(|target| families.contains(target.family()))
+            .cloned()
+            .collect();
+        let update = Update { targets, ..record.update.clone() };
+        let mut search = Search::default();
+        if update.steps().any(|step| step.from.ecosystem == Ecosystem::Debian) {
+            search.refresh(voice);
+        }
+        for (step, to) in
+            update.steps().filter(|step| step.is_plain()).filter_map(|step| Some((step, step.to.as_deref()?)))
+        {
+            let is_update = match suture_proposal::advisories::ecosystem(step.from.ecosystem) {
+                Some(ecosystem) => {
+                    suture_advisory::incoming::compare(ecosystem, to, &step.from.version).is_gt()
+                }
+                None if suture_builder::is_newer(to, &step.from.version) != Some(true) => false,
+                None => {
+                    let named = search.news(&step.from, to, voice).unwrap_or_default().cves();
+                    step.holes.iter().all(|id| named.contains(id) || !self.patch.vulnerabilities.contains(id))
+                }
+            };
+            if !is_update {
+                return Err(differs(&format!(
+                    "{} {to} is not found to be a later version with these fixes",
+                    step.from.name
+                )));
+            }
+        }
+        let in_group = Nodes::of(
+            &record.update,
+            &self.member.server.ask(OperatorClient::software)?,
+            &self.fleet.sources,
+        )
+        .in_group();
+        let is_local = self.opened.dossier.answers.case.consensus_class == "local";
+        if in_group && is_local {
+            return Err(differs(
+                "it is proposed as `local`, but one of its nodes is a member of a consensus group",
+            ));
+        }
+        // On a shared machine, the author's builds must not stand in for the reviewer's.
+        let supply = &Supply {
+            accepted: record.accepted.clone(),
+            cache: supply.cache.join("review"),
+            new_releases: true,
+            ..supply.clone()
+        };
+        let made =
+            Maker { supply, marks: marks::of(&record.update, !is_local), local: &[], voice }.make(&update)?;
+        require_stageable(&made)?;
+        self.opened.difference(&made).map_or(Ok(made), |why| Err(differs(&why)))
+    }
+
+    fn sign(&self, kind: Kind, fields: Value) -> Result<String, Failure> {
+        self.member.sign((&self.name, self.patch.digest), kind, Some(Role::Reviewer), fields)
+    }
+
+    fn upload(&self, statements: &str) -> Result<(), Failure> {
+        let digest = self.patch.digest.to_string();
+        self.member
+            .server
+            .ask(|client, login| client.upload_statements(login, &digest, statements.as_bytes()))
+            .map(drop)
+    }
+
+    /// What the reviewer's own rules say, with these statements more.
+    fn judged(&self, more: &str) -> Result<Authorization, Failure> {
+        let (authority, unjudged) =
+            (&self.member.authority, || Failure::refused("the policy can't judge the bundle"));
+        let lines =
+            suture_trust::read_lines_for(&[&self.statements, more.as_bytes()].concat(), &authority.root)
+                .map_err(|error| unjudged().why(&error))?;
+        authorize(authority, &self.patch, &lines, &Use::Run { dark: false }, None, Timestamp::now())
+            .map_err(|error| unjudged().why(&error))
+    }
+}

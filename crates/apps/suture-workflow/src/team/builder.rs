@@ -1,0 +1,171 @@
+//! `suture builder`: proposes each update by itself, and keeps the twins of the fleet's builds ready in between.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use suture_builder::{BuildError, System};
+use suture_fleet_api::software::{LoadedFile, Service, SoftwareView};
+use suture_host::Failure;
+use suture_host::audit::act::INTERRUPTED;
+use suture_proposal::rehearsal;
+use suture_proposal::update::is_plain;
+use suture_text::page::listed;
+use suture_transport::OperatorClient;
+
+use super::login::Login;
+use super::member::Member;
+use super::propose::{Needs, Proposed, Terms};
+use crate::Voice;
+use crate::machine::require_root;
+use crate::patches::make::package_build;
+use crate::patches::reason;
+use crate::patches::search::Search;
+
+/// How often it asks whether the fleet runs something new.
+const LOOK_EVERY: Duration = Duration::from_secs(30);
+/// A source may reach the archive after its package, and a disk may have been full.
+const RETRY_AFTER: Duration = Duration::from_hours(6);
+
+/// The builder of a fleet.
+pub struct Builder<'a> {
+    directory: &'a Path,
+    terms: &'a Terms,
+    /// Whether libraries get twins too. Those of glibc and gcc take hours.
+    all_twins: bool,
+    voice: &'a dyn Voice,
+    search: Search,
+    /// When it last tried each proposal, twin and system.
+    tried: BTreeMap<String, Instant>,
+}
+
+fn builds(software: &SoftwareView) -> BTreeSet<String> {
+    software.services.iter().flat_map(|own| &own.service.files).map(|file| file.build.clone()).collect()
+}
+
+impl<'a> Builder<'a> {
+    /// A builder with the login in `directory`.
+    pub fn new(
+        directory: &'a Path,
+        terms: &'a Terms,
+        all_twins: bool,
+        voice: &'a dyn Voice,
+    ) -> Result<Self, Failure> {
+        require_root("builder")?;
+        Login::read(directory)
+            .map_err(|failure| failure.help("`suture init` makes the builder's directory"))?;
+        Ok(Self { directory, terms, all_twins, voice, search: Search::default(), tried: BTreeMap::new() })
+    }
+
+    /// Makes a round after each `every`, and when the fleet runs a new build. Only a signal ends it.
+    pub fn run(&mut self, every: Duration) -> Failure {
+        let mut last: Option<(Instant, BTreeSet<String>)> = Some((Instant::now(), BTreeSet::new()));
+        loop {
+            let running = self
+                .member()
+                .and_then(|member| member.server.ask(OperatorClient::software))
+                .map(|own| builds(&own));
+            let done = running.and_then(|running| {
+                if last.as_ref().is_none_or(|(at, known)| at.elapsed() >= every || !running.is_subset(known))
+                {
+                    last = None;
+                    let began = Instant::now();
+                    self.round(Some(every))?;
+                    last = Some((began, running));
+                }
+                Ok(())
+            });
+            match done {
+                Err(failure) if failure.code == INTERRUPTED => return failure,
+                Err(failure) => self.voice.note(&failure.in_one_line()),
+                Ok(()) => {}
+            }
+            std::thread::sleep(LOOK_EVERY.min(every));
+        }
+    }
+
+    /// Proposes what is new, and then prepares twins. After the time `limit`, it begins no more of those.
+    pub fn round(&mut self, limit: Option<Duration>) -> Result<Needs, Failure> {
+        let member = self.member()?;
+        let mut needs = member.search(None, self.terms, &mut self.search)?;
+        let key = |own: &Proposed| format!("{} {:?}", own.proposal.name, own.proposal.builds);
+        needs.updates.retain(|own| own.is_due() && self.is_due(&key(own)));
+        member.propose(&mut needs, self.terms)?;
+        for own in &needs.updates {
+            self.tried.insert(key(own), Instant::now());
+            self.voice.step(&own.proposal.state());
+        }
+        for (why, things) in &needs.unchecked.0 {
+            if self.begins(why) {
+                self.voice.note(&format!(
+                    "not checked: {}: {why}",
+                    listed(&things.iter().cloned().collect::<Vec<_>>(), 8)
+                ));
+            }
+        }
+        let began = Instant::now();
+        for service in needs.software.services.iter().map(|own| &own.service) {
+            for file in service.files.iter().take_while(|_| limit.is_none_or(|limit| began.elapsed() < limit))
+            {
+                match self.prepare(service, file) {
+                    Err(failure) if failure.code != INTERRUPTED => self.voice.note(&format!(
+                        "{} is not ready for a fix: {}",
+                        file.path,
+                        reason(&failure)
+                    )),
+                    done => done?,
+                }
+            }
+        }
+        Ok(needs)
+    }
+
+    fn member(&self) -> Result<Member<'a>, Failure> {
+        Member::connect(Login::read(self.directory)?, self.voice)
+    }
+
+    fn is_due(&self, key: &str) -> bool {
+        self.tried.get(key).is_none_or(|at| at.elapsed() >= RETRY_AFTER)
+    }
+
+    fn begins(&mut self, key: &str) -> bool {
+        self.is_due(key).then(|| self.tried.insert(key.to_owned(), Instant::now())).is_some()
+    }
+
+    /// The twin of a file, and for a program the system in which it is rehearsed.
+    fn prepare(&mut self, service: &Service, file: &LoadedFile) -> Result<(), Failure> {
+        let is_jar = |file: &LoadedFile| Path::new(&file.path).extension().is_some_and(|own| own == "jar");
+        let Some(package) =
+            file.package().filter(|own| is_plain(&own.name) && is_plain(&own.version) && !is_jar(file))
+        else {
+            return Ok(());
+        };
+        let (supply, is_program, is_jvm) =
+            (&self.terms.supply, service.files.first() == Some(file), service.files.iter().any(is_jar));
+        if !(is_program || self.all_twins)
+            || !self.begins(&format!("{} {:?}", file.build, service.unit.as_ref().filter(|_| is_program)))
+        {
+            return Ok(());
+        }
+        if !is_jvm || self.all_twins {
+            self.voice.step(&format!("preparing the twin of {}", file.path));
+            let build = package_build(&["build", "--prepare"], supply)
+                .with("package", [format!("{}={}", package.name, package.version)]);
+            build.with("installed", [&file.path]).run(self.directory, self.voice)?;
+        }
+        let Some(packages) =
+            rehearsal::packages(service, |own| own == file && !is_jvm).filter(|_| is_program)
+        else {
+            return Ok(());
+        };
+        self.voice.step(&format!("installing {} for rehearsals", packages[0]));
+        System::with(&packages, supply.sources.as_deref(), &supply.cache).map(drop).map_err(|error| {
+            let failure = Failure::unexpected("the packages can't be installed").why(&error);
+            if matches!(error, BuildError::Interrupted { .. }) {
+                failure.with_code(INTERRUPTED)
+            } else {
+                failure
+            }
+        })
+    }
+}

@@ -1,0 +1,201 @@
+//! `suture join`: makes this machine a node, or logs a person in.
+
+use std::path::Path;
+use std::time::Duration;
+
+use serde::Serialize;
+use suture_host::{Failure, files, processes};
+use suture_node::{DEFAULT_SETTINGS, DEFAULT_STATE, StateDirectory};
+use suture_proposal::daemons::{rule, written};
+use suture_proposal::invitation::Invitation;
+use suture_transport::{Endpoint, OperatorClient};
+use suture_trust::{Digest, TrustRoot};
+use toml::{Table, Value};
+
+use super::login::{self, Login};
+use super::member::Member;
+use crate::Voice;
+use crate::machine::units::AGENT;
+use crate::machine::{daemons, require_root, wait, write};
+
+/// The agent's unit can't write to `/etc`, so the trust directory lies with its state.
+const TRUST: &str = "/var/lib/suture/trust";
+const SYSTEM_TRUST: &str = "/etc/suture/trust";
+const PACKAGED_SETTINGS: &str = include_str!("../../../../../deploy/agent.toml");
+const PATIENCE: Duration = Duration::from_secs(45);
+
+/// A node and its settings.
+#[derive(Serialize)]
+pub struct Joined {
+    /// Its name, unless it was a dry run.
+    pub node: Option<String>,
+    /// What it looks after.
+    pub daemons: Vec<Recognised>,
+    /// The text of its `agent.toml`.
+    pub settings: String,
+}
+
+/// One daemon of a node.
+#[derive(Serialize)]
+pub struct Recognised {
+    /// The name of its processes.
+    pub name: String,
+    /// The address that must take connections.
+    pub check: Option<String>,
+    /// The sources of its signals.
+    pub signals: Vec<String>,
+    /// Its consensus groups.
+    pub groups: Vec<String>,
+}
+
+/// Reads a token.
+pub fn invitation(token: &str) -> Result<Invitation, Failure> {
+    Invitation::read(token).map_err(|why| {
+        Failure::usage("the token can't be used")
+            .why(&why)
+            .help("copy the whole line that `suture init` or `suture fleet invite NAME --line` has printed")
+    })
+}
+
+/// Logs the user in with that key of theirs which the trust root has. Returns their name.
+pub fn as_person(
+    invitation: &Invitation,
+    key: Option<&Path>,
+    is_dry: bool,
+    voice: &dyn Voice,
+) -> Result<String, Failure> {
+    let root = TrustRoot::parse(&invitation.root).ok();
+    let known = login::own_keys(key)?
+        .into_iter()
+        .find_map(|own| Some((root.as_ref()?.key(&own.public.id())?.0.name.clone(), own)));
+    let (name, own) = known.ok_or_else(|| {
+        Failure::refused("none of your keys is in the trust root")
+            .help("this line is for people: run it without sudo, or name your private key with --key")
+    })?;
+    reach(invitation)?;
+    if !is_dry {
+        Member::connect(Login::write(&login::home()?, invitation, &own)?, voice)?;
+    }
+    Ok(name)
+}
+
+fn reach(invitation: &Invitation) -> Result<(), Failure> {
+    let endpoint = Endpoint { urls: vec![invitation.server.clone()], ca: invitation.ca.clone() };
+    OperatorClient::new(&endpoint).and_then(|client| client.info()).map(drop).map_err(|error| {
+        Failure::unexpected(format!("the server {} can't be reached", invitation.server))
+            .with_code(crate::connection::UNAVAILABLE)
+            .why(&error)
+            .help("nothing was changed; check that it runs, and that this machine reaches its name and port")
+    })
+}
+
+/// Writes the agent's files, starts it, and waits until the server has its report. `names` replace the daemons that are found.
+pub fn as_node(
+    invitation: &Invitation,
+    names: &[String],
+    is_dry: bool,
+    voice: &dyn Voice,
+) -> Result<Joined, Failure> {
+    require_root("join")?;
+    let (daemons, tables) = recognise(names, voice)?;
+    let body = format!(
+        "version = 1\ntrust = \"{TRUST}\"\nlist_software = true\n\n[server]\nurls = [{}]\nca = \"/etc/suture/ca.pem\"\ntoken_file = \"/etc/suture/token\"\n{tables}",
+        Value::from(invitation.server.as_str())
+    );
+    let settings = format!("{}\n{body}", heading(&body));
+    if is_dry {
+        return Ok(Joined { node: None, daemons, settings });
+    }
+    require_unedited()?;
+    for directory in [SYSTEM_TRUST, TRUST] {
+        login::require_same_trust(
+            Path::new(directory),
+            &invitation.root,
+            "to leave that fleet, move /etc/suture and /var/lib/suture away",
+        )?;
+    }
+    reach(invitation)?;
+    if crate::fix::has_patches() {
+        voice.note("the patches of `suture fix` are not reviewed, so restarted processes lose them from now on; run `suture fix --undo` when their proposals are ready");
+    }
+    login::write_trust(Path::new(TRUST), &invitation.root)?;
+    write(Path::new("/etc/suture/ca.pem"), 0o644, &invitation.ca)?;
+    write(Path::new("/etc/suture/token"), 0o600, invitation.secret.as_deref().unwrap_or_default())?;
+    if !files::may_exist(Path::new(SYSTEM_TRUST)) {
+        std::os::unix::fs::symlink(TRUST, SYSTEM_TRUST)
+            .map_err(|error| files::unwritable(Path::new(SYSTEM_TRUST), &error))?;
+    }
+    write(Path::new(DEFAULT_SETTINGS), 0o644, &settings)?;
+    AGENT.start()?;
+    AGENT.caveat().inspect(|caveat| voice.note(caveat));
+    let node = wait(PATIENCE, || {
+        let running = suture_node::status(&StateDirectory(DEFAULT_STATE.into()))
+            .map_err(|failure| failure.in_one_line())?;
+        running.fleet.filter(|link| link.connected).map(|link| link.node).ok_or(running.problems.join("; "))
+    });
+    Ok(Joined { node: node.map_err(|why| AGENT.failed(&why))?, daemons, settings })
+}
+
+/// The digest tells whether somebody has changed the rest.
+fn heading(body: &str) -> String {
+    format!(
+        "# Written by `suture join` ({:.8}). `suture help agent-settings` describes all keys.",
+        Digest::of(body.as_bytes()).to_string()
+    )
+}
+
+fn require_unedited() -> Result<(), Failure> {
+    let path = Path::new(DEFAULT_SETTINGS);
+    let is_own = |text: String| {
+        text == PACKAGED_SETTINGS || text.split_once('\n').is_some_and(|(first, body)| first == heading(body))
+    };
+    if !files::may_exist(path) || is_own(files::read_text(path, "the settings")?) {
+        return Ok(());
+    }
+    Err(Failure::usage(format!("{DEFAULT_SETTINGS} has settings of your own"))
+        .help("move it away, or take over what `suture join --dry-run` prints"))
+}
+
+fn recognise(names: &[String], voice: &dyn Voice) -> Result<(Vec<Recognised>, String), Failure> {
+    let mut found = daemons::by_name(&processes::all()?);
+    found.retain(|name, pids| if names.is_empty() { daemons::serves(pids) } else { names.contains(name) });
+    if let Some(name) = names.iter().find(|name| !found.contains_key(*name)) {
+        return Err(Failure::by_target(format!("no process is named `{name}`"))
+            .with_code("gone")
+            .help("`suture ps` lists them"));
+    }
+    if found.is_empty() {
+        return Err(Failure::by_target("no process of this machine listens on a port")
+            .with_code("gone")
+            .help("start the daemons first, or name them with --daemon"));
+    }
+    let (mut all, mut text, mut signals) = (Vec::new(), String::new(), Vec::new());
+    for (name, pids) in found {
+        let (daemon, known) = (daemons::describe(&name, &pids), signals.len());
+        signals.extend(daemons::signals(&daemon));
+        if !daemons::fit(&signals) {
+            signals.truncate(known);
+            voice.note(&format!("{name} gets no signals, because the node has as many as it may"));
+        }
+        let groups = daemons::groups(&daemon);
+        for why in groups.iter().filter_map(|group| group.problem.as_ref()) {
+            voice.note(&format!("{name} can't be asked about its group, and rollouts wait until its [[group]] in {DEFAULT_SETTINGS} is right: {why}"));
+        }
+        let groups: Vec<_> = groups.into_iter().map(|group| group.table).collect();
+        text.extend([
+            written("patch", &[rule("*", std::slice::from_ref(&daemon))]),
+            written("signal", &signals[known..]),
+            written("group", &groups),
+        ]);
+        let titles = |tables: &[Table]| {
+            tables.iter().filter_map(|own| Some(own.get("name")?.as_str()?.to_owned())).collect()
+        };
+        all.push(Recognised {
+            name,
+            check: daemon.probed(),
+            signals: titles(&signals[known..]),
+            groups: titles(&groups),
+        });
+    }
+    Ok((all, text))
+}

@@ -1,0 +1,278 @@
+//! `suture propose`: builds an update for each build of the fleet, rehearses it, signs it and uploads it.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use serde_json::json;
+use suture_fleet_api::act::Command;
+use suture_fleet_api::proposal::{Proposal, Readiness};
+use suture_fleet_api::software::{Service, SoftwareView};
+use suture_fleet_api::view::{FleetView, NodeState, RolloutState};
+use suture_host::Failure;
+use suture_host::audit::act::INTERRUPTED;
+use suture_patch::Class;
+use suture_proposal::bundle::Made;
+use suture_proposal::plan::{self, Nodes};
+use suture_proposal::update::{Fate, Fates, Update};
+use suture_proposal::{Authorship, marks};
+use suture_text::page::listed;
+use suture_transport::OperatorClient;
+use suture_trust::{Digest, Kind, Role};
+
+use super::member::Member;
+use crate::machine::long_way::Suture;
+use crate::machine::wait;
+use crate::patches::make::Maker;
+use crate::patches::search::Search;
+use crate::patches::{Supply, Unchecked, reason, rehearse};
+
+/// How long a node that has just joined may take to list its software.
+const LISTING: Duration = Duration::from_secs(15);
+/// An act must fit into one entry of the log.
+const IDS_MAX: usize = 500;
+
+/// What the author decides.
+#[derive(Debug, Clone)]
+pub struct Terms {
+    /// Where updates come from.
+    pub supply: Supply,
+    /// How long each stage of the default plan is watched.
+    pub soak: Duration,
+    /// The text of another plan.
+    pub plan: Option<String>,
+    /// What could go wrong.
+    pub risk: Option<String>,
+    /// Whether an update is proposed anew although it has a patch.
+    pub again: bool,
+}
+
+/// The updates that a fleet lacks.
+pub struct Needs {
+    /// Each with its proposal.
+    pub updates: Vec<Proposed>,
+    /// What nobody can tell about.
+    pub unchecked: Unchecked,
+    pub(super) software: SoftwareView,
+}
+
+/// One update and its proposal.
+#[derive(Serialize)]
+pub struct Proposed {
+    /// What the server is told.
+    #[serde(flatten)]
+    pub proposal: Proposal,
+    /// The state of its rollout, if it has been approved.
+    pub rollout: Option<RolloutState>,
+    /// The update.
+    pub update: Update,
+    /// What has become of its vulnerabilities, if it was built just now.
+    pub fates: Fates,
+    /// What the server has been told last.
+    #[serde(skip)]
+    told: Option<Proposal>,
+}
+
+impl Proposed {
+    /// Whether it has yet to be built.
+    pub fn is_due(&self) -> bool {
+        matches!(self.proposal.progress, Readiness::Building | Readiness::Failed(_))
+    }
+
+    /// A build that an earlier patch of the update doesn't have takes a proposal with the next name.
+    fn of(update: Update, fleet: &FleetView, again: bool) -> Self {
+        let (base, builds) = (update.name(), update.builds());
+        let rollout = |name: &str| fleet.rollouts.iter().find(|own| own.name == name).map(|own| own.state);
+        let is_own = |name: &str| {
+            name.strip_prefix(&base).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'))
+        };
+        let mut own = fleet.proposals.iter().map(|known| &known.proposal).filter(|own| is_own(&own.name));
+        let is_taken = |name: &String| {
+            rollout(name).is_some() || own.clone().any(|own| own.name == *name && own.bundle().is_some())
+        };
+        let name = [base.clone()]
+            .into_iter()
+            .chain((2..u16::MAX).map(|number| format!("{base}_{number}")))
+            .find(|name| !is_taken(name));
+        let told = own.find(|own| !again && own.builds.is_superset(&builds)).cloned();
+        let proposal = told.clone().unwrap_or_else(|| Proposal {
+            name: name.unwrap_or_default(),
+            subject: update.subject.clone(),
+            title: update.title(),
+            vulnerabilities: update.holes.keys().take(IDS_MAX).cloned().collect(),
+            builds,
+            progress: Readiness::Building,
+        });
+        Self { rollout: rollout(&proposal.name), proposal, update, fates: Fates::new(), told }
+    }
+}
+
+impl Member<'_> {
+    /// The updates for the daemon, package or vulnerability with this name, or all.
+    pub fn needs(&self, word: Option<&str>, terms: &Terms) -> Result<Needs, Failure> {
+        self.search(word, terms, &mut Search::default())
+    }
+
+    pub(super) fn search(
+        &self,
+        word: Option<&str>,
+        terms: &Terms,
+        search: &mut Search,
+    ) -> Result<Needs, Failure> {
+        search.refresh(self.voice);
+        let fleet = self.server.ask(OperatorClient::fleet)?;
+        let is_online = |name: &String| {
+            fleet.nodes.iter().any(|own| own.node.name == *name && own.state == NodeState::Online)
+        };
+        let ask = || self.server.ask(OperatorClient::software);
+        let complete = wait(LISTING, || {
+            Some(ask())
+                .filter(|own| !own.as_ref().is_ok_and(|own| own.unlisted.iter().any(is_online)))
+                .ok_or_else(String::new)
+        });
+        let software = complete.unwrap_or_else(|_| ask())?;
+        for node in &software.unlisted {
+            search.unchecked.add(node, "the node lists no software: it is silent, runs none of its daemons, or lacks `list_software = true`");
+        }
+        let all: Vec<&Service> = software.services.iter().map(|own| &own.service).collect();
+        let is_named = |own: &&Service| {
+            word.is_some_and(|word| {
+                own.name == word || own.unit.as_ref().is_some_and(|unit| unit.name == word)
+            })
+        };
+        let named: Vec<_> = all.iter().copied().filter(is_named).collect();
+        let mut updates = search.updates(&all, &terms.supply, self.voice)?;
+        updates.retain(|update| {
+            word.is_none_or(|word| update.is_called(word) || named.iter().any(|own| update.concerns(own)))
+        });
+        if let Some(word) =
+            word.filter(|word| updates.is_empty() && named.is_empty() && !all.iter().any(|own| own.has(word)))
+        {
+            let daemons = Vec::from_iter(
+                all.iter().map(|own| own.name.clone()).collect::<std::collections::BTreeSet<_>>(),
+            );
+            let help = if daemons.is_empty() {
+                "let the nodes join first".to_owned()
+            } else {
+                format!("the nodes run {}", listed(&daemons, 12))
+            };
+            return Err(Failure::usage(format!("no node runs `{word}`, and no waiting update names it"))
+                .with_code("not-found")
+                .help(help));
+        }
+        let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, terms.again)).collect();
+        Ok(Needs { updates, unchecked: std::mem::take(&mut search.unchecked), software })
+    }
+
+    /// Tells the server of all holes first, so that none looks closed during the builds.
+    pub fn propose(&self, needs: &mut Needs, terms: &Terms) -> Result<(), Failure> {
+        for own in &mut needs.updates {
+            self.tell(own)?;
+        }
+        for own in needs.updates.iter_mut().filter(|own| own.is_due()) {
+            self.open_case(&own.update);
+            own.proposal.progress = match self.prepare(own, &needs.software, terms) {
+                Err(failure) if failure.code != INTERRUPTED => Readiness::Failed(reason(&failure)),
+                progress => progress?,
+            };
+            own.proposal.vulnerabilities.retain(|id| own.fates.get(id) != Some(&Fate::NotInProgram));
+            self.tell(own)?;
+        }
+        Ok(())
+    }
+
+    fn tell(&self, own: &mut Proposed) -> Result<(), Failure> {
+        if own.told.as_ref() != Some(&own.proposal) {
+            match self.server.act(Command::Propose(Box::new(own.proposal.clone())), "") {
+                // Another author was quicker.
+                Err(failure) if failure.code == "conflict" => self.voice.note(&failure.what),
+                told => drop(told?),
+            }
+            own.told = Some(own.proposal.clone());
+        }
+        Ok(())
+    }
+
+    fn prepare(
+        &self,
+        own: &mut Proposed,
+        software: &SoftwareView,
+        terms: &Terms,
+    ) -> Result<Readiness, Failure> {
+        let (update, supply, voice) = (&own.update, &terms.supply, self.voice);
+        let in_group =
+            Nodes::of(update, software, &self.server.ask(OperatorClient::fleet)?.sources).in_group();
+        let made = Maker { supply, marks: marks::of(update, in_group), local: &[], voice }.make(update)?;
+        own.fates.clone_from(&made.fates);
+        if made.deltas.is_empty() {
+            let why = made
+                .fates
+                .into_values()
+                .find_map(|fate| if let Fate::Open(why) = fate { Some(why) } else { None });
+            return Ok(why.map_or(Readiness::NotNeeded, Readiness::Failed));
+        }
+        require_stageable(&made)?;
+        // By now, nodes that had just joined have measured their signals.
+        let (fleet, present) =
+            (self.server.ask(OperatorClient::fleet)?, self.server.ask(OperatorClient::software)?);
+        let plan = terms.plan.clone().unwrap_or_else(|| {
+            plan::of(&update.subject, terms.soak, &Nodes::of(update, &present, &fleet.sources))
+        });
+        let authorship =
+            Authorship { by: &self.name, risk: terms.risk.as_deref(), in_group, plan: Some(&plan) };
+        let bundle = made
+            .bundle(update, &supply.accepted, authorship)
+            .map_err(|why| Failure::unexpected("no bundle can be made").why(&why))?;
+        let services: Vec<_> = software.services.iter().map(|own| &own.service).collect();
+        let rehearsal = rehearse::run(&bundle, (update, &made), &services, supply, voice)?;
+        let subject = (own.proposal.name.as_str(), Digest::of(&bundle));
+        let statements = self.sign(subject, Kind::Authored, Some(Role::Author), json!({}))?
+            + &self.sign(subject, Kind::Rehearsed, None, rehearsal)?;
+        let digest = subject.1.to_string();
+        self.server.ask(|client, login| client.upload_bundle(login, &bundle))?;
+        self.server.ask(|client, login| client.upload_statements(login, &digest, statements.as_bytes()))?;
+        Ok(Readiness::Ready(digest))
+    }
+
+    fn open_case(&self, update: &Update) {
+        const CASE_IDS_MAX: usize = 64;
+        let (name, directory) = (update.name(), &self.login.directory);
+        if directory.join("cases").join(&name).exists() {
+            return;
+        }
+        let ids = update
+            .holes
+            .keys()
+            .filter(|id| id.starts_with("CVE-") || id.starts_with("GHSA-"))
+            .take(CASE_IDS_MAX);
+        let rank =
+            |severity: &str| ["low", "medium", "high", "critical"].iter().position(|own| *own == severity);
+        let worst = update.holes.values().max_by_key(|hole| rank(&hole.severity));
+        let vector =
+            |version| worst.and_then(|hole| hole.vectors.iter().find(|own| own.starts_with(version)));
+        let command = Suture::new(&["case", "new", &name, "--tlp=clear", "--trust=trust"])
+            .with("title", [update.title()])
+            .with("program", [&update.subject])
+            .with("id", ids)
+            .with("cvss-v3", vector("CVSS:3"))
+            .with("cvss-v4", vector("CVSS:4"))
+            .with("role", [format!("author={}", self.name)])
+            .with("by", [&self.name]);
+        if let Err(failure) = command.run(directory, self.voice) {
+            self.voice.note(&format!("the case {name} can't be opened: {}", failure.in_one_line()));
+        }
+    }
+}
+
+/// Refuses a change of code that is marked as deciding what a group agrees on. No assumption covers that.
+pub(super) fn require_stageable(made: &Made) -> Result<(), Failure> {
+    let mut all = made.deltas.iter().map(|delta| &delta.facts);
+    match all
+        .find(|facts| !facts.critical.is_empty() && suture_authorization::class(facts) == Class::Replicated)
+    {
+        None => Ok(()),
+        Some(facts) => {
+            Err(Failure::refused(format!("the update changes the consensus code of {}", facts.program))
+                .help("judge it yourself with `suture build --critical` and `suture case classify`"))
+        }
+    }
+}

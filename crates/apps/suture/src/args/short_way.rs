@@ -1,0 +1,287 @@
+//! `suture fix`, `init`, `join`, `propose`, `approve`, `people` and `builder`.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand, ValueHint};
+
+use super::duration;
+
+/// Close the security holes of this machine's processes, without a restart
+///
+/// It lists the vulnerabilities that waiting updates fix, and asks once. Then it builds each update,
+/// applies what can go live, and watches the processes. An agent keeps the patches over restarts.
+///
+/// The exit code is 3 if a vulnerability stays open, and else 1 if something can't be checked.
+#[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "these are options")]
+pub(crate) struct FixArgs {
+    /// A process name, a unit, a pid, a package or a CVE [default: all that is exposed]
+    #[arg(value_name = "WHAT")]
+    pub(crate) target: Option<String>,
+
+    /// Only list; build and apply nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+
+    /// Don't ask
+    #[arg(short, long)]
+    pub(crate) yes: bool,
+
+    /// Take the patches of `suture fix` back
+    #[arg(long)]
+    pub(crate) undo: bool,
+
+    /// Also patch members of consensus groups
+    ///
+    /// Nothing then keeps the group's margin, or checks that patched and unpatched members agree.
+    #[arg(long)]
+    pub(crate) members: bool,
+
+    /// How long a new patch is watched
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration::span)]
+    pub(crate) probation: Duration,
+
+    #[command(flatten)]
+    pub(crate) search: SearchArgs,
+}
+
+/// Which updates are built.
+#[derive(Debug, Args)]
+pub(crate) struct SearchArgs {
+    /// Advisories in OSV, for Go modules, crates and jars [default: /var/lib/suture/advisories]
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, hide_short_help = true)]
+    pub(crate) advisories: Option<PathBuf>,
+
+    /// Also build a package whose update is another upstream release
+    #[arg(long, hide_short_help = true)]
+    pub(crate) new_releases: bool,
+
+    /// Accept this difference between a twin and the shipped program; can be repeated
+    #[arg(long, value_name = "NAME", hide_short_help = true)]
+    pub(crate) accept: Vec<String>,
+
+    #[command(flatten)]
+    pub(crate) places: PlacesArgs,
+}
+
+/// Where builds get their ingredients.
+#[derive(Debug, Args)]
+pub(crate) struct PlacesArgs {
+    /// What the archives lack: packages, sources, Go programs, and NAME.rehearsal.toml [default:
+    /// /var/lib/suture/sources]
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, hide_short_help = true)]
+    pub(crate) sources: Option<PathBuf>,
+
+    /// One more archive with sources, such as a snapshot; can be repeated
+    #[arg(long = "archive", value_name = "'URL SUITE'", hide_short_help = true)]
+    pub(crate) archives: Vec<String>,
+
+    /// Where to keep builds, about 1 GB for each package
+    #[arg(long, value_name = "DIR", default_value = "/var/cache/suture", value_hint = ValueHint::DirPath, hide_short_help = true)]
+    pub(crate) cache: PathBuf,
+}
+
+/// Set up a fleet for a team: keys, trust root, server, builder and your login
+///
+/// Run it as yourself on the machine that is to be the server. It uses sudo to start the services,
+/// and prints one line for the nodes and one for your colleagues.
+#[derive(Debug, Args)]
+pub(crate) struct InitArgs {
+    /// A colleague's public SSH key (Ed25519); can be repeated
+    #[arg(long = "reviewer", value_name = "[NAME=]KEY.pub", required = true)]
+    pub(crate) reviewers: Vec<String>,
+
+    /// Your name [default: your user name]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) me: Option<String>,
+
+    /// Your private key [default: one of ~/.ssh or ssh-agent, or else a new one]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(crate) key: Option<PathBuf>,
+
+    /// The IP address and port of the server
+    #[arg(long, value_name = "ADDRESS", default_value = "0.0.0.0:7443")]
+    pub(crate) listen: SocketAddr,
+
+    /// The name or address at which nodes reach it [default: the host name]
+    #[arg(long = "name", value_name = "HOST")]
+    pub(crate) names: Vec<String>,
+
+    /// A label for the nodes; can be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = super::fleet::label)]
+    pub(crate) label: Vec<(String, String)>,
+
+    /// Send proposals and alarms to `slack`, `alertmanager` or a signed `webhook`; can be repeated
+    #[arg(long, value_name = "KIND=URL", value_parser = receiver)]
+    pub(crate) notify: Vec<(String, String)>,
+
+    /// Don't start the builder here
+    #[arg(long)]
+    pub(crate) no_builder: bool,
+}
+
+/// Make this machine a node of a fleet, or log in to one
+///
+/// With the line for nodes, it recognises the daemons, writes the agent's settings and starts it. Run
+/// it again after you have installed another daemon. With the line for people, it logs you in.
+#[derive(Debug, Args)]
+pub(crate) struct JoinArgs {
+    /// The token of `suture init`, or `-` for standard input
+    pub(crate) token: String,
+
+    /// Only print the settings that it would write
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+
+    /// Look after only the processes with this name; can be repeated [default: all that listen on a port]
+    #[arg(long = "daemon", value_name = "NAME")]
+    pub(crate) daemons: Vec<String>,
+
+    /// Your private key [default: one of ~/.ssh or ssh-agent]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(crate) key: Option<PathBuf>,
+}
+
+/// Build, rehearse and sign the security updates that the fleet lacks
+///
+/// Each update becomes a proposal, and nothing runs until another person approves it. Builds of
+/// packages use sudo. The exit code is 3 if a vulnerability gets no live patch.
+#[derive(Debug, Args)]
+pub(crate) struct ProposeArgs {
+    /// A daemon with its libraries, a package or a CVE [default: all]
+    #[arg(value_name = "WHAT")]
+    pub(crate) target: Option<String>,
+
+    /// What could go wrong with the update in your fleet; on a terminal, you are asked
+    #[arg(long, value_name = "TEXT", value_parser = answer)]
+    pub(crate) risk: Option<String>,
+
+    /// Only list the updates
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+
+    /// Propose an update anew that has a patch
+    #[arg(long)]
+    pub(crate) again: bool,
+
+    /// Your own plan, in place of one node, a quarter, all
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with = "soak")]
+    pub(crate) plan: Option<PathBuf>,
+
+    /// How long each stage is watched
+    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::span)]
+    pub(crate) soak: Duration,
+
+    #[command(flatten)]
+    pub(crate) search: SearchArgs,
+}
+
+/// Read a proposal, build it again, sign it and start its rollout
+///
+/// It shows the source change, what the patch touches, the rehearsal and what is assumed, and asks
+/// once. Nothing is signed unless your own build gives the same patch. Builds of packages use sudo.
+#[derive(Debug, Args)]
+pub(crate) struct ApproveArgs {
+    /// The proposal, or its package or CVE; without it, the waiting ones are listed
+    pub(crate) name: Option<String>,
+
+    /// Only show it
+    #[arg(long, conflicts_with = "refuse")]
+    pub(crate) dry_run: bool,
+
+    /// Don't ask
+    #[arg(short, long, requires = "name")]
+    pub(crate) yes: bool,
+
+    /// For a consensus group: why members with and without the patch agree
+    #[arg(long, value_name = "TEXT", value_parser = answer)]
+    pub(crate) reason: Option<String>,
+
+    /// Sign a refusal instead
+    #[arg(long, value_name = "REASON", requires = "name")]
+    pub(crate) refuse: Option<String>,
+
+    #[command(flatten)]
+    pub(crate) places: PlacesArgs,
+}
+
+/// Add, remove and list the people of a fleet
+///
+/// A change counts when two people have each run the same command. The nodes check both signatures,
+/// and take it over by themselves.
+#[derive(Debug, Args)]
+pub(crate) struct PeopleArgs {
+    #[command(subcommand)]
+    pub(crate) command: PeopleCommand,
+}
+
+/// What to do with the trust root.
+#[derive(Debug, Subcommand)]
+pub(crate) enum PeopleCommand {
+    /// Let somebody propose, approve and steer
+    Add {
+        /// Their public SSH key
+        #[arg(value_name = "[NAME=]KEY.pub")]
+        key: String,
+        /// Let them only propose
+        #[arg(long)]
+        builder: bool,
+    },
+    /// Let somebody sign no more
+    Remove {
+        /// Their name
+        name: String,
+        /// What they have signed stops counting too
+        #[arg(long)]
+        stolen: bool,
+    },
+    /// Show the people, the waiting changes, and the line that logs a person in
+    List,
+}
+
+/// Propose each new security update, and keep twins ready for the next
+///
+/// It runs until it is stopped. Its key can't approve, so nothing that it builds runs without a person.
+#[derive(Debug, Args)]
+pub(crate) struct BuilderArgs {
+    /// Its login, key and cases
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/suture-builder", value_hint = ValueHint::DirPath)]
+    pub(crate) directory: PathBuf,
+
+    /// How often it looks for updates
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration::span)]
+    pub(crate) every: Duration,
+
+    /// Look once, and end
+    #[arg(long)]
+    pub(crate) once: bool,
+
+    /// Keep twins of libraries too, and not only of programs
+    #[arg(long)]
+    pub(crate) all_twins: bool,
+
+    /// How long each stage is watched
+    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::span)]
+    pub(crate) soak: Duration,
+
+    #[command(flatten)]
+    pub(crate) search: SearchArgs,
+}
+
+pub(crate) fn answer(text: &str) -> Result<String, String> {
+    if suture_proposal::is_answer(text) {
+        Ok(text.trim().to_owned())
+    } else {
+        Err("that is no answer; write a sentence".to_owned())
+    }
+}
+
+fn receiver(text: &str) -> Result<(String, String), String> {
+    match text.split_once('=') {
+        Some(("webhook", url)) => Ok(("standard".to_owned(), url.to_owned())),
+        Some((format @ ("slack" | "alertmanager"), url)) => Ok((format.to_owned(), url.to_owned())),
+        _ => Err("write slack=URL, alertmanager=URL or webhook=URL".to_owned()),
+    }
+}

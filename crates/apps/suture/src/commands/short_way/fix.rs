@@ -1,0 +1,107 @@
+//! `suture fix`.
+
+use serde_json::json;
+use suture_host::Failure;
+use suture_proposal::update::Fate;
+use suture_text::page::{Look, Page, Tone, clean, counted, listed};
+use suture_workflow::fix::{self, Finding, Request, Survey};
+
+use crate::args::short_way::FixArgs;
+use crate::commands::connection::document;
+use crate::console::Console;
+use crate::exit::Exit;
+
+pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
+    let target = args.target.as_deref().map(str::trim);
+    if args.undo {
+        let titles = fix::undo(target, args.dry_run, console)?;
+        let verb = if args.dry_run { "would take back" } else { "took back" };
+        let text = if titles.is_empty() {
+            "`suture fix` keeps no such patch".to_owned()
+        } else {
+            format!("{verb} {}", titles.join("; "))
+        };
+        return console
+            .answer(&document(json!({ "undone": titles, "dry_run": args.dry_run })), |_| clean(&text) + "\n")
+            .map(|()| Exit::Done);
+    }
+    if !args.dry_run {
+        Request::require_ungoverned()?;
+    }
+    let request = Request {
+        target,
+        supply: &super::supply(&args.search)?,
+        probation: args.probation,
+        members: args.members,
+    };
+    let mut survey = request.survey(console)?;
+    let due = survey.updates.iter().filter(|own| own.is_due()).count();
+    if due > 0 && !args.dry_run {
+        if !console.is_json() {
+            console.print(&list(&survey, &console.look()).finish())?;
+        }
+        if !super::confirm(
+            &format!("Build {}, and apply what can go live?", counted(due, "update")),
+            args.yes,
+            console,
+        )? {
+            return Ok(Exit::NotHot);
+        }
+        request.carry_out(&mut survey, console)?;
+    }
+    console.answer(&document(&survey), |look| text(&survey, look))?;
+    Ok(if survey.updates.iter().any(Finding::is_open) {
+        Exit::NotHot
+    } else if survey.unchecked.0.is_empty() {
+        Exit::Done
+    } else {
+        Exit::Failed
+    })
+}
+
+fn list(survey: &Survey, look: &Look) -> Page {
+    let mut page = Page::new(*look);
+    for Finding { update, processes, fates, .. } in &survey.updates {
+        let places = processes.iter().map(|(name, pids)| match pids.as_slice() {
+            [pid] => format!("{name} ({pid})"),
+            _ => format!("{} of {name}", pids.len()),
+        });
+        page.heading(&clean(&format!(
+            "{} {}, for {}",
+            update.subject,
+            update.to,
+            listed(&places.collect::<Vec<_>>(), 4)
+        )));
+        super::holes(&mut page, update, fates, "patched");
+    }
+    page
+}
+
+fn text(survey: &Survey, look: &Look) -> String {
+    let mut page = list(survey, look);
+    if survey.updates.is_empty() {
+        page.line("No security update waits for what was checked.");
+    }
+    super::unchecked(&mut page, &survey.unchecked);
+    if survey.updates.iter().flat_map(|own| own.fates.values()).any(|fate| *fate == Fate::Live) {
+        page.gap();
+        page.prose(
+            0,
+            "",
+            Tone::Plain,
+            "The patches stay over restarts. `sudo suture fix --undo` takes them back.",
+        );
+    }
+    let packages: Vec<_> = survey.updates.iter().flat_map(|own| own.packages.clone()).collect();
+    if !packages.is_empty() {
+        page.gap();
+        page.prose(
+            0,
+            "",
+            Tone::Plain,
+            "An upgrade and a restart fix these packages for good. The upgrade may restart their daemons:",
+        );
+        page.line(&clean(&format!("  sudo apt-get install --only-upgrade {}", packages.join(" "))));
+    }
+    page.finish()
+}

@@ -1,0 +1,86 @@
+//! `suture propose` and `suture builder`.
+
+use serde_json::json;
+use suture_fleet_api::proposal::Readiness;
+use suture_host::Failure;
+use suture_proposal::update::Fate;
+use suture_text::page::{INDENT, Look, Page, Tone, clean};
+use suture_workflow::team::builder::Builder;
+use suture_workflow::team::propose::{Needs, Proposed, Terms};
+use suture_workflow::team::{Login, Member};
+
+use crate::args::short_way::{BuilderArgs, ProposeArgs};
+use crate::commands::connection::document;
+use crate::commands::rollout::plan;
+use crate::console::Console;
+use crate::exit::Exit;
+
+pub(crate) fn run(args: &ProposeArgs, console: &Console) -> Result<Exit, Failure> {
+    let plan = args.plan.as_deref().map(plan::read).transpose()?.map(|(text, _)| text);
+    let mut terms = Terms {
+        supply: super::supply(&args.search)?,
+        soak: args.soak,
+        plan,
+        risk: args.risk.clone(),
+        again: args.again,
+    };
+    let member = Member::connect(Login::own()?, console)?;
+    let mut needs = member.needs(args.target.as_deref().map(str::trim), &terms)?;
+    if !args.dry_run && needs.updates.iter().any(Proposed::is_due) {
+        if terms.risk.is_none() && console.may_ask() {
+            console.print(&text(&needs, &console.look()))?;
+            terms.risk = super::sentence(
+                "What could go wrong with it in your fleet? [no more than with an upgrade]",
+                console,
+            );
+        }
+        member.propose(&mut needs, &terms)?;
+    }
+    answer(&needs, console)
+}
+
+pub(crate) fn builder(args: &BuilderArgs, console: &Console) -> Result<Exit, Failure> {
+    let terms =
+        Terms { supply: super::supply(&args.search)?, soak: args.soak, plan: None, risk: None, again: false };
+    let mut builder = Builder::new(&args.directory, &terms, args.all_twins, console)?;
+    if args.once { answer(&builder.round(None)?, console) } else { Err(builder.run(args.every)) }
+}
+
+fn answer(needs: &Needs, console: &Console) -> Result<Exit, Failure> {
+    console
+        .answer(&document(json!({ "proposals": needs.updates, "unchecked": needs.unchecked })), |look| {
+            text(needs, look)
+        })?;
+    let is_open =
+        |own: &Proposed| own.is_due() || own.fates.values().any(|fate| matches!(fate, Fate::Open(_)));
+    Ok(if needs.updates.iter().any(is_open) { Exit::NotHot } else { Exit::Done })
+}
+
+fn text(needs: &Needs, look: &Look) -> String {
+    let mut page = Page::new(*look);
+    if needs.updates.is_empty() {
+        page.line("No new security update waits for what was checked.");
+    }
+    for Proposed { proposal, update, fates, rollout, .. } in &needs.updates {
+        page.heading(&clean(&proposal.title));
+        if proposal.progress == Readiness::Building || proposal.bundle().is_some() && !fates.is_empty() {
+            super::holes(&mut page, update, fates, "goes live");
+        }
+        match (rollout, &proposal.progress) {
+            (Some(state), _) => page.prose(
+                INDENT,
+                "",
+                Tone::Plain,
+                &format!("its rollout {} is {}", proposal.name, state.words()),
+            ),
+            (_, Readiness::Building) => {}
+            (_, Readiness::Failed(why)) => page.prose(INDENT, "stays open", Tone::Bad, why),
+            (_, Readiness::Ready(_)) => {
+                page.line(&clean(&format!("  A reviewer goes on with: suture approve {}", proposal.name)))
+            }
+            (_, Readiness::NotNeeded) => page.prose(INDENT, "", Tone::Plain, "it changes no code that runs"),
+        }
+    }
+    super::unchecked(&mut page, &needs.unchecked);
+    page.finish()
+}

@@ -1,0 +1,88 @@
+//! `suture init` and `suture join`.
+
+use std::io::Read as _;
+
+use serde_json::json;
+use suture_host::Failure;
+use suture_proposal::team::GIVEN_UP;
+use suture_text::page::{Column, INDENT, Page, Tone, clean, listed};
+use suture_workflow::team::init::{self, Founding};
+use suture_workflow::team::join::{self, Recognised};
+use suture_workflow::team::people::Newcomer;
+
+use crate::args::short_way::{InitArgs, JoinArgs};
+use crate::commands::connection::document;
+use crate::console::Console;
+use crate::exit::Exit;
+
+const TOKEN_BYTES_MAX: u64 = 4 << 20;
+
+pub(crate) fn init(args: &InitArgs, console: &Console) -> Result<Exit, Failure> {
+    let me = args.me.clone().or_else(|| suture_process::user_name(suture_os::process::effective_uid()));
+    let founding = Founding {
+        me: &me
+            .ok_or_else(|| Failure::usage("your user name is unknown").help("give your name with --me"))?,
+        key: args.key.as_deref(),
+        reviewers: args.reviewers.iter().map(|own| Newcomer::read(own)).collect::<Result<_, _>>()?,
+        listen: args.listen,
+        names: &args.names,
+        labels: args.label.iter().cloned().collect(),
+        notify: &args.notify,
+        starts_builder: !args.no_builder,
+    };
+    let fleet = founding.run(console)?;
+    console.answer(&document(&fleet), |look| {
+        let mut page = Page::new(*look);
+        page.heading(&format!("The fleet runs at {}, and you are logged in as {}", fleet.url, founding.me));
+        page.prose(INDENT, "", Tone::Plain, "Keep a backup of /var/lib/suture-server. `suture fleet token --role commander` logs a browser in.");
+        page.heading("Its rules work for two people, and give up this");
+        for text in GIVEN_UP {
+            page.prose(INDENT, "-", Tone::Warn, text);
+        }
+        page.heading(&format!("For {}, once", listed(&fleet.people[1..], 8)));
+        page.line(&fleet.person_line);
+        page.heading("For each node, within a week; keep it secret");
+        page.line(&fleet.node_line);
+        page.finish()
+    })?;
+    Ok(Exit::Done)
+}
+
+pub(crate) fn install(starts_builder: bool, console: &Console) -> Result<Exit, Failure> {
+    init::install(starts_builder)?;
+    console.answer(&document(json!({})), |_| String::new()).map(|()| Exit::Done)
+}
+
+pub(crate) fn join(args: &JoinArgs, console: &Console) -> Result<Exit, Failure> {
+    let mut token = args.token.clone();
+    if token == "-" {
+        let mut bytes = Vec::new();
+        std::io::stdin()
+            .take(TOKEN_BYTES_MAX)
+            .read_to_end(&mut bytes)
+            .map_err(|error| Failure::usage("no token can be read").why(&error))?;
+        token = suture_text::decoded(&bytes).unwrap_or_default();
+    }
+    let invitation = join::invitation(&token)?;
+    if invitation.secret.is_none() {
+        let name = join::as_person(&invitation, args.key.as_deref(), args.dry_run, console)?;
+        let verb = if args.dry_run { "would be" } else { "are" };
+        let text = format!("You {verb} logged in as {name}. `suture approve` lists what waits for you.\n");
+        return console
+            .answer(&document(json!({ "name": name, "server": invitation.server })), |_| text)
+            .map(|()| Exit::Done);
+    }
+    let joined = join::as_node(&invitation, &args.daemons, args.dry_run, console)?;
+    console.answer(&document(&joined), |look| {
+        let Some(node) = &joined.node else { return joined.settings.clone() };
+        let mut page = Page::new(*look);
+        page.heading(&format!("This machine has joined as {}", clean(node)));
+        let cell = |text: String| (if text.is_empty() { "-".to_owned() } else { text }, Tone::Plain);
+        let row = |own: &Recognised| [own.name.clone(), own.check.clone().unwrap_or_default(), own.signals.join(", "), own.groups.join(", ")].map(cell).to_vec();
+        let head = ["DAEMON", "CHECK", "SIGNALS", "GROUP"].map(|word| (word.to_owned(), Tone::Faint)).to_vec();
+        page.table(&[Column::Left; 4], [head].into_iter().chain(joined.daemons.iter().map(row)).collect());
+        page.prose(0, "", Tone::Plain, "You can change these in /etc/suture/agent.toml. Add a [[group]] there if a consensus group is missing.");
+        page.finish()
+    })?;
+    Ok(Exit::Done)
+}

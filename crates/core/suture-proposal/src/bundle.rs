@@ -1,0 +1,194 @@
+//! Makes the bundle of a proposal, and reads its documents again.
+
+use serde::{Deserialize, Serialize};
+use suture_bundle::dossier::{Dossier, Draft, Origin, Stated, draft, lint};
+use suture_bundle::{Bundle, Contents, DOSSIER, Facts, Member, MemberName, payload_name};
+use suture_case::names::VulnerabilityId;
+use suture_fleet_api::proposal::plain;
+
+use crate::answers::{Authorship, derive};
+use crate::update::{Fate, Fates, Update};
+
+const RECORD: &str = "documents/proposal.json";
+const PLAN: &str = "documents/plan.toml";
+const DIFF: &str = "documents/change.patch";
+const SCHEMA: u32 = 1;
+
+/// The result of the builds of an update.
+#[derive(Debug, Clone, Default)]
+pub struct Made {
+    /// One for each build that changes.
+    pub deltas: Vec<Delta>,
+    /// What becomes of each vulnerability.
+    pub fates: Fates,
+}
+
+/// One delta.
+#[derive(Debug, Clone)]
+pub struct Delta {
+    /// Its file.
+    pub bytes: Vec<u8>,
+    /// What it does.
+    pub facts: Facts,
+    /// How it was built.
+    pub origin: Origin,
+    /// The change of its source.
+    pub diff: String,
+    /// What it does about each vulnerability.
+    pub fates: Fates,
+}
+
+/// `proposal.json`: all that a reviewer needs to repeat the builds.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Record {
+    schema: u32,
+    /// What was built.
+    pub update: Update,
+    /// The names in which the twins may differ from the shipped programs.
+    pub accepted: Vec<String>,
+    /// What came of it.
+    pub fates: Fates,
+}
+
+/// The bundle of a proposal, read.
+pub struct Opened {
+    /// Its record.
+    pub record: Record,
+    /// Its dossier.
+    pub dossier: Dossier,
+    /// Its deltas.
+    pub facts: Vec<Facts>,
+    /// The text of its plan.
+    pub plan: String,
+    /// The change of the source.
+    pub diff: String,
+}
+
+impl Made {
+    /// The changes of the source, each once.
+    pub fn diff(&self) -> String {
+        let own = self
+            .deltas
+            .iter()
+            .enumerate()
+            .filter(|(at, own)| self.deltas[..*at].iter().all(|other| other.diff != own.diff));
+        own.map(|(_, delta)| delta.diff.as_str()).collect()
+    }
+
+    /// The CVE and GHSA ids that its deltas close, and those that they leave open.
+    pub fn closed_and_open(&self) -> [Vec<String>; 2] {
+        let mut fates = Fates::new();
+        self.deltas.iter().for_each(|delta| crate::update::merge(&mut fates, delta.fates.clone()));
+        fates.retain(|id, fate| *fate != Fate::NotInProgram && id.parse::<VulnerabilityId>().is_ok());
+        [true, false].map(|is_live| {
+            fates
+                .iter()
+                .filter(|(_, fate)| (**fate == Fate::Live) == is_live)
+                .map(|(id, _)| id.clone())
+                .collect()
+        })
+    }
+
+    /// The file of the bundle.
+    pub fn bundle(
+        &self,
+        update: &Update,
+        accepted: &[String],
+        authorship: Authorship<'_>,
+    ) -> Result<Vec<u8>, String> {
+        let ([closes, leaves_open], mut answers) = (self.closed_and_open(), derive(update, authorship));
+        let stated = |Delta { facts, origin, .. }: &Delta| {
+            let platform = if origin.source_revision.is_empty() {
+                format!("{} as published", facts.program)
+            } else {
+                origin.source_revision.clone()
+            };
+            let builder = format!("urn:suture:principal:{}", plain(authorship.by));
+            let (closes, leaves_open, source_revision) =
+                (closes.clone(), leaves_open.clone(), platform.clone());
+            Stated {
+                platform,
+                origin: Origin { source_revision, builder, closes, leaves_open, ..origin.clone() },
+                ..Stated::of(facts)
+            }
+        };
+        answers.delta = self.deltas.iter().map(stated).collect();
+        let deltas = self.deltas.iter().map(|delta| (&delta.facts, None)).collect();
+        let dossier = draft(&Draft { deltas, case: None, earlier: Some(&answers) });
+        let record = Record {
+            schema: SCHEMA,
+            update: update.clone(),
+            accepted: accepted.to_vec(),
+            fates: self.fates.clone(),
+        };
+        let (record, diff) = (serde_json::to_string_pretty(&record).map_err(words)?, self.diff());
+        let texts = [
+            (DOSSIER, dossier.as_str()),
+            (RECORD, &record),
+            (DIFF, &diff),
+            (PLAN, authorship.plan.unwrap_or_default()),
+        ];
+        let texts = texts
+            .into_iter()
+            .filter(|(_, text)| !text.is_empty())
+            .map(|(name, text)| (MemberName::new(name), text.as_bytes()));
+        let files =
+            texts.chain(self.deltas.iter().map(|delta| (payload_name(&delta.facts), delta.bytes.as_slice())));
+        let members = files.map(|(name, content)| Ok(Member { name: name.map_err(words)?, content }));
+        let bytes = Bundle::new(members.collect::<Result<_, String>>()?)
+            .and_then(|bundle| bundle.write())
+            .map_err(words)?;
+        Opened::read(&bytes).map(|_| bytes)
+    }
+}
+
+impl Opened {
+    /// Reads the file of a bundle, and holds its dossier against its deltas.
+    pub fn read(bytes: &[u8]) -> Result<Self, String> {
+        let bundle = Bundle::read(bytes).map_err(words)?;
+        let contents = Contents::read(&bundle).map_err(words)?;
+        let (dossier, facts) = (Dossier::parse(contents.dossier).map_err(words)?, contents.facts());
+        if let Some(gap) = lint(&dossier, Some(&facts)).first() {
+            return Err(format!("its dossier has a gap at {}: {}", gap.id, gap.asks));
+        }
+        let record = bundle.content(RECORD).ok_or("it was not made by `suture propose`")?;
+        let record: Record = serde_json::from_slice(record).map_err(|error| format!("{RECORD}: {error}"))?;
+        if record.schema != SCHEMA {
+            return Err(format!(
+                "{RECORD} has the schema {}; use the author's version of suture",
+                record.schema
+            ));
+        }
+        let [plan, diff] = [PLAN, DIFF]
+            .map(|name| String::from_utf8_lossy(bundle.content(name).unwrap_or_default()).into_owned());
+        Ok(Self { record, dossier, facts, plan, diff })
+    }
+
+    /// How it differs from what a second build has made.
+    pub fn difference(&self, made: &Made) -> Option<String> {
+        let is_made = |facts: &&Facts| made.deltas.iter().any(|own| own.facts.id == facts.id);
+        let ([closed, _], claimed) = (made.closed_and_open(), &self.dossier.answers.case.vulnerabilities);
+        let is_hidden = |(id, fate): &(&String, &Fate)| {
+            matches!(fate, Fate::Open(_)) && !matches!(self.record.fates.get(*id), Some(Fate::Open(_)))
+        };
+        if let Some((id, Fate::Open(why))) = made.fates.iter().find(is_hidden) {
+            Some(format!("{id} stays open here: {why}"))
+        } else if let Some(facts) = self.facts.iter().find(|facts| !is_made(facts)) {
+            Some(format!("the delta for {} is not what the published update gives", facts.program))
+        } else if made.deltas.len() != self.facts.len() {
+            Some("the update changes a file for which the bundle has no delta".to_owned())
+        } else if made.diff() != self.diff {
+            Some("the source change that it shows is not the one that was built".to_owned())
+        } else {
+            claimed
+                .iter()
+                .find(|id| !closed.contains(id))
+                .map(|id| format!("it doesn't close {id}, as it claims"))
+        }
+    }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is the argument of `map_err`")]
+fn words(error: impl ToString) -> String {
+    error.to_string()
+}

@@ -1,0 +1,50 @@
+//! The token of `suture join`. It has the trust root, so a machine takes nothing on the server's word.
+
+use std::io::Read as _;
+
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
+use flate2::Compression;
+use flate2::read::{ZlibDecoder, ZlibEncoder};
+use serde::{Deserialize, Serialize};
+use suture_trust::TrustRoot;
+
+const PREFIX: &str = "suture1.";
+
+/// All that a node or a person needs to reach a fleet.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Invitation {
+    /// The URL of the server.
+    pub server: String,
+    /// Its `ca.pem`.
+    pub ca: String,
+    /// The text of `root.toml`.
+    pub root: String,
+    /// For a node, the secret with which it joins. The server knows its labels by it. People have their keys.
+    pub secret: Option<String>,
+}
+
+impl Invitation {
+    /// One word, which a shell takes as it is.
+    pub fn token(&self) -> String {
+        let (json, mut packed) = (serde_json::to_vec(self).unwrap_or_default(), Vec::new());
+        // Memory is read, and memory is written.
+        let _ = ZlibEncoder::new(json.as_slice(), Compression::best()).read_to_end(&mut packed);
+        format!("{PREFIX}{}", BASE64_URL_SAFE_NO_PAD.encode(packed))
+    }
+
+    /// Reads a token, also one that a mail has broken into lines.
+    pub fn read(token: &str) -> Result<Self, String> {
+        const DAMAGED: &str = "it is cut short or changed";
+        let token: String = token.split_whitespace().collect();
+        let text = token.strip_prefix(PREFIX).ok_or(format!("it doesn't begin with `{PREFIX}`"))?;
+        let (packed, mut json) = (BASE64_URL_SAFE_NO_PAD.decode(text).map_err(|_| DAMAGED)?, Vec::new());
+        ZlibDecoder::new(packed.as_slice())
+            .take(TrustRoot::TEXT_LEN_MAX as u64)
+            .read_to_end(&mut json)
+            .map_err(|_| DAMAGED)?;
+        let invitation: Self = serde_json::from_slice(&json).map_err(|_| DAMAGED)?;
+        TrustRoot::parse(&invitation.root)
+            .map_err(|error| format!("its trust root can't be used: {error}"))?;
+        Ok(invitation)
+    }
+}

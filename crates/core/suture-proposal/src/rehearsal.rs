@@ -1,0 +1,54 @@
+//! The rehearsal file for a service of the distribution: its packages, started as they are installed.
+
+use std::collections::BTreeSet;
+
+use suture_fleet_api::software::{LoadedFile, Service};
+use toml::{Table, Value};
+
+use crate::update::Update;
+
+/// Units that start no service with the settings of their package, and a command that does.
+const STARTS: [(&str, &str); 2] = [
+    ("zookeeper", "/usr/share/zookeeper/bin/zkServer.sh start-foreground"),
+    (
+        "haproxy",
+        r"printf 'listen a\nmode http\nbind :8080\nhttp-request return status 200\n' > a.cfg; haproxy -db -f a.cfg",
+    ),
+];
+
+/// The packages of a service: that of its unit first, and those of the `exact` files in their versions.
+pub fn packages(service: &Service, exact: impl Fn(&LoadedFile) -> bool) -> Option<Vec<String>> {
+    let versions = service
+        .files
+        .iter()
+        .filter(|file| exact(file))
+        .map(|file| file.package().map(|own| format!("{}={}", own.name, own.version)));
+    Some(
+        [service.unit.as_ref()?.package.clone()]
+            .into_iter()
+            .chain(versions.collect::<Option<BTreeSet<_>>>()?)
+            .collect(),
+    )
+}
+
+/// `None` if no package says how the service is started.
+pub fn of_package(update: &Update, service: &Service) -> Option<String> {
+    let (unit, builds) = (service.unit.as_ref()?, update.builds());
+    let packages = packages(service, |file| builds.contains(&file.build))?;
+    let start =
+        STARTS.iter().find(|(name, _)| *name == unit.name).map(|(_, start)| ("start", Value::from(*start)));
+    Some(file([("packages", packages.into()), start.unwrap_or(("unit", unit.name.as_str().into()))]))
+}
+
+/// For a program that serves without any argument. It lies beside the file, as `program`.
+pub fn of_program() -> String {
+    file([("copy", vec!["program"].into()), ("start", "./program".into())])
+}
+
+/// Connections alone take too little time to compare it closely.
+fn file(keys: [(&str, Value); 2]) -> String {
+    let keys: Table = keys.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
+    format!(
+        "version = 1\n{keys}short_lived_workers = true\ncompare = {{ time_ratio = 5.0, memory_ratio = 2.0 }}\nlimits = {{ timeout = \"2m\" }}\n"
+    )
+}

@@ -1,0 +1,143 @@
+//! The page that a reviewer reads, on a terminal or on the dashboard.
+
+use suture_bundle::dossier::{Answers, Stated};
+use suture_fleet_api::proposal::Basis::{self, Assumed, Derived};
+use suture_fleet_api::proposal::{ReviewPage, ReviewRow, ReviewSection};
+use suture_trust::{Digest, Predicate, Statement, TrustRoot};
+
+use crate::answers::basis;
+use crate::bundle::{Opened, Record};
+use crate::plan;
+use crate::update::Fate;
+
+type Rows = Vec<(Basis, String)>;
+
+/// The page for the bundle with this digest. Only statements of people in `root` are shown.
+pub fn page(opened: &Opened, digest: Digest, statements: &[u8], root: &TrustRoot) -> ReviewPage {
+    let answers = &opened.dossier.answers;
+    let derived = |lines: Vec<String>| lines.into_iter().map(|line| (Derived, line)).collect();
+    let sections: [(&str, Rows); 6] = [
+        ("Vulnerabilities", derived(holes(&opened.record))),
+        ("Built from", builds(&opened.record)),
+        ("What it touches", derived(answers.delta.iter().flat_map(touched).collect())),
+        ("Rehearsal and signatures", signed(digest, statements, root)),
+        ("Rollout", derived(plan::lines(&opened.plan))),
+        ("What you confirm", confirmed(answers)),
+    ];
+    let section = |(title, rows): (&str, Rows)| ReviewSection {
+        title: title.to_owned(),
+        rows: rows.into_iter().map(|(basis, text)| ReviewRow { basis, text }).collect(),
+    };
+    ReviewPage {
+        title: answers.title.clone(),
+        sections: sections.map(section).into(),
+        diff: opened.diff.clone(),
+    }
+}
+
+fn holes(Record { update, fates, .. }: &Record) -> Vec<String> {
+    let line = |(id, fate): (&String, &Fate)| {
+        let hole = update.holes.get(id).cloned().unwrap_or_default();
+        let severity = if hole.severity.is_empty() { String::new() } else { format!(" ({})", hole.severity) };
+        match fate {
+            Fate::Live => format!("{id} goes live{severity}: {}", hole.title),
+            Fate::Open(why) => format!("{id} STAYS OPEN{severity}: {why}"),
+            Fate::NotInProgram => format!("{id} is not in the code that runs"),
+        }
+    };
+    fates.iter().map(line).collect()
+}
+
+fn builds(Record { update, accepted, .. }: &Record) -> Rows {
+    let steps = update.targets.iter().flat_map(|target| target.steps.iter().map(move |step| (target, step)));
+    let steps = steps.filter_map(|(target, step)| {
+        Some((
+            Derived,
+            format!("{} {} to {}, for {}", step.from.name, step.from.version, step.to.as_ref()?, target.path),
+        ))
+    });
+    steps
+        .chain(accepted.iter().map(|name| {
+            (Basis::Answered, format!("the twin may differ from the shipped program in `{name}`"))
+        }))
+        .collect()
+}
+
+fn touched(delta: &Stated) -> Vec<String> {
+    let kinds = [
+        ("replaces", &delta.functions),
+        ("overwrites", &delta.overwrites),
+        ("has the changed type", &delta.types),
+        ("runs the hook", &delta.hooks),
+        ("reaches consensus code by", &delta.critical),
+    ];
+    kinds
+        .into_iter()
+        .flat_map(|(verb, items)| items.iter().map(move |item| format!("{} {verb} {item}", delta.program)))
+        .collect()
+}
+
+fn signed(digest: Digest, statements: &[u8], root: &TrustRoot) -> Rows {
+    let mut rows = Rows::new();
+    for envelope in suture_trust::lines(statements).flat_map(|(_, line)| line) {
+        let owner = envelope.signatures.iter().find_map(|own| root.key(&own.key)).map(|(owner, _)| owner);
+        let statement = Statement::parse(&envelope.payload).ok().filter(|own| own.is_about(digest));
+        let Some((by, statement)) = owner.filter(|own| own.statement_in(&envelope).is_some()).zip(statement)
+        else {
+            continue;
+        };
+        let by = &by.name;
+        match &statement.predicate {
+            Predicate::Rehearsed(result) if result.failed.is_empty() => {
+                let pause = result
+                    .pause()
+                    .map(|pause| format!("; the longest pause was {pause:.2?}"))
+                    .unwrap_or_default();
+                rows.push((
+                    Derived,
+                    format!("rehearsed by {by}, and passed: {}{pause}", result.passed.join(", ")),
+                ));
+                rows.extend(result.warned.iter().map(|warning| (Derived, warning.clone())));
+                if !result.passed.iter().any(|check| check == "hole-closed") {
+                    rows.push((
+                        Assumed,
+                        "the fix closes the hole; the rehearsal had no probe that shows it".to_owned(),
+                    ));
+                }
+            }
+            Predicate::Rehearsed(result) => {
+                rows.push((Derived, format!("rehearsed by {by}, and FAILED: {}", result.failed.join(", "))))
+            }
+            Predicate::Refused(refusal) => {
+                rows.push((Basis::Answered, format!("REFUSED by {by}: {}", refusal.reason)))
+            }
+            _ => rows.push((Derived, format!("{} by {by}", statement.kind()))),
+        }
+    }
+    rows
+}
+
+fn confirmed(answers: &Answers) -> Rows {
+    let class = match answers.case.consensus_class.as_str() {
+        "local" => "local: no other node depends on this program's results",
+        "wire" => "wire: members with and without the patch accept and store the same",
+        other => other,
+    };
+    let marked = |subject: &str, answer: &str| {
+        let (basis, text) = basis(answer);
+        (basis, format!("{subject}: {text}"))
+    };
+    vec![
+        (Assumed, format!("the consensus class is {class}")),
+        (
+            Assumed,
+            format!(
+                "nodes with and without the patch may run together: {}",
+                answers.compatibility.mixed_versions
+            ),
+        ),
+        (Assumed, format!("data that the new code writes differently: {}", answers.data.modified.join(", "))),
+        marked("the protocol", &answers.compatibility.protocol_after),
+        marked("what could go wrong", &answers.risk.assessment),
+    ]
+}

@@ -1,0 +1,62 @@
+//! The trust root and the rules of a small team.
+
+use std::fmt::Write as _;
+
+use jiff::{SignedDuration, Timestamp};
+use suture_policy::DEFAULT_PACK;
+use suture_trust::{Digest, PublicKey};
+use toml::Value;
+
+/// Each person may write, review and steer. The rules keep them from reviewing their own work.
+pub const PERSON: &[&str] = &["author", "reviewer", "commander"];
+/// The builder may write and rehearse, and nothing else.
+pub const BUILDER: &[&str] = &["author", "rehearser"];
+
+const KEY_LIFE: SignedDuration = SignedDuration::from_hours(5 * 365 * 24);
+/// For machines whose clocks are behind.
+const SKEW: SignedDuration = SignedDuration::from_hours(2);
+/// The default rules that two people of one team can't meet.
+const DROPPED: [&str; 2] = ["reviewer-of-another-team", "consensus-by-two-teams"];
+
+/// What these rules give up, in the words that their first file and `suture init` use.
+pub const GIVEN_UP: [&str; 3] = [
+    "A reviewer may be of the author's team, so two colleagues can run any code on all nodes.",
+    "One approval is enough for a patch that touches consensus. The default rules ask for two teams.",
+    "The builder is an author. A reviewer who can read its key needs no second person.",
+];
+
+/// The name and the text of each file of `policy/`.
+pub fn rules() -> Vec<(&'static str, String)> {
+    let is_kept = |rule: &&str| !DROPPED.iter().any(|id| rule.contains(&format!("@id(\"{id}\")")));
+    let mut files = DEFAULT_PACK.map(|file| {
+        let text = file.text.trim_end().split("\n\n").filter(is_kept).collect::<Vec<_>>().join("\n\n");
+        let text = text
+            .replace(" of another team", " other than the author")
+            .replace("approved by two teams", "approved");
+        (file.name, text + "\n")
+    });
+    let given_up = GIVEN_UP.join("\n// - ");
+    files[0].1.insert_str(0, &format!("// The default rules, made to work for two people of one team. They give up this:\n// - {given_up}\n\n"));
+    files.into()
+}
+
+/// The tables of `root.toml` for somebody who comes.
+pub fn arrival(name: &str, roles: &[&str], key: &PublicKey, at: Timestamp) -> String {
+    let bare = key.to_string().split(' ').take(2).collect::<Vec<_>>().join(" ");
+    let (from, until) = (at.checked_sub(SKEW).unwrap_or(at), at.checked_add(KEY_LIFE).unwrap_or(at));
+    format!(
+        "\n[[principal]]\nname = {}\nteam = \"team\"\nroles = {}\n\n[[principal.key]]\npublic = \"{bare}\"\nvalid_from = {from:.0}\nvalid_until = {until:.0}\n",
+        Value::from(name),
+        Value::from(roles.to_vec())
+    )
+}
+
+/// The table for somebody who leaves. The statements with these digests keep counting.
+pub fn departure(name: &str, statements: &[Digest], at: Timestamp) -> String {
+    let head = format!("\n[[left]]\nname = {}\nat = {at:.0}\nstatements = [\n", Value::from(name));
+    let text = statements.iter().fold(head, |mut text, digest| {
+        let _ = writeln!(text, "\"{digest}\",");
+        text
+    });
+    text + "]\n"
+}

@@ -1,0 +1,167 @@
+//! An update that running files lack, and what becomes of each of its vulnerabilities.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use suture_bundle::Digest;
+use suture_fleet_api::proposal::plain;
+use suture_fleet_api::software::{Component, Ecosystem, Service};
+use suture_text::page::listed;
+
+/// The newest version of one source package, jar or program.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Update {
+    /// What is updated, as a plain name.
+    pub subject: String,
+    /// The version or versions with the fixes.
+    pub to: String,
+    /// The vulnerabilities, by id.
+    pub holes: BTreeMap<String, Hole>,
+    /// The items of its changelog.
+    pub log: Vec<String>,
+    /// The builds that lack it.
+    pub targets: Vec<Target>,
+}
+
+/// One vulnerability.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hole {
+    /// What its advisory or the changelog says.
+    pub title: String,
+    /// Its rating, or else the urgency of the changelog.
+    pub severity: String,
+    /// Its vectors of CVSS.
+    pub vectors: Vec<String>,
+}
+
+/// One build that lacks an update.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Target {
+    /// Its path.
+    pub path: String,
+    /// Its build-id.
+    pub build: String,
+    /// Its outdated components. Only a program outside the distribution has several.
+    pub steps: Vec<Step>,
+}
+
+/// One component, from the version that runs to the one with the fixes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Step {
+    /// What runs.
+    pub from: Component,
+    /// The version with the fixes, if there is one.
+    pub to: Option<String>,
+    /// The ids of the vulnerabilities.
+    pub holes: BTreeSet<String>,
+}
+
+/// What becomes of a vulnerability, from the best to the worst.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", tag = "state", content = "why")]
+pub enum Fate {
+    /// Its fix changes no code that runs.
+    NotInProgram,
+    /// The patch closes it.
+    Live,
+    /// It stays open, for this reason.
+    Open(String),
+}
+
+/// The fates by the ids of vulnerabilities.
+pub type Fates = BTreeMap<String, Fate>;
+
+/// Keeps the worse fate of each vulnerability.
+pub fn merge(all: &mut Fates, more: Fates) {
+    for (id, fate) in more {
+        let known = all.entry(id).or_insert(Fate::NotInProgram);
+        *known = fate.max(known.clone());
+    }
+}
+
+/// A vulnerability that goes live in one of these files and not in another. Half of a fix may do harm.
+pub fn halved<'a>(files: &[&'a Fates]) -> Option<(&'a String, &'a String)> {
+    files.iter().copied().flatten().find_map(|(id, fate)| match fate {
+        Fate::Open(why) if files.iter().any(|other| other.get(id) == Some(&Fate::Live)) => Some((id, why)),
+        _ => None,
+    })
+}
+
+impl Update {
+    /// Such as `pgbouncer-1.18.0-1-deb12u2`.
+    pub fn name(&self) -> String {
+        const VERSION_BYTES_MAX: usize = 28;
+        let version = plain(self.to.split_once(':').map_or(&self.to, |(_, version)| version));
+        if version.len() > VERSION_BYTES_MAX || version.is_empty() {
+            return plain(&format!("{:.30}-{:.8}", self.subject, Digest::of(self.to.as_bytes()).to_string()));
+        }
+        plain(&format!("{:.30}-{version}", self.subject))
+    }
+
+    /// The update in one line.
+    pub fn title(&self) -> String {
+        format!(
+            "{} {:.100} for {}",
+            self.subject,
+            self.to,
+            listed(&self.holes.keys().cloned().collect::<Vec<_>>(), 2)
+        )
+    }
+
+    /// The build-ids that lack it.
+    pub fn builds(&self) -> BTreeSet<String> {
+        self.targets.iter().map(|target| target.build.clone()).collect()
+    }
+
+    /// Whether a service runs one of them.
+    pub fn concerns(&self, service: &Service) -> bool {
+        self.targets.iter().any(|target| target.is_in(service))
+    }
+
+    /// Whether a word is its subject, one of its components, or one of its vulnerabilities.
+    pub fn is_called(&self, word: &str) -> bool {
+        let components = self.steps().map(|step| &step.from.name);
+        components
+            .chain(self.holes.keys())
+            .chain([&self.subject, &self.name()])
+            .any(|own| own.eq_ignore_ascii_case(word))
+    }
+
+    /// The steps of all targets.
+    pub fn steps(&self) -> impl Iterator<Item = &Step> {
+        self.targets.iter().flat_map(|target| &target.steps)
+    }
+}
+
+impl Target {
+    /// What the targets share that may run in one process: the files of one version of a source package.
+    pub fn family(&self) -> &str {
+        let package =
+            self.steps.first().map(|step| &step.from).filter(|own| own.ecosystem == Ecosystem::Debian);
+        package.map_or(&self.build, |own| &own.version)
+    }
+
+    /// Whether a service runs it.
+    pub fn is_in(&self, service: &Service) -> bool {
+        service.files.iter().any(|file| file.build == self.build)
+    }
+}
+
+impl Step {
+    /// The same fate for all of its vulnerabilities.
+    pub fn all(&self, fate: &Fate) -> Fates {
+        self.holes.iter().map(|id| (id.clone(), fate.clone())).collect()
+    }
+
+    /// Whether its words can be arguments of a package manager. They come from nodes and advisories.
+    pub fn is_plain(&self) -> bool {
+        self.to.iter().chain([&self.from.name, &self.from.version]).all(|word| is_plain(word))
+    }
+}
+
+/// Whether a word can be the name or the version of a component.
+pub fn is_plain(word: &str) -> bool {
+    word.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && !word.contains("..")
+        && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-+~:/".contains(&byte))
+}

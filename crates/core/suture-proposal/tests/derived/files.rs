@@ -1,0 +1,115 @@
+//! Plans, settings, rules and answers.
+
+use std::time::Duration;
+
+use suture_fleet::gates::PlanFile;
+use suture_fleet_api::software::{LoadedFile, Service, ServiceView, SoftwareView};
+use suture_fleet_api::view::{SignalKind, Sources};
+use suture_policy::{Pack, Source};
+use suture_proposal::daemons::{Daemon, rule, written};
+use suture_proposal::plan::{self, Nodes};
+use suture_proposal::update::{Fate, Fates, Target, Update, halved};
+use suture_proposal::{is_answer, team};
+
+#[test]
+fn the_plan_gates_each_signal_or_says_why_not() {
+    let (nodes, file) = (vec!["a".to_owned()], LoadedFile { build: "old".into(), ..LoadedFile::default() });
+    let service = Service { files: vec![file], usage: [("memory".into(), 64)].into(), ..Service::default() };
+    let idle = [("rejections".into(), nodes.clone())].into();
+    let software = SoftwareView {
+        services: vec![ServiceView { service, nodes: nodes.clone() }],
+        idle,
+        unlisted: Vec::new(),
+    };
+    let kinds = [
+        ("errors", SignalKind::Counts),
+        ("rejections", SignalKind::Counts),
+        ("memory", SignalKind::Gauge),
+        ("a\n[[stage]]", SignalKind::Gauge),
+    ];
+    let own = Sources {
+        nodes,
+        signals: kinds.map(|(name, kind)| (name.to_owned(), kind)).into(),
+        groups: [].into(),
+        is_complete: true,
+    };
+    let sources = [Sources { nodes: vec!["b".into()], groups: ["ring".into()].into(), ..own.clone() }, own];
+    let update = Update {
+        targets: vec![Target { path: "/web".into(), build: "old".into(), steps: Vec::new() }],
+        ..Update::default()
+    };
+    let nodes = Nodes::of(&update, &software, &sources);
+    assert!(!nodes.in_group());
+    let text = plan::of("web", Duration::from_mins(2), &nodes);
+    PlanFile::parse(&text).unwrap();
+    let lines = plan::lines(&text);
+    let has = |words: &[&str]| lines.iter().any(|line| words.iter().all(|word| line.contains(word)));
+    assert_eq!(lines.iter().filter(|line| line.starts_with("stage")).count(), 3);
+    assert!(
+        has(&["gate errors", "roll-back"])
+            && has(&["gate rejections", "tell"])
+            && has(&["gate memory", "512"]),
+        "{lines:?}"
+    );
+    assert!(has(&["has no gate"]) && has(&["runs-web"]));
+}
+
+#[test]
+fn the_agent_reads_each_guess() {
+    let arguments = ["redis *:1 [cluster]", "QuorumPeerMain", "/zoo.cfg", "kafka.Kafka", "/a.properties"]
+        .map(String::from)
+        .to_vec();
+    let addresses = ["127.0.0.1:1", "[::1]:2"].map(|own| own.parse().unwrap()).to_vec();
+    for (name, groups) in [
+        ("etcd", 1),
+        ("cometbft", 1),
+        ("nats-server", 1),
+        ("corosync", 1),
+        ("redis-server", 1),
+        ("java", 2),
+        ("nginx", 0),
+        ("a\"\n]", 0),
+    ] {
+        let daemon = Daemon { name: name.into(), arguments: arguments.clone(), addresses: addresses.clone() };
+        let last = |lists: Vec<Vec<toml::Table>>| {
+            lists.into_iter().filter_map(|mut own| own.pop()).collect::<Vec<_>>()
+        };
+        let tables = written("signal", &last(daemon.signals()))
+            + &written("group", &last(daemon.groups()))
+            + &written("patch", &[rule("*", &[daemon])]);
+        let read = suture_agent::Settings::parse(&format!(
+            "version = 1\n[server]\nurls = ['https://a']\nca = '/'\n{tables}"
+        ))
+        .unwrap();
+        assert_eq!((read.groups.len(), read.patches[0].checks.len()), (groups, 1), "{name}");
+    }
+}
+
+#[test]
+fn the_rules_of_a_team_lack_two_of_the_default_ones() {
+    let files = team::rules();
+    Pack::load(&files.iter().map(|(name, text)| Source { name, text }).collect::<Vec<_>>()).unwrap();
+    let kept: String = files.into_iter().map(|(_, text)| text).collect();
+    let ids = suture_policy::DEFAULT_PACK
+        .iter()
+        .flat_map(|file| file.text.lines())
+        .filter(|line| line.starts_with("@id"));
+    let lost: Vec<_> = ids.filter(|id| !kept.contains(id)).collect();
+    assert_eq!(lost, [r#"@id("reviewer-of-another-team")"#, r#"@id("consensus-by-two-teams")"#]);
+}
+
+#[test]
+fn an_evasion_is_no_answer() {
+    for text in ["n/a", " N.A. ", "none", "-", "—", "", "Not applicable.", "?? the author"] {
+        assert!(!is_answer(text), "{text}");
+    }
+    assert!(is_answer("Old clients may be refused."));
+}
+
+#[test]
+fn half_of_a_fix_is_noticed() {
+    let [live, open, absent] = [Fate::Live, Fate::Open("a type".into()), Fate::NotInProgram]
+        .map(|fate| Fates::from([("CVE".into(), fate)]));
+    assert!(halved(&[&live, &absent, &open]).is_some());
+    assert_eq!([halved(&[&live, &absent]), halved(&[&open, &absent])], [None, None]);
+}

@@ -1,0 +1,5 @@
+//! What the short way derives, read back by the code of the long way.
+
+mod advisories;
+mod files;
+mod stored;

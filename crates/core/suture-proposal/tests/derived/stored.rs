@@ -1,0 +1,53 @@
+//! A token and a bundle as they were first written, and a bundle that a second build contradicts.
+
+use suture_bundle::Payload;
+use suture_bundle::dossier::Origin;
+use suture_proposal::Authorship;
+use suture_proposal::bundle::{Delta, Made, Opened, Record};
+use suture_proposal::invitation::Invitation;
+use suture_proposal::update::Fate;
+
+fn stored(name: &str) -> Vec<u8> {
+    std::fs::read(format!("{}/../../../fixtures/released/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
+#[test]
+fn a_token_is_read_whole_or_not_at_all() {
+    let token = String::from_utf8(stored("team/token")).unwrap();
+    let (head, tail) = token.trim().split_at(70);
+    assert!(Invitation::read(&format!(" {head}\r\n{tail}")).unwrap().root.contains("rob"));
+    assert!((0..token.trim().len()).all(|end| Invitation::read(&token[..end]).is_err()));
+}
+
+#[test]
+fn a_second_build_must_confirm_deltas_source_and_claims() {
+    let record: Record = serde_json::from_slice(&stored("team/proposal.json")).unwrap();
+    let made = |file: &str, diff: &str, fate: Fate| {
+        let (bytes, fates) = (stored(file), record.update.targets[0].steps[0].all(&fate));
+        let origin = Origin { unrecorded: "by a test".into(), ..Origin::default() };
+        Made {
+            deltas: vec![Delta {
+                facts: Payload::read(&bytes).unwrap().1,
+                bytes,
+                origin,
+                diff: diff.into(),
+                fates: fates.clone(),
+            }],
+            fates,
+        }
+    };
+    let own = made("fix.delta", "+check", Fate::Live);
+    let opened = Opened::read(
+        &own.bundle(&record.update, &[], Authorship { by: "ann", ..Authorship::default() }).unwrap(),
+    )
+    .unwrap();
+    assert_eq!((opened.difference(&own), &opened.record.fates), (None, &record.fates));
+    for (other, why) in [
+        (made("go.delta", "+check", Fate::Live), "not what the published update gives"),
+        (made("fix.delta", "+door", Fate::Live), "source change"),
+        (made("fix.delta", "+check", Fate::NotInProgram), "doesn't close CVE-2099-0001"),
+        (made("fix.delta", "+check", Fate::Open("a type".into())), "stays open"),
+    ] {
+        assert!(opened.difference(&other).unwrap().contains(why), "{why}");
+    }
+}
