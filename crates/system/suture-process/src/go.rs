@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use suture_delta::go::GoRuntime;
+use suture_delta::go::{GoRuntime, OldCode};
 use suture_delta::model::Range;
 use suture_livepatch::go::{HookState, OldFrames, Runtime, Thread};
-use suture_livepatch::image::{PatchImage, Record};
+use suture_livepatch::image::{PatchImage, Record, RecordedFunction};
 use suture_livepatch::memory::MemoryError;
 use suture_livepatch::outcome::Refusal;
 
@@ -19,6 +19,10 @@ use crate::{deadline, proc};
 const RETRY: Duration = Duration::from_millis(1);
 /// How often a goroutine that runs is looked at. The runtime preempts it after 10 to 20 ms.
 const LOOKS_MAX: usize = 40;
+/// The compiler puts one of these into the name of each function that a closure can lead to.
+const CLOSURE_WORDS: [&str; 5] = [".func", ".gowrap", ".deferwrap", "-range", "-fm"];
+/// A record lacks the sizes of its own closures. A captured variable takes at most 128 bytes, so this holds 255 of the largest.
+const CLOSURE_SIZE_MAX: u64 = 32 << 10;
 
 /// Waits until the runtime has started. Before that it would reject a new module, and its entry code may not have run.
 pub(crate) fn await_start(
@@ -105,6 +109,24 @@ pub struct Remaining {
 }
 
 impl TargetProcess {
+    /// The functions of patches that are replaced, reverted or off. No record says which of them have the fix of `record`,
+    /// so all count, unless their patch was built on top of it.
+    fn code_of_former_patches(&self, record: &Record) -> Vec<OldCode> {
+        let is_former = |other: &&PatchImage| {
+            !other.head.switch
+                && (&other.record.build_id, other.record.bias) == (&record.build_id, record.bias)
+                && other.record.id != record.id
+                && !other.record.on.contains(&record.id)
+        };
+        let code = |RecordedFunction { name, range }: &RecordedFunction| {
+            let [start, end] = [range.start, range.end].map(|address| address.wrapping_sub(record.bias));
+            let is_closure = CLOSURE_WORDS.iter().any(|word| name.contains(word));
+            let closure_size = if is_closure { CLOSURE_SIZE_MAX } else { 0 };
+            OldCode { name: name.clone(), range: Range { start, end }, closure_size }
+        };
+        self.images.iter().filter(is_former).flat_map(|other| &other.record.functions).map(code).collect()
+    }
+
     /// Counts the old code of a patch of Go that is on, without stopping the process. In doubt it counts too much.
     ///
     /// # Errors
@@ -114,7 +136,8 @@ impl TargetProcess {
             return Ok(Vec::new());
         };
         let runtime = Runtime::new(&module.runtime, image.record.bias, &self.memory);
-        let old_code = module.all_old_code(image.record.bias);
+        let mut old_code = module.all_old_code(image.record.bias);
+        old_code.extend(self.code_of_former_patches(&image.record));
         let (frames, mut goroutines) = (OldFrames::new(runtime, &old_code), vec![0; old_code.len()]);
         let mut open = runtime.goroutines()?;
         for look in 1..=LOOKS_MAX {

@@ -4,10 +4,11 @@ use serde_json::{Value, json};
 
 use super::{DEBIAN, INSTALLED, build_side, changed, done};
 use crate::support::{LONG, Pair, Ran, Target, finish};
+use crate::surroundings::until;
 
 /// The first fix adds a counter, an error and a type. The second and the third use their live values.
 const FIXES: &str = r#"package main
-import ("bufio"; "errors"; "fmt"; "os"; «|"example.org/own/hook"»)
+import ("bufio"; "errors"; "fmt"; "os"; "runtime"; «|"example.org/own/hook"»)
 «|var calls, hooks int
 var errFull = errors.New("full")
 type limit struct{ n int }
@@ -30,6 +31,7 @@ func main() {
 		switch lines.Text() {
 		case "connect": keep(len(kept)); go session(requests); requests <- true
 		case "close": requests <- false
+		case "drop": later = nil; runtime.GC(); runtime.GC(); fmt.Println("dropped")
 		default: fmt.Println(first(), second(), third())
 		}
 	}
@@ -76,12 +78,45 @@ fn a_later_patch_shares_the_variables_and_types_of_its_base() {
         assert_eq!(operate(&pair, "apply", 3, &target).outcome(), "done");
         assert_eq!(target.ask("ask"), "first second3 true true 1 third");
         assert_eq!(pair.operate(&["revert"], &target, &LONG).code(), "order");
+        assert_eq!(target.ask("connect"), "second");
         for side in [3, 2] {
             assert_eq!(operate(&pair, "revert", side, &target).outcome(), "done");
         }
+        assert_eq!(pair.ps(&target)["patches"][0]["old_code"], Value::Null, "that session has the first fix");
         assert_eq!(target.ask("ask"), "first first4 old");
         done(&pair, &["revert"], &target);
         assert_eq!(target.ask("ask"), "old old old");
+    }
+}
+
+#[test]
+fn code_of_a_replaced_or_reverted_patch_is_old_code_for_the_next() {
+    for version in [DEBIAN, INSTALLED] {
+        let (pair, first) = changed(version, FIXES, "");
+        let second = build_side(pair.directory(), version, (FIXES, 2), "-o 2.delta");
+        assert_eq!([first.exit, second.exit], [Some(0); 2], "{first:?} {second:?}");
+        let closure = json!({"function": "main.keep.func1", "goroutines": 0, "closures": 1});
+        let session = json!({"function": "main.session", "goroutines": 1, "closures": 0});
+        let old_code = |target: &Target| pair.ps(target)["patches"][0]["old_code"].take();
+        for verb in ["apply --replace", "apply"] {
+            let mut target = pair.start();
+            done(&pair, &["apply"], &target);
+            assert_eq!(target.ask("connect"), "first");
+            if verb == "apply" {
+                done(&pair, &["revert"], &target);
+            }
+            let applied = operate(&pair, verb, 2, &target);
+            assert_eq!(applied.exit, Some(6), "{version} {verb}: {applied:?}");
+            let mut remains = old_code(&target);
+            assert_eq!(applied.json["results"][0]["old_code"], remains);
+            remains.as_array_mut().unwrap().sort_by_key(|own| own["function"].to_string());
+            assert_eq!(remains, json!([closure, session]), "{version} {verb}");
+
+            assert_eq!(target.ask("close"), "closed");
+            until("the end of the first session", || old_code(&target) == json!([closure]));
+            assert_eq!([target.ask("drop"), target.ask("connect")], ["dropped", "second"]);
+            assert_eq!(operate(&pair, "apply", 2, &target).exit, Some(0), "{version} {verb}");
+        }
     }
 }
 
