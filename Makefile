@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo zookeeper-demo bench-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package try-install try-service try-deploy packages updates go-fixes jvm-fixes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo zookeeper-demo bench-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package short-way try-install try-service try-deploy packages updates go-fixes jvm-fixes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -92,6 +92,9 @@ etcd-demo: setup ## rolls a security fix over three stock etcd members under loa
 
 cometbft-demo: setup ## rolls a security fix over four CometBFT validators, and changes a rule at one height (ten minutes, the first time)
 	@demo/run --cometbft good-patch rule-activation
+
+short-way: setup ## types fix, init, join, propose and approve on throwaway machines, with stock daemons in C, Go and Java
+	@for language in c go java; do scripts/try-short-way $$language || exit; done
 
 zookeeper-demo: setup ## rolls a security fix over three stock ZooKeeper members under load, and takes a bad patch back (three minutes)
 	@demo/run --zookeeper good-patch bad-patch
