@@ -14,6 +14,9 @@ use std::process::Command;
 /// Path of the page, relative to the repository root.
 pub(crate) const PAGE: &str = "docs/reference/commands.md";
 
+/// An option of so many commands is described once.
+const SHARED_BY: usize = 3;
+
 const INTRODUCTION: &str = "\
 # Commands
 
@@ -45,34 +48,63 @@ struct Entry {
 pub(crate) fn page(program: &Path) -> Result<String, String> {
     let root = parse(&help(program, &[], "--help")?);
     let common = parse(&help(program, &[], "-h")?).options;
+    let mut commands = Vec::new();
+    collect(program, &[], &root.commands, &mut commands)?;
+    for (_, help) in &mut commands {
+        help.options.retain(|option| !common.iter().any(|other| other.name == option.name));
+    }
+    let shared = shared(&commands.iter().flat_map(|(_, help)| &help.options).collect::<Vec<_>>());
     let mut page = INTRODUCTION.to_owned();
     table(&mut page, "option of every command", &common);
+    table(&mut page, "shared option", &shared);
     table(&mut page, "environment variable", &root.environment);
-    for command in &root.commands {
-        describe(program, &[&command.name], &common, &mut page)?;
+    for (name, help) in commands {
+        describe(&name, help, &shared, &mut page);
     }
     Ok(page)
 }
 
-fn describe(program: &Path, names: &[&str], common: &[Entry], page: &mut String) -> Result<(), String> {
-    if names.last() == Some(&"help") {
-        return Ok(());
-    }
-    let help = parse(&help(program, names, "-h")?);
-    let level = "#".repeat(names.len() + 1);
-    let name = names.join(" ");
-    let _ = write!(page, "\n{level} suture {name}\n\n{}\n", sentence(&help.about));
-    if help.commands.is_empty() {
-        let _ = write!(page, "\n```\n{}\n```\n", help.usage);
-        let own = help.options.iter().filter(|option| !common.iter().any(|other| other.name == option.name));
-        let rows: Vec<Entry> = help.arguments.iter().chain(own).cloned().collect();
-        table(page, "argument or option", &rows);
-    }
-    for command in &help.commands {
-        let names: Vec<&str> = names.iter().copied().chain([command.name.as_str()]).collect();
-        describe(program, &names, common, page)?;
+/// Adds these commands of `parent` and all below them, each with its whole name.
+fn collect(
+    program: &Path,
+    parent: &[&str],
+    commands: &[Entry],
+    all: &mut Vec<(String, Help)>,
+) -> Result<(), String> {
+    for command in commands.iter().filter(|command| command.name != "help") {
+        let names = [parent, &[command.name.as_str()]].concat();
+        let help = parse(&help(program, &names, "-h")?);
+        let below = help.commands.clone();
+        all.push((names.join(" "), help));
+        collect(program, &names, &below, all)?;
     }
     Ok(())
+}
+
+/// The options that several commands describe alike. Of two texts for one name, the more frequent one counts.
+fn shared(options: &[&Entry]) -> Vec<Entry> {
+    let uses = |option: &Entry| options.iter().filter(|other| **other == option).count();
+    let mut shared: Vec<_> =
+        options.iter().copied().filter(|option| uses(option) >= SHARED_BY).cloned().collect();
+    shared.sort_by_cached_key(|option| (option.name.clone(), std::cmp::Reverse(uses(option))));
+    shared.dedup_by(|later, first| later.name == first.name);
+    shared
+}
+
+fn describe(name: &str, help: Help, shared: &[Entry], page: &mut String) {
+    let level = "#".repeat(name.split(' ').count() + 1);
+    let _ = write!(page, "\n{level} suture {name}\n\n{}\n", sentence(&help.about));
+    if !help.commands.is_empty() {
+        return;
+    }
+    let _ = write!(page, "\n```\n{}\n```\n", help.usage);
+    let (elsewhere, own): (Vec<_>, Vec<_>) =
+        help.options.into_iter().partition(|option| shared.contains(option));
+    table(page, "argument or option", &[help.arguments, own].concat());
+    if !elsewhere.is_empty() {
+        let names: Vec<_> = elsewhere.iter().map(|option| option.name.as_str()).collect();
+        let _ = write!(page, "\n[Shared options](#commands): `{}`.\n", names.join("`, `"));
+    }
 }
 
 fn help(program: &Path, names: &[&str], flag: &str) -> Result<String, String> {

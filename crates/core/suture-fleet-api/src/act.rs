@@ -6,7 +6,6 @@ use suture_rollout::{Activation, Node};
 use suture_trust::{Digest, Envelope, SignError, Signer};
 use utoipa::ToSchema;
 
-use crate::amendment::Amendment;
 use crate::drill::{Report, Schedule};
 use crate::proposal::Proposal;
 
@@ -121,6 +120,19 @@ pub enum Command {
     Propose(Box<Proposal>),
     /// Signs a change of the trust root.
     Amend(Amendment),
+}
+
+/// Tables to append to `root.toml`. Nothing is ever taken out, so no refusal is lifted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Amendment {
+    /// The SHA-256 of the text that it is appended to.
+    pub parent: String,
+    /// The change in a few words, such as `add carl`.
+    pub summary: String,
+    /// The time that the tables name.
+    pub at: Timestamp,
+    /// The tables.
+    pub text: String,
 }
 
 /// What a rollout can be told. Stages count from 1.

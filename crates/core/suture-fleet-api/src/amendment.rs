@@ -3,27 +3,12 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
 use suture_trust::{KeyId, Role, TrustRoot};
-use utoipa::ToSchema;
 
-use crate::act::{Act, Command, digest};
+use crate::act::{Act, Amendment, Command, digest};
 
 /// How many people must sign one.
 pub const SIGNERS: usize = 2;
-
-/// Tables to append to `root.toml`. Nothing is ever taken out, so no refusal is lifted.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Amendment {
-    /// The SHA-256 of the text that it is appended to.
-    pub parent: String,
-    /// The change in a few words, such as `add carl`.
-    pub summary: String,
-    /// The time that the tables name.
-    pub at: Timestamp,
-    /// The tables.
-    pub text: String,
-}
 
 /// The amendments for the trust root with this text, each with the commanders who have signed it.
 pub fn signed<'a>(

@@ -2,8 +2,8 @@
 //!
 //! Signals and groups are guesses. The caller tries each, and keeps the first of a list that answers.
 
+use core::net::SocketAddr;
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
 
 use suture_fleet_api::proposal::plain;
 use toml::{Table, Value};

@@ -7,8 +7,9 @@ use toml::{Table, Value};
 
 use crate::update::Update;
 
-/// Units that start no service with the settings of their package, and a command that does.
-const STARTS: [(&str, &str); 2] = [
+/// Units that start no service with the settings of their package or without root, and a command that does.
+const STARTS: [(&str, &str); 3] = [
+    ("memcached", "memcached"),
     ("zookeeper", "/usr/share/zookeeper/bin/zkServer.sh start-foreground"),
     (
         "haproxy",

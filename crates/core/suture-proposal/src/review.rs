@@ -106,10 +106,10 @@ fn signed(digest: Digest, statements: &[u8], root: &TrustRoot) -> Rows {
                 }
             }
             Predicate::Rehearsed(result) => {
-                rows.push((Derived, format!("rehearsed by {by}, and FAILED: {}", result.failed.join(", "))))
+                rows.push((Derived, format!("rehearsed by {by}, and FAILED: {}", result.failed.join(", "))));
             }
             Predicate::Refused(refusal) => {
-                rows.push((Basis::Answered, format!("REFUSED by {by}: {}", refusal.reason)))
+                rows.push((Basis::Answered, format!("REFUSED by {by}: {}", refusal.reason)));
             }
             _ => rows.push((Derived, format!("{} by {by}", statement.kind()))),
         }

@@ -88,6 +88,7 @@ impl Backend for Echo {
     }
     async fn fleet(&self) -> Result<FleetView> {
         Ok(FleetView {
+            proposals: Vec::new(),
             leader: String::new(),
             position: Position::default(),
             nodes: vec![],

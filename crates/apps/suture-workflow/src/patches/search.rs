@@ -85,7 +85,7 @@ impl Search {
                         );
                     }
                     Some(own) if is_plain(&own.name) && is_plain(&own.version) => {
-                        _ = packaged.entry(&file.build).or_insert((file, own))
+                        _ = packaged.entry(&file.build).or_insert((file, own));
                     }
                     None if !file.components.is_empty() => _ = others.entry(&file.build).or_insert(file),
                     _ => self.unchecked.add(&file.path, "no package and no record names its version"),

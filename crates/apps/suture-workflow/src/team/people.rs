@@ -5,8 +5,8 @@ use std::path::Path;
 
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
-use suture_fleet_api::act::{Command, digest};
-use suture_fleet_api::amendment::{Amendment, SIGNERS, signed};
+use suture_fleet_api::act::{Amendment, Command, digest};
+use suture_fleet_api::amendment::{SIGNERS, signed};
 use suture_host::Failure;
 use suture_host::trust::amendments;
 use suture_proposal::team::{BUILDER, PERSON, arrival, departure};

@@ -75,7 +75,7 @@ fn holes(page: &mut Page, update: &Update, fates: &Fates, live: &str) {
     for id in update.holes.keys().chain(fates.keys().filter(|id| !update.holes.contains_key(*id))) {
         let title = update.holes.get(id).map_or("", |hole| &hole.title);
         let mut row = |mark: &str, tone, text: &str| {
-            page.prose(INDENT, &format!("{mark:10}"), tone, &format!("{id}: {text}"))
+            page.prose(INDENT, &format!("{mark:10}"), tone, &format!("{id}: {text}"));
         };
         match fates.get(id) {
             None => row("to build", Tone::Warn, title),

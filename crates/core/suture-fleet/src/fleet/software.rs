@@ -40,7 +40,9 @@ impl Fleet {
                 .for_each(|signal| idle.entry(signal.to_owned()).or_default().push(name.clone()));
             match self.software.get(name) {
                 Some(services) => {
-                    services.iter().for_each(|own| alike.entry(own).or_default().push(name.clone()))
+                    for own in services {
+                        alike.entry(own).or_default().push(name.clone());
+                    }
                 }
                 None => unlisted.push(name.clone()),
             }

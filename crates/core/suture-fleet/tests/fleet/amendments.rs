@@ -1,7 +1,7 @@
 //! What a stolen server can and can't do to the trust root of a node.
 
-use suture_fleet_api::act::{Act, Command, digest};
-use suture_fleet_api::amendment::{Amendment, amended};
+use suture_fleet_api::act::{Act, Amendment, Command, digest};
+use suture_fleet_api::amendment::amended;
 use suture_trust::Signer as _;
 
 use crate::world::{FLEET, Key, World};

@@ -33,6 +33,7 @@ fn fleet() -> FleetView {
         is_complete: true,
     };
     FleetView {
+        proposals: Vec::new(),
         leader: String::new(),
         position: Position::default(),
         nodes: nodes.map(node).into(),

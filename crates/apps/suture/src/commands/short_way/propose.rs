@@ -76,7 +76,7 @@ fn text(needs: &Needs, look: &Look) -> String {
             (_, Readiness::Building) => {}
             (_, Readiness::Failed(why)) => page.prose(INDENT, "stays open", Tone::Bad, why),
             (_, Readiness::Ready(_)) => {
-                page.line(&clean(&format!("  A reviewer goes on with: suture approve {}", proposal.name)))
+                page.line(&clean(&format!("  A reviewer goes on with: suture approve {}", proposal.name)));
             }
             (_, Readiness::NotNeeded) => page.prose(INDENT, "", Tone::Plain, "it changes no code that runs"),
         }

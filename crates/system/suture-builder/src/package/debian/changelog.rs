@@ -120,8 +120,6 @@ fn since(changelog: &str, is_newer: impl Fn(&str) -> Option<bool>) -> Option<New
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-
     #[test]
     fn only_a_changelog_that_covers_both_versions_counts() {
         let changelog = "p (3) stable; urgency=high\n\n  * CVE-2026-0003.patch (Closes: #1) CVE-2026-XXXX\n\n -- A\n\n\
