@@ -195,3 +195,16 @@ impl Login {
         ))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_login_opens() {
+        let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../fixtures/released/team");
+        let login = Login::read(&stored).unwrap();
+        assert_eq!(login.server, "https://127.216.224.100:17443");
+        assert_eq!(login.key, Some("key".into()));
+    }
+}

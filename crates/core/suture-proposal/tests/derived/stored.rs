@@ -1,7 +1,8 @@
-//! A token and a bundle as they were first written, and a bundle that a second build contradicts.
+//! The files of a team as they were first written, and a bundle that a second build contradicts.
 
 use suture_bundle::Payload;
 use suture_bundle::dossier::Origin;
+use suture_fleet_api::amendment::amended;
 use suture_proposal::Authorship;
 use suture_proposal::bundle::{Delta, Made, Opened, Record};
 use suture_proposal::invitation::Invitation;
@@ -49,5 +50,25 @@ fn a_second_build_must_confirm_deltas_source_and_claims() {
         (made("fix.delta", "+check", Fate::Open("a type".into())), "stays open"),
     ] {
         assert!(opened.difference(&other).unwrap().contains(why), "{why}");
+    }
+}
+
+#[test]
+fn stored_amendments_still_change_the_trust_root_of_their_fleet() {
+    const FLEET: &str = "c2b0c523b2af7cfb6c67b152f309b3b61a6d16d5a634b16b26d5e97deec7aba2";
+    let root = Invitation::read(&String::from_utf8(stored("team/token")).unwrap()).unwrap().root;
+    let acts: Vec<_> = serde_json::from_slice(&stored("team/amendments.json")).unwrap();
+    let now = "2027-06-01T00:00:00Z".parse().unwrap();
+    let changed = amended(&root, FLEET, &acts, now);
+    assert!(changed.contains("name = \"eve\"") && changed.contains("[[left]]\nname = \"rob\""), "{changed}");
+    assert_eq!(amended(&root, "another", &acts, now), root);
+}
+
+/// The acts among them are signed, so no byte may change.
+#[test]
+fn stored_records_of_a_team_are_written_as_they_were() {
+    for line in String::from_utf8(stored("team/records.jsonl")).unwrap().lines() {
+        let record: suture_fleet_api::record::Record = serde_json::from_str(line).unwrap();
+        assert_eq!(serde_json::to_string(&record).unwrap(), line);
     }
 }
