@@ -30,6 +30,8 @@ export type BandView = {
   meaning: string;
 };
 
+export type Basis = "derived" | "assumed" | "answered";
+
 export type Class = "local" | "wire" | "replicated";
 
 export type Counts = {
@@ -52,6 +54,7 @@ export type FleetView = {
   nodes: Array<NodeView>;
   pools?: Array<PoolView>;
   position: Position;
+  proposals?: Array<ProposalSummary>;
   rollouts: Array<RolloutSummary>;
   sources?: Array<Sources>;
 };
@@ -167,9 +170,47 @@ export type ProcessView = {
 
 export type Progress = "arming" | "committed" | "decided" | "calling-off" | "called-off" | "active";
 
+export type Proposal = {
+  builds: Array<string>;
+  name: string;
+  progress: Readiness;
+  subject: string;
+  title: string;
+  vulnerabilities: Array<string>;
+};
+
+export type ProposalSummary = {
+  at: string;
+  by: string;
+  is_open: boolean;
+  proposal: Proposal;
+};
+
 export type Protection = "exposed" | "unknown" | "patched" | "fixed";
 
 export type Quorum = "majority" | "bft";
+
+export type Readiness = "building" | {
+  ready: string;
+} | {
+  failed: string;
+} | "not-needed";
+
+export type ReviewPage = {
+  diff: string;
+  sections: Array<ReviewSection>;
+  title: string;
+};
+
+export type ReviewRow = {
+  basis: Basis;
+  text: string;
+};
+
+export type ReviewSection = {
+  rows: Array<ReviewRow>;
+  title: string;
+};
 
 export type RolloutState = "planned" | "waiting-for-window" | "running" | "soaking" | "activating" | "paused" | "blocked" | "rolling-back" | "rolled-back" | "completed" | "aborted";
 
