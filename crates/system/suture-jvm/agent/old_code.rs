@@ -18,7 +18,8 @@ pub fn find(jvm: &Jvm) -> (Vec<String>, Vec<String>) {
 }
 
 fn frames(jvm: &Jvm, earlier: &Earlier) -> Result<Vec<String>, String> {
-    let is_host = |class: &str| earlier.hosts.contains(class) || STATE.with(|state| state.host(class).is_some());
+    let is_host =
+        |class: &str| earlier.hosts.contains(class) || STATE.with(|state| state.host(class).is_some());
     let mut found = Vec::new();
     for (method, count) in jvm.frames()? {
         let Ok((class, name, is_obsolete)) = jvm.method(method) else {
@@ -48,8 +49,13 @@ fn made(jvm: &Jvm, earlier: &Earlier) -> Result<Vec<String>, String> {
         let texts = texts(&constants).ok_or("its constants can't be read")?;
         for owner in &texts {
             let start = format!("{owner}.");
-            let methods = earlier.methods.range(start.clone()..).map_while(|own| Some((own, own.strip_prefix(&start)?)));
-            found.extend(methods.filter(|(_, name)| texts.iter().any(|text| text == name)).map(|own| own.0.clone()));
+            let methods = earlier
+                .methods
+                .range(start.clone()..)
+                .map_while(|own| Some((own, own.strip_prefix(&start)?)));
+            found.extend(
+                methods.filter(|(_, name)| texts.iter().any(|text| text == name)).map(|own| own.0.clone()),
+            );
         }
     }
     found.sort();

@@ -30,7 +30,8 @@ pub struct Earlier {
 }
 
 impl Earlier {
-    pub const NONE: Self = Self { methods: BTreeSet::new(), classes: BTreeSet::new(), hosts: BTreeSet::new() };
+    pub const NONE: Self =
+        Self { methods: BTreeSet::new(), classes: BTreeSet::new(), hosts: BTreeSet::new() };
 }
 
 pub struct Patch {

@@ -89,7 +89,9 @@ impl State {
         text.extend((earlier > 0).then(|| format!("earlier {earlier}\n")));
         let made = self.made.iter().map(|name| ("made", name));
         let frames = self.old_frames.iter().map(|name| ("frame", name));
-        for (word, name) in frames.chain(made).chain(self.round.unpatched.iter().map(|name| ("unpatched", name))) {
+        for (word, name) in
+            frames.chain(made).chain(self.round.unpatched.iter().map(|name| ("unpatched", name)))
+        {
             text.extend([word, " ", &shown(name).replace('\n', " "), "\n"]);
         }
         system::replace_record(&mut self.record, &text)

@@ -82,7 +82,11 @@ impl Jvm {
         self.thrown()?;
         let root = self.present(call!(self.jni, 116, class, method, NULL => Object))?; // CallStaticObjectMethodA
         let kind = self.name(call!(self.jni, 31, root => Object))?; // GetObjectClass
-        if kind.ends_with("$TrackingRootContainer") { Ok(root) } else { Err("it tracks no virtual threads".into()) }
+        if kind.ends_with("$TrackingRootContainer") {
+            Ok(root)
+        } else {
+            Err("it tracks no virtual threads".into())
+        }
     }
 
     fn virtual_frames(&self, root: Object, counts: &mut Counts) -> Result<(), String> {
