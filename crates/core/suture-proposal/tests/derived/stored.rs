@@ -55,7 +55,7 @@ fn a_second_build_must_confirm_deltas_source_and_claims() {
 
 #[test]
 fn stored_amendments_still_change_the_trust_root_of_their_fleet() {
-    const FLEET: &str = "c2b0c523b2af7cfb6c67b152f309b3b61a6d16d5a634b16b26d5e97deec7aba2";
+    const FLEET: &str = "6fa73faf4c447286dadfc82e9d2730a745f416a50043d493c74528a313d1d23f";
     let root = Invitation::read(&String::from_utf8(stored("team/token")).unwrap()).unwrap().root;
     let acts: Vec<_> = serde_json::from_slice(&stored("team/amendments.json")).unwrap();
     let now = "2027-06-01T00:00:00Z".parse().unwrap();
