@@ -7,6 +7,7 @@ mod goroutines;
 mod heap;
 mod hooks;
 mod register;
+mod values;
 
 use suture_delta::go::{GoModule, GoRuntime};
 use suture_delta::model::Range;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use suture_delta::go::{GoRuntime, OldCode};
+use suture_delta::go::{GoRuntime, ITAB_TABLE_LEN, OldCode};
 use suture_delta::model::Range;
 use suture_livepatch::go::{HookState, OldFrames, Runtime, Thread};
 use suture_livepatch::image::{PatchImage, Record, RecordedFunction};
@@ -106,25 +106,54 @@ pub struct Remaining {
     pub goroutines: u64,
     /// How many closures lead to it.
     pub closures: u64,
+    /// How many other values do, if it belongs to a former patch.
+    pub values: u64,
+}
+
+/// No record says which functions of a former patch have a later fix, so all count.
+fn code_of(former: &Record) -> impl Iterator<Item = OldCode> {
+    former.functions.iter().map(|RecordedFunction { name, range }| {
+        let [start, end] = [range.start, range.end].map(|address| address.wrapping_sub(former.bias));
+        let is_closure = CLOSURE_WORDS.iter().any(|word| name.contains(word));
+        let closure_size = if is_closure { CLOSURE_SIZE_MAX } else { 0 };
+        OldCode { name: name.clone(), range: Range { start, end }, closure_size }
+    })
 }
 
 impl TargetProcess {
-    /// The functions of patches that are replaced, reverted or off. No record says which of them have the fix of `record`,
-    /// so all count, unless their patch was built on top of it.
-    fn code_of_former_patches(&self, record: &Record) -> Vec<OldCode> {
-        let is_former = |other: &&PatchImage| {
-            !other.head.switch
-                && (&other.record.build_id, other.record.bias) == (&record.build_id, record.bias)
-                && other.record.id != record.id
-                && !other.record.on.contains(&record.id)
+    /// The patches that are replaced, reverted or off, unless they were built on top of `record`.
+    fn former_patches(&self, record: &Record) -> Vec<&Record> {
+        let is_former = |other: &&Record| {
+            (&other.build_id, other.bias) == (&record.build_id, record.bias)
+                && other.id != record.id
+                && !other.on.contains(&record.id)
         };
-        let code = |RecordedFunction { name, range }: &RecordedFunction| {
-            let [start, end] = [range.start, range.end].map(|address| address.wrapping_sub(record.bias));
-            let is_closure = CLOSURE_WORDS.iter().any(|word| name.contains(word));
-            let closure_size = if is_closure { CLOSURE_SIZE_MAX } else { 0 };
-            OldCode { name: name.clone(), range: Range { start, end }, closure_size }
+        self.images.iter().filter(|own| !own.head.switch).map(|own| &own.record).filter(is_former).collect()
+    }
+
+    /// The variables of the program, and of the patches that are on.
+    fn go_variables(&self, layout: &GoRuntime, bias: u64) -> Vec<Range> {
+        let writable = |start: u64, end: u64| {
+            let all = self.maps.iter().filter(|own| own.writable).map(|own| own.range);
+            all.filter(move |range| range.start < end && start < range.end)
         };
-        self.images.iter().filter(is_former).flat_map(|other| &other.record.functions).map(code).collect()
+        // One variable has an initial value, and the other begins as zeros.
+        let [data, zeros] = [layout.itab_table, layout.spans].map(|own| own.wrapping_add(bias));
+        let mut all: Vec<_> = writable(data, zeros).collect();
+        for Record { text, call_stack, go, .. } in
+            self.images.iter().filter(|own| own.head.switch).map(|own| &own.record)
+        {
+            for range in writable(text.end, call_stack.start) {
+                match go.as_ref().and_then(|own| own.itab_table).filter(|table| range.contains(*table)) {
+                    Some(table) => all.extend([
+                        Range { end: table, ..range },
+                        Range { start: table + ITAB_TABLE_LEN, ..range },
+                    ]),
+                    None => all.push(range),
+                }
+            }
+        }
+        all
     }
 
     /// Counts the old code of a patch of Go that is on, without stopping the process. In doubt it counts too much.
@@ -137,7 +166,8 @@ impl TargetProcess {
         };
         let runtime = Runtime::new(&module.runtime, image.record.bias, &self.memory);
         let mut old_code = module.all_old_code(image.record.bias);
-        old_code.extend(self.code_of_former_patches(&image.record));
+        let former = self.former_patches(&image.record);
+        old_code.extend(former.iter().copied().flat_map(code_of));
         let (frames, mut goroutines) = (OldFrames::new(runtime, &old_code), vec![0; old_code.len()]);
         let mut open = runtime.goroutines()?;
         for look in 1..=LOOKS_MAX {
@@ -155,14 +185,15 @@ impl TargetProcess {
             }
             std::thread::sleep(RETRY);
         }
-        let counts = goroutines.into_iter().zip(runtime.closures(&old_code)?);
-        let remaining = old_code.iter().zip(counts).filter(|(_, counts)| *counts != (0, 0));
-        Ok(remaining
-            .map(|(code, (goroutines, closures))| Remaining {
-                function: code.name.clone(),
-                goroutines,
-                closures,
-            })
-            .collect())
+        let closures = runtime.closures(&old_code)?;
+        let values =
+            runtime.values(&former, &old_code, &self.go_variables(&module.runtime, image.record.bias))?;
+        let all = old_code.into_iter().enumerate().map(|(index, code)| Remaining {
+            function: code.name,
+            goroutines: goroutines[index],
+            closures: closures[index],
+            values: values[index],
+        });
+        Ok(all.filter(|own| own.goroutines + own.closures + own.values > 0).collect())
     }
 }

@@ -39,6 +39,11 @@ impl Runtime<'_> {
         self.slice(self.at(self.layout.goroutines))
     }
 
+    /// The used part of each goroutine's stack, or all of it if the goroutine runs.
+    pub(super) fn stacks(&self) -> Result<Vec<Range>, MemoryError> {
+        Ok(self.wanted(|_| true)?.iter().map(|own| own.used_stack(&[])).collect())
+    }
+
     /// How many bytes of a `g` have all that is needed.
     fn goroutine_len(&self) -> u64 {
         let own = self.layout.goroutine;
@@ -50,8 +55,8 @@ impl Runtime<'_> {
         Ok(self.goroutine_in(&self.memory.read_vec(address, self.goroutine_len())?))
     }
 
-    /// Those that are wanted. Neighbours in memory are read together, because the process is stopped.
-    fn stopped(&self, is_wanted: impl Fn(&Goroutine) -> bool) -> Result<Vec<Goroutine>, MemoryError> {
+    /// Those that are wanted. Neighbours in memory are read together, because the process may be stopped.
+    fn wanted(&self, is_wanted: impl Fn(&Goroutine) -> bool) -> Result<Vec<Goroutine>, MemoryError> {
         let (mut addresses, mut found) = (self.goroutines()?, Vec::new());
         addresses.sort_unstable();
         for run in addresses.chunk_by(|a, b| b - a <= GAP_MAX && a / RUN_MAX == b / RUN_MAX) {
@@ -90,7 +95,7 @@ pub(super) fn preempted_in<'n>(
     let stack_pointers: &[u64] = &threads.iter().map(|thread| thread.rsp).collect::<Vec<_>>();
     let is_wanted = |own: &Goroutine| own.is_preempted || own.status == RUNNING;
     let scheduled = roster.and_then(|roster| scheduled::find(runtime, roster, threads));
-    for own in scheduled.map_or_else(|| runtime.stopped(is_wanted), Ok)?.into_iter().filter(is_wanted) {
+    for own in scheduled.map_or_else(|| runtime.wanted(is_wanted), Ok)?.into_iter().filter(is_wanted) {
         if let Some(function) = runtime.find_in(own.used_stack(stack_pointers), forbidden)? {
             return Ok(Some(function));
         }
@@ -108,7 +113,7 @@ pub(super) fn frame_in<'n>(
         let found = awaited.iter().find(|(range, _)| addresses.iter().any(|own| range.contains(*own)));
         found.map(|(_, name)| name.as_str())
     };
-    let all = if awaited.is_empty() { Vec::new() } else { runtime.stopped(|_| true)? };
+    let all = if awaited.is_empty() { Vec::new() } else { runtime.wanted(|_| true)? };
     for own in all {
         let used = own
             .place

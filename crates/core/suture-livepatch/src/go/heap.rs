@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use suture_delta::go::OldCode;
+use suture_delta::model::Range;
 
 use super::Runtime;
 use crate::memory::{MemoryError, Paged};
@@ -11,7 +12,35 @@ const IN_USE: u64 = 1;
 /// From Go 1.22 on, an object of more than this many bytes may begin with the address of its type.
 const WITHOUT_HEADER_MAX: u64 = 512;
 
+/// Objects of one size.
+pub(super) struct Span {
+    address: u64,
+    pub(super) range: Range,
+    object_size: u64,
+}
+
 impl Runtime<'_> {
+    pub(super) fn spans(&self) -> Result<Vec<Span>, MemoryError> {
+        let (layout, paged) = (self.layout.span, Paged::new(self.memory));
+        let (tables, mut spans) = (Runtime { memory: &paged, ..*self }, Vec::new());
+        for address in self.slice(self.at(self.layout.spans))? {
+            let field = |offset| tables.word(address, offset);
+            let object_size = field(layout.object_size)?;
+            if tables.number::<1>(address, layout.state)? == IN_USE && object_size > 0 {
+                let range = Range { start: field(layout.start)?, end: field(layout.end)? };
+                spans.push(Span { address, range, object_size });
+            }
+        }
+        Ok(spans)
+    }
+
+    /// Whether the object that has this address is allocated.
+    pub(super) fn is_allocated(&self, span: &Span, address: u64) -> Result<bool, MemoryError> {
+        let (layout, index) = (self.layout.span, address.saturating_sub(span.range.start) / span.object_size);
+        let marks = self.number::<1>(self.word(span.address, layout.allocated)?, index / 8)?;
+        Ok(marks >> (index % 8) & 1 == 1 || index < self.number::<2>(span.address, layout.first_free)?)
+    }
+
     /// For each function, how many allocated objects begin with its address, as a closure does.
     pub fn closures(&self, old_code: &[OldCode]) -> Result<Vec<u64>, MemoryError> {
         let mut counts = vec![0; old_code.len()];
@@ -21,22 +50,13 @@ impl Runtime<'_> {
             closures().map(|(code, index)| (self.at(code.range.start), index)).collect();
         // The size classes are at most a quarter apart.
         let class_max = size_max.saturating_add(size_max / 4).saturating_add(24);
-        let (layout, paged) = (self.layout.span, Paged::new(self.memory));
-        let spans = Runtime { memory: &paged, ..*self };
-        for span in self.slice(self.at(self.layout.spans))? {
-            let size = spans.word(span, layout.object_size)?;
-            if spans.number::<1>(span, layout.state)? != IN_USE || !(16..=class_max).contains(&size) {
-                continue;
-            }
-            let start = spans.word(span, layout.start)?;
-            let words = self.words(start, spans.word(span, layout.end)?.saturating_sub(start) / 8)?;
+        for span in self.spans()?.iter().filter(|span| (16..=class_max).contains(&span.object_size)) {
+            let (Range { start, end }, size) = (span.range, span.object_size);
+            let words = self.words(start, end.saturating_sub(start) / 8)?;
             for (index, object) in (0..).zip(words.chunks_exact(size as usize / 8)) {
                 let heads = &object[..if size > WITHOUT_HEADER_MAX { 2 } else { 1 }];
                 let Some(function) = heads.iter().find_map(|word| entries.get(word)) else { continue };
-                let was_marked =
-                    self.number::<1>(self.word(span, layout.allocated)?, index / 8)? >> (index % 8) & 1 == 1;
-                counts[*function] +=
-                    u64::from(was_marked || index < self.number::<2>(span, layout.first_free)?);
+                counts[*function] += u64::from(self.is_allocated(span, start + index * size)?);
             }
         }
         Ok(counts)

@@ -13,11 +13,11 @@ use crate::switch::Write;
 /// Offsets in a type, an interface type and an itab (`internal/abi`), which are the same in all tested versions.
 const TYPE_HASH: u64 = 16;
 const INTERFACE_METHODS: u64 = 56;
-const ITAB_TYPE: u64 = 8;
+pub(super) const ITAB_TYPE: u64 = 8;
 const ITAB_HASH: u64 = 16;
 const ITAB_METHODS: u64 = 24;
 /// The size and the count come before the entries of the table of itabs.
-const TABLE_ENTRIES: u64 = 16;
+pub(super) const TABLE_ENTRIES: u64 = 16;
 const METHODS_MAX: u64 = 1 << 16;
 
 struct Plan<'p> {

@@ -120,6 +120,76 @@ fn code_of_a_replaced_or_reverted_patch_is_old_code_for_the_next() {
     }
 }
 
+/// Each line makes a value of some kind, and keeps it in some place.
+const VALUES: &str = r#"package main
+import ("bufio"; "fmt"; "os"; "runtime"; "strings")
+«|type rule struct{ n int }
+func (r *rule) String() string { return word }
+func plain() string { return word }
+var table = []func() string{plain}»
+const word = "«old|first|second»"
+type box struct { f func() string; s fmt.Stringer; a any; t []func() string }
+var variable box
+var heap map[int]*box
+//go:noinline
+func fill(b *box, kind string) {
+	«println(b, kind)|switch kind {
+	case "function": b.f = plain
+	case "closure": b.f = func() string { return word + "!" }
+	case "interface": b.s = &rule{1}
+	case "any": b.a = &rule{2}
+	case "table": b.t = table
+	}»
+}
+func keep(kind, place string, ready, end chan bool) {
+	var own box
+	fill(&own, kind)
+	switch place {
+	case "variable": variable = own
+	case "heap": moved := own; heap = map[int]*box{1: &moved}
+	}
+	ready <- true
+	if place == "stack" { <-end; runtime.KeepAlive(&own) }
+}
+func main() {
+	ready, end := make(chan bool), make(chan bool)
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); fmt.Println("ok") {
+		if words := strings.Fields(lines.Text()); len(words) == 2 { go keep(words[0], words[1], ready, end); <-ready; continue }
+		variable, heap = box{}, nil; close(end); runtime.GC(); runtime.GC()
+	}
+}
+"#;
+
+#[test]
+fn values_of_a_replaced_patch_are_old_code_until_they_are_gone() {
+    for version in [DEBIAN, INSTALLED] {
+        let (pair, first) = changed(version, VALUES, "");
+        let second = build_side(pair.directory(), version, (VALUES, 2), "-o 2.delta");
+        assert_eq!([first.exit, second.exit], [Some(0); 2], "{first:?} {second:?}");
+        for (line, function) in [
+            ("function variable", "main.plain"),
+            ("function stack", "main.plain"),
+            ("closure heap", "main.fill.func1"),
+            ("interface heap", "main.(*rule).String"),
+            ("any variable", "main.(*rule).String"),
+            ("table heap", "main.plain"),
+        ] {
+            let mut target = pair.start();
+            done(&pair, &["apply"], &target);
+            assert_eq!(target.ask(line), "ok");
+            let applied = operate(&pair, "apply --replace", 2, &target);
+            assert_eq!(applied.exit, Some(6), "{version} {line}: {applied:?}");
+            let remains = &applied.json["results"][0]["old_code"][0];
+            assert!(
+                remains["function"] == function && remains["values"].is_u64(),
+                "{version} {line}: {remains}"
+            );
+            assert_eq!(target.ask("drop"), "ok");
+            until(line, || pair.ps(&target)["patches"][0]["old_code"].is_null());
+        }
+    }
+}
+
 #[test]
 fn what_a_base_patch_has_added_must_stay_as_it_is() {
     let pair = changed(INSTALLED, FIXES, "").0;

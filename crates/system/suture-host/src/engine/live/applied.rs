@@ -74,6 +74,9 @@ pub struct OldCode {
     pub goroutines: u64,
     /// How many closures lead to it, with those that the collector has yet to free.
     pub closures: u64,
+    /// How many other values of Go lead to it, if it belongs to a former patch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub values: Option<u64>,
     /// How many frames of a JVM are in it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub frames: Option<u64>,
@@ -92,6 +95,7 @@ pub(in crate::engine) const UNKNOWN: OldCode = OldCode {
     function: None,
     goroutines: 0,
     closures: 0,
+    values: None,
     frames: None,
     other_version: false,
     earlier_objects: false,
@@ -123,10 +127,14 @@ impl fmt::Display for OldCode {
                 function.escape_debug()
             );
         }
-        let counts =
-            [(self.goroutines, "goroutine"), (self.closures, "closure"), (self.frames.unwrap_or(0), "frame")]
-                .into_iter()
-                .filter(|(count, _)| *count > 0);
+        let counts = [
+            (self.goroutines, "goroutine"),
+            (self.closures, "closure"),
+            (self.values.unwrap_or(0), "value"),
+            (self.frames.unwrap_or(0), "frame"),
+        ]
+        .into_iter()
+        .filter(|(count, _)| *count > 0);
         let counts: Vec<_> = counts.map(|(count, what)| counted(count as usize, what)).collect();
         write!(f, "{} in {}", counts.join(" and "), function.escape_debug())
     }

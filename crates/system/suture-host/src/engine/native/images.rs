@@ -18,10 +18,11 @@ pub(super) fn applied(target: &TargetProcess) -> Vec<Applied> {
 }
 
 fn old_code(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
-    let known = |Remaining { function, goroutines, closures }| OldCode {
+    let known = |Remaining { function, goroutines, closures, values }| OldCode {
         function: Some(function),
         goroutines,
         closures,
+        values: (values > 0).then_some(values),
         ..UNKNOWN
     };
     match target.old_code(image) {
