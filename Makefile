@@ -93,10 +93,12 @@ etcd-demo: setup ## rolls a security fix over three stock etcd members under loa
 cometbft-demo: setup ## rolls a security fix over four CometBFT validators, and changes a rule at one height (ten minutes, the first time)
 	@demo/run --cometbft good-patch rule-activation
 
-short-way: setup ## types fix, init, join, propose and approve on throwaway machines, with stock daemons in C, Go and Java
-	@for language in c go java; do scripts/try-short-way $$language || exit; done
+short-way: ## types fix, init, join, propose and approve on throwaway machines, with daemons in C, Go, Java and Rust (needs root; an hour, the first time)
+	@scripts/setup systemd-nspawn:systemd-container slirp4netns:slirp4netns
+	@for scenario in c go java advisories; do scripts/try-short-way $$scenario || exit; done
 
-zookeeper-demo: setup ## rolls a security fix over three stock ZooKeeper members under load, and takes a bad patch back (three minutes)
+zookeeper-demo: ## rolls a security fix over three stock ZooKeeper members under load, and takes a bad patch back (a minute after the build)
+	@scripts/setup --only gcc:gcc /usr/include/stdio.h:libc6-dev patch:patch bwrap:bubblewrap javac:default-jdk-headless mvn:maven
 	@demo/run --zookeeper good-patch bad-patch
 
 bench-groups: setup ## etcd, CometBFT and ZooKeeper under load, patched live and by rolling restart; table, and plot in demo/out (five minutes after the builds)
@@ -185,7 +187,7 @@ clippy:
 
 style: clippy
 	$(CARGO) fmt --all --check
-	rustfmt --edition 2024 --check benches/updates/services/*.rs crates/system/suture-jvm/agent/lib.rs
+	rustfmt --edition 2024 --check benches/updates/services/*.rs fixtures/advised/*.rs crates/system/suture-jvm/agent/lib.rs
 	$(CARGO) xtask tidy
 
 lint: style lint-chain lint-scripts lint-dependencies ## format, lints, tidiness, scripts, dependencies

@@ -17,15 +17,8 @@ const ENGINES: [&str; 9] = [
 /// The crates that may use them: those that read a payload, make one or carry one out, and the command line.
 const AT_THE_SEAM: [&str; 4] = ["suture-bundle", "suture-builder", "suture-host", "suture"];
 /// The ways to an engine through those crates.
-const NAMES: [&str; 7] = [
-    "engine::jvm",
-    "engine::live",
-    "engine::native",
-    "Payload::Native",
-    ".delta()",
-    "Relocation",
-    "PatchImage",
-];
+const NAMES: [&str; 6] =
+    ["engine::jvm", "engine::live", "Payload::Native", ".delta()", "Relocation", "PatchImage"];
 
 /// Whether a path is in a crate above the seam.
 fn is_above(path: &str) -> bool {
@@ -70,7 +63,7 @@ mod tests {
 
     #[test]
     fn it_may_not_reach_one_through_the_host() {
-        let text = "use suture_host::engine::native::drift;\n";
+        let text = "use suture_host::engine::live::row;\n";
         assert_eq!(names(&source("crates/apps/suture-node/src/worker.rs", text)).len(), 1);
         assert_eq!(names(&source("crates/apps/suture/src/main.rs", text)).len(), 0);
     }

@@ -181,6 +181,7 @@ impl Request<'_> {
                     supply: self.supply,
                     marks: marks::of(update, self.members),
                     local: &survey.running,
+                    is_reviewed: false,
                     voice,
                 };
                 let made = maker.make(update)?;

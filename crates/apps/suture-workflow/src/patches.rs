@@ -7,14 +7,16 @@ pub(crate) mod search;
 use std::path::PathBuf;
 
 pub use search::Unchecked;
+use suture_builder::BuildError;
 use suture_host::Failure;
+use suture_host::audit::act::INTERRUPTED;
 
 /// Where updates come from, and how they are built. All paths are absolute.
 #[derive(Debug, Clone, Default)]
 pub struct Supply {
     /// A directory with advisories in OSV.
     pub advisories: Option<PathBuf>,
-    /// A directory with what the archives lack: packages, sources, Go programs, and rehearsal files.
+    /// A directory with what the archives lack: packages, programs, their sources, and rehearsal files.
     pub sources: Option<PathBuf>,
     /// More archives.
     pub archives: Vec<String>,
@@ -30,4 +32,9 @@ pub struct Supply {
 pub(crate) fn reason(failure: &Failure) -> String {
     let why = failure.why.as_ref().unwrap_or(&failure.what).split_whitespace().collect::<Vec<_>>().join(" ");
     failure.help.iter().fold(format!("{why:.600}"), |why, help| format!("{why}; {help}"))
+}
+
+pub(crate) fn failure(what: &str, error: &BuildError) -> Failure {
+    let failure = Failure::unexpected(what).why(error);
+    if matches!(error, BuildError::Interrupted { .. }) { failure.with_code(INTERRUPTED) } else { failure }
 }

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use suture_audit_log::Outcome;
 use suture_host::Failure;
-use suture_host::engine::native::row::Row;
+use suture_host::engine::live::row::Row;
 use suture_host::failure::Kind;
 use suture_livepatch::outcome::End;
 

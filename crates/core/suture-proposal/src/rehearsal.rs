@@ -1,15 +1,17 @@
-//! The rehearsal file for a service of the distribution: its packages, started as they are installed.
+//! The rehearsal files that are derived: for a service of the distribution, for another program, and for a jar.
 
 use std::collections::BTreeSet;
 
 use suture_fleet_api::software::{LoadedFile, Service};
 use toml::{Table, Value};
 
-use crate::update::Update;
+use crate::update::{Update, is_plain};
 
-/// Units that start no service with the settings of their package or without root, and a command that does.
-const STARTS: [(&str, &str); 3] = [
-    ("memcached", "memcached"),
+/// The name and the source of a service that only loads the classes of a jar.
+pub const LOADER: (&str, &str) = ("Loader.java", include_str!("rehearsal/Loader.java"));
+
+/// Units that start no service with the settings of their package, and a command that does.
+const STARTS: [(&str, &str); 2] = [
     ("zookeeper", "/usr/share/zookeeper/bin/zkServer.sh start-foreground"),
     (
         "haproxy",
@@ -32,13 +34,28 @@ pub fn packages(service: &Service, exact: impl Fn(&LoadedFile) -> bool) -> Optio
     )
 }
 
-/// `None` if no package says how the service is started.
-pub fn of_package(update: &Update, service: &Service) -> Option<String> {
-    let (unit, builds) = (service.unit.as_ref()?, update.builds());
-    let packages = packages(service, |file| builds.contains(&file.build))?;
-    let start =
-        STARTS.iter().find(|(name, _)| *name == unit.name).map(|(_, start)| ("start", Value::from(*start)));
-    Some(file([("packages", packages.into()), start.unwrap_or(("unit", unit.name.as_str().into()))]))
+/// The files to try in turn. A unit may need root, which a sandbox lacks, so its program follows without arguments.
+pub fn of_package(update: &Update, service: &Service) -> Vec<String> {
+    let builds = update.builds();
+    let Some((unit, packages)) =
+        service.unit.as_ref().zip(packages(service, |file| builds.contains(&file.build)))
+    else {
+        return Vec::new();
+    };
+    let start = STARTS.iter().find(|(name, _)| *name == unit.name).map(|(_, start)| ("start", *start));
+    let program = service
+        .files
+        .first()
+        .map(|own| own.path.as_str())
+        .filter(|path| path.strip_prefix('/').is_some_and(is_plain));
+    let ways = [start.unwrap_or(("unit", &unit.name))].into_iter().chain(program.map(|path| ("start", path)));
+    ways.map(|(key, value)| file([("packages", packages.clone().into()), (key, value.into())])).collect()
+}
+
+/// For a jar of an unknown program. Beside the file lie [`LOADER`], and `lib` with the jar and those that it needs.
+pub fn of_jar(name: &str) -> Option<String> {
+    let start = format!("exec java -Xmx256m -cp 'lib/*' {} lib/{name}", LOADER.0);
+    is_plain(name).then(|| file([("copy", vec!["lib", LOADER.0].into()), ("start", start.into())]))
 }
 
 /// For a program that serves without any argument. It lies beside the file, as `program`.

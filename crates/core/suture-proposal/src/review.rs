@@ -1,5 +1,6 @@
 //! The page that a reviewer reads, on a terminal or on the dashboard.
 
+use suture_bundle::Facts;
 use suture_bundle::dossier::{Answers, Stated};
 use suture_fleet_api::proposal::Basis::{self, Assumed, Derived};
 use suture_fleet_api::proposal::{ReviewPage, ReviewRow, ReviewSection};
@@ -8,7 +9,7 @@ use suture_trust::{Digest, Predicate, Statement, TrustRoot};
 use crate::answers::basis;
 use crate::bundle::{Opened, Record};
 use crate::plan;
-use crate::update::Fate;
+use crate::update::{Fate, Target};
 
 type Rows = Vec<(Basis, String)>;
 
@@ -18,8 +19,13 @@ pub fn page(opened: &Opened, digest: Digest, statements: &[u8], root: &TrustRoot
     let derived = |lines: Vec<String>| lines.into_iter().map(|line| (Derived, line)).collect();
     let sections: [(&str, Rows); 6] = [
         ("Vulnerabilities", derived(holes(&opened.record))),
-        ("Built from", builds(&opened.record)),
-        ("What it touches", derived(answers.delta.iter().flat_map(touched).collect())),
+        ("Built from", builds(opened)),
+        (
+            "What it touches",
+            derived(
+                answers.delta.iter().flat_map(touched).chain(opened.facts.iter().flat_map(added)).collect(),
+            ),
+        ),
         ("Rehearsal and signatures", signed(digest, statements, root)),
         ("Rollout", derived(plan::lines(&opened.plan))),
         ("What you confirm", confirmed(answers)),
@@ -48,7 +54,8 @@ fn holes(Record { update, fates, .. }: &Record) -> Vec<String> {
     fates.iter().map(line).collect()
 }
 
-fn builds(Record { update, accepted, .. }: &Record) -> Rows {
+fn builds(Opened { record: Record { update, accepted, .. }, diff, .. }: &Opened) -> Rows {
+    let is_unproven = !diff.is_empty() && update.targets.iter().any(Target::is_jar);
     let steps = update.targets.iter().flat_map(|target| target.steps.iter().map(move |step| (target, step)));
     let steps = steps.filter_map(|(target, step)| {
         Some((
@@ -60,6 +67,10 @@ fn builds(Record { update, accepted, .. }: &Record) -> Rows {
         .chain(accepted.iter().map(|name| {
             (Basis::Answered, format!("the twin may differ from the shipped program in `{name}`"))
         }))
+        .chain(
+            is_unproven
+                .then(|| (Assumed, "the published jars were made of the published sources".to_owned())),
+        )
         .collect()
 }
 
@@ -75,6 +86,12 @@ fn touched(delta: &Stated) -> Vec<String> {
         .into_iter()
         .flat_map(|(verb, items)| items.iter().map(move |item| format!("{} {verb} {item}", delta.program)))
         .collect()
+}
+
+/// New functions, and the notes of the comparison.
+fn added(facts: &Facts) -> impl Iterator<Item = String> {
+    let functions = facts.new.iter().map(|own| format!("{} adds {}", facts.program, own.name));
+    functions.chain(facts.notes.iter().cloned())
 }
 
 fn signed(digest: Digest, statements: &[u8], root: &TrustRoot) -> Rows {

@@ -134,6 +134,16 @@ impl Update {
 }
 
 impl Target {
+    /// The name of its file.
+    pub fn name(&self) -> &str {
+        self.path.rsplit('/').next().unwrap_or_default()
+    }
+
+    /// Whether it is a jar.
+    pub fn is_jar(&self) -> bool {
+        self.name().rsplit_once('.').is_some_and(|(_, ending)| ending == "jar")
+    }
+
     /// What the targets share that may run in one process: the files of one version of a source package.
     pub fn family(&self) -> &str {
         let package =
@@ -156,6 +166,7 @@ impl Step {
     /// Whether its words can be arguments of a package manager. They come from nodes and advisories.
     pub fn is_plain(&self) -> bool {
         self.to.iter().chain([&self.from.name, &self.from.version]).all(|word| is_plain(word))
+            && (self.from.source.is_empty() || is_plain(&self.from.source))
     }
 }
 

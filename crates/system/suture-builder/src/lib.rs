@@ -22,6 +22,7 @@ mod artifact;
 mod build_path;
 mod command;
 mod crate_hashes;
+mod crate_versions;
 mod environment;
 mod error;
 mod go;
@@ -39,13 +40,14 @@ pub mod update;
 mod wrappers;
 
 pub use artifact::is_jar;
+pub use crate_versions::{has_locked_crates, update_crates};
 pub use error::{BuildError, GoError, PackageError, TwinDifference};
 pub use go::recipe::Recipe;
 pub use go::versions::ModuleChange;
 pub use package::{
     Database, Fix, Installed, Jars, News, Origins, PackageOrder, Program, Release, System, Upgrade, Waiting,
     build_package, contained, installed, is_newer, news, package_series, prepare_package, program_of,
-    update_cves, upgrade,
+    source_change, update_cves, upgrade,
 };
 pub use package_file::PackageFile;
 pub use provenance::{Provenance, Record, Shipped, Tool};

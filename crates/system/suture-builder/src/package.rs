@@ -19,7 +19,7 @@ mod maven;
 mod program;
 mod proof;
 mod root;
-mod tool;
+pub(crate) mod tool;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -40,7 +40,7 @@ pub use debian::{
 };
 pub use distribution::Origins;
 use distribution::{Distribution, Package};
-pub use jars::{Jars, Release};
+pub use jars::{Jars, Release, source_change};
 pub use program::{Program, program_of};
 use root::Root;
 
@@ -132,7 +132,7 @@ pub fn package_series(
     })
 }
 
-fn watched<T>(
+pub(crate) fn watched<T>(
     on_stage: &mut dyn FnMut(Stage),
     work: impl FnOnce(&Watch, &mut dyn FnMut(Stage)) -> Result<T, BuildError>,
 ) -> Result<T, BuildError> {

@@ -5,7 +5,7 @@
 mod engines;
 pub mod jvm;
 pub mod live;
-pub mod native;
+mod native;
 pub mod update;
 
 use std::path::PathBuf;

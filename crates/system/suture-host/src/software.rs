@@ -47,7 +47,7 @@ pub fn services(pids: &[i32]) -> Vec<Running> {
         .collect()
 }
 
-/// What Suture loads into a JVM is no part of the service.
+/// What Suture loads into a JVM is no part of the service. It may be of another release, so its build says nothing.
 const JVM_AGENT: &str = "/suture-agent.so";
 
 /// The name by which settings choose a process. A service may rename its processes, but not their file.
@@ -84,7 +84,8 @@ fn of_system(in_container: bool, groups: Vec<(Vec<Module>, Vec<i32>)>) -> Vec<Ru
             };
             LoadedFile { path, build: module.build.clone().unwrap_or_default(), components }
         };
-        let files: Vec<_> = modules.iter().map(file).filter(|own| !own.path.ends_with(JVM_AGENT)).collect();
+        let is_agent = |own: &LoadedFile| own.path.ends_with(JVM_AGENT) && jvm::obstacle(pids[0]).is_some();
+        let files: Vec<_> = modules.iter().map(file).filter(|own| !is_agent(own)).collect();
         let (name, release, unit) =
             (name(pids[0]), database.release.clone(), unit(&database, &files, pids[0]));
         Running { service: Service { name, release, unit, files, usage: usage(&pids) }, pids, in_container }

@@ -29,6 +29,13 @@ pub(super) fn processes() -> impl Iterator<Item = Examined> {
     pids.into_iter().filter(|pid| *pid > std::process::id() as i32).flat_map(|pid| engine().examine(pid))
 }
 
+/// Whether all of those have ended.
+fn is_deserted() -> bool {
+    std::thread::sleep(READY_EVERY);
+    let is_left = |pid: &i32| *pid > std::process::id() as i32 && suture_os::process::runs_a_program(*pid);
+    suture_os::process::all().is_ok_and(|pids| !pids.iter().any(is_left))
+}
+
 /// A value that changes when a thread of these processes has run.
 pub(super) fn activity(pids: &[i32]) -> (u64, Duration) {
     let threads = pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/task"))).flatten().flatten();
@@ -85,6 +92,13 @@ impl<'s> Service<'s> {
                 Ok(_) => return self.alive(),
                 Err(why) if begun.elapsed() >= self.settings.timeout() => {
                     return Err(format!("the service is not ready in time: {why}"));
+                }
+                // A daemon that forks twice can slip through one list of processes, but not through two.
+                Err(_) if self.start.run.status().is_some() && is_deserted() && is_deserted() => {
+                    return Err(format!(
+                        "`start` has ended, and has left no process{}",
+                        self.start.run.last_words()
+                    ));
                 }
                 Err(_) => std::thread::sleep(READY_EVERY),
             }

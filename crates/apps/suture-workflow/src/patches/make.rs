@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize as _;
 use serde_json::Value;
-use suture_builder::Record;
 use suture_builder::series::{State, Verdict};
+use suture_builder::{BuildError, Origins, Record};
 use suture_bundle::Payload;
 use suture_fleet_api::software::Ecosystem;
 use suture_host::audit::act::INTERRUPTED;
@@ -16,7 +16,7 @@ use suture_host::{Failure, files};
 use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::update::{Fate, Fates, Step, Target, Update, halved, merge};
 
-use super::{Supply, reason};
+use super::{Supply, failure, reason};
 use crate::Voice;
 use crate::machine::long_way::Suture;
 use crate::machine::{scratch, write};
@@ -29,14 +29,12 @@ pub(crate) struct Maker<'a> {
     pub(crate) marks: Option<&'a str>,
     /// The services of this machine. Their files are taken as they run.
     pub(crate) local: &'a [Running],
+    /// Whether somebody reads the source change.
+    pub(crate) is_reviewed: bool,
     pub(crate) voice: &'a dyn Voice,
 }
 
 type Built = (Option<Delta>, Fates);
-
-fn is_jar(target: &Target) -> bool {
-    Path::new(&target.path).extension().is_some_and(|own| own == "jar")
-}
 
 /// Why a step is not even tried.
 pub(crate) fn obstacle(target: &Target, step: &Step, supply: &Supply) -> Option<String> {
@@ -48,7 +46,7 @@ pub(crate) fn obstacle(target: &Target, step: &Step, supply: &Supply) -> Option<
     match step.from.ecosystem {
         _ if !step.is_plain() => Some("a name or a version has characters that no package has".to_owned()),
         Ecosystem::Debian
-            if !supply.new_releases && !is_jar(target) && upstream(to) != upstream(&step.from.version) =>
+            if !supply.new_releases && !target.is_jar() && upstream(to) != upstream(&step.from.version) =>
         {
             Some(
                 "the update is another upstream release, which seldom goes live; --new-releases tries it"
@@ -58,11 +56,18 @@ pub(crate) fn obstacle(target: &Target, step: &Step, supply: &Supply) -> Option<
         Ecosystem::Go if name == "stdlib" => {
             Some(format!("Go {to} has the fix; `suture build --module std@FROM..TO --only PACKAGE` ports it"))
         }
-        Ecosystem::Debian | Ecosystem::Go | Ecosystem::Maven => None,
-        Ecosystem::Cargo | Ecosystem::Other => Some(format!(
-            "{name} {to} has the fix; `suture build --source` needs the program's source for it"
+        Ecosystem::Cargo if source_tree(target, supply).is_none() => Some(format!(
+            "{name} {to} has the fix; link the program's source tree as {}.source into the directory of --sources",
+            target.name()
         )),
+        Ecosystem::Debian | Ecosystem::Go | Ecosystem::Maven | Ecosystem::Cargo => None,
+        Ecosystem::Other => Some(format!("{name} is of a kind that only a later `suture` knows")),
     }
+}
+
+/// The tree in which a program was built, if the user offers one.
+fn source_tree(target: &Target, supply: &Supply) -> Option<PathBuf> {
+    supply.sources.as_ref()?.join(format!("{}.source", target.name())).canonicalize().ok()
 }
 
 /// A file with the build of a program that is in no package.
@@ -119,7 +124,7 @@ impl Maker<'_> {
         Ok(made)
     }
 
-    /// The modules of a Go program are added one by one, and each stays in if the whole still goes live.
+    /// The modules or crates of a program are added one by one, and each stays in if the whole still goes live.
     fn target(&self, target: &Target) -> Result<Built, Failure> {
         let (mut delta, mut fates, mut taken) = (None, Fates::new(), Vec::new());
         for step in &target.steps {
@@ -151,36 +156,63 @@ impl Maker<'_> {
         self.marks.map_or(Ok(()), |marks| write(&work.path().join("suture.toml"), 0o644, marks))?;
         let document = self.command(target, step, taken)?.run(work.path(), self.voice)?;
         let chosen = if document["live"].is_object() { &document["live"] } else { &document };
-        let delta = chosen["id"].is_string().then(|| read(work.path(), chosen)).transpose()?;
+        let mut delta = chosen["id"].is_string().then(|| read(work.path(), chosen)).transpose()?;
         if delta.as_ref().is_some_and(|delta| delta.facts.old_build_id != target.build) {
             return Err(Failure::usage(format!(
                 "{} is not the file that is published as {} {}",
                 target.path, from.name, from.version
             )));
         }
+        if let Some(delta) = delta.as_mut().filter(|_| self.is_reviewed && target.is_jar()) {
+            delta.diff = self.published_change(step)?;
+        }
         Ok((delta, fates(step, &document)))
+    }
+
+    /// A jar goes live without its sources, so they may be missing.
+    fn published_change(&self, Step { from, to, .. }: &Step) -> Result<String, Failure> {
+        self.voice.step("  fetching the sources, for the reviewer");
+        let Supply { sources, archives, .. } = self.supply;
+        let origins = Origins { directory: sources.as_deref(), archives, ..Origins::default() };
+        match suture_builder::source_change(from, to.as_deref().unwrap_or_default(), origins) {
+            Ok(diff) => Ok(String::from_utf8_lossy(&diff).into_owned()),
+            Err(error @ BuildError::Interrupted { .. }) => {
+                Err(failure("the sources can't be fetched", &error))
+            }
+            Err(error) => {
+                self.voice.note(&format!("the source change of {} can't be shown: {error}", from.name));
+                Ok(String::new())
+            }
+        }
     }
 
     fn command(&self, target: &Target, step: &Step, taken: &[&Step]) -> Result<Suture, Failure> {
         let (words, from) = (["build", "--if-changed", "--output", DELTA], &step.from);
-        let is_usable = |own: &&Running| {
-            target.is_in(&own.service) && (!own.in_container || from.ecosystem == Ecosystem::Go)
-        };
+        let is_linked = matches!(from.ecosystem, Ecosystem::Go | Ecosystem::Cargo);
+        let is_usable = |own: &&Running| target.is_in(&own.service) && (!own.in_container || is_linked);
         let pids = self.local.iter().filter(is_usable).flat_map(|own| &own.pids);
         let pid =
             pids.copied().find(|pid| suture_os::process::runs_a_program(*pid)).map(|pid| pid.to_string());
-        if from.ecosystem == Ecosystem::Go {
+        if is_linked {
             let running =
                 pid.map(PathBuf::from).or_else(|| program_file(target, self.supply)).ok_or_else(|| {
                     Failure::usage(format!("this machine doesn't have that build of {}", target.path))
                         .help("copy it into the directory of --sources")
                 })?;
-            let modules = taken.iter().chain([&step]).filter_map(|own| {
-                Some(format!("{}@v{}", own.from.name, own.to.as_ref()?.trim_start_matches('v')))
+            let is_rust = from.ecosystem == Ecosystem::Cargo;
+            let modules = taken.iter().chain([&step]).filter_map(|Step { from, to, .. }| {
+                // A program may have several versions of one crate.
+                let start = if is_rust { format!("{}..", from.version) } else { "v".to_owned() };
+                Some(format!("{}@{start}{}", from.name, to.as_ref()?.trim_start_matches('v')))
             });
-            return Ok(Suture::new(&words).with("running", [running]).with("module", modules));
+            return Ok(Suture::new(&words)
+                .with("running", [running])
+                .with("module", modules)
+                .with("source", source_tree(target, self.supply))
+                .with("run", is_rust.then_some("cargo build --release --locked"))
+                .with("artifact", is_rust.then(|| format!("target/release/{}", target.name()))));
         }
-        let build = package_build(&words, self.supply).with("to", &step.to).by_root(!is_jar(target));
+        let build = package_build(&words, self.supply).with("to", &step.to).by_root(!target.is_jar());
         Ok(match (pid, from.ecosystem) {
             (Some(pid), _) => build.with("pid", [pid]).with("installed", [&target.path]),
             (None, Ecosystem::Maven) => build.with("package", [format!("{}:{}", from.name, from.version)]),

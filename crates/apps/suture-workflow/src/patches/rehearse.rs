@@ -1,12 +1,15 @@
 //! Rehearses a bundle with `suture rehearse`, until each of its deltas has run in a copy of a service.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::path::Path;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
+use suture_builder::{Origins, Release};
 use suture_fleet_api::proposal::plain;
-use suture_fleet_api::software::Service;
+use suture_fleet_api::software::{Ecosystem, Service};
+use suture_host::audit::act::INTERRUPTED;
 use suture_host::{Failure, files};
 use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::rehearsal;
@@ -14,8 +17,8 @@ use suture_proposal::update::Update;
 use suture_rehearsal::{Check, Settings};
 use suture_trust::{Digest, TestResult};
 
-use super::Supply;
 use super::make::program_file;
+use super::{Supply, failure};
 use crate::Voice;
 use crate::machine::long_way::Suture;
 use crate::machine::{scratch, write};
@@ -29,6 +32,8 @@ struct Trial {
     deltas: Vec<String>,
     longest_pause_us: Option<u64>,
     warm_up_ms: Option<u64>,
+    #[serde(skip)]
+    warning: Option<String>,
 }
 
 /// The predicate of a rehearsal that has passed.
@@ -51,6 +56,7 @@ pub(crate) fn run(
             // Another service with the same library may start where this one doesn't.
             match once(work.path(), update, service, supply, voice) {
                 Ok(trial) => trials.push(trial),
+                Err(failure) if failure.code == INTERRUPTED => return Err(failure),
                 Err(failure) => problem = Some(failure),
             }
         }
@@ -85,11 +91,12 @@ pub(crate) fn run(
     let resource = |name: &str, digest: &dyn ToString| json!({ "name": name, "digest": { "sha256": digest.to_string() } });
     let settings = trials.iter().map(|(digest, _)| resource("rehearsal.toml", digest));
     let untried = made.deltas.iter().filter(|delta| is_untried(&trials, delta));
+    let untried = untried.map(|delta| format!("no copy has loaded {}", delta.facts.program));
     let mut fields = json!({
         "result": "PASSED",
         "configuration": settings.chain(all().flat_map(|own| &own.deltas).map(|id| resource("delta", id))).collect::<Value>(),
         "passedTests": all().flat_map(|own| &own.checks).map(|check| &check.name).collect::<BTreeSet<_>>(),
-        "warnedTests": untried.map(|delta| format!("no copy has loaded {}", delta.facts.program)).collect::<Value>(),
+        "warnedTests": untried.chain(all().filter_map(|own| own.warning.clone())).collect::<Value>(),
     });
     let times =
         [all().filter_map(|own| own.longest_pause_us).max(), all().filter_map(|own| own.warm_up_ms).max()];
@@ -117,26 +124,72 @@ fn once(
         .as_ref()
         .map(|directory| directory.join(own_file(update)))
         .filter(|file| file.exists());
-    let file = own.clone().unwrap_or_else(|| work.join("rehearsal.toml"));
-    if own.is_none() {
-        let is_program = |build: &String| {
-            service.files.first().is_some_and(|own| own.build == *build && own.package().is_none())
-        };
-        let program = update
-            .targets
-            .iter()
-            .find(|target| is_program(&target.build))
-            .and_then(|target| program_file(target, supply));
-        let text = match program {
-            Some(program) => write(&work.join("program"), 0o755, files::read(&program, "the program")?)
-                .map(|()| rehearsal::of_program())?,
-            None => rehearsal::of_package(update, service)
-                .ok_or_else(|| Failure::usage(format!("no package says how {} is started", service.name)))?,
-        };
-        write(&file, 0o644, text)?;
+    if let Some(file) = own {
+        return with_file(work, &file, supply, voice);
     }
-    let bytes = files::read(&file, "the rehearsal file")?;
-    let installs = Settings::parse(&files::text(&file, "the rehearsal file", &bytes)?)
+    let (file, mut first) = (work.join("rehearsal.toml"), None);
+    let (texts, warning) = derived(work, update, service, supply)?;
+    for text in texts {
+        write(&file, 0o644, text)?;
+        match with_file(work, &file, supply, voice) {
+            Err(failure) if failure.code != INTERRUPTED => _ = first.get_or_insert(failure),
+            done => return done.map(|(digest, trial)| (digest, Trial { warning, ..trial })),
+        }
+    }
+    Err(first.unwrap_or_else(|| Failure::usage(format!("no package says how {} is started", service.name))))
+}
+
+/// The rehearsal files to try, and what they leave untried. What they need is put into `work`.
+fn derived(
+    work: &Path,
+    update: &Update,
+    service: &Service,
+    supply: &Supply,
+) -> Result<(Vec<String>, Option<String>), Failure> {
+    for target in update.targets.iter().filter(|target| target.is_in(service)) {
+        let Some((from, to)) = target.steps.iter().find_map(|step| Some((&step.from, step.to.as_ref()?)))
+        else {
+            continue;
+        };
+        if from.ecosystem == Ecosystem::Maven
+            && let Some(release) = Release::of_maven(&format!("{}:{}", from.name, from.version))
+        {
+            let jars = release.fetch(to, Origins::default(), &mut |_| ());
+            let jars = jars.map_err(|error| failure("the jars can't be fetched", &error))?;
+            // It has the jars of another version only if that was rehearsed before.
+            let _ = fs::remove_dir_all(work.join("lib"));
+            let beside = jars.path.parent().into_iter().flat_map(fs::read_dir).flatten().flatten();
+            for file in beside.filter(|own| own.path().is_file()) {
+                write(
+                    &work.join("lib").join(file.file_name()),
+                    0o644,
+                    files::read(&file.path(), "the jar")?,
+                )?;
+            }
+            write(&work.join(rehearsal::LOADER.0), 0o644, rehearsal::LOADER.1)?;
+            let name = jars.path.file_name().unwrap_or_default().to_string_lossy();
+            let warning =
+                format!("the copy has only loaded and verified the classes of {name}, and has run none");
+            return Ok((Vec::from_iter(rehearsal::of_jar(&name)), Some(warning)));
+        }
+        if from.ecosystem != Ecosystem::Debian
+            && let Some(program) = program_file(target, supply)
+        {
+            write(&work.join("program"), 0o755, files::read(&program, "the program")?)?;
+            return Ok((vec![rehearsal::of_program()], None));
+        }
+    }
+    Ok((rehearsal::of_package(update, service), None))
+}
+
+fn with_file(
+    work: &Path,
+    file: &Path,
+    supply: &Supply,
+    voice: &dyn Voice,
+) -> Result<(Digest, Trial), Failure> {
+    let bytes = files::read(file, "the rehearsal file")?;
+    let installs = Settings::parse(&files::text(file, "the rehearsal file", &bytes)?)
         .is_ok_and(|own| !own.packages.is_empty());
     let command = Suture::new(&["rehearse", BUNDLE])
         .with("settings", [file])

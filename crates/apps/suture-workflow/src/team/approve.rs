@@ -227,8 +227,14 @@ impl Review<'_> {
             new_releases: true,
             ..supply.clone()
         };
-        let made =
-            Maker { supply, marks: marks::of(&record.update, !is_local), local: &[], voice }.make(&update)?;
+        let made = Maker {
+            supply,
+            marks: marks::of(&record.update, !is_local),
+            local: &[],
+            is_reviewed: !self.opened.diff.is_empty(),
+            voice,
+        }
+        .make(&update)?;
         require_stageable(&made)?;
         self.opened.difference(&made).map_or(Ok(made), |why| Err(differs(&why)))
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use suture_builder::{BuildError, System};
+use suture_builder::System;
 use suture_fleet_api::software::{LoadedFile, Service, SoftwareView};
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
@@ -19,8 +19,8 @@ use super::propose::{Needs, Proposed, Terms};
 use crate::Voice;
 use crate::machine::require_root;
 use crate::patches::make::package_build;
-use crate::patches::reason;
 use crate::patches::search::Search;
+use crate::patches::{failure, reason};
 
 /// How often it asks whether the fleet runs something new.
 const LOOK_EVERY: Duration = Duration::from_secs(30);
@@ -159,13 +159,8 @@ impl<'a> Builder<'a> {
             return Ok(());
         };
         self.voice.step(&format!("installing {} for rehearsals", packages[0]));
-        System::with(&packages, supply.sources.as_deref(), &supply.cache).map(drop).map_err(|error| {
-            let failure = Failure::unexpected("the packages can't be installed").why(&error);
-            if matches!(error, BuildError::Interrupted { .. }) {
-                failure.with_code(INTERRUPTED)
-            } else {
-                failure
-            }
-        })
+        System::with(&packages, supply.sources.as_deref(), &supply.cache)
+            .map(drop)
+            .map_err(|error| failure("the packages can't be installed", &error))
     }
 }

@@ -21,7 +21,7 @@ use suture_trust::{Digest, Kind, Role};
 
 use super::member::Member;
 use crate::machine::long_way::Suture;
-use crate::machine::wait;
+use crate::machine::{scratch, wait, write};
 use crate::patches::make::Maker;
 use crate::patches::search::Search;
 use crate::patches::{Supply, Unchecked, reason, rehearse};
@@ -201,7 +201,8 @@ impl Member<'_> {
         let (update, supply, voice) = (&own.update, &terms.supply, self.voice);
         let in_group =
             Nodes::of(update, software, &self.server.ask(OperatorClient::fleet)?.sources).in_group();
-        let made = Maker { supply, marks: marks::of(update, in_group), local: &[], voice }.make(update)?;
+        let made = Maker { supply, marks: marks::of(update, in_group), local: &[], is_reviewed: true, voice }
+            .make(update)?;
         own.fates.clone_from(&made.fates);
         if made.deltas.is_empty() {
             let why = made
@@ -209,6 +210,10 @@ impl Member<'_> {
                 .into_values()
                 .find_map(|fate| if let Fate::Open(why) = fate { Some(why) } else { None });
             return Ok(why.map_or(Readiness::NotNeeded, Readiness::Failed));
+        }
+        if let Some(strictest) = made.deltas.iter().max_by_key(|own| suture_authorization::class(&own.facts))
+        {
+            self.classify_case(update, &strictest.bytes);
         }
         require_stageable(&made)?;
         // By now, nodes that had just joined have measured their signals.
@@ -231,6 +236,23 @@ impl Member<'_> {
         self.server.ask(|client, login| client.upload_bundle(login, &bundle))?;
         self.server.ask(|client, login| client.upload_statements(login, &digest, statements.as_bytes()))?;
         Ok(Readiness::Ready(digest))
+    }
+
+    fn classify_case(&self, update: &Update, delta: &[u8]) {
+        let classify = || {
+            let work = scratch()?;
+            let file = work.path().join("fix.delta");
+            write(&file, 0o644, delta)?;
+            let command = Suture::new(&["case", "classify", &update.name(), "--trust=trust"]);
+            command.with("delta", [file]).with("by", [&self.name]).run(&self.login.directory, self.voice)
+        };
+        if let Err(failure) = classify() {
+            self.voice.note(&format!(
+                "the case {} can't be classified: {}",
+                update.name(),
+                failure.in_one_line()
+            ));
+        }
     }
 
     fn open_case(&self, update: &Update) {

@@ -65,7 +65,7 @@ pub(crate) struct BuildArgs {
     #[arg(long, value_name = "FROM..TO", requires = "source", conflicts_with = "patch")]
     pub(crate) commits: Option<String>,
 
-    /// Take the fix from another version of a Go module; can be repeated
+    /// Take the fix from another version of a Go module or a crate; can be repeated
     ///
     /// With FROM, only the changes between the two versions are taken. The standard library is `std`, as in
     /// std@go1.22.1..go1.22.2.

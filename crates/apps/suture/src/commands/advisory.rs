@@ -37,7 +37,7 @@ use crate::args::connection::ConnectionArgs;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
-use suture_host::engine::native::entries::subject;
+use suture_host::engine::live::entries::subject;
 
 pub(super) fn run(args: &AdvisoryArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     match &args.command {

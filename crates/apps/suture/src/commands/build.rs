@@ -12,7 +12,7 @@ use suture_elf::runtime::Runtime;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
 use suture_host::engine::jvm;
-use suture_host::engine::native::explanation;
+use suture_host::engine::live::explanation;
 use suture_host::files;
 use suture_process::TargetProcess;
 use tempfile::TempDir;
@@ -72,9 +72,16 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
     } else {
         let place = output.as_ref().map(place_of_fix).transpose()?;
         let progress = Progress::step("fetching both versions");
-        let fix = recipe()
-            .and_then(|own| own.fix(&args.modules, &args.only, own_tree.as_deref()))
-            .map_err(failed)?;
+        let fix = match recipe() {
+            Err(_) if suture_builder::has_locked_crates(source) && !args.only.is_empty() => {
+                return Err(Failure::usage("a crate is updated as a whole").help("leave --only out"));
+            }
+            Err(_) if suture_builder::has_locked_crates(source) => {
+                suture_builder::update_crates(source, &args.modules)
+            }
+            recipe => recipe.and_then(|own| own.fix(&args.modules, &args.only, own_tree.as_deref())),
+        };
+        let fix = fix.map_err(failed)?;
         drop(progress);
         // It is written before the builds, because a fix that fails is the start of one by hand.
         if let Some(place) = place {

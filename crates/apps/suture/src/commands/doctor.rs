@@ -12,7 +12,7 @@ use suture_elf::runtime::{GoBuildInfo, Runtime};
 use suture_go::GoBuild;
 use suture_host::Failure;
 use suture_host::engine::jvm;
-use suture_host::engine::native::explanation;
+use suture_host::engine::live::explanation;
 use suture_host::files;
 use suture_host::processes;
 use suture_process::{Patchability, TargetProcess};

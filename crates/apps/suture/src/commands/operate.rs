@@ -2,8 +2,8 @@
 
 use suture_host::Failure;
 use suture_host::audit::Act;
-use suture_host::engine::native::operate::{OperationRequest, StopOptions, Targets, ordered, run as operate};
-use suture_host::engine::native::patch_name::PatchName;
+use suture_host::engine::live::operate::{OperationRequest, StopOptions, Targets, ordered, run as operate};
+use suture_host::engine::live::patch_name::PatchName;
 
 use super::outcomes;
 use crate::args::{StopArgs, TargetArgs};

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use suture_host::Failure;
-use suture_host::engine::native::applied::OldCode;
-use suture_host::engine::native::explanation::Explanation;
-use suture_host::engine::native::operate::Operated;
-use suture_host::engine::native::patch_name::Part;
-use suture_host::engine::native::row::{Replaced, Row, Unexamined};
+use suture_host::engine::live::applied::OldCode;
+use suture_host::engine::live::explanation::Explanation;
+use suture_host::engine::live::operate::Operated;
+use suture_host::engine::live::patch_name::Part;
+use suture_host::engine::live::row::{Replaced, Row, Unexamined};
 use suture_livepatch::outcome::{End, FrameText, Outcome, Refusal};
 use suture_text::page::{Column, Look, Page, Tone, grouped, listed};
 

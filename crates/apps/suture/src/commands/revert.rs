@@ -2,8 +2,8 @@
 
 use suture_host::Failure;
 use suture_host::audit::Act;
-use suture_host::engine::native::entries::named;
-use suture_host::engine::native::patch_name::PatchName;
+use suture_host::engine::live::entries::named;
+use suture_host::engine::live::patch_name::PatchName;
 use suture_livepatch::operation::Goal;
 
 use super::operate;

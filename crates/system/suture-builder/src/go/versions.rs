@@ -14,13 +14,13 @@ use crate::patch;
 const OWN_LOOP_VARIABLES: u32 = 22;
 const SOURCES: [&str; 7] = ["go", "s", "S", "c", "cc", "cpp", "h"];
 
-/// The changes between two versions of a module.
+/// The changes between two versions of a module, or of a crate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ModuleChange {
-    module: String,
+    pub(crate) module: String,
     /// The program's own, unless another is named.
-    from: Option<String>,
-    to: String,
+    pub(crate) from: Option<String>,
+    pub(crate) to: String,
 }
 
 impl FromStr for ModuleChange {

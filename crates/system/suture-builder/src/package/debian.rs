@@ -33,6 +33,7 @@ pub(super) use apt::candidate;
 use buildinfo::BuildInfo;
 pub use changelog::{News, news, update_cves};
 pub use owners::Database;
+pub(super) use source::change as source_change;
 pub use system::System;
 pub use updates::{Installed, Upgrade, Waiting, installed, is_newer, upgrade};
 use version::{of_source, split_rebuild, without_epoch};

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use suture_fleet_api::software::{Component, Ecosystem};
 use tempfile::TempDir;
 
 use super::debian::{self, Debian};
@@ -122,6 +123,16 @@ impl Release {
             }
         }
     }
+}
+
+/// The diff between the sources that are published for two versions of a jar. Nothing proves that the jars were made of them.
+pub fn source_change(from: &Component, to: &str, origins: Origins<'_>) -> Result<Vec<u8>, BuildError> {
+    let scratch = tempfile::tempdir().map_err(BuildError::doing("making a temporary directory"))?;
+    let coordinates = Coordinates::parse(&format!("{}:{}", from.name, from.version));
+    watched(&mut |_| (), |watch, _| match coordinates.filter(|_| from.ecosystem == Ecosystem::Maven) {
+        Some(coordinates) => coordinates.source_change(watch, to, scratch.path()),
+        None => debian::source_change(watch, &from.source, [&from.version, to], origins, scratch.path()),
+    })
 }
 
 /// The old jar stands for the source, and the new one for the fix.

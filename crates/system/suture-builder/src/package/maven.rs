@@ -1,5 +1,6 @@
 //! Fetches jars with `mvn`, so that the user's mirrors and logins count.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,6 +11,7 @@ use suture_text::properties;
 use super::tool;
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
+use crate::patch;
 
 const PLUGIN: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0";
 
@@ -68,9 +70,7 @@ impl Coordinates {
         to: &str,
         into: &Path,
     ) -> Result<(PathBuf, Vec<u8>), BuildError> {
-        let missing = |said: String| PackageError::NoJar { jar: self.to_string(), to: to.to_owned(), said };
-        let fixed = Self::parse(&format!("{}:{to}", self.name())).filter(|_| to != "candidate");
-        let fixed = fixed.ok_or_else(|| missing("that is no version of Maven".to_owned()))?;
+        let fixed = self.in_version(to)?;
         let [group, artifact, version] = &self.0;
         let project = format!(
             "<project><modelVersion>4.0.0</modelVersion><groupId>suture</groupId><artifactId>fix</artifactId><version>1</version>\
@@ -79,31 +79,78 @@ impl Coordinates {
         );
         let failed = || BuildError::doing("fetching the jars");
         std::fs::write(into.join("pom.xml"), project).map_err(failed())?;
-        // Maven takes options and extensions from the nearest such directory, which anybody could make in /tmp.
-        std::fs::create_dir(into.join(".mvn")).map_err(failed())?;
-        let mut command = Command::new("mvn");
-        command.args([
-            "--batch-mode",
-            "--quiet",
-            "--strict-checksums",
-            "-DoutputDirectory=.",
-            &format!("-Dartifact={fixed}"),
-        ]);
-        command.args(["copy-dependencies", "copy"].map(|goal| format!("{PLUGIN}:{goal}"))).current_dir(into);
-        let output = tool::output(watch, &mut command)?;
-        if !output.status.success() {
-            let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-            let first = said
-                .lines()
-                .find(|line| line.contains("Could not"))
-                .or(said.lines().next())
-                .unwrap_or_default();
-            let cause = first.find("Could not").map_or(first, |start| &first[start..]);
-            return Err(missing(format!("{:.300}", suture_text::page::clean(cause))).into());
-        }
+        copy(watch, &["copy-dependencies", "copy"], &fixed.to_string(), into)?
+            .map_err(|said| self.missing(to, said))?;
         let new = std::fs::read(into.join(fixed.file())).map_err(failed())?;
         // The comparison must not take it for a library of the program.
         std::fs::remove_file(into.join(fixed.file())).map_err(failed())?;
         Ok((into.join(self.file()), new))
     }
+
+    /// The diff between the sources of this version and those of `to`, without what their builds have added.
+    pub(super) fn source_change(
+        &self,
+        watch: &Watch,
+        to: &str,
+        scratch: &Path,
+    ) -> Result<Vec<u8>, BuildError> {
+        let failed = || BuildError::doing("comparing the sources");
+        let sources = |own: &Self| {
+            copy(watch, &["copy"], &format!("{own}:jar:sources"), scratch)?
+                .map_err(|said| self.missing(to, said))?;
+            std::fs::read(scratch.join(format!("{}-{}-sources.jar", own.0[1], own.0[2]))).map_err(failed())
+        };
+        let files = [sources(self)?, sources(&self.in_version(to)?)?];
+        let [old, new] = files.each_ref().map(|file| {
+            Jar::open(file.as_slice(), file.len() as u64).map_err(|error| self.missing(to, error.to_string()))
+        });
+        let (jars, sides, mut diff) =
+            ([old?, new?], ["old", "new"].map(|side| scratch.join(side)), Vec::new());
+        let names: BTreeSet<_> =
+            jars.iter().flat_map(Jar::names).filter(|name| !name.starts_with("META-INF/")).collect();
+        for name in names {
+            let texts = jars.each_ref().map(|jar| jar.read(name).unwrap_or_default());
+            if texts[0] != texts[1] && !texts.iter().any(|text| text.contains(&0)) {
+                sides
+                    .iter()
+                    .zip(texts)
+                    .try_for_each(|(side, text)| std::fs::write(side, text))
+                    .map_err(failed())?;
+                diff.extend(patch::between(name, &sides)?);
+            }
+        }
+        Ok(diff)
+    }
+
+    fn in_version(&self, to: &str) -> Result<Self, PackageError> {
+        let other = Self::parse(&format!("{}:{to}", self.name())).filter(|_| to != "candidate");
+        other.ok_or_else(|| self.missing(to, "that is no version of Maven".to_owned()))
+    }
+
+    fn missing(&self, to: &str, said: String) -> PackageError {
+        PackageError::NoJar { jar: self.to_string(), to: to.to_owned(), said }
+    }
+}
+
+/// Runs goals of the plugin. The inner error is what Maven says.
+fn copy(
+    watch: &Watch,
+    goals: &[&str],
+    artifact: &str,
+    into: &Path,
+) -> Result<Result<(), String>, BuildError> {
+    // Maven takes options and extensions from the nearest such directory, which anybody could make in /tmp.
+    std::fs::create_dir_all(into.join(".mvn")).map_err(BuildError::doing("fetching the jars"))?;
+    let mut command = Command::new("mvn");
+    command.args(["--batch-mode", "--quiet", "--strict-checksums", "-DoutputDirectory=."]);
+    command.arg(format!("-Dartifact={artifact}")).args(goals.iter().map(|goal| format!("{PLUGIN}:{goal}")));
+    let output = tool::output(watch, command.current_dir(into))?;
+    if output.status.success() {
+        return Ok(Ok(()));
+    }
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let first =
+        said.lines().find(|line| line.contains("Could not")).or(said.lines().next()).unwrap_or_default();
+    let cause = first.find("Could not").map_or(first, |start| &first[start..]);
+    Ok(Err(format!("{:.300}", suture_text::page::clean(cause))))
 }

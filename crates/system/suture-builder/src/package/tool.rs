@@ -20,7 +20,7 @@ const NO_NETWORK: [&str; 6] = [
 const DISK_FULL: [&str; 3] = ["No space left on device", "Disk quota exceeded", "enough free space"];
 
 /// Runs a tool that must succeed, and returns its output.
-pub(super) fn run(watch: &Watch, command: &mut Command) -> Result<String, BuildError> {
+pub(crate) fn run(watch: &Watch, command: &mut Command) -> Result<String, BuildError> {
     let name = command.get_program().to_string_lossy().into_owned();
     attempt(watch, command)?
         .map_err(|said| BuildError::doing(format!("running `{name}`"))(io::Error::other(said)))

@@ -20,7 +20,6 @@ use super::live::audit::{Auditor, Known};
 use super::live::operate::{OperationRequest, StopOptions};
 use super::live::patch_name::Part;
 use super::live::row::Row;
-pub use super::live::{applied, entries, explanation, operate, patch_name, row};
 use super::{Module, OtherBuild};
 
 pub(super) struct Native;

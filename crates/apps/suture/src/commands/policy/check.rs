@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use suture_authorization::Use;
 use suture_host::Failure;
 use suture_host::audit::Act;
-use suture_host::engine::native::entries::subject;
+use suture_host::engine::live::entries::subject;
 use suture_host::trust::freshness;
 use suture_host::trust::permission;
 use suture_host::trust::statement_file::StatementFile;

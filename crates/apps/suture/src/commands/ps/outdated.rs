@@ -7,7 +7,7 @@ use std::time::SystemTime;
 
 use serde::Serialize;
 use suture_host::Failure;
-use suture_host::engine::native::applied::PatchState;
+use suture_host::engine::live::applied::PatchState;
 use suture_host::software::is_of_system;
 
 use super::Process;

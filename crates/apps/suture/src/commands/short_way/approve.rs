@@ -85,7 +85,12 @@ fn text(review: &ReviewPage, look: &Look) -> String {
     page.heading(&clean(&review.title));
     page.heading("Source change");
     if review.diff.is_empty() {
-        page.prose(INDENT, "", Tone::Plain, "The patch is made of two published jars, without their source.");
+        page.prose(
+            INDENT,
+            "",
+            Tone::Plain,
+            "The patch is made of two published jars, whose sources could not be had.",
+        );
     }
     for line in review.diff.lines() {
         let tone = match line.chars().next() {

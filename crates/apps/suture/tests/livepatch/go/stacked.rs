@@ -131,7 +131,6 @@ const word = "«old|first|second»"
 type box struct { f func() string; s fmt.Stringer; a any; t []func() string }
 var variable box
 var heap map[int]*box
-//go:noinline
 func fill(b *box, kind string) {
 	«println(b, kind)|switch kind {
 	case "function": b.f = plain
@@ -152,6 +151,7 @@ func keep(kind, place string, ready, end chan bool) {
 	if place == "stack" { <-end; runtime.KeepAlive(&own) }
 }
 func main() {
+	runtime.GC() // Its goroutines would otherwise get the stack of `keep`, with the words on it.
 	ready, end := make(chan bool), make(chan bool)
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); fmt.Println("ok") {
 		if words := strings.Fields(lines.Text()); len(words) == 2 { go keep(words[0], words[1], ready, end); <-ready; continue }

@@ -8,7 +8,7 @@ use std::process::Command;
 use sha2::{Digest as _, Sha256};
 
 use super::version::without_epoch;
-use super::{apt, control};
+use super::{apt, control, quilt};
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::package::distribution::{Origins, Package};
@@ -101,6 +101,25 @@ fn sha256(path: &Path) -> io::Result<String> {
     let mut hash = Sha256::new();
     io::copy(&mut fs::File::open(path)?, &mut hash)?;
     Ok(hex::encode(hash.finalize()))
+}
+
+/// The diff between two versions of a source package. It needs no build root, and only writes to `scratch`.
+pub(in crate::package) fn change(
+    watch: &Watch,
+    source: &str,
+    versions: [&str; 2],
+    origins: Origins<'_>,
+    scratch: &Path,
+) -> Result<Vec<u8>, BuildError> {
+    let (root, trees) = (Root::take(scratch, "sources")?, ["old", "new"].map(|side| scratch.join(side)));
+    apt::install_lists(&root)?;
+    for (version, tree) in versions.into_iter().zip(&trees) {
+        let [name, source, version, binary_version] = [source, source, version, version].map(str::to_owned);
+        let package = Package { name, source, version, binary_version };
+        fetch(watch, &root, &package, origins)?;
+        unpack(watch, &root, &package, tree)?;
+    }
+    quilt::changes(watch, trees.each_ref().map(PathBuf::as_path))
 }
 
 /// Unpacks a source package with the distribution's patches, in the place of whatever `tree` was.

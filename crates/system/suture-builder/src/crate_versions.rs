@@ -1,0 +1,32 @@
+//! Makes the fix that takes crates of a Rust program to other versions: the change of its lock file.
+
+use std::path::Path;
+use std::process::Command;
+
+use crate::error::BuildError;
+use crate::package::{tool, watched};
+use crate::{ModuleChange, patch, tree};
+
+const LOCK: &str = "Cargo.lock";
+
+/// Whether cargo builds a source tree from locked versions.
+pub fn has_locked_crates(source: &Path) -> bool {
+    source.join(LOCK).is_file()
+}
+
+/// The diff that `cargo update --precise` makes in a copy of the tree.
+pub fn update_crates(source: &Path, changes: &[ModuleChange]) -> Result<Vec<u8>, BuildError> {
+    let failed = || BuildError::doing("copying the source tree");
+    let scratch = tempfile::tempdir().map_err(failed())?;
+    let copy = scratch.path();
+    watched(&mut |_| (), |watch, _| {
+        tree::copy(watch, source, copy).map_err(failed())?;
+        for ModuleChange { module, from, to } in changes {
+            let name = from.as_ref().map_or(module.clone(), |from| format!("{module}@{from}"));
+            let mut cargo = Command::new("cargo");
+            cargo.args(["update", "--quiet", &format!("--package={name}"), &format!("--precise={to}")]);
+            tool::run(watch, cargo.current_dir(copy))?;
+        }
+        patch::between(LOCK, &[source.join(LOCK), copy.join(LOCK)])
+    })
+}
