@@ -11,7 +11,7 @@ has_fix() { machines run "root@$1" "java -cp /srv/archive Probe 127.0.0.1 $port 
 boot_nodes() {
   for number in 1 2 3; do machines start "node$number"; done
   for number in 1 2 3; do
-    machines run "root@node$number" "cd /etc/zookeeper/conf; echo $number > myid
+    machines run "root@node$number" "cd /etc/zookeeper/conf; echo $number > myid; sed -i 's|/tmp/|/var/lib/|' zoo.cfg
       printf 'server.%s=node%s:2888:3888\n' 1 1 2 2 3 3 >> zoo.cfg; systemctl restart zookeeper"
   done
   for number in 1 2 3; do soon is_up "node$number"; done

@@ -92,7 +92,8 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     let unwritable = |error: suture_classfile::Error| (1, JarError::Archive(error.to_string()));
     let new = renaming(&old, &new, &suffix, &mut findings).apply(&new).map_err(unwritable)?;
     let versions = Versions::new(old, new, input.library);
-    shapes::check(&versions, &mut findings);
+    let releases = [&old_jar, &new_jar].map(|jar| jar.maven_record()?.remove("version"));
+    shapes::check(&versions, releases[0].as_deref().zip(releases[1].as_deref()), &mut findings);
     let plan = Plan {
         versions: &versions,
         options,

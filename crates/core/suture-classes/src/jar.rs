@@ -100,6 +100,13 @@ impl<R: ReaderAt> Jar<R> {
         self.entries.keys().map(String::as_str)
     }
 
+    /// The name and the version that Maven has written into it, unless it has merged several jars.
+    pub fn maven_record(&self) -> Option<BTreeMap<String, String>> {
+        let mut records = self.names().filter(|path| path.starts_with("META-INF/maven/") && path.ends_with("/pom.properties"));
+        let only = records.next().filter(|_| records.next().is_none())?;
+        self.read(only).ok().map(|text| suture_text::properties::parse(&text))
+    }
+
     /// Where the bytes of the jars in it lie. Spring Boot loads such jars, which are not compressed.
     pub fn nested(&self) -> impl Iterator<Item = (&str, Range<u64>)> {
         let jars = self

@@ -18,7 +18,8 @@ use crate::versions::{Found, Versions};
 const BY_REFLECTION: [&str; 5] =
     ["readObject", "writeObject", "readObjectNoData", "readResolve", "writeReplace"];
 
-pub(crate) fn check(versions: &Versions<'_>, findings: &mut Findings<'_>) {
+/// `releases` are the version numbers of the two jars.
+pub(crate) fn check(versions: &Versions<'_>, releases: Option<(&str, &str)>, findings: &mut Findings<'_>) {
     for (old, new) in versions.pairs() {
         let name = names::class(&old.name);
         if (old.file.access ^ new.file.access) & INTERFACE != 0
@@ -43,7 +44,10 @@ pub(crate) fn check(versions: &Versions<'_>, findings: &mut Findings<'_>) {
                 "it does something else than before, and it has run already",
             );
             let fields = initialiser::changed_fields(old, new);
-            if fields.is_empty() || findings.options.ignored_symbols.contains(&symbol) {
+            let is_ignored = findings.options.ignored_symbols.contains(&symbol);
+            if !is_ignored && releases.is_some_and(|releases| only_names_release(old, new, releases)) {
+                findings.notes.insert(format!("{name} keeps the version number of the old jar"));
+            } else if fields.is_empty() || is_ignored {
                 findings.refuse_or_leave(InitChanged, Some(new), &symbol, message);
             } else {
                 let help = format!(
@@ -56,6 +60,16 @@ pub(crate) fn check(versions: &Versions<'_>, findings: &mut Findings<'_>) {
     }
     supertypes(versions, findings);
     outside(versions, findings);
+}
+
+/// Whether the initialiser differs only by the version number of its jar, as it does in each release.
+fn only_names_release(old: &Class, new: &Class, (before, after): (&str, &str)) -> bool {
+    let [was, is] = [before, after].map(|version| Instruction::Load(Value::Text(version.to_owned())));
+    let mut method = new.method(INITIALISER, "()V").cloned();
+    let all = method.iter_mut().flat_map(|own| &mut own.code).flat_map(|code| &mut code.instructions);
+    all.filter(|own| **own == is).for_each(|own| *own = was.clone());
+    // A plain number may mean anything.
+    before.contains('.') && old.method(INITIALISER, "()V") == method.as_ref()
 }
 
 fn annotations(class: &Class, symbol: &str, old: &[String], new: &[String], findings: &mut Findings<'_>) {

@@ -39,12 +39,12 @@ pub fn contained(content: &[u8]) -> Vec<Component> {
     modules.chain([component(Ecosystem::Go, "stdlib", &standard)]).collect()
 }
 
-/// The messages of panics name `registry/src/INDEX/NAME-VERSION/FILE`. A crate that can't panic is not seen.
+/// The messages of panics name `registry/src/INDEX/NAME-VERSION/FILE`, and debug information names that directory. Other crates are not seen.
 fn crates(content: &[u8]) -> BTreeSet<(&str, &str)> {
     const NEAR: usize = 200;
     let of_path = |at: usize| {
         let directory =
-            str::from_utf8(content[at..content.len().min(at + NEAR)].split(|byte| *byte == b'/').nth(4)?)
+            str::from_utf8(content[at..content.len().min(at + NEAR)].split(|byte| b"/\0".contains(byte)).nth(4)?)
                 .ok()?;
         let dash = directory[..directory.find('.')?].rfind('-')?;
         Some((&directory[..dash], &directory[dash + 1..]))
@@ -61,7 +61,7 @@ mod tests {
         let found = contained(&std::fs::read("/proc/self/exe").unwrap());
         assert!(found.iter().any(|own| own.name == "tempfile" && own.version.starts_with("3.")), "{found:?}");
         assert_eq!(
-            crates(b"/registry/src/index-1/sha-1-0.9.8-rc.1/src/lib.rs"),
+            crates(b"/registry/src/index-1/sha-1-0.9.8-rc.1\0a name/registry/src/index-1/sha-1-0.9.8-rc.1/src/lib.rs"),
             [("sha-1", "0.9.8-rc.1")].into()
         );
     }

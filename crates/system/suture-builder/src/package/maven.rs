@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use suture_classes::jar::Jar;
-use suture_text::properties;
 
 use super::tool;
 use crate::error::{BuildError, PackageError};
@@ -39,10 +38,7 @@ impl Coordinates {
     /// Those that Maven has written into a jar, unless it has merged several.
     pub(super) fn of_jar(content: &[u8]) -> Option<Self> {
         let jar = Jar::open(content, content.len() as u64).ok()?;
-        let mut records = jar
-            .names()
-            .filter(|path| path.starts_with("META-INF/maven/") && path.ends_with("/pom.properties"));
-        let record = properties::parse(&jar.read(records.next().filter(|_| records.next().is_none())?).ok()?);
+        let record = jar.maven_record()?;
         Self::parse(&format!(
             "{}:{}:{}",
             record.get("groupId")?,

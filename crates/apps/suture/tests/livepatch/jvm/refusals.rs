@@ -71,3 +71,20 @@ fn each_cause_is_named() {
         |file| finish(pair.suture().args(["--json", "doctor"]).arg(pair.directory().join(file))).exit;
     assert_eq!(["app.old.jar", "plain.zip"].map(doctor), [Some(0), Some(2)]);
 }
+
+const RELEASED: &str = r#"
+// app/Classes
+class Version { static final String[] PARTS = "«1.4.0|1.4.1»".split("[.]"); int limit() { return «1|2»; } }
+class Floor { static final String[] PARTS = "«1.2.0|1.4.1»".split("[.]"); }
+"#;
+
+#[test]
+fn the_version_number_of_a_release_may_stay() {
+    let pair = jars(RELEASED, 8);
+    let script = "mkdir -p META-INF/maven/app; for side in old:0 new:1; do
+        echo version=1.4.${side#*:} > META-INF/maven/app/pom.properties; jar uf app.${side%:*}.jar META-INF/maven; done";
+    run(Command::new("sh").args(["-ec", script]).current_dir(pair.directory()));
+    assert_eq!(pair.try_diff(&[]).json["refusals"][0]["symbol"], "app.Floor.<clinit>");
+    let ran = pair.try_diff(&["--class", "app.Version"]);
+    assert!(ran.exit == Some(0) && ran.json["notes"].to_string().contains("keeps the version number"), "{ran:?}");
+}
