@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize as _;
 use serde_json::Value;
 use suture_builder::series::{State, Verdict};
-use suture_builder::{BuildError, Origins, Record};
+use suture_builder::{Origins, Record};
 use suture_bundle::Payload;
 use suture_fleet_api::software::Ecosystem;
 use suture_host::audit::act::INTERRUPTED;
@@ -174,13 +174,12 @@ impl Maker<'_> {
         self.voice.step("  fetching the sources, for the reviewer");
         let Supply { sources, archives, .. } = self.supply;
         let origins = Origins { directory: sources.as_deref(), archives, ..Origins::default() };
-        match suture_builder::source_change(from, to.as_deref().unwrap_or_default(), origins) {
+        let diff = suture_builder::source_change(from, to.as_deref().unwrap_or_default(), origins);
+        match diff.map_err(|error| failure("the sources can't be fetched", &error)) {
             Ok(diff) => Ok(String::from_utf8_lossy(&diff).into_owned()),
-            Err(error @ BuildError::Interrupted { .. }) => {
-                Err(failure("the sources can't be fetched", &error))
-            }
-            Err(error) => {
-                self.voice.note(&format!("the source change of {} can't be shown: {error}", from.name));
+            Err(failure) if failure.code == INTERRUPTED => Err(failure),
+            Err(failure) => {
+                self.voice.note(&format!("the source change of {} can't be shown: {}", from.name, reason(&failure)));
                 Ok(String::new())
             }
         }

@@ -116,7 +116,8 @@ fn a_bad_fix_is_signed_as_failed() {
 #[test]
 fn a_broken_setup_signs_nothing() {
     let here = project("rehearse-broken", GOOD);
-    let cases: [(&[&str], i32, &str); 15] = [
+    let cases: [(&[&str], i32, &str); 16] = [
+        (&["start = 'echo only root may >&2'"], 2, "has left no process"),
         (&["probe = 'true'"], 2, "`probe` shows no hole"),
         (&["probe = './missing'"], 2, "exit status 127"),
         (

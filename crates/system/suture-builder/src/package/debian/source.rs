@@ -131,3 +131,27 @@ pub(super) fn unpack(watch: &Watch, root: &Root, package: &Package, tree: &Path)
     command.args(["--no-check", "--no-copy", "-x"]).arg(dsc(root, package)).arg(tree);
     tool::run(watch, &mut command).map(drop)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::package::watched;
+
+    #[test]
+    fn two_versions_in_a_directory_give_their_diff() {
+        const SCRIPT: &str = r"mkdir -p gate/debian/source; echo '3.0 (native)' > gate/debian/source/format
+            printf 'Source: gate\nMaintainer: T <t@example.org>\n\nPackage: gate\nArchitecture: all\n' > gate/debian/control
+            for version in 1 2; do
+              printf 'gate (%s) stable; urgency=low\n\n  * New.\n\n -- T <t@example.org>  Mon, 02 Jan 2023 03:04:05 +0000\n' $version > gate/debian/changelog
+              echo limit $version > gate/Gate.java; dpkg-source --build gate
+            done";
+        let [sources, scratch] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let origins = Origins { directory: Some(sources.path()), ..Origins::default() };
+        let diff = watched(&mut |_| (), |watch, _| {
+            tool::run(watch, Command::new("sh").args(["-ec", SCRIPT]).current_dir(&sources))?;
+            change(watch, "gate", ["1", "2"], origins, scratch.path())
+        });
+        let diff = String::from_utf8(diff.unwrap()).unwrap();
+        assert!(diff.starts_with("--- a/Gate.java\n+++ b/Gate.java\n@@ -1 +1 @@\n-limit 1\n+limit 2\n"), "{diff}");
+    }
+}
