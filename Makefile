@@ -95,7 +95,7 @@ cometbft-demo: setup ## rolls a security fix over four CometBFT validators, and 
 
 short-way: ## types fix, init, join, propose and approve on throwaway machines, with daemons in C, Go, Java and Rust (needs root; an hour, the first time)
 	@scripts/setup systemd-nspawn:systemd-container slirp4netns:slirp4netns
-	@for scenario in c go java advisories; do scripts/try-short-way $$scenario || exit; done
+	@for scenario in c web go java advisories; do scripts/try-short-way $$scenario || exit; done
 
 zookeeper-demo: ## rolls a security fix over three stock ZooKeeper members under load, and takes a bad patch back (a minute after the build)
 	@scripts/setup --only gcc:gcc /usr/include/stdio.h:libc6-dev patch:patch bwrap:bubblewrap javac:default-jdk-headless mvn:maven

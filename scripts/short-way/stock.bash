@@ -49,10 +49,13 @@ team() {
 }
 
 proposal() {
+  types ann@office 'suture exposure' 1 'holes may be open'
   types ann@office "suture propose $unit --risk n/a" 2 'no answer'
-  types ann@office "suture propose $unit --soak 3s" 0 'goes live' 'suture approve'
+  # The builder works on the same update, and must not take the place of her answer.
+  types ann@office "(until suture approve | grep -q $cve; do sleep 0.2; done; sudo suture builder --once --soak 3s) &
+    suture propose $unit --soak 3s --risk 'Clients may notice.' || { kill \$!; exit 1; }; wait" 0 'can go live' 'suture approve'
   types ann@office "suture approve $unit --yes" 5 'own patch'
-  types rob@office "suture approve $cve --dry-run" 0 "${changed:-fix1}"
+  types rob@office "suture approve $cve --dry-run" 0 "${changed:-fix1}" 'Clients may notice.'
   approves rob 1
 }
 

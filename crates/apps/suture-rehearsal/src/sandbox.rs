@@ -180,7 +180,19 @@ impl Setup<'_> {
     fn mounts(&self, bwrap: &mut Command) {
         let space = self.space().to_string();
         let empty = ["--size", &space, "--tmpfs"];
-        bwrap.args(empty).args(["/", "--proc", "/proc", "--dev", "/dev"]).args(empty).arg("/dev/shm");
+        bwrap.args(empty).args(["/", "--proc", "/proc"]);
+        if self.system.is_some() {
+            // For `--dev`, bubblewrap makes a second user namespace. No capability there opens a low port.
+            for device in ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"] {
+                bwrap.args(["--dev-bind", device, device]);
+            }
+            for (name, descriptor) in [("fd", ""), ("stdin", "0"), ("stdout", "1"), ("stderr", "2")] {
+                bwrap.args(["--symlink", &format!("/proc/self/fd/{descriptor}"), &format!("/dev/{name}")]);
+            }
+        } else {
+            bwrap.args(["--dev", "/dev"]);
+        }
+        bwrap.args(empty).arg("/dev/shm");
         for path in SYSTEM.into_iter().filter(|path| self.system.is_none() || *path != "/etc") {
             let system = self.system.filter(|_| !path.starts_with("/sys"));
             match fs::read_link(system.unwrap_or(Path::new("/")).join(&path[1..])) {
@@ -190,10 +202,10 @@ impl Setup<'_> {
                 }
             };
         }
-        for path in [DIRECTORY, "/tmp", "/var/tmp", "/run"] {
+        for path in [DIRECTORY, "/tmp", "/var/tmp", "/run", "/run/lock"] {
             bwrap.args(["--dir", path]);
         }
-        bwrap.args(["--symlink", "/run", "/var/run"]);
+        bwrap.args(["--symlink", "/run", "/var/run", "--symlink", "/run/lock", "/var/lock"]);
         if self.system.is_some() {
             return;
         }

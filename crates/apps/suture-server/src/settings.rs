@@ -74,3 +74,15 @@ impl Settings {
         Err(unusable(path, &mistake))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_settings_of_a_team_open() {
+        let stored =
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../fixtures/released/team/server.toml");
+        assert_eq!(Settings::read(&stored).unwrap().names, ["office"]);
+    }
+}

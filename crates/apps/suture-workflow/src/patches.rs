@@ -4,7 +4,7 @@ pub(crate) mod make;
 pub(crate) mod rehearse;
 pub(crate) mod search;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 pub use search::Unchecked;
 use suture_builder::BuildError;
@@ -26,6 +26,16 @@ pub struct Supply {
     pub cache: PathBuf,
     /// Whether a package is built even if its update is another upstream release.
     pub new_releases: bool,
+}
+
+impl Supply {
+    /// The usual directory of `sources`.
+    pub const SOURCES: &str = "/var/lib/suture/sources";
+
+    /// Where the user may offer a file.
+    pub(crate) fn place(&self, name: &str) -> PathBuf {
+        self.sources.as_deref().unwrap_or(Path::new(Self::SOURCES)).join(name)
+    }
 }
 
 /// A failure as the reason why a hole stays open.

@@ -102,7 +102,9 @@ impl<R: ReaderAt> Jar<R> {
 
     /// The name and the version that Maven has written into it, unless it has merged several jars.
     pub fn maven_record(&self) -> Option<BTreeMap<String, String>> {
-        let mut records = self.names().filter(|path| path.starts_with("META-INF/maven/") && path.ends_with("/pom.properties"));
+        let mut records = self
+            .names()
+            .filter(|path| path.starts_with("META-INF/maven/") && path.ends_with("/pom.properties"));
         let only = records.next().filter(|_| records.next().is_none())?;
         self.read(only).ok().map(|text| suture_text::properties::parse(&text))
     }

@@ -14,10 +14,13 @@ use crate::update::Update;
 /// So many times today's use of a resource, plus the slack, holds the rollout.
 const GROWTH: u64 = 4;
 const SLACK: u64 = 256;
+/// The seconds in which the gates hear from the last nodes.
+const LAST_SOAK: u64 = 30;
 
 /// What is known of the nodes of a plan.
 #[derive(Debug, Default)]
 pub struct Nodes<'a> {
+    count: usize,
     sources: Vec<&'a Sources>,
     /// The most that the services of one of them use.
     usage: BTreeMap<&'a String, u64>,
@@ -43,6 +46,7 @@ impl<'a> Nodes<'a> {
         }
         let idle = software.idle.iter().filter(|(_, nodes)| has_one(nodes)).map(|(signal, _)| signal);
         Self {
+            count: names.len(),
             sources: sources.iter().filter(|own| has_one(&own.nodes)).collect(),
             usage,
             idle: idle.collect(),
@@ -56,10 +60,14 @@ impl<'a> Nodes<'a> {
 }
 
 /// The text of a plan.
-pub fn of(subject: &str, soak: Duration, Nodes { sources, usage, idle }: &Nodes<'_>) -> String {
+pub fn of(subject: &str, soak: Duration, Nodes { count, sources, usage, idle }: &Nodes<'_>) -> String {
     let (label, soak) = (Value::from(Proposal::label(subject)), soak.as_secs().max(1));
     let mut text = format!("version = 1\nlabels = {{ {label} = \"{RUNS}\" }}\n");
-    for (scope, soak) in [("count = 1", soak), ("percent = 25", soak), ("percent = 100", 0)] {
+    // A quarter of four nodes is the first one, which has been watched already.
+    let quarter = if *count > 4 { soak } else { 0 };
+    for (scope, soak) in
+        [("count = 1", soak), ("percent = 25", quarter), ("percent = 100", soak.min(LAST_SOAK))]
+    {
         let _ = write!(text, "\n[[stage]]\n{scope}\nsoak = \"{soak}s\"\n");
     }
     let signals: BTreeMap<_, _> = sources.iter().flat_map(|own| &own.signals).collect();
@@ -102,9 +110,48 @@ pub fn lines(text: &str) -> Vec<String> {
             let mut item = item.clone();
             let name = item.as_table_mut().filter(|_| key == "gate").and_then(|gate| gate.remove("name"));
             let name = name.map(|name| format!(" {name}")).unwrap_or_default();
-            format!("{key}{name}: {}", item.to_string().trim_matches(['{', '}', ' '])).replace('"', "")
+            let text = sentence(&item).unwrap_or_else(|| item.to_string());
+            format!("{key}{name}: {}", text.trim_matches(['{', '}', ' '])).replace('"', "")
         }));
     }
     lines.extend(text.lines().filter_map(|line| line.strip_prefix("# ")).map(str::to_owned));
     lines
+}
+
+/// A stage or a gate in words, if it has exactly the keys that the default plan uses.
+fn sentence(item: &Value) -> Option<String> {
+    let keys: BTreeSet<_> = item.as_table()?.keys().map(String::as_str).collect();
+    let action = || match item["action"].as_str()? {
+        "roll-back" => Some("rolls back"),
+        "hold" => Some("holds the rollout"),
+        "tell" => Some("only warns"),
+        _ => None,
+    };
+    Some(match Vec::from_iter(keys)[..] {
+        ["count", "soak"] => format!("{} of the nodes, watched for {}", item["count"], item["soak"]),
+        ["percent", "soak"] => format!("{} % of the nodes, watched for {}", item["percent"], item["soak"]),
+        ["action", "compare", "min_requests"] => {
+            format!(
+                "{} if {} is worse with the patch, in at least {} requests",
+                action()?,
+                item["compare"],
+                item["min_requests"]
+            )
+        }
+        ["action", "for", "max", "threshold"] => {
+            let unit = match item["threshold"].as_str()? {
+                "memory" => " MiB",
+                "cpu" => " % of a core",
+                _ => "",
+            };
+            format!(
+                "{} if {} is above {}{unit} for {}",
+                action()?,
+                item["threshold"],
+                item["max"],
+                item["for"]
+            )
+        }
+        _ => return None,
+    })
 }

@@ -11,7 +11,8 @@ use crate::update::{Update, is_plain};
 pub const LOADER: (&str, &str) = ("Loader.java", include_str!("rehearsal/Loader.java"));
 
 /// Units that start no service with the settings of their package, and a command that does.
-const STARTS: [(&str, &str); 2] = [
+const STARTS: [(&str, &str); 3] = [
+    ("ssh", "ssh-keygen -A; exec /usr/sbin/sshd -D -e"),
     ("zookeeper", "/usr/share/zookeeper/bin/zkServer.sh start-foreground"),
     (
         "haproxy",
@@ -34,22 +35,13 @@ pub fn packages(service: &Service, exact: impl Fn(&LoadedFile) -> bool) -> Optio
     )
 }
 
-/// The files to try in turn. A unit may need root, which a sandbox lacks, so its program follows without arguments.
-pub fn of_package(update: &Update, service: &Service) -> Vec<String> {
-    let builds = update.builds();
-    let Some((unit, packages)) =
-        service.unit.as_ref().zip(packages(service, |file| builds.contains(&file.build)))
-    else {
-        return Vec::new();
-    };
-    let start = STARTS.iter().find(|(name, _)| *name == unit.name).map(|(_, start)| ("start", *start));
-    let program = service
-        .files
-        .first()
-        .map(|own| own.path.as_str())
-        .filter(|path| path.strip_prefix('/').is_some_and(is_plain));
-    let ways = [start.unwrap_or(("unit", &unit.name))].into_iter().chain(program.map(|path| ("start", path)));
-    ways.map(|(key, value)| file([("packages", packages.clone().into()), (key, value.into())])).collect()
+/// `None` if no package says how the service is started.
+pub fn of_package(update: &Update, service: &Service) -> Option<String> {
+    let (unit, builds) = (service.unit.as_ref()?, update.builds());
+    let packages = packages(service, |file| builds.contains(&file.build))?;
+    let start =
+        STARTS.iter().find(|(name, _)| *name == unit.name).map(|(_, start)| ("start", Value::from(*start)));
+    Some(file([("packages", packages.into()), start.unwrap_or(("unit", unit.name.as_str().into()))]))
 }
 
 /// For a jar of an unknown program. Beside the file lie [`LOADER`], and `lib` with the jar and those that it needs.

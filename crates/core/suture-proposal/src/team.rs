@@ -22,7 +22,7 @@ const DROPPED: [&str; 2] = ["reviewer-of-another-team", "consensus-by-two-teams"
 pub const GIVEN_UP: [&str; 3] = [
     "A reviewer may be of the author's team, so two colleagues can run any code on all nodes.",
     "One approval is enough for a patch that touches consensus. The default rules ask for two teams.",
-    "The builder is an author. A reviewer who can read its key needs no second person.",
+    "The builder signs as an author, so a reviewer with root on its machine needs no second person. `suture init --help` says how to move it.",
 ];
 
 /// The name and the text of each file of `policy/`.

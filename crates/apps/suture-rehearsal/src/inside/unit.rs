@@ -1,7 +1,9 @@
 //! Turns a systemd unit into the shell commands that start its service (systemd.service(5), systemd.exec(5)).
 
 use std::fs;
+use std::path::Path;
 
+const FAKEROOT: &str = "/usr/bin/fakeroot-sysv";
 const DIRECTORIES: [(&str, &str); 4] = [
     ("RuntimeDirectory", "/run"),
     ("StateDirectory", "/var/lib"),
@@ -30,7 +32,18 @@ pub(super) fn start(name: &str) -> String {
     let text = ["/etc", "/usr/lib", "/lib"]
         .iter()
         .find_map(|top| fs::read_to_string(format!("{top}/systemd/system/{name}.service")).ok());
-    text.map_or_else(|| format!("/etc/init.d/{name} start"), |text| script(name, &text))
+    let is_of_root =
+        text.as_ref().is_none_or(|text| !text.contains("\nUser=") && !text.contains("\nDynamicUser="));
+    let commands = text.map_or_else(|| format!("/etc/init.d/{name} start"), |text| script(name, &text));
+    if is_of_root && Path::new(FAKEROOT).exists() { as_root(&commands) } else { commands }
+}
+
+/// The sandbox has one user, so `fakeroot` pretends that a daemon gives files away and drops its rights. It must outlast a daemon that forks.
+fn as_root(commands: &str) -> String {
+    format!(
+        "FAKEROOTDONTTRYCHOWN=1 exec {FAKEROOT} sh -ec '{}\nexec sleep infinity'",
+        commands.replace('\'', r"'\''")
+    )
 }
 
 fn script(name: &str, unit: &str) -> String {

@@ -57,8 +57,8 @@ pub(crate) fn obstacle(target: &Target, step: &Step, supply: &Supply) -> Option<
             Some(format!("Go {to} has the fix; `suture build --module std@FROM..TO --only PACKAGE` ports it"))
         }
         Ecosystem::Cargo if source_tree(target, supply).is_none() => Some(format!(
-            "{name} {to} has the fix; link the program's source tree as {}.source into the directory of --sources",
-            target.name()
+            "{name} {to} has the fix; link the program's source tree as {}.source",
+            supply.place(target.name()).display()
         )),
         Ecosystem::Debian | Ecosystem::Go | Ecosystem::Maven | Ecosystem::Cargo => None,
         Ecosystem::Other => Some(format!("{name} is of a kind that only a later `suture` knows")),
@@ -67,7 +67,7 @@ pub(crate) fn obstacle(target: &Target, step: &Step, supply: &Supply) -> Option<
 
 /// The tree in which a program was built, if the user offers one.
 fn source_tree(target: &Target, supply: &Supply) -> Option<PathBuf> {
-    supply.sources.as_ref()?.join(format!("{}.source", target.name())).canonicalize().ok()
+    supply.place(&format!("{}.source", target.name())).canonicalize().ok()
 }
 
 /// A file with the build of a program that is in no package.
@@ -179,7 +179,11 @@ impl Maker<'_> {
             Ok(diff) => Ok(String::from_utf8_lossy(&diff).into_owned()),
             Err(failure) if failure.code == INTERRUPTED => Err(failure),
             Err(failure) => {
-                self.voice.note(&format!("the source change of {} can't be shown: {}", from.name, reason(&failure)));
+                self.voice.note(&format!(
+                    "the source change of {} can't be shown: {}",
+                    from.name,
+                    reason(&failure)
+                ));
                 Ok(String::new())
             }
         }
@@ -196,7 +200,7 @@ impl Maker<'_> {
             let running =
                 pid.map(PathBuf::from).or_else(|| program_file(target, self.supply)).ok_or_else(|| {
                     Failure::usage(format!("this machine doesn't have that build of {}", target.path))
-                        .help("copy it into the directory of --sources")
+                        .help(format!("copy it to {}", self.supply.place(target.name()).display()))
                 })?;
             let is_rust = from.ecosystem == Ecosystem::Cargo;
             let modules = taken.iter().chain([&step]).filter_map(|Step { from, to, .. }| {

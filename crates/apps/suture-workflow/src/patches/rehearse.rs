@@ -83,8 +83,8 @@ pub(crate) fn run(
             problem.unwrap_or_else(|| Failure::usage("no copy of a service runs one of the builds"));
         let why = format!("it can't be rehearsed: {}", failure.why.as_ref().unwrap_or(&failure.what));
         let help = format!(
-            "put {} into the directory of --sources; `suture rehearse --help` has its keys",
-            own_file(update)
+            "write {}; `suture rehearse --help` has its keys",
+            supply.place(&own_file(update)).display()
         );
         return Err(failure.why(&why).help(help));
     }
@@ -119,33 +119,25 @@ fn once(
     supply: &Supply,
     voice: &dyn Voice,
 ) -> Result<(Digest, Trial), Failure> {
-    let own = supply
-        .sources
-        .as_ref()
-        .map(|directory| directory.join(own_file(update)))
-        .filter(|file| file.exists());
-    if let Some(file) = own {
-        return with_file(work, &file, supply, voice);
-    }
-    let (file, mut first) = (work.join("rehearsal.toml"), None);
-    let (texts, warning) = derived(work, update, service, supply)?;
-    for text in texts {
-        write(&file, 0o644, text)?;
-        match with_file(work, &file, supply, voice) {
-            Err(failure) if failure.code != INTERRUPTED => _ = first.get_or_insert(failure),
-            done => return done.map(|(digest, trial)| (digest, Trial { warning, ..trial })),
-        }
-    }
-    Err(first.unwrap_or_else(|| Failure::usage(format!("no package says how {} is started", service.name))))
+    let own = Some(supply.place(&own_file(update))).filter(|file| file.exists());
+    let (file, warning) = if let Some(file) = own {
+        (file, Some(format!("the copy ran as the author's own {} says", own_file(update))))
+    } else {
+        let (file, (text, warning)) = (work.join("rehearsal.toml"), derived(work, update, service, supply)?);
+        let unknown = || Failure::usage(format!("no package says how {} is started", service.name));
+        write(&file, 0o644, text.ok_or_else(unknown)?)?;
+        (file, warning)
+    };
+    with_file(work, &file, supply, voice).map(|(digest, trial)| (digest, Trial { warning, ..trial }))
 }
 
-/// The rehearsal files to try, and what they leave untried. What they need is put into `work`.
+/// The text of a rehearsal file, and what it leaves untried. What it needs is put into `work`.
 fn derived(
     work: &Path,
     update: &Update,
     service: &Service,
     supply: &Supply,
-) -> Result<(Vec<String>, Option<String>), Failure> {
+) -> Result<(Option<String>, Option<String>), Failure> {
     for target in update.targets.iter().filter(|target| target.is_in(service)) {
         let Some((from, to)) = target.steps.iter().find_map(|step| Some((&step.from, step.to.as_ref()?)))
         else {
@@ -170,13 +162,13 @@ fn derived(
             let name = jars.path.file_name().unwrap_or_default().to_string_lossy();
             let warning =
                 format!("the copy has only loaded and verified the classes of {name}, and has run none");
-            return Ok((Vec::from_iter(rehearsal::of_jar(&name)), Some(warning)));
+            return Ok((rehearsal::of_jar(&name), Some(warning)));
         }
         if from.ecosystem != Ecosystem::Debian
             && let Some(program) = program_file(target, supply)
         {
             write(&work.join("program"), 0o755, files::read(&program, "the program")?)?;
-            return Ok((vec![rehearsal::of_program()], None));
+            return Ok((Some(rehearsal::of_program()), None));
         }
     }
     Ok((rehearsal::of_package(update, service), None))

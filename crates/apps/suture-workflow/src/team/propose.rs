@@ -46,6 +46,13 @@ pub struct Terms {
     pub again: bool,
 }
 
+impl Terms {
+    /// Whether the author says more than can be derived.
+    pub fn has_answers(&self) -> bool {
+        self.risk.is_some() || self.plan.is_some()
+    }
+}
+
 /// The updates that a fleet lacks.
 pub struct Needs {
     /// Each with its proposal.
@@ -232,6 +239,18 @@ impl Member<'_> {
         let subject = (own.proposal.name.as_str(), Digest::of(&bundle));
         let statements = self.sign(subject, Kind::Authored, Some(Role::Author), json!({}))?
             + &self.sign(subject, Kind::Rehearsed, None, rehearsal)?;
+        // A quicker author's patch stays, unless this one has something that the reviewer must see.
+        let mut waiting = self.proposals()?.into_iter().map(|known| known.proposal);
+        let is_same = |known: &Proposal| {
+            known.name == own.proposal.name && known.builds.is_superset(&own.proposal.builds)
+        };
+        if let Some(quicker) =
+            waiting.find(is_same).filter(|known| known.bundle().is_some() && !terms.has_answers())
+        {
+            own.told = Some(quicker.clone());
+            own.proposal = quicker;
+            return Ok(own.proposal.progress.clone());
+        }
         let digest = subject.1.to_string();
         self.server.ask(|client, login| client.upload_bundle(login, &bundle))?;
         self.server.ask(|client, login| client.upload_statements(login, &digest, statements.as_bytes()))?;

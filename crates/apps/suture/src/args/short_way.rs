@@ -58,7 +58,7 @@ pub(crate) struct SearchArgs {
     #[arg(long, hide_short_help = true)]
     pub(crate) new_releases: bool,
 
-    /// Accept this difference between a twin and the shipped program; can be repeated
+    /// Accept this difference between the shipped program and its twin, which is a new build of its source; can be repeated
     #[arg(long, value_name = "NAME", hide_short_help = true)]
     pub(crate) accept: Vec<String>,
 

@@ -22,7 +22,7 @@ pub(super) fn run(args: &ExposureArgs, console: &Console) -> Result<Exit, Failur
     let any = |count: fn(&Counts) -> u64| view.vulnerabilities.iter().any(|own| count(&own.counts) > 0);
     Ok(if any(|counts| counts.exposed) {
         Exit::PolicyRefused
-    } else if any(|counts| counts.unknown) {
+    } else if any(|counts| counts.unknown) || view.vulnerabilities.is_empty() {
         Exit::Failed
     } else {
         Exit::Done
@@ -31,7 +31,7 @@ pub(super) fn run(args: &ExposureArgs, console: &Console) -> Result<Exit, Failur
 
 fn text(view: &ExposureView, look: &Look) -> String {
     if view.vulnerabilities.is_empty() {
-        return "the server has no bundle, so it knows no vulnerability\n".to_owned();
+        return "the server knows no vulnerability yet, so holes may be open; `suture propose --dry-run` looks for them\n".to_owned();
     }
     let texts: Vec<_> = view.vulnerabilities.iter().map(|own| vulnerability(own, look)).collect();
     texts.join("\n")

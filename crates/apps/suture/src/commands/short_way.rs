@@ -17,6 +17,8 @@ use suture_workflow::patches::{Supply, Unchecked};
 use crate::args::short_way::{PlacesArgs, SearchArgs, answer};
 use crate::console::Console;
 
+const BUILD_TIME: &str = "The first build of a package takes some minutes.";
+
 fn directory(path: &Path) -> Result<PathBuf, Failure> {
     let found = path.read_dir().and_then(|_| path.canonicalize());
     found.map_err(|error| {
@@ -25,12 +27,8 @@ fn directory(path: &Path) -> Result<PathBuf, Failure> {
 }
 
 fn places(args: &PlacesArgs) -> Result<Supply, Failure> {
-    let sources = args
-        .sources
-        .as_deref()
-        .map(directory)
-        .transpose()?
-        .or(directory(Path::new("/var/lib/suture/sources")).ok());
+    let sources =
+        args.sources.as_deref().map(directory).transpose()?.or(directory(Path::new(Supply::SOURCES)).ok());
     let cache = std::path::absolute(&args.cache)
         .map_err(|error| Failure::usage("--cache names no directory").why(&error))?;
     Ok(Supply { sources, archives: args.archives.clone(), cache, ..Supply::default() })
@@ -75,7 +73,7 @@ fn holes(page: &mut Page, update: &Update, fates: &Fates, live: &str) {
     for id in update.holes.keys().chain(fates.keys().filter(|id| !update.holes.contains_key(*id))) {
         let title = update.holes.get(id).map_or("", |hole| &hole.title);
         let mut row = |mark: &str, tone, text: &str| {
-            page.prose(INDENT, &format!("{mark:10}"), tone, &format!("{id}: {text}"));
+            page.prose(INDENT, &format!("{mark:11}"), tone, &format!("{id}: {text}"));
         };
         match fates.get(id) {
             None => row("to build", Tone::Warn, title),
@@ -85,7 +83,7 @@ fn holes(page: &mut Page, update: &Update, fates: &Fates, live: &str) {
         }
     }
     for (why, ids) in open {
-        page.prose(INDENT, "stays open", Tone::Bad, &format!("{}: {why}", listed(&ids, 8)));
+        page.prose(INDENT, "stays open ", Tone::Bad, &format!("{}: {why}", listed(&ids, 8)));
     }
 }
 

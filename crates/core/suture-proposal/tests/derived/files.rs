@@ -46,12 +46,16 @@ fn the_plan_gates_each_signal_or_says_why_not() {
     let has = |words: &[&str]| lines.iter().any(|line| words.iter().all(|word| line.contains(word)));
     assert_eq!(lines.iter().filter(|line| line.starts_with("stage")).count(), 3);
     assert!(
-        has(&["gate errors", "roll-back"])
-            && has(&["gate rejections", "tell"])
-            && has(&["gate memory", "512"]),
+        has(&["gate errors", "rolls back"])
+            && has(&["gate rejections", "only warns"])
+            && has(&["gate memory", "512 MiB"]),
         "{lines:?}"
     );
-    assert!(has(&["has no gate"]) && has(&["runs-web"]));
+    assert!(has(&["has no gate"]) && has(&["runs-web"]) && has(&["25 % of the nodes, watched for 0s"]));
+    assert_eq!(
+        plan::lines("[[stage]]\ncount = 1\nsoak = 0\nmore = 2"),
+        ["stage: count = 1, more = 2, soak = 0"]
+    );
 }
 
 #[test]

@@ -72,3 +72,10 @@ fn stored_records_of_a_team_are_written_as_they_were() {
         assert_eq!(serde_json::to_string(&record).unwrap(), line);
     }
 }
+
+#[test]
+fn the_settings_of_a_joined_node_open() {
+    let settings =
+        suture_agent::Settings::parse(str::from_utf8(&stored("team/agent.toml")).unwrap()).unwrap();
+    assert!(settings.list_software && settings.signals.len() == 1);
+}

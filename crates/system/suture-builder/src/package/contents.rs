@@ -43,9 +43,10 @@ pub fn contained(content: &[u8]) -> Vec<Component> {
 fn crates(content: &[u8]) -> BTreeSet<(&str, &str)> {
     const NEAR: usize = 200;
     let of_path = |at: usize| {
-        let directory =
-            str::from_utf8(content[at..content.len().min(at + NEAR)].split(|byte| b"/\0".contains(byte)).nth(4)?)
-                .ok()?;
+        let directory = str::from_utf8(
+            content[at..content.len().min(at + NEAR)].split(|byte| b"/\0".contains(byte)).nth(4)?,
+        )
+        .ok()?;
         let dash = directory[..directory.find('.')?].rfind('-')?;
         Some((&directory[..dash], &directory[dash + 1..]))
     };

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 
-use suture_fleet_api::view::{LogLine, RolloutState, RolloutView};
+use suture_fleet_api::view::{GateVerdict, LogLine, RolloutState, RolloutView};
 use suture_host::Failure;
 use suture_text::page::{INDENT, Look, Page, Tone, clean, paint};
 
@@ -143,9 +143,11 @@ impl Watch {
     /// What holds now, each with a detail whose change is no news, such as the counts of a gate.
     fn facts(&self) -> Vec<(String, String)> {
         let view = &self.view;
+        // A gate that holds the rollout up is among the blockers, and the log has the last verdicts.
         let gates = view
             .gates
             .iter()
+            .filter(|gate| gate.verdict != GateVerdict::Wait && self.exit().is_none())
             .map(|gate| (format!("gate {}", gates::verdict(gate).0), format!(": {}", gate.text)));
         let blockers = view.blockers.iter().map(|blocker| {
             let (fact, detail) = blocker.split_at(blocker.find(": ").unwrap_or(blocker.len()));

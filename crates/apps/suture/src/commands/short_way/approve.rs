@@ -6,6 +6,7 @@ use suture_host::Failure;
 use suture_text::page::{INDENT, Look, Page, Tone, clean, paint};
 use suture_workflow::team::{Login, Member};
 
+use super::BUILD_TIME;
 use crate::args::short_way::ApproveArgs;
 use crate::commands::connection::document;
 use crate::console::Console;
@@ -48,7 +49,11 @@ pub(crate) fn run(args: &ApproveArgs, console: &Console) -> Result<Exit, Failure
                 .help("say with --reason why members with and without it agree")
         })?);
     }
-    if !super::confirm("Build it again, sign it and start the rollout?", args.yes, console)? {
+    if !super::confirm(
+        &format!("{BUILD_TIME}\nBuild it again, sign it and start the rollout?"),
+        args.yes,
+        console,
+    )? {
         console.note("nothing was signed");
         return Ok(Exit::PolicyRefused);
     }
@@ -111,5 +116,12 @@ fn text(review: &ReviewPage, look: &Look) -> String {
             page.prose(INDENT, mark, tone, &row.text);
         }
     }
+    page.gap();
+    page.prose(
+        0,
+        "",
+        Tone::Faint,
+        "Suture has worked out what is derived. Nobody has checked what is assumed.",
+    );
     page.finish()
 }

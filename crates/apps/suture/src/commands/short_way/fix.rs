@@ -6,6 +6,7 @@ use suture_proposal::update::Fate;
 use suture_text::page::{Look, Page, Tone, clean, counted, listed};
 use suture_workflow::fix::{self, Finding, Request, Survey};
 
+use super::BUILD_TIME;
 use crate::args::short_way::FixArgs;
 use crate::commands::connection::document;
 use crate::console::Console;
@@ -41,7 +42,10 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
             console.print(&list(&survey, &console.look()).finish())?;
         }
         if !super::confirm(
-            &format!("Build {}, and apply what can go live?", counted(due, "update")),
+            &format!(
+                "{BUILD_TIME} An agent then keeps each patch over restarts.\nBuild {}, and apply what can go live?",
+                counted(due, "update")
+            ),
             args.yes,
             console,
         )? {
@@ -89,7 +93,7 @@ fn text(survey: &Survey, look: &Look) -> String {
             0,
             "",
             Tone::Plain,
-            "The patches stay over restarts. `sudo suture fix --undo` takes them back.",
+            "The patches have passed their health checks, and stay over restarts. `sudo suture fix --undo` takes them back.",
         );
     }
     let packages: Vec<_> = survey.updates.iter().flat_map(|own| own.packages.clone()).collect();

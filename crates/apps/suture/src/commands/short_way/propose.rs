@@ -26,7 +26,16 @@ pub(crate) fn run(args: &ProposeArgs, console: &Console) -> Result<Exit, Failure
     };
     let member = Member::connect(Login::own()?, console)?;
     let mut needs = member.needs(args.target.as_deref().map(str::trim), &terms)?;
+    if terms.has_answers() && needs.updates.iter().any(|own| own.proposal.bundle().is_some()) {
+        console.note("a proposal that exists keeps its answers and its plan; --again makes one with yours");
+    }
     if !args.dry_run && needs.updates.iter().any(Proposed::is_due) {
+        // The failure of an earlier try no longer counts.
+        needs
+            .updates
+            .iter_mut()
+            .filter(|own| own.is_due())
+            .for_each(|own| own.proposal.progress = Readiness::Building);
         if terms.risk.is_none() && console.may_ask() {
             console.print(&text(&needs, &console.look()))?;
             terms.risk = super::sentence(
@@ -64,7 +73,7 @@ fn text(needs: &Needs, look: &Look) -> String {
     for Proposed { proposal, update, fates, rollout, .. } in &needs.updates {
         page.heading(&clean(&proposal.title));
         if proposal.progress == Readiness::Building || proposal.bundle().is_some() && !fates.is_empty() {
-            super::holes(&mut page, update, fates, "goes live");
+            super::holes(&mut page, update, fates, "can go live");
         }
         match (rollout, &proposal.progress) {
             (Some(state), _) => page.prose(

@@ -35,11 +35,11 @@ pub(crate) fn init(args: &InitArgs, console: &Console) -> Result<Exit, Failure> 
         let mut page = Page::new(*look);
         page.heading(&format!("The fleet runs at {}, and you are logged in as {}", fleet.url, founding.me));
         page.prose(INDENT, "", Tone::Plain, "Keep a backup of /var/lib/suture-server. `suture fleet token --role commander` logs a browser in.");
-        page.heading("Its rules work for two people, and give up this");
+        page.heading("What its rules give up, so that two people are enough");
         for text in GIVEN_UP {
             page.prose(INDENT, "-", Tone::Warn, text);
         }
-        page.heading(&format!("For {}, once", listed(&fleet.people[1..], 8)));
+        page.heading(&format!("For {}, once and without sudo", listed(&fleet.people[1..], 8)));
         page.line(&fleet.person_line);
         page.heading("For each node, within a week; keep it secret");
         page.line(&fleet.node_line);
@@ -81,7 +81,7 @@ pub(crate) fn join(args: &JoinArgs, console: &Console) -> Result<Exit, Failure> 
         let row = |own: &Recognised| [own.name.clone(), own.check.clone().unwrap_or_default(), own.signals.join(", "), own.groups.join(", ")].map(cell).to_vec();
         let head = ["DAEMON", "CHECK", "SIGNALS", "GROUP"].map(|word| (word.to_owned(), Tone::Faint)).to_vec();
         page.table(&[Column::Left; 4], [head].into_iter().chain(joined.daemons.iter().map(row)).collect());
-        page.prose(0, "", Tone::Plain, "You can change these in /etc/suture/agent.toml. Add a [[group]] there if a consensus group is missing.");
+        page.prose(0, "", Tone::Plain, "Each _port signal connects once a second, which a daemon may log. You can change these in /etc/suture/agent.toml. Add a [[group]] there if a consensus group is missing.");
         page.finish()
     })?;
     Ok(Exit::Done)

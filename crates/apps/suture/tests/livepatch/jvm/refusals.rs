@@ -86,5 +86,8 @@ fn the_version_number_of_a_release_may_stay() {
     run(Command::new("sh").args(["-ec", script]).current_dir(pair.directory()));
     assert_eq!(pair.try_diff(&[]).json["refusals"][0]["symbol"], "app.Floor.<clinit>");
     let ran = pair.try_diff(&["--class", "app.Version"]);
-    assert!(ran.exit == Some(0) && ran.json["notes"].to_string().contains("keeps the version number"), "{ran:?}");
+    assert!(
+        ran.exit == Some(0) && ran.json["notes"].to_string().contains("keeps the version number"),
+        "{ran:?}"
+    );
 }

@@ -152,6 +152,9 @@ mod tests {
             change(watch, "gate", ["1", "2"], origins, scratch.path())
         });
         let diff = String::from_utf8(diff.unwrap()).unwrap();
-        assert!(diff.starts_with("--- a/Gate.java\n+++ b/Gate.java\n@@ -1 +1 @@\n-limit 1\n+limit 2\n"), "{diff}");
+        assert!(
+            diff.starts_with("--- a/Gate.java\n+++ b/Gate.java\n@@ -1 +1 @@\n-limit 1\n+limit 2\n"),
+            "{diff}"
+        );
     }
 }

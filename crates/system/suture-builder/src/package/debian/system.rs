@@ -32,6 +32,8 @@ impl System {
         }
         let cache = std::path::absolute(cache).map_err(|error| BuildError::input("cache", cache, error))?;
         let first = packages.first().and_then(|own| own.split('=').next()).unwrap_or_default();
+        // With it, a sandbox can start a unit that needs root.
+        let packages = &[packages, &["fakeroot".to_owned()]].concat();
         let root = Root::take(&cache, &format!("service-{first}"))?;
         let listed = root
             .ask(r"dpkg-query -W -f '${db:Status-Status} ${Package} ${Package}=${Version}\n'")
