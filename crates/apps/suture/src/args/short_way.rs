@@ -118,6 +118,8 @@ pub(crate) struct InitArgs {
     pub(crate) notify: Vec<(String, String)>,
 
     /// Don't start the builder here
+    ///
+    /// To keep its key from reviewers, move /var/lib/suture-builder to another machine, and enable the unit suture-builder there.
     #[arg(long)]
     pub(crate) no_builder: bool,
 }

@@ -125,7 +125,7 @@ impl<'a> Vulnerability<'a> {
     fn of_group(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
         let counts = |row: &Row<'_>| !row.remedy.leaves_open || !self.has_fix_for(group, row.build);
         let reported = || self.remedies.iter().filter_map(|remedy| remedy.reported(group)).filter(counts);
-        let others = self.remedies.iter().filter(|remedy| !group.fixes.contains_key(remedy.digest));
+        let others = self.remedies.iter().rev().filter(|remedy| !group.fixes.contains_key(remedy.digest));
         let inferred = others.filter_map(|remedy| remedy.inferred(group)).filter(counts);
         let inferred = inferred.filter(|row| reported().all(|own| own.build != row.build));
         // A process that waits for an update may have its fix as a live patch.
@@ -299,7 +299,11 @@ impl Fleet {
                 !remedy.leaves_open || remedy.parts.iter().any(|part| !closed.contains(&part.old))
             });
             remedies.sort_by_key(|remedy| {
-                (!remedy.leaves_open, remedy.rollouts.last().map(|rollout| rollout.created))
+                (
+                    !remedy.leaves_open,
+                    remedy.rollouts.last().map(|rollout| rollout.created),
+                    self.awaited(remedy.digest).is_some(),
+                )
             });
             Vulnerability { id, remedies }
         };
