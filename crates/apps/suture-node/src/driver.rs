@@ -352,9 +352,11 @@ impl Driver {
     }
 
     fn look(&mut self, pids: &[i32]) {
-        let builds = self.agent.builds();
+        let (builds, began) = (self.agent.builds(), Instant::now());
         let looked = pids.iter().map(|pid| (*pid, self.observer.look(*pid, &|build| builds.contains(build))));
         let looked: Vec<(i32, Look)> = looked.collect();
+        // A count of old code may read a whole heap, and must not take much of a CPU.
+        let pause = PROCESSES_EVERY.max(10 * began.elapsed());
         let mut seen = Vec::new();
         for (pid, look) in looked {
             let is_known = self.knows(pid);
@@ -362,7 +364,7 @@ impl Driver {
                 Look::Seen(process) => {
                     // No event tells when old code has ended.
                     if process.old_code.is_some() && self.looks.iter().all(|(_, own)| *own != pid) {
-                        self.looks.push((self.now() + PROCESSES_EVERY, pid));
+                        self.looks.push((self.now() + pause, pid));
                     }
                     seen.push(process);
                 }

@@ -115,7 +115,8 @@ fn code_of_a_replaced_or_reverted_patch_is_old_code_for_the_next() {
             assert_eq!(target.ask("close"), "closed");
             until("the end of the first session", || old_code(&target) == json!([closure]));
             assert_eq!([target.ask("drop"), target.ask("connect")], ["dropped", "second"]);
-            assert_eq!(operate(&pair, "apply", 2, &target).exit, Some(0), "{version} {verb}");
+            let again = operate(&pair, "apply", 2, &target);
+            assert_eq!(again.exit, Some(0), "{version} {verb}: {}", again.json["results"][0]["old_code"]);
         }
     }
 }
