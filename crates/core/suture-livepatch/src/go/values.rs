@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use suture_delta::go::runner::ENTER;
 use suture_delta::go::{GoModule, OldCode};
 use suture_delta::model::Range;
 
@@ -72,11 +73,18 @@ impl Runtime<'_> {
         // The compiler writes the functions that compare and hash a type.
         let is_written =
             |code: &OldCode| !code.name.starts_with("type:.") && !code.name.starts_with("type..");
-        let entries: HashMap<u64, usize> = (old_code.iter().zip(0..))
+        let mut entries: HashMap<u64, usize> = (old_code.iter().zip(0..))
             .filter(|(code, _)| is_written(code))
             .map(|(code, index)| (self.at(code.range.start), index))
             .filter(|(entry, _)| former.iter().any(|record| record.text.contains(*entry)))
             .collect();
+        // The package that starts hooks has no fix, and leaves pointers on the stacks that it has used.
+        for runner in former.iter().filter_map(|record| record.go.as_ref()?.runner) {
+            let enter = entries.get(&self.word(runner.variable, ENTER.into())?);
+            if let Some(package) = enter.and_then(|index| old_code[*index].name.strip_suffix("enter")) {
+                entries.retain(|_, index| !old_code[*index].name.starts_with(package));
+            }
+        }
         let paged = Paged::new(self.memory);
         let (runtime, mut open) = (Runtime { memory: &paged, ..*self }, Vec::new());
         for (record, module) in former.iter().filter_map(|record| Some((record, record.go.as_ref()?))) {
@@ -108,6 +116,7 @@ impl Runtime<'_> {
         let layout = self.layout.module;
         let mut tables = vec![module.descriptor];
         tables.extend(module.module_list.into_iter().chain(module.itab_table));
+        tables.extend(module.runner.map(|own| own.variable));
         for field in [layout.records, layout.entries] {
             tables.push(self.word(module.descriptor, field)?);
         }
