@@ -11,7 +11,7 @@ use toml::{Table, Value};
 /// How the name of a signal ends that only connects to a port.
 pub(crate) const PROBE: &str = "_port";
 /// They log each connection that says nothing, or ban its sender.
-const UNPROBED: [&str; 6] = ["sshd", "mosquitto", "mariadbd", "mysqld", "exim4", "master"];
+const UNPROBED: [&str; 5] = ["sshd", "mariadbd", "mysqld", "exim4", "master"];
 
 /// The processes of a machine that have one name.
 #[derive(Debug, Clone, Default)]

@@ -20,7 +20,6 @@ const LAST_SOAK: u64 = 30;
 /// What is known of the nodes of a plan.
 #[derive(Debug, Default)]
 pub struct Nodes<'a> {
-    count: usize,
     sources: Vec<&'a Sources>,
     /// The most that the services of one of them use.
     usage: BTreeMap<&'a String, u64>,
@@ -46,7 +45,6 @@ impl<'a> Nodes<'a> {
         }
         let idle = software.idle.iter().filter(|(_, nodes)| has_one(nodes)).map(|(signal, _)| signal);
         Self {
-            count: names.len(),
             sources: sources.iter().filter(|own| has_one(&own.nodes)).collect(),
             usage,
             idle: idle.collect(),
@@ -60,13 +58,11 @@ impl<'a> Nodes<'a> {
 }
 
 /// The text of a plan.
-pub fn of(subject: &str, soak: Duration, Nodes { count, sources, usage, idle }: &Nodes<'_>) -> String {
+pub fn of(subject: &str, soak: Duration, Nodes { sources, usage, idle }: &Nodes<'_>) -> String {
     let (label, soak) = (Value::from(Proposal::label(subject)), soak.as_secs().max(1));
     let mut text = format!("version = 1\nlabels = {{ {label} = \"{RUNS}\" }}\n");
-    // A quarter of four nodes is the first one, which has been watched already.
-    let quarter = if *count > 4 { soak } else { 0 };
-    for (scope, soak) in
-        [("count = 1", soak), ("percent = 25", quarter), ("percent = 100", soak.min(LAST_SOAK))]
+    // A quarter may be the first node alone today, but more nodes can join before the approval.
+    for (scope, soak) in [("count = 1", soak), ("percent = 25", soak), ("percent = 100", soak.min(LAST_SOAK))]
     {
         let _ = write!(text, "\n[[stage]]\n{scope}\nsoak = \"{soak}s\"\n");
     }

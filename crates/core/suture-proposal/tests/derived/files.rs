@@ -51,7 +51,7 @@ fn the_plan_gates_each_signal_or_says_why_not() {
             && has(&["gate memory", "512 MiB"]),
         "{lines:?}"
     );
-    assert!(has(&["has no gate"]) && has(&["runs-web"]) && has(&["25 % of the nodes, watched for 0s"]));
+    assert!(has(&["has no gate"]) && has(&["runs-web"]) && has(&["25 % of the nodes, watched for 120s"]));
     assert_eq!(
         plan::lines("[[stage]]\ncount = 1\nsoak = 0\nmore = 2"),
         ["stage: count = 1, more = 2, soak = 0"]

@@ -94,7 +94,7 @@ fn text(review: &ReviewPage, look: &Look) -> String {
             INDENT,
             "",
             Tone::Plain,
-            "The patch is made of two published jars, whose sources could not be had.",
+            "The proposal shows none. Only a patch of two published jars can be approved without it.",
         );
     }
     for line in review.diff.lines() {

@@ -93,7 +93,7 @@ fn text(survey: &Survey, look: &Look) -> String {
             0,
             "",
             Tone::Plain,
-            "The patches have passed their health checks, and stay over restarts. `sudo suture fix --undo` takes them back.",
+            "The patches stay over restarts. `sudo suture fix --undo` takes them back.",
         );
     }
     let packages: Vec<_> = survey.updates.iter().flat_map(|own| own.packages.clone()).collect();
