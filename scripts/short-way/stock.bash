@@ -11,6 +11,8 @@ machine() {
   types ann@solo 'sudo suture fix nothing-like-it' 4 'no running process'
   types ann@solo "sudo suture fix $cve --dry-run --json" 3 "\"subject\":\"$unit\""
   types ann@solo "sudo suture fix $unit" 2 "$cve" --yes
+  types root@solo "systemctl restart $unit; suture fix $unit --dry-run" 3 "$cve"
+  soon is_up solo
   ! has_fix solo 1 || fail 'the daemon was patched without an answer'
   types ann@solo "echo y | script -qec 'sudo suture fix $unit --probation 2s' /dev/null" 0 '[y/N]' patched 'apt-get install --only-upgrade'
   has_fix solo 1 || fail 'the daemon lacks the fix'

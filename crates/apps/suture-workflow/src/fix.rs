@@ -76,23 +76,35 @@ impl Finding {
     }
 }
 
-/// The names of the processes that a word chooses.
-fn names(word: &str) -> BTreeSet<String> {
+/// The processes that a word chooses.
+fn chosen(word: &str) -> Vec<i32> {
     let (none, own) = (Selection::default, vec![word.to_owned()]);
     let ways = [
         Selection { pids: Vec::from_iter(word.parse().ok()), ..none() },
         Selection { names: own.clone(), ..none() },
         Selection { units: own, ..none() },
     ];
-    daemons::by_name(&ways.iter().flat_map(processes::chosen).flatten().collect::<Vec<_>>())
-        .into_keys()
-        .collect()
+    ways.iter().flat_map(processes::chosen).flatten().collect()
+}
+
+fn names(word: &str) -> BTreeSet<String> {
+    daemons::by_name(&chosen(word)).into_keys().collect()
+}
+
+/// A unit that has just started may still run a script in place of its daemon. No event tells when that is over.
+fn await_start(word: Option<&str>) -> Result<(), Failure> {
+    const START: Duration = Duration::from_secs(2);
+    let named = word.map(chosen).filter(|pids| !pids.is_empty());
+    let ages = named.map_or_else(processes::all, Ok)?.into_iter().filter_map(suture_os::process::age);
+    std::thread::sleep(START.saturating_sub(ages.min().unwrap_or(START)));
+    Ok(())
 }
 
 impl Request<'_> {
     /// Lists the holes, and changes no process.
     pub fn survey(&self, voice: &dyn Voice) -> Result<Survey, Failure> {
         require_root("fix")?;
+        await_start(self.target)?;
         let (names, mut all) =
             (self.target.map(names).unwrap_or_default(), daemons::by_name(&processes::all()?));
         // The agent knows processes by their names, so all with that name get the patch.
