@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use suture_classes::jar::Jar;
-use suture_classfile::{Class, ClassFile};
+use suture_classfile::{Class, ClassFile, Likeness, Loaded, LoadedMethod};
 
 fn module(name: &str) -> Vec<u8> {
     let path = std::env::var_os("PATH").unwrap();
@@ -72,6 +72,38 @@ fn no_damaged_class_or_jar_causes_a_panic() {
             .is_ok_and(|jar| jar.names().all(|name| jar.read(name).is_ok()))
     };
     assert!((0..5000).filter(|_| !is_whole(damaged(&module, &mut seed))).count() > 1000);
+}
+
+/// The methods as a JVM gives them out.
+fn loaded_methods(class: &Class) -> Vec<LoadedMethod> {
+    let of_method = |(entry, method): (&suture_classfile::Entry, &suture_classfile::Method)| {
+        let code = entry.attributes.iter().find(|own| class.file.pool.text(own.name) == Ok("Code"))?;
+        let instructions = code.content[8..][..method.code.as_ref()?.stored_bytes].to_vec();
+        Some((method.name.clone(), method.descriptor.clone(), instructions))
+    };
+    class.file.methods.iter().zip(&class.methods).filter_map(of_method).collect()
+}
+
+#[test]
+fn a_loaded_class_is_like_its_file_and_no_damage_causes_a_panic() {
+    let (mut seed, mut others) = (1, 0);
+    for bytes in classes("java.logging") {
+        let class = Class::read(&bytes).unwrap();
+        let likeness = |constants: &[u8], methods| {
+            Loaded::read(constants, methods).map(|own| own.likeness(&class, &class))
+        };
+        assert_eq!(likeness(&bytes[8..], loaded_methods(&class)), Ok(Likeness::Same), "{}", class.name);
+        for round in 0..50 {
+            let mut methods = loaded_methods(&class);
+            if let Some((_, _, code)) = methods.get_mut(round / 2) {
+                *code = damaged(code, &mut seed);
+            }
+            let constants =
+                if round % 2 == 0 { bytes[8..].to_vec() } else { damaged(&bytes[8..], &mut seed) };
+            others += usize::from(likeness(&constants, methods) != Ok(Likeness::Same));
+        }
+    }
+    assert!(others > 1000, "{others}");
 }
 
 /// A jar of these files.

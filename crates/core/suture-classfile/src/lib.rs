@@ -23,6 +23,7 @@ mod class;
 mod code;
 pub mod descriptor;
 mod file;
+mod loaded;
 pub mod opcode;
 mod pool;
 
@@ -31,4 +32,5 @@ pub use bytes::{Error, Reader, encoded, shown};
 pub use class::{Class, Field, Method};
 pub use code::{Code, Frame, Handler, Instruction, Type};
 pub use file::{ClassFile, Entry};
+pub use loaded::{Likeness, Loaded, LoadedMethod};
 pub use pool::{Dynamic, Member, Pool, Value};

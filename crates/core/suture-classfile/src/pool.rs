@@ -108,6 +108,16 @@ impl Pool {
         if pool.constants.len() == count { Ok(pool) } else { Err(Error("its count of constants is wrong")) }
     }
 
+    /// For a pool that comes without `BootstrapMethods`: its dynamic constants then have only a name and a type.
+    pub(crate) fn without_bootstraps(mut self) -> Self {
+        let used = |constant: &Constant| match *constant {
+            Constant::Two(17 | 18, bootstrap, _) => usize::from(bootstrap) + 1,
+            _ => 0,
+        };
+        self.bootstraps = alloc::vec![Vec::new(); self.constants.iter().map(used).max().unwrap_or(0)];
+        self
+    }
+
     fn push(&mut self, constant: Constant) {
         let is_long = matches!(constant, Constant::Long(..));
         self.constants.push(constant);

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use suture_classfile::{Class, shown};
 
 use crate::jvm::{Jvm, Object};
+use crate::read_back;
 use crate::request::Patch;
 use crate::state::STATE;
 
@@ -25,6 +26,9 @@ pub fn file(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]
     let first_fits = STATE.with(|state| {
         state.round.seen.insert((hash, name.into()));
         state.switching.iter_mut().for_each(|own| own.has_effect |= !is_switch);
+        if is_loaded && !is_switch && !core::mem::replace(&mut state.is_redefined, true) {
+            state.publish();
+        }
         *state.round.fits.entry((hash, patch.id.clone())).or_insert(fits)
     });
     let prepared = match (fits, first_fits) {
@@ -70,6 +74,8 @@ pub fn class(jvm: &Jvm, class: Object, is_linked: bool) {
     let waiting = patch.hosts.get(index).filter(|_| !is_linked).map_or(&[][..], |host| &host.after_link);
     if is_missed || fits && define(jvm, loader, &patch, false, waiting, &[]).is_err() {
         STATE.with(|state| state.miss(&name));
+    } else if is_linked {
+        read_back::one(jvm, class, &name);
     }
 }
 

@@ -16,8 +16,8 @@ const NULL: Pointer = null_mut();
 /// `ClassFileLoadHook`, `ClassLoad` and `ClassPrepare`.
 const EVENTS: [i32; 3] = [54, 55, 56];
 const VM_INIT: i32 = 50;
-/// `can_get_constant_pool` and `can_retransform_classes`.
-const CAPABILITIES: [u64; 2] = [1 << 35 | 1 << 37, 0];
+/// `can_get_bytecodes`, `can_get_constant_pool` and `can_retransform_classes`.
+const CAPABILITIES: [u64; 2] = [1 << 3 | 1 << 35 | 1 << 37, 0];
 
 static TOOLS: AtomicPtr<c_void> = AtomicPtr::new(NULL);
 
@@ -37,6 +37,7 @@ macro_rules! tool {
     };
 }
 
+mod code;
 mod stacks;
 
 /// A local reference, which holds until the [`Jvm`] that has made it is dropped.
@@ -250,15 +251,6 @@ impl Jvm {
         const INITIALISED: i32 = 4;
         let mut status = 0_i32;
         tool!(self, 49, class, &raw mut status).is_err() || status & INITIALISED != 0
-    }
-
-    /// The constant pool of a class, as in its file.
-    pub fn constants(&self, class: Object) -> Result<Vec<u8>, String> {
-        let (mut count, mut len, mut bytes) = (0_i32, 0, null_mut::<u8>());
-        tool!(self, 146, class, &raw mut count, &raw mut len, &raw mut bytes)?;
-        let copy = slice(bytes, len).into();
-        self.give_back(bytes.cast());
-        Ok(copy)
     }
 
     /// The exception that is pending, as text.

@@ -15,6 +15,7 @@ mod events;
 #[expect(unsafe_code, reason = "the JVM is called through tables of functions")]
 mod jvm;
 mod old_code;
+mod read_back;
 mod request;
 mod state;
 mod switch;
@@ -61,6 +62,7 @@ fn attached(jvm: Result<Jvm, String>, path: &str) {
             return Err("no-resources it can't open another file".into());
         }
         let done = request.change.map_or(Ok(0), |change| switch::carry_out(&jvm, change));
+        STATE.with(|state| state.is_redefined = false);
         let found = old_code::find(&jvm);
         STATE.with(|state| {
             (state.old_frames, state.made) = found;

@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::jvm::Jvm;
+use crate::read_back;
 use crate::request::Earlier;
 use crate::state::STATE;
 
@@ -13,7 +14,7 @@ pub fn find(jvm: &Jvm) -> (Vec<String>, Vec<String>) {
     let earlier = STATE.with(|state| (!state.round.on.is_empty()).then(|| state.earlier.clone()));
     let Some(earlier) = earlier else { return Default::default() };
     // A frame may make a lambda just before it ends, so the frames come first.
-    let found = frames(jvm, &earlier).and_then(|frames| Ok((frames, made(jvm, &earlier)?)));
+    let found = read_back::all(jvm).and_then(|()| Ok((frames(jvm, &earlier)?, made(jvm, &earlier)?)));
     found.unwrap_or_else(|_| (alloc::vec![String::new()], Vec::new()))
 }
 
@@ -65,7 +66,7 @@ fn made(jvm: &Jvm, earlier: &Earlier) -> Result<Vec<String>, String> {
 
 /// The texts in a constant pool.
 fn texts(pool: &[u8]) -> Option<Vec<String>> {
-    let (mut reader, mut texts) = (suture_classfile::Reader(pool), Vec::new());
+    let (mut reader, mut texts) = (suture_classfile::Reader(pool.get(2..)?), Vec::new());
     while let Ok(tag) = reader.u8() {
         let len = match tag {
             1 => reader.u16().ok()?,

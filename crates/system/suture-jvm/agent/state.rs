@@ -21,6 +21,7 @@ pub static STATE: Lock<State> = Lock::new(State {
     earlier: Earlier::NONE,
     old_frames: Vec::new(),
     made: Vec::new(),
+    is_redefined: false,
     record: None,
     pipe: None,
 });
@@ -37,6 +38,8 @@ pub struct State {
     pub old_frames: Vec<String>,
     /// What lambdas and objects were made of, among `earlier`.
     pub made: Vec<String>,
+    /// Whether another agent has redefined a host since the hosts were read.
+    pub is_redefined: bool,
     record: Option<i32>,
     /// Both ends of the pipe for requests, if a start option has loaded the agent.
     pub pipe: Option<[i32; 2]>,
@@ -51,6 +54,8 @@ pub struct Round {
     pub seen: BTreeSet<(i32, String)>,
     /// Those that are loaded, and don't have the new code.
     pub unpatched: BTreeSet<String>,
+    /// Those that have the new code, and another agent's besides.
+    pub extended: BTreeSet<String>,
 }
 
 #[derive(Default)]
@@ -63,7 +68,13 @@ pub struct Switching {
 
 impl Round {
     pub const fn of(on: Vec<Arc<Patch>>) -> Self {
-        Self { on, fits: BTreeMap::new(), seen: BTreeSet::new(), unpatched: BTreeSet::new() }
+        Self {
+            on,
+            fits: BTreeMap::new(),
+            seen: BTreeSet::new(),
+            unpatched: BTreeSet::new(),
+            extended: BTreeSet::new(),
+        }
     }
 }
 
@@ -89,9 +100,11 @@ impl State {
         text.extend((earlier > 0).then(|| format!("earlier {earlier}\n")));
         let made = self.made.iter().map(|name| ("made", name));
         let frames = self.old_frames.iter().map(|name| ("frame", name));
-        for (word, name) in
-            frames.chain(made).chain(self.round.unpatched.iter().map(|name| ("unpatched", name)))
-        {
+        let unpatched = self.round.unpatched.iter().map(|name| ("unpatched", name));
+        let extended = self.round.extended.iter().map(|name| ("extended", name));
+        // Until the hosts have been read again, the count is incomplete.
+        text.extend(self.is_redefined.then_some("frame \n"));
+        for (word, name) in frames.chain(made).chain(unpatched).chain(extended) {
             text.extend([word, " ", &shown(name).replace('\n', " "), "\n"]);
         }
         system::replace_record(&mut self.record, &text)

@@ -14,6 +14,8 @@ use crate::request;
 const SWITCH_MAX: Duration = Duration::from_mins(1);
 /// The same for counting frames. A stopped JVM must not hold up a listing, so its last count then stands.
 const COUNT_MAX: Duration = Duration::from_secs(1);
+/// The same for an audit.
+const READ_MAX: Duration = Duration::from_secs(10);
 
 /// The state to reach.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,6 +85,16 @@ impl Jvm {
             (patch.clone(), record.old_code(patch).into_iter().chain(copies).collect())
         };
         Ok(patches.iter().map(with_old_code).collect())
+    }
+
+    /// Has the agent read the patched classes from the JVM. [`Self::patches`] then tells of those that lack their fix.
+    /// Returns those that have it, and another agent's code besides.
+    pub fn read_back(&self) -> Result<Vec<String>, Refusal> {
+        let record = self.record()?;
+        if record.listing.patches.iter().any(|patch| patch.is_on) {
+            micros(&self.ask(&request::count(record.serial), Instant::now() + READ_MAX, READ_MAX)?)?;
+        }
+        Ok(self.record()?.extended)
     }
 
     /// The ids of its patches, without attaching.

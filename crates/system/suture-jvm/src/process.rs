@@ -1,9 +1,12 @@
 //! Tells from `/proc` whether a process is a JVM, and whether attaching to it is safe.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
+use object::read::elf::ElfFile64;
+use object::{LittleEndian, Object as _, ObjectSymbol as _, ReadCache};
 use rustix::fs::{Mode, OFlags};
 
 use crate::refusal::{Refusal, START_OPTION};
@@ -77,12 +80,12 @@ impl Jvm {
 
     /// Only an agent can change a loaded class. These are the others that its options and its libraries show.
     pub fn other_agents(&self) -> Vec<String> {
-        let named = self.agents().filter(|own| !own.contains("suture"));
-        let named: Vec<_> = named.map(|own| own.split('=').next().unwrap_or_default().to_owned()).collect();
-        let loaded = ["libinstrument.so", "libjdwp.so"]
-            .into_iter()
-            .filter(|name| named.is_empty() && self.maps.contains(&format!("/{name}")));
-        loaded.map(str::to_owned).chain(named.iter().cloned()).collect()
+        let named = self.agents().map(|own| own.split('=').next().unwrap_or_default().to_owned());
+        let paths = self.maps.lines().filter_map(|line| Some(&line[line.find('/')?..]));
+        let libraries: BTreeSet<_> = paths.filter(|path| path.contains(".so")).collect();
+        let loaded = libraries.into_iter().filter(|path| self.open(Path::new(path)).is_some_and(is_agent));
+        let is_own = |agent: &String| agent.rsplit('/').next().is_some_and(|name| name.contains("suture"));
+        named.chain(loaded.map(str::to_owned)).filter(|agent| !is_own(agent)).collect()
     }
 
     fn flag(&self, name: &str) -> Option<bool> {
@@ -175,6 +178,15 @@ impl Jvm {
             Some((entry.path(), fs::read_link(entry.path()).ok()?.to_string_lossy().into_owned()))
         })
     }
+}
+
+/// Whether a library has one of the entries of an agent.
+fn is_agent(library: File) -> bool {
+    let content = ReadCache::new(library);
+    ElfFile64::<LittleEndian, _>::parse(&content).is_ok_and(|library| {
+        let mut own = library.dynamic_symbols().filter(|symbol| !symbol.is_undefined());
+        own.any(|symbol| matches!(symbol.name(), Ok("Agent_OnLoad" | "Agent_OnAttach")))
+    })
 }
 
 /// Opens the file behind a descriptor of a process, if it is a regular one.

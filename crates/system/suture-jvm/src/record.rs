@@ -21,6 +21,8 @@ pub(crate) struct Record {
     /// The method of each frame in old code. An empty name stands for frames that could not be read.
     frames: Vec<String>,
     unpatched: Vec<String>,
+    /// The classes that have their patch, and another agent's code besides.
+    pub(crate) extended: Vec<String>,
     /// The methods and classes of earlier patches that lambdas or objects were made of.
     made: Vec<String>,
     /// Whether the agent looks for the code of earlier patches. That of an older `suture` doesn't.
@@ -129,6 +131,7 @@ impl Record {
                 ("patches", listing) => record.listing = serde_json::from_str(listing).ok()?,
                 ("frame", name) => record.frames.push(name.to_owned()),
                 ("unpatched", name) => record.unpatched.push(name.to_owned()),
+                ("extended", name) => record.extended.push(name.replace('/', ".")),
                 ("made", name) => record.made.push(name.to_owned()),
                 ("earlier", _) => record.knows_earlier = true,
                 _ => return None,

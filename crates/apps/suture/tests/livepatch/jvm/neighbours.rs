@@ -5,8 +5,8 @@ use std::process::Command;
 
 use suture_host::engine::engine;
 
-use super::{INSTALLED, done, jars, start};
-use crate::support::{Target, finish, root, run};
+use super::{INSTALLED, OLDEST, done, jars, start};
+use crate::support::{Pair, Target, finish, root, run};
 
 const GATE: &str = r#"
 // app/Main
@@ -43,15 +43,78 @@ fn a_shaded_copy_is_named_until_it_has_a_patch_of_its_own() {
     assert_eq!(refused.code(), "wrong-build");
 }
 
+/// Makes `rewriter.jar`, `suture-agent.so`, and the old `Gate.class`.
+fn make_agents(pair: &Pair) {
+    let script = r#"javac -J-XX:TieredStopAtLevel=1 --release 8 -Xlint:-options -d . "$0"
+        printf '%s\n' {Premain,Agent}'-Class: Rewriter' 'Can-Retransform-Classes: true' > manifest
+        jar cfm rewriter.jar manifest; jar xf "$1" app/Gate.class; mv app/Gate.class ."#;
+    run(Command::new("bash")
+        .args(["-ec", script])
+        .args([&root().join("fixtures/jvm/Rewriter.java"), &pair.old])
+        .current_dir(pair.directory()));
+    run(pair.suture().args(["doctor", "--jvm-agent"]).arg(pair.directory().join("suture-agent.so")));
+}
+
+fn attach_rewriter(target: &Target, option: &str) {
+    let load = [&target.pid().to_string(), "JVMTI.agent_load", "rewriter.jar", option];
+    // `jcmd` ends with 0 whatever the JVM answers.
+    let answer = Command::new("jcmd").args(load).output().unwrap();
+    assert!(String::from_utf8_lossy(&answer.stdout).contains("return code: 0"), "{answer:?}");
+}
+
+#[test]
+fn an_agent_that_comes_later_and_brings_the_old_class_back_ends_the_protection() {
+    let pair = jars(GATE, 8);
+    pair.diff();
+    make_agents(&pair);
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    assert_eq!(target.ask("ask"), "open");
+    done(&pair, &["apply"], &target);
+    assert_eq!(target.ask("ask"), "shut");
+    attach_rewriter(&target, "Gate.class");
+    assert_eq!(target.ask("ask"), "open");
+    assert_eq!(pair.ps(&target)["patches"][0]["old_code"][0]["other_version"], true);
+    assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(6));
+    let audit = engine().audit(std::slice::from_ref(&pair.delta), &[], &[target.pid()]);
+    assert!(matches!(&audit.drift[..], [one] if one.contains("app.Gate without the patch")), "{audit:?}");
+    assert!(audit.unchecked.iter().any(|own| own.contains("/libinstrument.so may have")), "{audit:?}");
+}
+
+#[test]
+fn a_class_that_is_loaded_later_is_read_back_too() {
+    let pair = jars(GATE, 8);
+    pair.diff();
+    make_agents(&pair);
+    let own = format!("-agentpath:{}/suture-agent.so", pair.directory().display());
+    for version in [INSTALLED, OLDEST] {
+        let mut target = start(version, &pair.old, &[&own, "-javaagent:rewriter.jar=Gate.class"]);
+        done(&pair, &["apply"], &target);
+        assert_eq!(target.ask("ask"), "open");
+        assert_eq!(pair.ps(&target)["patches"][0]["old_code"][0]["other_version"], true);
+    }
+}
+
+#[test]
+fn an_agent_that_changes_another_method_leaves_the_patch_in_force() {
+    let pair = jars(&GATE.replace(r#""shut"; }"#, r#""shut"; } String other() { return "word"; }"#), 8);
+    pair.diff();
+    make_agents(&pair);
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    assert_eq!(target.ask("ask"), "open");
+    done(&pair, &["apply"], &target);
+    attach_rewriter(&target, "word");
+    assert_eq!(target.ask("ask"), "shut");
+    assert!(pair.ps(&target)["patches"][0]["old_code"].is_null());
+    let audit = engine().audit(std::slice::from_ref(&pair.delta), &[], &[target.pid()]);
+    assert_eq!(audit.drift, [""; 0]);
+    assert!(audit.unchecked.iter().any(|own| own.contains("app.Gate has its patch, and code")), "{audit:?}");
+}
+
 #[test]
 fn a_class_that_another_agent_rewrites_before_the_patch_is_no_success() {
     let pair = jars(GATE, 8);
     pair.diff();
-    let script = r#"javac -J-XX:TieredStopAtLevel=1 -d . "$0"; echo 'Premain-Class: Rewriter' > manifest; jar cfm rewriter.jar manifest"#;
-    run(Command::new("sh")
-        .args(["-ec", script])
-        .arg(root().join("fixtures/jvm/Rewriter.java"))
-        .current_dir(pair.directory()));
+    make_agents(&pair);
     let mut target = start(INSTALLED, &pair.old, &["-javaagent:rewriter.jar"]);
     done(&pair, &["apply"], &target);
     assert_eq!(target.ask("ask"), "OPEN");

@@ -1,4 +1,4 @@
-//! Compares the patches of a JVM with their deltas. Its other classes are those of its jars, unless it has another agent.
+//! Compares the patched classes of a JVM with their deltas. Its other classes are those of its jars, unless it has another agent.
 
 use suture_jvm::{Jvm, OldCode};
 
@@ -10,6 +10,12 @@ pub(super) fn compare(pid: i32, known: &Deltas, found: &mut Findings) {
     found
         .unchecked
         .extend(jvm.other_agents().iter().map(|agent| format!("the agent {agent} may have changed classes")));
+    match jvm.read_back() {
+        Ok(extended) => found
+            .unchecked
+            .extend(extended.iter().map(|class| format!("{class} has its patch, and code of another agent"))),
+        Err(refusal) => found.unchecked.push(format!("its classes can't be read: {}", refusal.why)),
+    }
     let Ok(patches) = jvm.patches() else {
         return found.drift.push("its record of patched classes can't be read".to_owned());
     };

@@ -1,0 +1,136 @@
+//! The code that a JVM runs for a class, and whether that has a fix.
+//!
+//! A JVM gives out instructions and constants, but no handlers and no bootstrap methods.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use crate::bytes::{Error, Reader, TOO_LARGE, Writer as _};
+use crate::class::Class;
+use crate::code::{Code, Frame, Instruction};
+use crate::opcode::{GOTO, IRETURN, RETURN};
+use crate::pool::{Pool, Value};
+
+/// The name of a method, its type, and the bytes of its instructions.
+pub type LoadedMethod = (String, String, Vec<u8>);
+
+/// The methods of a loaded class.
+#[derive(Debug)]
+pub struct Loaded(Vec<(String, String, Vec<Instruction>)>);
+
+/// How a loaded class relates to the new side of a fix.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Likeness {
+    /// It has exactly the new code.
+    Same,
+    /// It has the fix, and other code besides, as a profiler adds.
+    Extended,
+    /// The fix is not found in it.
+    Unfixed,
+}
+
+impl Loaded {
+    /// Reads the methods that have code. `constants` is a pool as in a file, with its count first.
+    pub fn read(constants: &[u8], methods: Vec<LoadedMethod>) -> Result<Self, Error> {
+        let pool = Pool::read(&mut Reader(constants))?.without_bootstraps();
+        let method = |(name, descriptor, bytes): LoadedMethod| {
+            // The attribute `Code` has two sizes before its instructions, and two lists after them.
+            let mut attribute = alloc::vec![0; 4];
+            attribute.u32(u32::try_from(bytes.len()).map_err(|_| TOO_LARGE)?);
+            attribute.extend(bytes.into_iter().chain([0; 4]));
+            Ok((name, descriptor, Code::decode(Reader(&attribute), &pool, Frame::default())?.instructions))
+        };
+        methods.into_iter().map(method).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Compares it with both sides of a fix. The worst method counts.
+    pub fn likeness(&self, old: &Class, new: &Class) -> Likeness {
+        let of_method = |name: &str, descriptor: &str| {
+            let [old, new] = [old, new].map(|class| visible(class, name, descriptor));
+            let own = self.0.iter().find(|own| own.0 == name && own.1 == descriptor);
+            let own = own.map_or(&[][..], |own| &own.2);
+            if own == new {
+                Likeness::Same
+            } else if old == new || own != old && has_fix(own, &old, &new) {
+                Likeness::Extended
+            } else {
+                Likeness::Unfixed
+            }
+        };
+        new.methods.iter().map(|own| of_method(&own.name, &own.descriptor)).max().unwrap_or(Likeness::Same)
+    }
+}
+
+/// The instructions of a method as a JVM would give them out.
+fn visible(class: &Class, name: &str, descriptor: &str) -> Vec<Instruction> {
+    let code = class.method(name, descriptor).and_then(|own| own.code.as_ref());
+    let mut instructions = code.map(|code| code.instructions.clone()).unwrap_or_default();
+    for instruction in &mut instructions {
+        match instruction {
+            Instruction::Dynamic(dynamic) => dynamic.bootstrap.clear(),
+            Instruction::Load(Value::Dynamic(dynamic)) => dynamic.bootstrap.clear(),
+            _ => {}
+        }
+    }
+    instructions
+}
+
+/// A fix may only take steps away, so those of the old code must be missing too.
+fn has_fix(own: &[Instruction], old: &[Instruction], new: &[Instruction]) -> bool {
+    let [own, old, new] = [own, old, new].map(steps);
+    old != new && contains(&own, &new) && (contains(&new, &old) || !contains(&own, &old))
+}
+
+/// What stays when an agent wraps a method. It renumbers variables and places, and turns returns into jumps.
+fn steps(instructions: &[Instruction]) -> Vec<Instruction> {
+    let step = |instruction: &Instruction| match *instruction {
+        Instruction::Plain(IRETURN..=RETURN) | Instruction::Jump(GOTO, _) => None,
+        Instruction::Local(opcode, _) | Instruction::Jump(opcode, _) => Some(Instruction::Plain(opcode)),
+        Instruction::Increment(_, amount) => Some(Instruction::Increment(0, amount)),
+        Instruction::Switch(_, ref cases) => {
+            Some(Instruction::Switch(0, cases.iter().map(|(key, _)| (*key, 0)).collect()))
+        }
+        _ => Some(instruction.clone()),
+    };
+    instructions.iter().filter_map(step).collect()
+}
+
+/// Whether `whole` has all of `part` in its order.
+fn contains(whole: &[Instruction], part: &[Instruction]) -> bool {
+    let mut rest = whole.iter();
+    part.iter().all(|step| rest.any(|own| own == step))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::opcode::{BIPUSH, ILOAD, POP};
+
+    /// Each digit is a constant, each letter a variable, and each other character a step of an agent.
+    fn code(text: &str) -> Vec<Instruction> {
+        let instruction = |byte: u8| match byte {
+            b'0'..=b'9' => Instruction::Number(BIPUSH, byte.into()),
+            b'a'..=b'z' => Instruction::Local(ILOAD, byte.into()),
+            b'>' => Instruction::Jump(GOTO, 0),
+            b'.' => Instruction::Plain(RETURN),
+            _ => Instruction::Plain(POP),
+        };
+        text.bytes().map(instruction).collect()
+    }
+
+    #[test]
+    fn a_fix_is_found_under_the_code_of_an_agent_and_old_code_is_not_taken_for_it() {
+        for (old, new, loaded, expected) in [
+            ("a1.", "a12.", "+b1+2>+.", true),
+            ("a1.", "a12.", "+b1>+.", false),
+            ("a1.", "a2.", "+a2+.", true),
+            ("a1.", "a2.", "+a1+.", false),
+            ("a12.", "a1.", "+a1+.", true),
+            ("a12.", "a1.", "+a12+.", false),
+            // With other numbers for the variables, nothing tells these two apart.
+            ("a1.", "b1.", "+c1+.", false),
+        ] {
+            assert_eq!(has_fix(&code(loaded), &code(old), &code(new)), expected, "{old} {new} {loaded}");
+        }
+    }
+}
