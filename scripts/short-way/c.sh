@@ -2,10 +2,18 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 . scripts/short-way/stock.bash
 
-unit=memcached port=11211 nodes=4 cve=CVE-2099-0001 parts=(machine container library team proposal people next_update)
+unit=memcached port=11211 nodes=4 cve=CVE-2099-0001 parts=(machine start_scripts container library team proposal people next_update)
 publish() { machines publish memcached "$1" proto_text.c "s|\"VERSION |&fix$1 |"; }
 is_up() { answers "$1" $port 'version\r\nquit\r\n' VERSION; }
 has_fix() { answers "$1" $port 'version\r\nquit\r\n' "fix$2"; }
+
+start_scripts() {
+  boot slow
+  types root@slow "systemd-run --quiet --unit late sh -c 'sleep 4; exec memcached -u nobody -p 11212'; suture fix late --dry-run" 3 "$cve"
+  types root@slow "systemd-run --quiet --unit never sh -c 'sleep 600; exit'; suture fix never --dry-run" 1 'it runs a script'
+  types root@slow 'suture fix --dry-run' 3 'it runs a script'
+  machines stop
+}
 
 # Its machine has no systemd.
 container() {

@@ -3,7 +3,7 @@
 mod keeper;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use suture_builder::series::cves;
@@ -18,7 +18,7 @@ use suture_proposal::{Authorship, marks};
 use self::keeper::Keeper;
 pub(crate) use self::keeper::has_patches;
 use crate::Voice;
-use crate::machine::{daemons, require_root};
+use crate::machine::{daemons, require_root, scripts};
 use crate::patches::make::{Maker, obstacle};
 use crate::patches::search::Search;
 use crate::patches::{Supply, Unchecked};
@@ -91,20 +91,39 @@ fn names(word: &str) -> BTreeSet<String> {
     daemons::by_name(&chosen(word)).into_keys().collect()
 }
 
-/// A unit that has just started may still run a script in place of its daemon. No event tells when that is over.
-fn await_start(word: Option<&str>) -> Result<(), Failure> {
-    const START: Duration = Duration::from_secs(2);
-    let named = word.map(chosen).filter(|pids| !pids.is_empty());
-    let ages = named.map_or_else(processes::all, Ok)?.into_iter().filter_map(suture_os::process::age);
-    std::thread::sleep(START.saturating_sub(ages.min().unwrap_or(START)));
-    Ok(())
+/// Waits for services that are starting, and returns the processes that still run a script then.
+///
+/// No event tells when a daemon has loaded its libraries, or whether a script is going to become one.
+fn await_start(word: Option<&str>) -> Result<Vec<i32>, Failure> {
+    const LOADING: Duration = Duration::from_secs(2);
+    const START_SCRIPT: Duration = Duration::from_secs(15);
+    let look = || -> Result<_, Failure> {
+        let named = word.map(chosen).filter(|pids| !pids.is_empty());
+        let is_named = named.is_some();
+        let pids = named.map_or_else(processes::all, Ok)?;
+        let is_script = |pid: &i32| scripts::runs_script(*pid) && (is_named || scripts::leads_service(*pid));
+        Ok((pids.iter().copied().filter(is_script).collect::<Vec<_>>(), pids))
+    };
+    let youngest = |pids: &[i32]| pids.iter().copied().filter_map(suture_os::process::age).min();
+    std::thread::sleep(LOADING.saturating_sub(youngest(&look()?.1).unwrap_or(LOADING)));
+    let (first, began) = (look()?.0, Instant::now());
+    let mut now = first.clone();
+    while youngest(&now).is_some_and(|age| age.max(began.elapsed()) < START_SCRIPT) {
+        std::thread::sleep(Duration::from_millis(100));
+        now = look()?.0;
+    }
+    // A process keeps its age when a script makes way for the daemon.
+    if now != first {
+        std::thread::sleep(LOADING);
+    }
+    Ok(now)
 }
 
 impl Request<'_> {
     /// Lists the holes, and changes no process.
     pub fn survey(&self, voice: &dyn Voice) -> Result<Survey, Failure> {
         require_root("fix")?;
-        await_start(self.target)?;
+        let scripts = await_start(self.target)?;
         let (names, mut all) =
             (self.target.map(names).unwrap_or_default(), daemons::by_name(&processes::all()?));
         // The agent knows processes by their names, so all with that name get the patch.
@@ -122,6 +141,10 @@ impl Request<'_> {
             }
         }
         let mut search = Search::default();
+        for pid in scripts {
+            let name = format!("{} ({pid})", suture_os::process::name(pid));
+            search.unchecked.add(&name, "it runs a script, of which only the interpreter is checked");
+        }
         search.refresh(voice);
         let mut updates = search.updates(
             &running.iter().map(|own| &own.service).collect::<Vec<_>>(),

@@ -2,6 +2,7 @@
 
 pub(crate) mod daemons;
 pub(crate) mod long_way;
+pub(crate) mod scripts;
 pub(crate) mod units;
 
 use std::fs::{DirBuilder, Permissions};
