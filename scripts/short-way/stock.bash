@@ -48,10 +48,10 @@ team() {
   boot_nodes
   for ((number = 1; number <= nodes; number++)); do joins $number; done
   types ann@node1 'sudo suture fix' 5 'suture propose'
+  types ann@office 'suture exposure' 1 'holes may be open'
 }
 
 proposal() {
-  types ann@office 'suture exposure' 1 'holes may be open'
   types ann@office "suture propose $unit --risk n/a" 2 'no answer'
   # The builder works on the same update, and must not take the place of her answer.
   types ann@office "(until suture approve | grep -q $cve; do sleep 0.2; done; sudo suture builder --once --soak 3s) &

@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { address, atMost, badge, card, count, time } from "./parts.js";
 
-/** @import { ProcessView, VulnerabilityView } from "./types.js" */
+/** @import { ExposureView, ProcessView, VulnerabilityView } from "./types.js" */
 
 const COLUMNS = [
   "Vulnerability",
@@ -16,10 +16,13 @@ const COLUMNS = [
 ];
 const REASONS_MAX = 3;
 
-/** @param {VulnerabilityView[]} vulnerabilities */
-export function exposureCard(vulnerabilities) {
+/** @param {ExposureView} exposure */
+export function exposureCard({ vulnerabilities, unchecked }) {
   if (vulnerabilities.length === 0) {
-    return card("Exposure", h("p.empty", {}, "No bundle and no proposal names a vulnerability."));
+    const text = unchecked
+      ? "No security update waits for what was checked."
+      : "Nobody has searched for updates yet, so holes may be open.";
+    return card("Exposure", h("p.empty", {}, text));
   }
   const head = COLUMNS.map((column) => h("th", { scope: "col" }, column));
   return card(

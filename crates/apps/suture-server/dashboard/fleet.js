@@ -9,7 +9,7 @@ import { waitingCard } from "./proposals.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Choice, Row } from "./nodes.js" */
-/** @import { FleetView, LogLine, NodeView, RolloutSummary, VulnerabilityView } from "./types.js" */
+/** @import { ExposureView, FleetView, LogLine, NodeView, RolloutSummary } from "./types.js" */
 
 const AT_REST = ["planned", "completed", "rolled-back", "aborted"];
 
@@ -41,8 +41,8 @@ export function navigation(fleet, current) {
   ];
 }
 
-/** @type {(fleet: FleetView, vulnerabilities: VulnerabilityView[], log: LogLine[], choice: Choice) => Child[]} */
-export function fleetView(fleet, vulnerabilities, log, choice) {
+/** @type {(fleet: FleetView, exposure: ExposureView, log: LogLine[], choice: Choice) => Child[]} */
+export function fleetView(fleet, exposure, log, choice) {
   const moving = fleet.rollouts.filter(({ state }) => !AT_REST.includes(state));
   const waiting = fleet.proposals?.filter((each) => each.is_open) ?? [];
   const figures = Object.entries({
@@ -59,7 +59,8 @@ export function fleetView(fleet, vulnerabilities, log, choice) {
     h("header", {}, h("h1", {}, "Fleet"), h("p.muted", {}, `Server ${fleet.leader} leads`)),
     notice("bad", "Drift", drift),
     notice("bad", "Clones", clones),
-    exposureCard(vulnerabilities),
+    exposureCard(exposure),
+    notice("warn", "Not checked", exposure.unchecked ?? []),
     waiting.length > 0 && waitingCard(waiting),
     moving.length > 0 && card("Rolling out", h("ul.entries", {}, moving.map(progress))),
     h("dl.figures", {}, figures),

@@ -9,7 +9,7 @@ import { proposalView } from "./proposals.js";
 import { rolloutView } from "./rollout.js";
 import { confirm } from "./steering.js";
 
-/** @import { FleetView, Identity, LogLine, ReviewPage, RolloutView, VulnerabilityView } from "./types.js" */
+/** @import { ExposureView, FleetView, Identity, LogLine, ReviewPage, RolloutView } from "./types.js" */
 /** @import { Update } from "./api.js" */
 
 const TOKEN_KEY = "suture-token";
@@ -27,11 +27,11 @@ let frame = 0;
 /**
  * @param {string | null} name The rollout, or `null` for the fleet.
  * @param {string | null} proposal The proposal that is shown in place of the fleet.
- * @returns {{ name: string | null, rollout?: RolloutView, log: LogLine[], vulnerabilities: VulnerabilityView[],
+ * @returns {{ name: string | null, rollout?: RolloutView, log: LogLine[], exposure: ExposureView,
  *   filter: string, page: number, proposal: string | null, review?: ReviewPage | string }}
  */
 function emptyView(name, proposal = null) {
-  return { name, proposal, log: [], vulnerabilities: [], filter: "", page: 0 };
+  return { name, proposal, log: [], exposure: { vulnerabilities: [] }, filter: "", page: 0 };
 }
 
 /** Follows the address, and takes a token out of it. */
@@ -112,7 +112,7 @@ async function fetchReview(token, name) {
 function updated({ event, data }) {
   if (event === "fleet") fleet = data;
   else if (event === "rollout") view.rollout = data;
-  else if (event === "exposure") view.vulnerabilities = data.vulnerabilities;
+  else if (event === "exposure") view.exposure = data;
   else view.log = extend(view.log, data);
   outage = null;
   redraw();
@@ -153,7 +153,7 @@ function content({ may }) {
     return [h("h1", {}, view.proposal), h("p.empty", {}, capital(view.review ?? "Loading…"))];
   }
   if (view.rollout) return rolloutView(view.rollout, view.log, view, may);
-  if (fleet && !view.name) return fleetView(fleet, view.vulnerabilities, view.log, view);
+  if (fleet && !view.name) return fleetView(fleet, view.exposure, view.log, view);
   return [h("h1", {}, view.name ?? "Fleet"), h("p.empty", {}, outage ? capital(outage.why) : "Loading…")];
 }
 

@@ -46,6 +46,7 @@ export type Decider = "group" | "server";
 export type Desired = "on" | "dark" | "off" | "removed";
 
 export type ExposureView = {
+  unchecked?: Array<string> | null;
   vulnerabilities: Array<VulnerabilityView>;
 };
 
@@ -172,6 +173,7 @@ export type Progress = "arming" | "committed" | "decided" | "calling-off" | "cal
 
 export type Proposal = {
   builds: Array<string>;
+  is_answered?: boolean;
   name: string;
   progress: Readiness;
   subject: string;

@@ -7,7 +7,7 @@ use suture_trust::{Digest, Envelope, SignError, Signer};
 use utoipa::ToSchema;
 
 use crate::drill::{Report, Schedule};
-use crate::proposal::Proposal;
+use crate::proposal::{Proposal, Search};
 
 /// The DSSE payload type under which acts are signed.
 pub const PAYLOAD_TYPE: &str = "application/vnd.suture.act+json";
@@ -118,6 +118,8 @@ pub enum Command {
     ReportDrill(Box<Report>),
     /// Says that the fleet needs an update, and how far its patch is. It starts nothing.
     Propose(Box<Proposal>),
+    /// Says what was searched for updates. It takes the right to `propose`.
+    Search(Search),
     /// Signs a change of the trust root.
     Amend(Amendment),
 }
@@ -244,6 +246,7 @@ impl Command {
             Self::RevokeTokens(_) => "revoke-tokens",
             Self::Audit => "audit",
             Self::Propose(_) => "propose",
+            Self::Search(_) => "search",
             Self::Amend(_) => "amend",
             Self::ScheduleDrill { .. } => "schedule-drill",
             Self::ReportDrill(_) => "report-drill",

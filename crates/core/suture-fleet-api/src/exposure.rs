@@ -81,6 +81,16 @@ impl ProcessGroup {
 pub struct ExposureView {
     /// Those that bundles on the server close, the open ones first.
     pub vulnerabilities: Vec<VulnerabilityView>,
+    /// What the last search for updates leaves open. Absent if nobody has searched, or one vulnerability was asked for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unchecked: Option<Vec<String>>,
+}
+
+impl ExposureView {
+    /// Whether it gives reason to think that the server doesn't know all holes.
+    pub fn may_miss_holes(&self) -> bool {
+        self.unchecked.as_ref().map_or(self.vulnerabilities.is_empty(), |own| !own.is_empty())
+    }
 }
 
 /// One vulnerability.

@@ -6,6 +6,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::software::Service;
+
 /// What an author says about one update. It takes the place of an earlier one with its name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Proposal {
@@ -21,6 +23,45 @@ pub struct Proposal {
     pub builds: BTreeSet<String>,
     /// How far it is.
     pub progress: Readiness,
+    /// Whether its author has given answers or a plan of their own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_answered: bool,
+}
+
+/// A search of all that a fleet runs. Each update that it has found has a proposal.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Search {
+    /// The first digits of each build-id.
+    pub builds: BTreeSet<String>,
+    /// What it could not check, and why.
+    pub unchecked: Vec<String>,
+}
+
+impl Search {
+    /// These keep it within an entry of the log.
+    const DIGITS: usize = 10;
+    const BUILDS_MAX: usize = 1500;
+    const UNCHECKED_MAX: usize = 8;
+    const SENTENCE_BYTES_MAX: usize = 400;
+
+    /// The search of these services.
+    pub fn of<'a>(services: impl Iterator<Item = &'a Service>, unchecked: &[String]) -> Self {
+        let builds: BTreeSet<_> = services.flat_map(Self::builds).collect();
+        let cut = |text: &String| text[..text.floor_char_boundary(Self::SENTENCE_BYTES_MAX)].to_owned();
+        Self {
+            builds: builds.into_iter().take(Self::BUILDS_MAX).map(str::to_owned).collect(),
+            unchecked: unchecked.iter().take(Self::UNCHECKED_MAX).map(cut).collect(),
+        }
+    }
+
+    /// Whether it has had all files of a service.
+    pub fn covers(&self, service: &Service) -> bool {
+        Self::builds(service).all(|build| self.builds.contains(build))
+    }
+
+    fn builds(service: &Service) -> impl Iterator<Item = &str> {
+        service.files.iter().map(|file| &file.build[..file.build.floor_char_boundary(Self::DIGITS)])
+    }
 }
 
 /// How far a proposal is.

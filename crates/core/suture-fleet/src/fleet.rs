@@ -11,6 +11,7 @@ mod joining;
 mod proposals;
 mod refusals;
 mod reports;
+mod searches;
 mod signers;
 mod snapshot;
 mod software;
@@ -96,6 +97,7 @@ pub struct Fleet {
     audit: Option<String>,
     /// The oldest first.
     proposals: Vec<ProposalSummary>,
+    last_search: Option<searches::LastSearch>,
     /// The signatures on changes of the trust root.
     amendments: Vec<Act>,
     /// What each node has last listed.
@@ -140,6 +142,7 @@ impl Fleet {
             new_plan: None,
             audit: None,
             proposals: Vec::new(),
+            last_search: None,
             amendments: Vec::new(),
             software: BTreeMap::new(),
             signers: signers::Signers::default(),
@@ -364,6 +367,9 @@ impl Fleet {
                 tokens.for_each(|token| token.expires = Timestamp::MIN);
             }
             Command::Propose(proposal) => self.apply_proposal(by, proposal),
+            Command::Search(search) => {
+                self.last_search = Some(searches::LastSearch { at: self.now, search: search.clone() });
+            }
             Command::Amend(_) => self.amendments.push(act.clone()),
             Command::Audit => self.audit = Some(act.id.clone()),
         }

@@ -14,6 +14,7 @@ use suture_fleet_api::software::{Component, LoadedFile, Service};
 use suture_host::{Failure, files};
 use suture_proposal::advisories;
 use suture_proposal::update::{Hole, Step, Target, Update, is_plain};
+use suture_text::page::listed;
 
 use super::Supply;
 use crate::Voice;
@@ -28,6 +29,14 @@ pub struct Unchecked(pub BTreeMap<String, BTreeSet<String>>);
 impl Unchecked {
     pub(crate) fn add(&mut self, what: &str, why: &str) {
         self.0.entry(why.to_owned()).or_default().insert(what.to_owned());
+    }
+
+    /// One for each reason.
+    pub fn sentences(&self) -> Vec<String> {
+        let sentence = |(why, things): (&String, &BTreeSet<String>)| {
+            format!("{}: {why}", listed(&things.iter().cloned().collect::<Vec<_>>(), 4))
+        };
+        self.0.iter().map(sentence).collect()
     }
 }
 

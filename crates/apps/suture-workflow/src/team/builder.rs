@@ -10,7 +10,6 @@ use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
 use suture_proposal::rehearsal;
 use suture_proposal::update::is_plain;
-use suture_text::page::listed;
 use suture_transport::OperatorClient;
 
 use super::login::Login;
@@ -95,12 +94,9 @@ impl<'a> Builder<'a> {
             self.tried.insert(key(own), Instant::now());
             self.voice.step(&own.proposal.state());
         }
-        for (why, things) in &needs.unchecked.0 {
-            if self.begins(why) {
-                self.voice.note(&format!(
-                    "not checked: {}: {why}",
-                    listed(&things.iter().cloned().collect::<Vec<_>>(), 8)
-                ));
+        for sentence in needs.unchecked.sentences() {
+            if self.begins(&sentence) {
+                self.voice.note(&format!("not checked: {sentence}"));
             }
         }
         let began = Instant::now();

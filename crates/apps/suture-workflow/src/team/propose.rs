@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde_json::json;
 use suture_fleet_api::act::Command;
-use suture_fleet_api::proposal::{Proposal, Readiness};
+use suture_fleet_api::proposal::{self, Proposal, Readiness};
 use suture_fleet_api::software::{Service, SoftwareView};
 use suture_fleet_api::view::{FleetView, NodeState, RolloutState};
 use suture_host::Failure;
@@ -60,6 +60,8 @@ pub struct Needs {
     /// What nobody can tell about.
     pub unchecked: Unchecked,
     pub(super) software: SoftwareView,
+    /// Whether these are all updates, and not those for one name.
+    is_whole: bool,
 }
 
 /// One update and its proposal.
@@ -108,6 +110,7 @@ impl Proposed {
             vulnerabilities: update.holes.keys().take(IDS_MAX).cloned().collect(),
             builds,
             progress: Readiness::Building,
+            is_answered: false,
         });
         Self { rollout: rollout(&proposal.name), proposal, update, fates: Fates::new(), told }
     }
@@ -167,13 +170,23 @@ impl Member<'_> {
                 .help(help));
         }
         let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, terms.again)).collect();
-        Ok(Needs { updates, unchecked: std::mem::take(&mut search.unchecked), software })
+        Ok(Needs {
+            updates,
+            unchecked: std::mem::take(&mut search.unchecked),
+            software,
+            is_whole: word.is_none(),
+        })
     }
 
     /// Tells the server of all holes first, so that none looks closed during the builds.
     pub fn propose(&self, needs: &mut Needs, terms: &Terms) -> Result<(), Failure> {
         for own in &mut needs.updates {
             self.tell(own)?;
+        }
+        if needs.is_whole {
+            let services = needs.software.services.iter().map(|own| &own.service);
+            let search = proposal::Search::of(services, &needs.unchecked.sentences());
+            self.server.act(Command::Search(search), "")?;
         }
         for own in needs.updates.iter_mut().filter(|own| own.is_due()) {
             self.open_case(&own.update);
@@ -252,6 +265,7 @@ impl Member<'_> {
             return Ok(own.proposal.progress.clone());
         }
         let digest = subject.1.to_string();
+        own.proposal.is_answered = terms.has_answers();
         self.server.ask(|client, login| client.upload_bundle(login, &bundle))?;
         self.server.ask(|client, login| client.upload_statements(login, &digest, statements.as_bytes()))?;
         Ok(Readiness::Ready(digest))

@@ -8,7 +8,7 @@ use super::connection::ConnectionArgs;
 ///
 /// Each process is exposed, patched live, fixed in its build, or unknown. Only what the nodes report
 /// counts, not what they were told. The exit code is 5 if a process is exposed. Otherwise it is 1 if
-/// one is unknown, or if the server knows no vulnerability.
+/// one is unknown, or if the last search for updates has left something unchecked.
 #[derive(Debug, Args)]
 pub(crate) struct ExposureArgs {
     /// A CVE or GHSA id, a case, a rollout, or the beginning of a bundle's digest [default: all]

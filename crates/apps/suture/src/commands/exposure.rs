@@ -22,7 +22,7 @@ pub(super) fn run(args: &ExposureArgs, console: &Console) -> Result<Exit, Failur
     let any = |count: fn(&Counts) -> u64| view.vulnerabilities.iter().any(|own| count(&own.counts) > 0);
     Ok(if any(|counts| counts.exposed) {
         Exit::PolicyRefused
-    } else if any(|counts| counts.unknown) || view.vulnerabilities.is_empty() {
+    } else if any(|counts| counts.unknown) || view.may_miss_holes() {
         Exit::Failed
     } else {
         Exit::Done
@@ -30,10 +30,15 @@ pub(super) fn run(args: &ExposureArgs, console: &Console) -> Result<Exit, Failur
 }
 
 fn text(view: &ExposureView, look: &Look) -> String {
-    if view.vulnerabilities.is_empty() {
-        return "the server knows no vulnerability yet, so holes may be open; `suture propose --dry-run` looks for them\n".to_owned();
+    let mut texts: Vec<_> = view.vulnerabilities.iter().map(|own| vulnerability(own, look)).collect();
+    let mut page = Page::new(*look);
+    match &view.unchecked {
+        _ if !texts.is_empty() => {}
+        None => page.line("nobody has searched for updates yet, so holes may be open; `suture propose` does"),
+        Some(_) => page.line("No security update waits for what was checked."),
     }
-    let texts: Vec<_> = view.vulnerabilities.iter().map(|own| vulnerability(own, look)).collect();
+    super::short_way::unchecked(&mut page, view.unchecked.as_deref().unwrap_or_default());
+    texts.extend(Some(page.finish()).filter(|text| !text.is_empty()));
     texts.join("\n")
 }
 

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use suture_host::Failure;
 use suture_proposal::update::{Fate, Fates, Update};
 use suture_text::page::{INDENT, Page, Tone, listed};
-use suture_workflow::patches::{Supply, Unchecked};
+use suture_workflow::patches::Supply;
 
 use crate::args::short_way::{PlacesArgs, SearchArgs, answer};
 use crate::console::Console;
@@ -87,16 +87,11 @@ fn holes(page: &mut Page, update: &Update, fates: &Fates, live: &str) {
     }
 }
 
-fn unchecked(page: &mut Page, unchecked: &Unchecked) {
-    if !unchecked.0.is_empty() {
+pub(super) fn unchecked(page: &mut Page, sentences: &[String]) {
+    if !sentences.is_empty() {
         page.heading("Not checked");
     }
-    for (why, things) in &unchecked.0 {
-        page.prose(
-            INDENT,
-            "-",
-            Tone::Warn,
-            &format!("{}: {why}", listed(&things.iter().cloned().collect::<Vec<_>>(), 4)),
-        );
+    for sentence in sentences {
+        page.prose(INDENT, "-", Tone::Warn, sentence);
     }
 }

@@ -197,6 +197,7 @@ fn command(command: &Command) -> String {
         Command::IssueToken { role, expires, .. } => format!("made a token as {role}, until {expires:.0}"),
         Command::RevokeTokens(principal) => format!("revoked the tokens of {principal}"),
         Command::Propose(proposal) => format!("reports {}; {}", proposal.title, proposal.state()),
+        Command::Search(search) => format!("searched {} builds for updates", search.builds.len()),
         Command::Amend(amendment) => format!("signed a change of the trust root: {}", amendment.summary),
         Command::Audit => "asked for an audit of all nodes".to_owned(),
         Command::ScheduleDrill { scenario, schedule: Some(schedule) } => {

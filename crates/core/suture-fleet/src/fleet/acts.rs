@@ -56,9 +56,13 @@ impl Fleet {
         act: &Act,
         source: &mut dyn BundleSource,
     ) -> Result<(), ApiError> {
-        // Who may make tokens may revoke their own.
-        let is_own = matches!(&act.command, Command::RevokeTokens(principal) if *principal == sender.name);
-        let role = access.permit(sender, if is_own { "issue-token" } else { act.command.name() })?;
+        let right = match &act.command {
+            // Who may make tokens may revoke their own.
+            Command::RevokeTokens(principal) if *principal == sender.name => "issue-token",
+            Command::Search(_) => "propose",
+            command => command.name(),
+        };
+        let role = access.permit(sender, right)?;
         check_name("the id of an act", &act.id)?;
         check_reason(&act.reason)?;
         check_size("the request", act)?;
@@ -123,6 +127,7 @@ impl Fleet {
             }
             Command::Audit => self.record(acted),
             Command::Propose(proposal) => self.propose(acted, proposal)?,
+            Command::Search(search) => self.note_search(acted, search),
             Command::Amend(_) => {
                 require(act.signature.is_some(), || {
                     Forbidden.because(

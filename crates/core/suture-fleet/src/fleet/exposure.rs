@@ -258,7 +258,10 @@ impl Fleet {
         let mut views: Vec<_> = all.iter().map(|own| self.vulnerability_view(own, name.is_some())).collect();
         views.append(&mut proposed);
         views.sort_by_key(|view| (view.counts.exposed == 0, view.counts.unknown == 0));
-        Ok(ExposureView { vulnerabilities: views })
+        Ok(ExposureView {
+            vulnerabilities: views,
+            unchecked: name.is_none().then(|| self.unsearched()).flatten(),
+        })
     }
 
     fn vulnerabilities<'a>(&'a self) -> Vec<Vulnerability<'a>> {

@@ -24,8 +24,12 @@ impl Fleet {
         require(proposal.bundle().is_none_or(|bundle| self.bundles.contains_key(bundle)), || {
             NotFound.because("the server doesn't have the bundle; upload it")
         })?;
-        // A second author who fails must not take away what a reviewer is reading.
-        require(proposal.bundle().is_some() || self.proposed_bundle(name).is_err(), || {
+        // A second author must not take away a patch that a reviewer is reading, or the first one's answers.
+        let has_less =
+            |known: &Proposal| proposal.bundle().is_none() || known.is_answered && !proposal.is_answered;
+        let mut ready =
+            self.proposals.iter().map(|known| &known.proposal).filter(|own| own.bundle().is_some());
+        require(!ready.any(|known| known.name == *name && has_less(known)), || {
             Conflict.because(format!("{name} has a patch already; `suture approve {name}` shows it"))
         })?;
         self.record(acted);

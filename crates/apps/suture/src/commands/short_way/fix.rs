@@ -86,7 +86,7 @@ fn text(survey: &Survey, look: &Look) -> String {
     if survey.updates.is_empty() {
         page.line("No security update waits for what was checked.");
     }
-    super::unchecked(&mut page, &survey.unchecked);
+    super::unchecked(&mut page, &survey.unchecked.sentences());
     if survey.updates.iter().flat_map(|own| own.fates.values()).any(|fate| *fate == Fate::Live) {
         page.gap();
         page.prose(

@@ -43,6 +43,8 @@ pub(crate) fn run(args: &ProposeArgs, console: &Console) -> Result<Exit, Failure
                 console,
             );
         }
+    }
+    if !args.dry_run {
         member.propose(&mut needs, &terms)?;
     }
     answer(&needs, console)
@@ -90,6 +92,6 @@ fn text(needs: &Needs, look: &Look) -> String {
             (_, Readiness::NotNeeded) => page.prose(INDENT, "", Tone::Plain, "it changes no code that runs"),
         }
     }
-    super::unchecked(&mut page, &needs.unchecked);
+    super::unchecked(&mut page, &needs.unchecked.sentences());
     page.finish()
 }
