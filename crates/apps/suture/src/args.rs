@@ -8,9 +8,7 @@ mod build;
 mod bundle;
 pub(crate) mod case;
 pub(crate) mod channel;
-mod choices;
 pub(crate) mod connection;
-mod data_choice;
 mod dossier;
 pub(crate) mod drill;
 mod duration;
@@ -31,18 +29,17 @@ mod sign;
 mod signer;
 pub(crate) mod sim;
 mod statements;
-mod type_choice;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, ColorChoice, Parser, Subcommand, ValueEnum, ValueHint};
+use suture_host::comparison::{Choices, DataChoice, TypeChoice, field_value};
 
 pub(crate) use build::{BuildArgs, PackageArgs, ProjectArgs};
 pub(crate) use bundle::{
     BundleArgs, BundleCommand, BundleCreateArgs, BundleDiffArgs, BundleShowArgs, BundleVerifyArgs,
 };
-pub(crate) use data_choice::DataChoice;
 pub(crate) use dossier::{
     DocumentChoice, DossierArgs, DossierCommand, DossierLintArgs, DossierNewArgs, DossierRenderArgs,
     FormatName,
@@ -59,7 +56,6 @@ pub(crate) use reproduce::ReproduceArgs;
 pub(crate) use sign::{SignArgs, Withdraw};
 pub(crate) use signer::SignerArgs;
 pub(crate) use statements::StatementsArgs;
-pub(crate) use type_choice::TypeChoice;
 
 /// Patch running Linux programs without a restart
 ///
@@ -228,8 +224,15 @@ pub(crate) struct ComparisonArgs {
     ///
     /// VALUE is null, true, false, a number, a "text", a static field, or a method of the new jar that
     /// computes it from the object. Can be repeated.
-    #[arg(long = "value", value_name = "CLASS.FIELD=VALUE", value_parser = choices::field_value)]
+    #[arg(long = "value", value_name = "CLASS.FIELD=VALUE", value_parser = field_value)]
     pub(crate) values: Vec<(String, String)>,
+}
+
+impl ComparisonArgs {
+    pub(crate) fn choices(&self) -> Choices {
+        let Self { data, types, ignore_symbol, classes, values, .. } = self.clone();
+        Choices { data, types, ignore_symbol, classes, values }
+    }
 }
 
 /// Show what a delta or a bundle contains

@@ -4,6 +4,9 @@
 pub mod act;
 mod interruptions;
 pub mod log_key;
+pub mod public_files;
 pub mod record;
+pub mod verification;
+pub mod witnesses;
 
 pub use act::Act;

@@ -1,6 +1,7 @@
 //! The records of vulnerabilities on disk: cases, their advisories, and what must stay secret about them.
 
 pub mod advisory;
+pub mod disclosure;
 pub mod secrets;
 pub mod store;
 

@@ -6,18 +6,26 @@
 //!          statements, age      before it      chosen, in parallel
 //! ```
 //!
+//! The jobs of authors and reviewers on files are here too: [`comparison`], [`bundles`], [`reproduce`] and [`trust::signing`].
+//!
 //! The command line and the agent both use this crate. It doesn't parse arguments or print. It
 //! returns values, or a [`Failure`] with a cause and a remedy.
 #![forbid(unsafe_code)]
 
 pub mod audit;
+pub mod builds;
+pub mod bundles;
 pub mod cases;
+pub mod comparison;
+pub mod diagnosis;
 pub mod engine;
 pub mod failure;
 pub mod files;
 pub mod java_library;
+pub mod listing;
 pub mod processes;
 pub mod publishing;
+pub mod reproduce;
 pub mod signer;
 pub mod software;
 pub mod trust;

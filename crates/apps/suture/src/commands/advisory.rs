@@ -9,7 +9,6 @@
 
 mod bundled;
 mod changes;
-mod disclosure;
 mod documents;
 
 use std::path::Path;
@@ -22,9 +21,11 @@ use suture_case::values::Line;
 use suture_host::Failure;
 use suture_host::audit::act::{Act, content};
 use suture_host::cases::advisory::{self as location, AdvisoryLocation};
+use suture_host::cases::disclosure;
 use suture_host::cases::store::Stored;
 use suture_policy::Protection;
 use suture_text::page::clean;
+use suture_transport::OperatorClient;
 
 use super::case::changes::Changes;
 use super::case::{now, who};
@@ -127,7 +128,11 @@ fn revise(request: &Request<'_>, args: &VersionArgs, act: &Act, console: &Consol
         advisory.take(&stored.case).map_err(|error| too_many(&error))?;
     }
     changes::apply(&args.changes, &mut advisory)?;
-    let ask = |(server, names)| disclosure::protection(&Connection::new(server, console)?, names, &advisory);
+    let ask = |(server, names)| {
+        let server = Connection::new(server, console)?;
+        let rollout = |name: &str| server.ask(|client, login| client.rollout(login, name));
+        disclosure::protection(&server.ask(OperatorClient::fleet)?.nodes, names, rollout, &advisory)
+    };
     let protection = request.rollouts.map(ask).transpose()?;
     let forbidden = if request.to == Some(Stage::Published) && advisory.stage != Stage::Published {
         disclosure::objection(&location, protection.as_ref(), args.trust.as_deref())?

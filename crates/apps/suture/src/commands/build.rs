@@ -8,16 +8,11 @@ use std::path::{Path, PathBuf};
 
 use suture_builder::series::Series;
 use suture_builder::{BuildError, Builds, Order, Pair, Recipe, Stage};
-use suture_elf::runtime::Runtime;
-use suture_host::Failure;
-use suture_host::audit::act::INTERRUPTED;
-use suture_host::engine::jvm;
-use suture_host::engine::live::explanation;
-use suture_host::files;
-use suture_process::TargetProcess;
-use tempfile::TempDir;
+use suture_host::builds::{Tree, failure, place_of_build, running};
+use suture_host::comparison::{BuildFile, PROJECT_FILE};
+use suture_host::{Failure, files};
 
-use super::comparison::{self, BuildFile};
+use super::comparison;
 use crate::args::{BuildArgs, ComparisonArgs, ProjectArgs};
 use crate::console::{Console, Progress};
 use crate::exit::Exit;
@@ -68,7 +63,7 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
         return job.run(pair, Some(whole), &mut |fix| builds.with(fix, &mut |_| ()), console);
     }
     let pair = if args.modules.is_empty() {
-        make(order)?
+        staged(|on_stage| suture_builder::build(order, on_stage)).map_err(failed)?
     } else {
         let place = output.as_ref().map(place_of_fix).transpose()?;
         let progress = Progress::step("fetching both versions");
@@ -109,82 +104,9 @@ fn unchanged(file: &Path, console: &Console) -> Result<Exit, Failure> {
         .map(|()| Exit::Done)
 }
 
-/// The source tree of a build.
-pub(super) enum Tree<'a> {
-    Own(&'a Path),
-    /// One that only names the modules of a Go program.
-    Derived(TempDir),
-}
-
-impl<'a> Tree<'a> {
-    pub(super) fn of(own: Option<&'a Path>, running: Option<&[u8]>) -> Result<Self, Failure> {
-        if let Some(own) = own {
-            return Ok(Self::Own(own));
-        }
-        let directory = tempfile::tempdir()
-            .map_err(|why| Failure::unexpected("no temporary directory can be made").why(&why))?;
-        let written =
-            Recipe::of(running.unwrap_or_default()).and_then(|recipe| recipe.write_tree(directory.path()));
-        written.map(|()| Self::Derived(directory)).map_err(|error| failure(&error))
-    }
-
-    pub(super) fn path(&self) -> &Path {
-        match self {
-            Self::Own(path) => path,
-            Self::Derived(directory) => directory.path(),
-        }
-    }
-}
-
 /// A fix that Suture has made lies beside its delta.
 fn place_of_fix(delta: &Output) -> Result<Output, Failure> {
     Output::new(&delta.path().with_added_extension("patch"), Kind::Fix, [])
-}
-
-fn pid_of(named: &Path) -> Option<i32> {
-    named.to_str().and_then(|text| text.parse().ok()).filter(|_| !named.exists())
-}
-
-/// The path under which `artifact` is compared. The libraries of a jar lie beside the one that runs.
-pub(super) fn place_of_build(running: Option<&Path>, artifact: &Path) -> PathBuf {
-    let name = artifact.file_name().unwrap_or_default();
-    let jar = running.and_then(|named| match pid_of(named) {
-        Some(pid) => jvm::jar(pid, &name.to_string_lossy())
-            .map(|(path, _)| Path::new(&format!("/proc/{pid}/cwd")).join(path)),
-        None => named.extension().is_some_and(|end| end == "jar").then(|| named.to_owned()),
-    });
-    jar.map_or_else(|| artifact.to_owned(), |jar| jar.with_file_name(name))
-}
-
-/// Reads the running program: the file `named`, or for a PID that process's copy of `artifact`.
-pub(super) fn running(named: &Path, artifact: Option<&Path>) -> Result<Vec<u8>, Failure> {
-    const ROLE: &str = "the running program";
-    let Some(pid) = pid_of(named) else { return files::read(named, ROLE) };
-    let name = artifact.and_then(Path::file_name).unwrap_or_default().to_string_lossy();
-    if let Some((_, content)) = jvm::jar(pid, &name) {
-        return Ok(content);
-    }
-    let process = examined(pid)?;
-    let library = process.modules.iter().find(|module| !module.is_executable && module.name == name);
-    let Some(library) = library else { return files::read(Path::new(&format!("/proc/{pid}/exe")), ROLE) };
-    // Only root can open a mapping, which works even after its file was replaced.
-    let mapped = package::mapped(pid, library.base).filter(|link| link.exists());
-    files::read(&mapped.unwrap_or_else(|| format!("/proc/{pid}/root{}", library.path).into()), ROLE)
-}
-
-/// Examines the process that a delta is for. Nobody waits for builds that it would refuse.
-fn examined(pid: i32) -> Result<TargetProcess, Failure> {
-    let process = TargetProcess::examine(pid).map_err(|refusal| {
-        explanation::because(Failure::usage(format!("process {pid} can't be examined")), pid, &refusal)
-    })?;
-    let Some(refusal) = process.unsupported_runtime() else { return Ok(process) };
-    let failure = Failure::not_live_patchable(format!("process {pid} can't be patched"));
-    Err(explanation::because(failure.with_code(refusal.code()), pid, &refusal))
-}
-
-/// Makes both builds, and shows progress.
-pub(super) fn make(order: Order<'_>) -> Result<Pair, Failure> {
-    staged(|on_stage| suture_builder::build(order, on_stage)).map_err(|error| failure(&error))
 }
 
 /// Shows each stage of `work`.
@@ -206,7 +128,7 @@ fn single_patch(args: &BuildArgs) -> Option<&Path> {
 
 /// Defaults `--critical` to the `suture.toml` in the source tree.
 fn with_project_marks(args: &ComparisonArgs, source: &Path) -> ComparisonArgs {
-    let of_project = Some(source.join(comparison::PROJECT_FILE)).filter(|path| path.exists());
+    let of_project = Some(source.join(PROJECT_FILE)).filter(|path| path.exists());
     ComparisonArgs { critical: args.critical.clone().or(of_project), ..args.clone() }
 }
 
@@ -233,16 +155,4 @@ impl Kept {
         }
         Ok(())
     }
-}
-
-pub(super) fn failure(error: &BuildError) -> Failure {
-    let what = "the two builds can't be made";
-    let failure = match error {
-        BuildError::Failed { .. } | BuildError::CommandFailed { .. } => Failure::unexpected(what),
-        BuildError::Package(error) if error.is_unexpected() => Failure::unexpected(what),
-        BuildError::Interrupted { .. } => Failure::unexpected(what).with_code(INTERRUPTED),
-        BuildError::UnsupportedRuntime { .. } => Failure::not_live_patchable(what).with_code(Runtime::CODE),
-        _ => Failure::usage(what),
-    };
-    failure.why(error).help(error.help())
 }

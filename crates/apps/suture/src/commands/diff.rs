@@ -1,9 +1,10 @@
 //! `suture diff --old FILE --new FILE`.
 
 use suture_host::Failure;
+use suture_host::comparison::BuildFile;
 use suture_host::files;
 
-use super::comparison::{self, BuildFile};
+use super::comparison;
 use crate::args::DiffArgs;
 use crate::console::Console;
 use crate::exit::Exit;

@@ -8,11 +8,11 @@ mod render;
 use std::path::Path;
 
 use serde::Serialize;
-use suture_bundle::dossier::{Dossier, Finding, ParseError, lint};
+use suture_bundle::dossier::{Dossier, Finding, lint};
 use suture_bundle::{Digest, Facts, begins_like_a_bundle};
-use suture_host::Failure;
 use suture_host::audit::Act;
 use suture_host::files;
+use suture_host::{Failure, bundles};
 use suture_text::page::{INDENT, Page, Tone, counted};
 
 use super::bundle;
@@ -71,9 +71,9 @@ struct Source {
 fn read(path: &Path) -> Result<Source, Failure> {
     let bytes = files::read_perhaps_bundle(path, "the dossier")?;
     let digest = Digest::of(&bytes);
-    let parse = |text: &str| Dossier::parse(text).map_err(|error| unusable(path, &error));
+    let parse = |text: &str| Dossier::parse(text).map_err(|error| bundles::unusable_dossier(path, &error));
     if begins_like_a_bundle(&bytes) {
-        let (_, contents) = bundle::open(path, &bytes)?;
+        let (_, contents) = bundles::open(path, &bytes)?;
         let facts = contents.facts();
         return Ok(Source { dossier: parse(contents.dossier)?, digest, facts: Some(facts) });
     }
@@ -82,12 +82,6 @@ fn read(path: &Path) -> Result<Source, Failure> {
 }
 
 /// The failure for a dossier that can't be parsed.
-pub(super) fn unusable(path: &Path, error: &ParseError) -> Failure {
-    Failure::usage(format!("`{}` is not a dossier that can be used", path.display()))
-        .why(error)
-        .help(error.help())
-}
-
 /// `1 gap is`, `2 gaps are`.
 pub(super) fn are_gaps(count: usize) -> String {
     format!("{} {}", counted(count, "gap"), if count == 1 { "is" } else { "are" })

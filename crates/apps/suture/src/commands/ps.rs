@@ -1,62 +1,22 @@
 //! `suture ps`: lists processes and the patches recorded in their memory.
 
-mod cves;
-mod outdated;
-
 use serde::Serialize;
-use suture_host::Failure;
-use suture_host::engine::jvm;
-use suture_host::engine::live::applied::{Applied, PatchState, applied};
+use suture_host::engine::live::applied::PatchState;
 use suture_host::engine::live::explanation::explain;
-use suture_host::processes;
-use suture_livepatch::outcome::Refusal;
-use suture_process::{Patchability, TargetProcess};
+use suture_host::listing::{Process, cves, outdated, process, unreadable};
+use suture_host::{Failure, processes};
+use suture_process::TargetProcess;
 use suture_text::page::{Column, Look, Page, Tone};
 
 use super::symbols;
 use crate::args::PsArgs;
 use crate::console::Console;
 use crate::exit::Exit;
-use outdated::Outdated;
 
 #[derive(Serialize)]
 struct Document {
     schema: u32,
     processes: Vec<Process>,
-}
-
-#[derive(Serialize)]
-struct Process {
-    pid: i32,
-    name: String,
-    /// Its executable and libraries, as far as they have a build-id.
-    builds: Vec<Build>,
-    patches: Vec<Applied>,
-    /// Whether a patch could be applied; `null` if that is unknown without attaching.
-    patchable: Option<bool>,
-    /// The reason if `patchable` is not true.
-    why: Option<String>,
-    /// The inputs for a delta that its executable lacks: `relocations`, `symbols`,
-    /// `debug-information`. A delta made from a complete copy of the same build can still be
-    /// applied.
-    lacks: Vec<&'static str>,
-    /// With `--outdated`: its files that a package has replaced since, or has an update for.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    outdated: Vec<Outdated>,
-    /// Whether it could not be examined, so that nothing is known of its builds.
-    #[serde(skip)]
-    is_unknown: bool,
-    /// Whether it has loaded Go or a JVM, so that only a restart helps.
-    #[serde(skip)]
-    is_foreign: bool,
-}
-
-#[derive(Serialize)]
-#[expect(clippy::struct_field_names, reason = "these are keys of a document")]
-struct Build {
-    name: String,
-    path: String,
-    build_id: String,
 }
 
 pub(super) fn run(args: &PsArgs, console: &Console) -> Result<Exit, Failure> {
@@ -86,61 +46,15 @@ pub(super) fn run(args: &PsArgs, console: &Console) -> Result<Exit, Failure> {
         }
     }
     if args.outdated {
-        outdated::mark(&mut processes, &cves::fixes(&args.bundles, &args.place.cases)?)?;
+        outdated::mark(
+            &mut processes,
+            &cves::fixes(&args.bundles, suture_node::bundles_of_machine, &args.place.cases)?,
+        )?;
         processes.retain(|process| asked || !process.outdated.is_empty());
     }
     let document = Document { schema: 1, processes };
     console.answer(&document, |look| text(&document.processes, look))?;
     Ok(if all_readable { Exit::Done } else { Exit::TargetRefused })
-}
-
-fn process(target: &TargetProcess) -> Process {
-    let builds = target.modules.iter().filter_map(|module| {
-        let build_id = module.build_id.clone()?;
-        Some(Build { name: module.name.clone(), path: module.path.clone(), build_id })
-    });
-    let jars = jvm::modules(target.pid).into_iter().map(|jar| Build {
-        name: jar.path.rsplit('/').next().unwrap_or_default().to_owned(),
-        build_id: jar.build.unwrap_or_default(),
-        path: jar.path,
-    });
-    let patchability = target.patchability();
-    let is_foreign = matches!(patchability, Patchability::Blocked(Refusal::UnsupportedRuntime(_)));
-    let (patchable, why) = match jvm::obstacle(target.pid)
-        .map_or(patchability, |own| own.map_or(Patchability::Clear, Patchability::Blocked))
-    {
-        Patchability::Clear => (Some(true), None),
-        Patchability::Open(why) => (None, Some(why)),
-        Patchability::Blocked(refusal) => (Some(false), Some(refusal.to_string())),
-    };
-    Process {
-        pid: target.pid,
-        name: suture_os::process::name(target.pid),
-        builds: builds.chain(jars).collect(),
-        patches: applied(target),
-        patchable,
-        why,
-        lacks: if target.foreign_runtime().is_some() { Vec::new() } else { target.lacks() },
-        outdated: Vec::new(),
-        is_unknown: false,
-        is_foreign,
-    }
-}
-
-fn unreadable(pid: i32, why: String) -> Process {
-    let name = suture_os::process::name(pid);
-    Process {
-        pid,
-        name,
-        builds: Vec::new(),
-        patches: Vec::new(),
-        patchable: Some(false),
-        why: Some(why),
-        lacks: Vec::new(),
-        outdated: Vec::new(),
-        is_unknown: true,
-        is_foreign: false,
-    }
 }
 
 fn text(processes: &[Process], look: &Look) -> String {

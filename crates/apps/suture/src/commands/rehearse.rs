@@ -10,8 +10,8 @@ use suture_agent::DataBoundary;
 use suture_builder::System;
 use suture_bundle::dossier::Dossier;
 use suture_host::audit::act::{Act, content};
-use suture_host::trust::statement_file;
-use suture_host::{Failure, files, signer};
+use suture_host::trust::{signing, statement_file};
+use suture_host::{Failure, builds, bundles, files, signer};
 use suture_rehearsal::{Check, Outcome, Settings, Setup};
 use suture_text::page::{INDENT, Look, Page, Tone, clean};
 use suture_trust::{Digest, KeyId, Kind, Statement, Subject, TestResult};
@@ -59,9 +59,9 @@ struct Signed {
 pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let bundle = files::read_bundle(&args.file)?;
     act.on(content("bundle", &bundle));
-    super::bundle::require_sound(&args.file, &bundle)?;
-    let (_, contents) = super::bundle::open(&args.file, &bundle)?;
-    super::bundle::require_deltas(
+    bundles::require_sound(&args.file, &bundle)?;
+    let (_, contents) = bundles::open(&args.file, &bundle)?;
+    bundles::require_deltas(
         &args.file,
         &contents,
         "try both versions on a copy of the service, and sign that with `suture sign`",
@@ -96,7 +96,7 @@ pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<E
     if let Some(signer) = signer {
         let key = signer.public_key().id();
         act.by(key.as_str());
-        let envelope = super::sign::sign(&statement(args, &document, settings_digest)?, &*signer)?;
+        let envelope = signing::sign(&statement(args, &document, settings_digest)?, &*signer)?;
         let id = Digest::of(&envelope.payload);
         act.ignore_interruptions();
         act.on(content("statement", &envelope.payload));
@@ -137,7 +137,7 @@ fn rehearse(args: &RehearseArgs, settings: &Settings, bundle: &[u8]) -> Result<O
         System::with(&settings.packages, args.sources.as_deref(), &files::cache(args.cache.as_deref())?)
             .map_err(|error| Failure {
                 what: "the packages can't be installed".to_owned(),
-                ..super::build::failure(&error)
+                ..builds::failure(&error)
             })
     };
     let installed = (!settings.packages.is_empty()).then(install).transpose()?;

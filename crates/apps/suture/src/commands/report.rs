@@ -66,7 +66,7 @@ fn read(args: &ReportArgs, console: &Console) -> Result<Report, Failure> {
     };
     let _progress = Progress::start("reading every entry");
     if let Some(policy) = &policy {
-        verify::require_signed(source, &bytes, policy)?;
+        suture_host::audit::verification::require_signed(source, &bytes, policy)?;
     }
     let log = records(&bytes).map_err(|error| {
         Failure::usage(format!("`{}` is not an export that can be read", source.display())).why(&error).help(

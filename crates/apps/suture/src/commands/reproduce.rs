@@ -1,84 +1,121 @@
-//! `suture reproduce BUNDLE --source DIR`: rebuilds the deltas independently, and signs that they
-//! are identical.
-//!
-//! ```text
-//!  dossier ─► order (builds and fix) ─► rebuild ─► outcome and differences of each delta
-//!  source tree ─────────────────────────┘          └─► statement, if all are identical
-//! ```
+//! `suture reproduce BUNDLE --source DIR`.
 
-mod order;
-mod outcome;
-mod page;
-mod rebuild;
-mod statement;
+use suture_bundle::{Change, PartDifference};
+use suture_host::audit::Act;
+use suture_host::reproduce::{Outcome, Reproduced, Reproduction, Request, Step, reproduce};
+use suture_host::{Failure, signer};
+use suture_text::page::{Cell, Column, INDENT, Look, Page, Tone, clean, listed};
 
-use serde::Serialize;
-use suture_audit_log::Subject;
-use suture_bundle::Digest;
-use suture_host::Failure;
-use suture_host::audit::act::{Act, content};
-use suture_host::files;
-use suture_host::signer;
-
-use self::outcome::{Outcome, Reproduction};
-use self::statement::Signed;
 use crate::args::ReproduceArgs;
-use crate::console::Console;
+use crate::console::{Console, Progress};
 use crate::exit::Exit;
 
-#[derive(Serialize)]
-struct Document {
-    schema: u32,
-    /// SHA-256 of the bundle.
-    id: Digest,
-    /// Whether at least one delta came out the same, and none differently.
-    same: bool,
-    deltas: Vec<Outcome>,
-    /// The statement, one for each build that was made; empty if none was signed.
-    signed: Vec<Signed>,
-}
+/// Most functions and objects that are named.
+const PARTS_SHOWN_MAX: usize = 12;
 
 pub(super) fn run(args: &ReproduceArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    statement::check_role(args.role)?;
-    let bytes = files::read_bundle(&args.file)?;
-    act.on(content("bundle", &bytes));
-    let (bundle, contents) = super::bundle::open(&args.file, &bytes)?;
-    super::bundle::require_deltas(
-        &args.file,
-        &contents,
-        "compare the digests in `suture bundle show` with those of the publisher",
-    )?;
-    let orders = order::orders(args, &bundle, &contents)?;
-    // Report an unusable key before the two slow builds.
-    let signer = signer::named(args.signer.key.as_deref(), args.signer.agent.as_deref())?;
-    act.delegate_interruptions();
-    let mut built = Vec::new();
-    for order in &orders {
-        built.push(rebuild::rebuild(order, args, &contents.deltas, console)?);
-    }
-    let mut outcomes: Vec<Outcome> = built.iter().flat_map(|built| built.outcomes.clone()).collect();
-    let is_same = settle(&mut outcomes, args.deltas.is_empty());
-    let mut document =
-        Document { schema: 1, id: Digest::of(&bytes), same: is_same, deltas: outcomes, signed: Vec::new() };
-    if let Some(signer) = signer.filter(|_| is_same) {
-        act.by(signer.public_key().id().as_str());
-        document.signed = statement::sign(args, &bytes, &built, &*signer)?;
-        for signed in &document.signed {
-            act.on(Subject::digest("statement", &signed.id.to_string()));
+    let request = Request {
+        file: &args.file,
+        source: args.source.as_deref(),
+        running: args.running.as_deref(),
+        patches: &args.patches,
+        deltas: &args.deltas,
+        bases: &args.on,
+        critical: args.critical.as_deref(),
+        role: args.role,
+        statements: args.statements.as_deref(),
+    };
+    let signer = || signer::named(args.signer.key.as_deref(), args.signer.agent.as_deref());
+    let mut progress = None;
+    let document = reproduce(&request, signer, act, &mut |step| {
+        drop(progress.take());
+        match step {
+            Step::Running(command) => {
+                console.note(&format!("running `{command}` twice, as the dossier says"));
+            }
+            Step::Building(stage) => progress = Some(Progress::step(&stage.to_string())),
+            Step::Comparing => progress = Some(Progress::start("comparing the two builds")),
         }
-    }
-    console.answer(&document, |look| page::text(&document, look))?;
-    Ok(if is_same { Exit::Done } else { Exit::PolicyRefused })
+    })?;
+    drop(progress);
+    console.answer(&document, |look| text(&document, look))?;
+    Ok(if document.same { Exit::Done } else { Exit::PolicyRefused })
 }
 
-/// Returns whether the bundle was reproduced. It may have deltas for other platforms. With
-/// `may_skip`, those are no failure if at least one delta is identical.
-fn settle(outcomes: &mut [Outcome], may_skip: bool) -> bool {
-    let some_are_same = outcomes.iter().any(|outcome| outcome.state == Reproduction::Same);
-    if may_skip && some_are_same {
-        for outcome in outcomes.iter_mut().filter(|outcome| !outcome.fits) {
-            outcome.state = Reproduction::AnotherBuild;
-        }
+fn text(document: &Reproduced, look: &Look) -> String {
+    let mut page = Page::new(*look);
+    page.heading(&format!("bundle {}", document.id));
+    let rows = document.deltas.iter().map(|outcome| {
+        let (word, tone) = word(outcome.state);
+        vec![(word.to_owned(), tone), (clean(&outcome.name), Tone::Plain)]
+    });
+    page.table(&[Column::Left, Column::Name], rows.collect());
+    for outcome in document.deltas.iter().filter(|outcome| outcome.state != Reproduction::AnotherBuild) {
+        differences(outcome, &mut page);
     }
-    some_are_same && outcomes.iter().all(|outcome| outcome.state != Reproduction::Different)
+    page.gap();
+    conclude(document, &mut page);
+    page.finish()
+}
+
+fn word(state: Reproduction) -> (&'static str, Tone) {
+    match state {
+        Reproduction::Same => ("same", Tone::Good),
+        Reproduction::Different => ("DIFFERENT", Tone::Bad),
+        Reproduction::AnotherBuild => ("for another build", Tone::Faint),
+    }
+}
+
+fn differences(outcome: &Outcome, page: &mut Page) {
+    if outcome.differences.is_empty() && outcome.parts.is_empty() && outcome.conclusion.is_empty() {
+        return;
+    }
+    page.heading(&clean(&outcome.name));
+    if !outcome.differences.is_empty() {
+        let head = ["", "recorded", "here"].map(|word| (word.to_owned(), Tone::Faint)).to_vec();
+        let row = |(what, recorded, here): (&String, &String, &String)| -> Vec<Cell> {
+            vec![(clean(what), Tone::Plain), (clean(recorded), Tone::Strong), (clean(here), Tone::Strong)]
+        };
+        let of = outcome.differences.iter().map(|row| (&row.what, &row.recorded, &row.here));
+        let rows = std::iter::once(head).chain(of.map(row)).collect();
+        page.table(&[Column::Left, Column::Name, Column::Name], rows);
+    }
+    if !outcome.parts.is_empty() {
+        let names: Vec<String> = outcome.parts.iter().map(part).collect();
+        page.prose(INDENT, "", Tone::Plain, &format!("differ: {}", listed(&names, PARTS_SHOWN_MAX)));
+    }
+    if !outcome.conclusion.is_empty() {
+        page.prose(INDENT, "→", Tone::Warn, outcome.conclusion);
+    }
+}
+
+fn part(part: &PartDifference) -> String {
+    let name = clean(&part.name);
+    match part.change {
+        Change::Added => format!("{name} (only here)"),
+        Change::Removed => format!("{name} (only in the bundle)"),
+        Change::Changed => name,
+    }
+}
+
+fn conclude(document: &Reproduced, page: &mut Page) {
+    if !document.same {
+        page.prose(
+            0,
+            "DIFFERENT:",
+            Tone::Bad,
+            "the rebuilt result differs from the bundle; nothing was signed",
+        );
+        return;
+    }
+    page.prose(0, "REPRODUCED:", Tone::Good, "what was built here is what is in the bundle");
+    match document.signed.first() {
+        Some(signed) => page.prose(INDENT, "", Tone::Plain, &format!("signed, in {}", signed.statements)),
+        None => page.prose(
+            INDENT,
+            "",
+            Tone::Faint,
+            "nothing was signed: give --key FILE or --agent NAME to say so",
+        ),
+    }
 }

@@ -3,8 +3,6 @@
 //! Everything is read, decided and signed before anything is written.
 
 mod predicate;
-mod provenance;
-mod withdrawal;
 
 use std::path::{Path, PathBuf};
 
@@ -14,15 +12,16 @@ use serde_json::{Map, Value};
 use suture_bundle::begins_like_a_bundle;
 use suture_host::Failure;
 use suture_host::audit::act::{Act, content};
-use suture_host::files;
 use suture_host::signer;
+use suture_host::trust::provenance;
+use suture_host::trust::signing::sign;
 use suture_host::trust::statement_file;
 use suture_host::trust::statement_file::StatementFile;
+use suture_host::{bundles, files};
 use suture_text::page::{INDENT, Look, Page, Tone};
-use suture_trust::{Digest, Envelope, IN_TOTO, KeyId, Kind, Role, Signer, Statement, Subject};
+use suture_trust::{Digest, KeyId, Kind, Role, Statement, Subject};
 
 use crate::args::SignArgs;
-use crate::commands::bundle;
 use crate::console::Console;
 use crate::exit::Exit;
 use predicate::PredicateBuilder;
@@ -140,7 +139,7 @@ fn target(path: &Path, kind: Kind, args: &SignArgs) -> Result<Target, Failure> {
     if !matches!(kind, Kind::Refused | Kind::Withdrawn)
         && (is_bundle || names_bundle(&name) || is_of_bundle(&statements)?)
     {
-        bundle::require_sound(path, &content)?;
+        bundles::require_sound(path, &content)?;
     }
     let subject = Subject { name, digest: Digest::of(&content) };
     let own = if kind == Kind::Built && args.predicate.is_none() {
@@ -168,18 +167,6 @@ fn is_of_bundle(statements: &StatementFile) -> Result<bool, Failure> {
         found |= subjects.iter().any(|subject| names_bundle(&subject.name));
     })?;
     Ok(found)
-}
-
-/// Signs a statement after checking that verifiers can parse it.
-pub(super) fn sign(statement: &Statement, signer: &dyn Signer) -> Result<Envelope, Failure> {
-    let payload = statement.to_json();
-    Statement::parse(&payload).map_err(|error| {
-        Failure::usage("that can't be said")
-            .why(&error)
-            .help("change the words, or the file with the predicate")
-    })?;
-    Envelope::sign(IN_TOTO, payload, signer)
-        .map_err(|error| Failure::unexpected("nothing was signed").why(&error))
 }
 
 fn text(document: &Document, look: &Look) -> String {

@@ -3,10 +3,9 @@
 use serde::Serialize;
 use suture_bundle::Digest;
 use suture_bundle::update::{Side, Update};
-use suture_host::Failure;
+use suture_host::{Failure, comparison};
 use suture_text::page::{Column, Page, Tone, grouped};
 
-use super::comparison;
 use crate::args::DiffArgs;
 use crate::console::{Console, Progress};
 use crate::exit::Exit;

@@ -6,10 +6,11 @@ use serde::Serialize;
 use suture_audit_log::{ConsistencyFile, Hash, tree, verify};
 use suture_audit_store::Reader;
 use suture_host::Failure;
+use suture_host::audit::public_files::checkpoint;
 use suture_host::audit::record::unusable;
 use suture_text::page::grouped;
 
-use super::{checkpoint, open};
+use super::open;
 use crate::args::audit::ConsistencyArgs;
 use crate::console::Console;
 use crate::exit::Exit;

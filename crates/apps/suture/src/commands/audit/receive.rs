@@ -2,10 +2,11 @@
 
 use serde::Serialize;
 use suture_host::Failure;
-use suture_host::audit::record::unusable;
+use suture_host::audit::public_files::policy;
+use suture_host::audit::witnesses::take_cosignatures;
 use suture_text::page::grouped;
 
-use super::{checkpoint, directory, policy};
+use super::directory;
 use crate::args::audit::ReceiveArgs;
 use crate::console::Console;
 use crate::exit::Exit;
@@ -21,16 +22,7 @@ struct Document {
 pub(super) fn run(args: &ReceiveArgs, console: &Console) -> Result<Exit, Failure> {
     let directory = directory(args.log.directory.as_ref())?;
     let policy = policy(&args.policy)?;
-    let signed = checkpoint(&args.file)?;
-    let refused = || Failure::refused(format!("`{}` is not taken into the log", args.file.display()));
-    // A forged signature under a known witness's name would invalidate the checkpoint.
-    let acceptance = policy.judge_signatures(&signed).map_err(|error| refused().why(&error))?;
-    if acceptance.witnesses.is_empty() {
-        return Err(refused().why("it has no cosignature of a witness in the policy"));
-    }
-    let newest = suture_audit_store::add_signatures(&directory, &signed)
-        .map_err(|error| unusable(&directory, &error))?;
-    let acceptance = policy.judge_signatures(&newest).map_err(|error| refused().why(&error))?;
+    let (newest, acceptance) = take_cosignatures(&directory, &policy, &args.file)?;
     let witnesses = acceptance.witnesses.into_iter().map(|(name, _)| name).collect();
     let document = Document { schema: 1, size: newest.checkpoint().size, witnesses };
     console.answer(&document, |_| {

@@ -2,10 +2,12 @@
 
 use suture_builder::{Origins, Release};
 use suture_host::Failure;
+use suture_host::builds::failure;
+use suture_host::comparison::BuildFile;
 
-use super::{Kept, failure, staged};
+use super::{Kept, staged};
 use crate::args::BuildArgs;
-use crate::commands::comparison::{self, BuildFile};
+use crate::commands::comparison;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::output::Output;

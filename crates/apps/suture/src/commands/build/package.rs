@@ -1,21 +1,17 @@
 //! `suture build --package NAME | --installed FILE | --pid PID`.
 
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
 use suture_builder::{
     BuildError, Fix, Origins, PackageError, PackageOrder, Program, Release, Shipped, Stage,
 };
-use suture_elf::Build;
-use suture_host::Failure;
-use suture_host::engine::jvm;
-use suture_host::files;
-use suture_host::processes;
-use suture_livepatch::modules::Module;
+use suture_host::builds::{failure, of_process};
+use suture_host::comparison::BuildFile;
+use suture_host::{Failure, files, processes};
 
-use super::{Kept, examined, failure, jar, series, single_patch, staged, tell_of_others, unchanged};
+use super::{Kept, jar, series, single_patch, staged, tell_of_others, unchanged};
 use crate::args::{BuildArgs, PackageArgs};
-use crate::commands::comparison::{self, BuildFile};
+use crate::commands::comparison;
 use crate::console::Console;
 use crate::exit::Exit;
 
@@ -128,57 +124,4 @@ fn program(args: &PackageArgs, origins: Origins<'_>) -> Result<Program, Failure>
     };
     let content = files::read(&file, ROLE)?;
     Ok(Program::installed(file, content))
-}
-
-/// Reads a process's executable or library through `/proc`, because the file at its path may have
-/// been replaced.
-fn of_process(pid: i32, library: Option<&Path>) -> Result<Program, Failure> {
-    const DELETED: &str = " (deleted)";
-    let failed = |why: &dyn std::fmt::Display| {
-        Failure::usage(format!("the program of process {pid} can't be found")).why(why)
-    };
-    let started = SystemTime::now() - suture_os::process::age(pid).unwrap_or_default();
-    if jvm::obstacle(pid).is_some()
-        && library.is_none_or(|file| file.extension().is_some_and(|end| end == "jar"))
-    {
-        let (path, content) =
-            library.and_then(|file| jvm::jar(pid, &file.to_string_lossy())).ok_or_else(|| {
-                failed(&"it is a JVM, and --installed names none of its jars")
-                    .help("`suture doctor PID` lists them")
-            })?;
-        return Ok(Program::running(path.into(), content, started));
-    }
-    let process = examined(pid)?;
-    let place = |module: &Module| PathBuf::from(module.path.strip_suffix(DELETED).unwrap_or(&module.path));
-    let is_wanted = |module: &&Module| match library {
-        Some(library) => place(module) == library,
-        None => module.is_executable,
-    };
-    let module = process.modules.iter().find(is_wanted).ok_or_else(|| match library {
-        Some(library) => failed(&format!("it has not loaded `{}`", library.display()))
-            .help("`suture ps --json --pid PID` names what it has"),
-        None => failed(&"it runs no program"),
-    })?;
-    let link = if module.is_executable {
-        PathBuf::from(format!("/proc/{pid}/exe"))
-    } else {
-        mapped(pid, module.base)
-            .ok_or_else(|| failed(&"its mapped files can't be seen, which needs the rights of root"))?
-    };
-    let content = files::read(&link, ROLE)?;
-    // The rebuild is compared with the file, so the file must match the process's memory.
-    let drift = Build::parse(&content).ok().and_then(|build| process.drift(module, &build));
-    if let Some(drift) = drift {
-        return Err(Failure::usage(format!("process {pid} doesn't run `{}` as it was shipped", place(module).display()))
-            .why(&drift)
-            .help("remove probes and detach debuggers; to make the delta anyway, name the file alone with --installed"));
-    }
-    Ok(Program::running(place(module), content, started))
-}
-
-/// The link to the file that is mapped at an address.
-pub(super) fn mapped(pid: i32, address: u64) -> Option<PathBuf> {
-    let begin = format!("{address:x}-");
-    let mut links = std::fs::read_dir(format!("/proc/{pid}/map_files")).ok()?.flatten();
-    links.find(|link| link.file_name().to_string_lossy().starts_with(&begin)).map(|link| link.path())
 }

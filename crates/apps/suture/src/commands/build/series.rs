@@ -5,14 +5,15 @@ use std::path::Path;
 
 use serde::Serialize;
 use suture_builder::series::{Part, Series, State, Trial, Verdict};
-use suture_builder::{BuildError, PackageError, PackageFile, Pair};
-use suture_delta::refusal::RefusalCode;
+use suture_builder::{BuildError, PackageError, Pair};
 use suture_host::Failure;
+use suture_host::builds::{failure, trial};
+use suture_host::comparison::BuildFile;
 use suture_text::page::{Column, INDENT, Look, Page, Tone, counted, listed};
 
-use super::{Kept, failure, place_of_fix, tell_of_others};
+use super::{Kept, place_of_fix, tell_of_others};
 use crate::args::ComparisonArgs;
-use crate::commands::comparison::{BuildFile, Compared};
+use crate::commands::comparison::Compared;
 use crate::console::{Console, Progress};
 use crate::exit::Exit;
 use crate::output::Output;
@@ -58,24 +59,25 @@ impl Job<'_> {
         let whole = self.compare(pair, fix)?;
         let (mut parts, mut builds) = (BTreeMap::new(), 1);
         let needs = self.series.needs().map_err(|error| failure(&error))?;
-        let split = self.series.split(&needs, &trial(&whole), &mut |part: &Part| {
-            builds += 1;
-            let _progress =
-                Progress::step(&format!("build {builds}: with {}", listed(&self.series.names(part), 3)));
-            let made = match self.series.fix(part).and_then(|fix| Ok((build(&fix)?, fix))) {
-                Ok((pair, fix)) => self.compare(pair, Some(fix))?,
-                Err(
-                    BuildError::SameArtifact { .. } | BuildError::Package(PackageError::Unchanged { .. }),
-                ) => return Ok(Trial::Same),
-                Err(BuildError::PatchDoesNotApply { .. } | BuildError::CommandFailed { .. }) => {
-                    return Ok(Trial::Unbuildable);
-                }
-                Err(error) => return Err(failure(&error)),
-            };
-            let trial = trial(&made);
-            parts.extend(matches!(trial, Trial::Live { .. }).then(|| (part.clone(), made)));
-            Ok(trial)
-        })?;
+        let split =
+            self.series.split(&needs, &trial(&whole.pair, &whole.compared.report), &mut |part: &Part| {
+                builds += 1;
+                let _progress =
+                    Progress::step(&format!("build {builds}: with {}", listed(&self.series.names(part), 3)));
+                let made = match self.series.fix(part).and_then(|fix| Ok((build(&fix)?, fix))) {
+                    Ok((pair, fix)) => self.compare(pair, Some(fix))?,
+                    Err(
+                        BuildError::SameArtifact { .. } | BuildError::Package(PackageError::Unchanged { .. }),
+                    ) => return Ok(Trial::Same),
+                    Err(BuildError::PatchDoesNotApply { .. } | BuildError::CommandFailed { .. }) => {
+                        return Ok(Trial::Unbuildable);
+                    }
+                    Err(error) => return Err(failure(&error)),
+                };
+                let trial = trial(&made.pair, &made.compared.report);
+                parts.extend(matches!(trial, Trial::Live { .. }).then(|| (part.clone(), made)));
+                Ok(trial)
+            })?;
         let part = split.live.and_then(|live| parts.remove(&live));
         let chosen = part.as_ref().unwrap_or(&whole);
         self.kept.map_or(Ok(()), |kept| kept.write(&chosen.pair))?;
@@ -108,29 +110,6 @@ impl Job<'_> {
             Compared::of(&file(&pair.old), &file(&pair.new), self.comparison, Some(&pair.provenance))?;
         Ok(Built { pair, compared, fix })
     }
-}
-
-fn trial(Built { pair, compared, .. }: &Built) -> Trial {
-    let report = &compared.report;
-    let Some(first) = report.refusals.iter().find(|refusal| refusal.code != RefusalCode::NoDifference) else {
-        let mut others = pair.provenance.package.iter().flat_map(|package| &package.also_changed);
-        let files = report
-            .changed
-            .iter()
-            .map(|function| &function.file)
-            .chain(report.new.iter().map(|function| &function.file));
-        let live = Trial::Live {
-            files: files.cloned().collect(),
-            changes_library: others.any(PackageFile::is_library),
-        };
-        return if report.refusals.is_empty() { live } else { Trial::Same };
-    };
-    let places = report.refusals.iter().map(|refusal| (refusal.file.clone(), refusal.symbol.clone()));
-    let why = match first.symbol.as_str() {
-        "" => first.message.clone(),
-        symbol => format!("`{symbol}`: {}", first.message),
-    };
-    Trial::Refused { why, places: places.collect() }
 }
 
 fn page(verdicts: &[Verdict], builds: usize, look: &Look) -> String {

@@ -10,11 +10,11 @@ use suture_bundle::{
     payload_name,
 };
 use suture_delta::format::{FormatError, Invalid, Rule};
-use suture_host::Failure;
 use suture_host::audit::act::{Act, content};
 use suture_host::files;
 use suture_host::trust::statement_file;
 use suture_host::trust::statement_file::StatementFile;
+use suture_host::{Failure, bundles};
 use suture_text::page::{Page, Tone, counted, grouped};
 use suture_trust::{Envelope, Statement};
 
@@ -145,7 +145,7 @@ fn unusable(path: &Path, error: &PayloadError) -> Failure {
 }
 
 fn gaps(path: &Path, text: &str, deltas: &[PayloadFile]) -> Result<Vec<Finding>, Failure> {
-    let dossier = Dossier::parse(text).map_err(|error| dossier::unusable(path, &error))?;
+    let dossier = Dossier::parse(text).map_err(|error| bundles::unusable_dossier(path, &error))?;
     let facts: Vec<Facts> = deltas.iter().map(PayloadFile::facts).collect();
     Ok(lint(&dossier, Some(&facts)))
 }

@@ -3,10 +3,10 @@
 use serde::Serialize;
 use suture_bundle::{Change, DeltaDifference, Difference, Digest, PartKind, difference};
 use suture_host::Failure;
+use suture_host::bundles::open;
 use suture_host::files;
 use suture_text::page::{Cell, Column, Look, Page, Tone, grouped};
 
-use super::open;
 use crate::args::BundleDiffArgs;
 use crate::console::Console;
 use crate::exit::Exit;

@@ -7,10 +7,10 @@ use suture_bundle::dossier::{Dossier, lint};
 use suture_bundle::{Bundle, Contents, Digest, Facts, MemberName, Role};
 use suture_delta::report::Verdict;
 use suture_host::Failure;
+use suture_host::bundles::open;
 use suture_host::files;
 use suture_text::page::{Cell, Column, INDENT, Look, Page, Tone, counted, grouped};
 
-use super::open;
 use crate::args::BundleShowArgs;
 use crate::console::Console;
 use crate::exit::Exit;

@@ -7,14 +7,12 @@
 mod trust_checks;
 
 use serde::Serialize;
-use suture_authorization::Gaps;
-use suture_bundle::dossier::Dossier;
-use suture_bundle::{Contents, Digest, Facts};
+use suture_bundle::{Contents, Digest};
 use suture_host::Failure;
+use suture_host::bundles::{dossier_fault, open};
 use suture_host::files;
 use suture_text::page::{Column, INDENT, Look, Page, Tone, counted};
 
-use super::open;
 use crate::args::BundleVerifyArgs;
 use crate::console::Console;
 use crate::exit::Exit;
@@ -88,16 +86,6 @@ fn dossier(contents: &Contents<'_>) -> Check {
         None => Check::new("dossier", CheckState::Pass, "complete, and about these deltas"),
         Some(fault) => Check::new("dossier", CheckState::Fail, fault.trim_start_matches("its dossier has ")),
     }
-}
-
-/// Describes the parse error or the open questions of a bundle's dossier, if it has any.
-pub(super) fn dossier_fault(contents: &Contents<'_>) -> Option<String> {
-    let dossier = match Dossier::parse(contents.dossier) {
-        Ok(dossier) => dossier,
-        Err(error) => return Some(error.to_string()),
-    };
-    let facts: Vec<Facts> = contents.facts();
-    Gaps::of(&dossier, &facts).map(|gaps| gaps.to_string())
 }
 
 fn text(document: &Document, look: &Look) -> String {

@@ -6,7 +6,7 @@ use serde_json::json;
 use suture_drill::{Scenario, Site as _};
 use suture_fleet_api::act::Command;
 use suture_fleet_api::drill::{Mark, Outcome, Part, Report};
-use suture_host::Failure;
+use suture_host::{Failure, bundles};
 use suture_transport::{OperatorClient, secret};
 
 use super::files::{self, TargetFile};
@@ -14,7 +14,6 @@ use super::page;
 use super::site::{self, RealSite};
 use crate::args::connection::Reason;
 use crate::args::drill::RunArgs;
-use crate::commands::bundle;
 use crate::commands::connection::{Connection, document};
 use crate::commands::rollout::plan;
 use crate::console::Console;
@@ -106,7 +105,7 @@ fn check(scenarios: &[Scenario], file: &TargetFile, server: &Connection<'_>) -> 
     let applicable = || scenarios.iter().filter(|scenario| scenario.lacks(&file.target).is_empty());
     for (bundle, plan) in applicable().flat_map(|scenario| scenario.files(&file.target)) {
         let path = file.directory.join(bundle);
-        bundle::require_sound(&path, &suture_host::files::read_bundle(&path)?)?;
+        bundles::require_sound(&path, &suture_host::files::read_bundle(&path)?)?;
         plan::read(&file.directory.join(plan))?;
     }
     if applicable().next().is_none() {

@@ -10,11 +10,10 @@ use suture_authorization::{Authority, Authorization, Patch};
 use suture_host::Failure;
 use suture_host::audit::act::{Act, content};
 use suture_host::signer::{self, BoxedSigner};
-use suture_host::trust::statement_file;
+use suture_host::trust::{signing, statement_file};
 use suture_trust::{Digest, KeyId, Kind, Predicate, Signer, Statement, Subject, Summary, Verdict};
 
 use crate::args::PolicyCheckArgs;
-use crate::commands::sign;
 
 /// A summary that was signed.
 #[derive(Serialize)]
@@ -75,7 +74,7 @@ pub(super) fn sign(
     // Omit the bundle's file name, which may reveal the fix.
     let subject = Subject { name: String::new(), digest: patch.digest };
     let statement = Statement { subjects: vec![subject], predicate: Predicate::Passed(summary) };
-    let envelope = sign::sign(&statement, signer)?;
+    let envelope = signing::sign(&statement, signer)?;
     let file = args.output.clone().unwrap_or_else(|| statement_file::summary_beside(&args.file));
     let id = Digest::of(&envelope.payload);
     act.on(content("statement", &envelope.payload));

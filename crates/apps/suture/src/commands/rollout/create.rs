@@ -8,7 +8,7 @@ use suture_authorization::Patch;
 use suture_fleet_api::act::{Command, Steering, digest};
 use suture_fleet_api::view::Approvals;
 use suture_host::trust::statement_file::StatementFile;
-use suture_host::{Failure, files};
+use suture_host::{Failure, bundles, files};
 use suture_patch::Method;
 use suture_text::page::{INDENT, Look, Page, Tone, clean};
 use suture_transport::OperatorClient;
@@ -16,7 +16,6 @@ use suture_transport::OperatorClient;
 use super::{done, fit, plan, status, view};
 use crate::args::connection::Reason;
 use crate::args::rollout::CreateArgs;
-use crate::commands::bundle;
 use crate::commands::connection::{Connection, document};
 use crate::console::Console;
 use crate::exit::Exit;
@@ -135,7 +134,7 @@ struct Upload {
 impl Upload {
     fn read(path: &Path, statements: Option<&Path>, console: &Console) -> Result<Self, Failure> {
         let bytes = files::read_bundle(path)?;
-        bundle::require_sound(path, &bytes)?;
+        bundles::require_sound(path, &bytes)?;
         let file = StatementFile::of(path, statements);
         file.require_exists()?;
         let statements = if let Some(absent) = file.absent() {

@@ -9,14 +9,14 @@ use jiff::Timestamp;
 use serde_json::{Map, Value};
 use suture_host::Failure;
 use suture_host::files;
+use suture_host::trust::withdrawal::refusals;
 use suture_trust::{
     Acceptance, BasicPredicate, Commitment, Digest, Emergency, Kind, Predicate, PublicKey, Refusal, Role,
     Statement, Subject, Withdrawal, commit,
 };
 
 use super::Target;
-use super::withdrawal::refusals;
-use crate::args::SignArgs;
+use crate::args::{SignArgs, Withdraw};
 use crate::commands::advisory_salt;
 
 /// The content of a statement, before it is bound to a file.
@@ -87,7 +87,8 @@ impl<'a> PredicateBuilder<'a> {
                 vec![Predicate::Emergency(Emergency { signed_on, role, ends, reason: reason() })]
             }
             Kind::Withdrawn => {
-                let refusals = refusals(self.args.withdraw, subject, &target.statements, key)?;
+                let named = if let Some(Withdraw::One(id)) = self.args.withdraw { Some(id) } else { None };
+                let refusals = refusals(named, subject, &target.statements, key)?;
                 let withdrawal = |refusal| Withdrawal { signed_on, role, refusal, comment: comment.clone() };
                 refusals.into_iter().map(|refusal| Predicate::Withdrawn(withdrawal(refusal))).collect()
             }

@@ -3,24 +3,21 @@
 use std::io::Write as _;
 use std::path::Path;
 
-use suture_builder::{Order as BuildOrder, Origins, Pair, Record, Release};
+use suture_builder::{Order as BuildOrder, Origins, Pair, Record, Release, Stage};
 use suture_bundle::BundledDelta;
 use suture_bundle::dossier::Origin;
 use suture_classes::jar::Jar;
 use suture_delta::format::{self, DeltaId};
 use suture_diff::critical::Marks;
 use suture_diff::{Earlier, Options};
-use suture_host::Failure;
-use suture_host::files;
 use suture_text::page::clean;
 
 use super::order::Order;
 use super::outcome::{Found, Outcome};
-use crate::args::{ComparisonArgs, ReproduceArgs};
-use crate::commands;
-use crate::commands::build::{Tree, staged};
-use crate::commands::comparison::{self, BuildFile, PROJECT_FILE};
-use crate::console::{Console, Progress};
+use super::{Request, Step};
+use crate::builds::{self, Tree};
+use crate::comparison::{self, BuildFile, Choices, PROJECT_FILE};
+use crate::{Failure, files};
 
 /// The result of one [`Order`].
 pub(super) struct Built {
@@ -32,25 +29,24 @@ pub(super) struct Built {
 /// Makes both builds of `order`, and each of its deltas. Base patches may come from `bundled`.
 pub(super) fn rebuild(
     order: &Order<'_>,
-    args: &ReproduceArgs,
+    request: &Request<'_>,
     bundled: &[BundledDelta],
-    console: &Console,
+    on_step: &mut dyn FnMut(Step<'_>),
 ) -> Result<Built, Failure> {
     let Order { origin: recorded, deltas, .. } = order;
     // Report missing inputs of the comparison before the two slow builds.
-    let options = deltas.iter().map(|(delta, recorded)| options(delta, recorded, args, bundled));
+    let options = deltas.iter().map(|(delta, recorded)| options(delta, recorded, request, bundled));
     let options = options.collect::<Result<Vec<_>, _>>()?;
     let (jars, built);
     let (pair, path) = if Release::is_recorded(&recorded.command) {
         let release = Release::recorded(&recorded.command, Path::new(&recorded.artifact));
-        let fetch = |release: Release| {
-            staged(|on_stage| release.fetch(&recorded.update, Origins::default(), on_stage))
-        };
-        jars = release.and_then(fetch).map_err(|error| commands::build::failure(&error))?;
+        let on_stage = &mut |stage| on_step(Step::Building(stage));
+        let fetch = |release: Release| release.fetch(&recorded.update, Origins::default(), on_stage);
+        jars = release.and_then(fetch).map_err(|error| builds::failure(&error))?;
         (&jars.pair, jars.path.as_path())
     } else {
-        console.note(&format!("running `{}` twice, as the dossier says", clean(&recorded.command)));
-        built = build(order, args)?;
+        on_step(Step::Running(&recorded.command));
+        built = build(order, request, &mut |stage| on_step(Step::Building(stage)))?;
         (&built, Path::new(&recorded.artifact))
     };
     let record = Record {
@@ -60,9 +56,8 @@ pub(super) fn rebuild(
     };
     let origin = record.origin();
     let build_ids = (build_id(&pair.old), build_id(&pair.new));
-    let path =
-        &commands::build::place_of_build(args.running.as_deref().filter(|_| args.source.is_some()), path);
-    let progress = Progress::start("comparing the two builds");
+    let path = &builds::place_of_build(request.running.filter(|_| request.source.is_some()), path);
+    on_step(Step::Comparing);
     let mut outcomes = Vec::new();
     for ((delta, recorded), options) in deltas.iter().zip(&options) {
         let [old, new] = [&pair.old, &pair.new].map(|content| BuildFile { path, content });
@@ -71,21 +66,19 @@ pub(super) fn rebuild(
         let found = Found { origin: &origin, build_ids: &build_ids, comparison: &comparison, id: rebuilt };
         outcomes.push(Outcome::of(delta, recorded, found));
     }
-    drop(progress);
     Ok(Built { origin, outcomes })
 }
 
-fn build(order: &Order<'_>, args: &ReproduceArgs) -> Result<Pair, Failure> {
+fn build(order: &Order<'_>, request: &Request<'_>, on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, Failure> {
     let origin = &order.origin;
     let written = tempfile::NamedTempFile::new()
         .and_then(|mut file| file.write_all(&order.patch).and_then(|()| file.flush()).map(|()| file));
     let patch = written
         .map_err(|error| Failure::unexpected("the fix can't be written to a temporary file").why(&error))?;
     let artifact = Path::new(&origin.artifact);
-    let running =
-        args.running.as_deref().map(|named| commands::build::running(named, Some(artifact))).transpose()?;
-    let tree = Tree::of(args.source.as_deref(), running.as_deref())?;
-    commands::build::make(BuildOrder {
+    let running = request.running.map(|named| builds::running(named, Some(artifact))).transpose()?;
+    let tree = Tree::of(request.source, running.as_deref())?;
+    let order = BuildOrder {
         source: tree.path(),
         patch: patch.path(),
         run: &origin.command,
@@ -94,7 +87,8 @@ fn build(order: &Order<'_>, args: &ReproduceArgs) -> Result<Pair, Failure> {
         environment: Some(&origin.environment),
         flags: Some(&origin.flags),
         running: running.as_deref(),
-    })
+    };
+    suture_builder::build(order, on_stage).map_err(|error| builds::failure(&error))
 }
 
 /// The build-id in hex; empty if there is none.
@@ -107,29 +101,28 @@ fn build_id(content: &[u8]) -> String {
 fn options(
     delta: &BundledDelta,
     recorded: &Origin,
-    args: &ReproduceArgs,
+    request: &Request<'_>,
     bundled: &[BundledDelta],
 ) -> Result<Options, Failure> {
-    let choices = ComparisonArgs::from_choices(&recorded.choices).map_err(|why| {
+    let choices = Choices::read(&recorded.choices).map_err(|why| {
         Failure::usage(format!("{} can't be built again", delta.name))
             .why(&why)
             .help("use the version of suture that it was made with")
     })?;
     let file = BuildFile { path: Path::new(&recorded.artifact), content: &[] };
-    let options = comparison::options(&file, &file, &choices, marks(recorded, args)?)?;
-    Ok(Options { below: base_patches(delta, args, bundled)?, ..options })
+    let options = comparison::options(&file, &file, &choices, &[], marks(recorded, request)?)?;
+    Ok(Options { below: base_patches(delta, request, bundled)?, ..options })
 }
 
 /// Reads the critical marks, and checks that they are those that the author used.
-fn marks(recorded: &Origin, args: &ReproduceArgs) -> Result<Marks, Failure> {
+fn marks(recorded: &Origin, request: &Request<'_>) -> Result<Marks, Failure> {
     if recorded.critical_sha256.is_empty() {
         return Ok(Marks::default());
     }
-    let of_project =
-        args.source.as_ref().map(|source| source.join(PROJECT_FILE)).filter(|path| path.exists());
+    let of_project = request.source.map(|source| source.join(PROJECT_FILE)).filter(|path| path.exists());
     let expected = format!("the dossier says that it has SHA-256 {}", clean(&recorded.critical_sha256));
     let help = "name the right one with --critical";
-    let path = args.critical.clone().or(of_project);
+    let path = request.critical.map(Path::to_owned).or(of_project);
     let path = path
         .ok_or_else(|| Failure::usage("the file of critical marks is missing").why(&expected).help(help))?;
     let (marks, digest) = comparison::marks(&path)?;
@@ -143,12 +136,12 @@ fn marks(recorded: &Origin, args: &ReproduceArgs) -> Result<Marks, Failure> {
 /// Finds the base patches that the delta names.
 fn base_patches(
     delta: &BundledDelta,
-    args: &ReproduceArgs,
+    request: &Request<'_>,
     bundled: &[BundledDelta],
 ) -> Result<Vec<Earlier>, Failure> {
     let mut known: Vec<(DeltaId, suture_delta::Delta)> =
         bundled.iter().map(|bundled| (bundled.id, bundled.delta.clone())).collect();
-    for path in &args.on {
+    for path in request.bases {
         let (delta, id, _) = files::read_delta(path)?;
         known.push((id, delta));
     }

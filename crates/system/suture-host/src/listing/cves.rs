@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use suture_host::Failure;
-use suture_host::trust::permission;
 use suture_text::page::{counted, listed};
 
 use super::Process;
+use crate::Failure;
+use crate::trust::permission;
 
 /// What the patches of one file do about its update.
 #[derive(Debug, Serialize)]
@@ -22,15 +22,15 @@ pub(super) struct Cves {
 }
 
 /// A bundle that names its vulnerabilities.
-pub(super) struct Fix {
+pub struct Fix {
     /// The id of each delta, with the build that it is for.
     deltas: Vec<(String, String)>,
     vulnerabilities: BTreeSet<String>,
 }
 
-/// Reads the bundles in `named` files and directories, or else those of the agent.
-pub(super) fn fixes(named: &[PathBuf], cases: &Path) -> Result<Vec<Fix>, Failure> {
-    let own = named.is_empty().then(suture_node::bundles_of_machine);
+/// Reads the bundles in `named` files and directories, or else those in the agent's directory.
+pub fn fixes(named: &[PathBuf], agent: impl FnOnce() -> PathBuf, cases: &Path) -> Result<Vec<Fix>, Failure> {
+    let own = named.is_empty().then(agent);
     let mut patches = Vec::new();
     for path in named.iter().chain(&own) {
         if let Ok(entries) = path.read_dir() {
@@ -49,8 +49,7 @@ pub(super) fn fixes(named: &[PathBuf], cases: &Path) -> Result<Vec<Fix>, Failure
 
 fn fix(file: &Path, cases: &Path) -> Result<Fix, Failure> {
     let patch = permission::read_patch(file)?;
-    let case =
-        patch.case.as_ref().and_then(|id| suture_host::cases::classified(cases, &id.parse().ok()?).ok());
+    let case = patch.case.as_ref().and_then(|id| crate::cases::classified(cases, &id.parse().ok()?).ok());
     let of_case = case.iter().flat_map(|(case, _)| case.ids.iter().map(ToString::to_string));
     let of_name = patch.case.iter().map(|id| id.to_ascii_uppercase()).filter(|id| id.starts_with("CVE-"));
     let deltas = patch.facts().map(|facts| (facts.id.clone(), facts.old_build_id.clone()));

@@ -1,6 +1,6 @@
-//! Converts the author's comparison options to and from the strings in a build record.
+//! The author's choices for a comparison, and their strings in a build record.
 
-use super::ComparisonArgs;
+use super::{DataChoice, TypeChoice};
 
 const DATA: &str = "--data";
 const TYPE: &str = "--type";
@@ -8,10 +8,25 @@ const VALUE: &str = "--value";
 const CLASS: &str = "--class";
 const IGNORE: &str = "--ignore-symbol";
 
-impl ComparisonArgs {
+/// What the author says about a change that would be refused otherwise.
+#[derive(Debug, Clone, Default)]
+pub struct Choices {
+    /// About variables whose initial value changed.
+    pub data: Vec<DataChoice>,
+    /// About types whose layout changed.
+    pub types: Vec<TypeChoice>,
+    /// The symbols whose differences don't count.
+    pub ignore_symbol: Vec<String>,
+    /// The only classes to take from a jar.
+    pub classes: Vec<String>,
+    /// Each new field of a class, with its value in live objects.
+    pub values: Vec<(String, String)>,
+}
+
+impl Choices {
     /// Returns the options in canonical order. Base patches are omitted because the delta names
     /// them, and critical marks because they are recorded by digest.
-    pub(crate) fn choices(&self) -> Vec<String> {
+    pub fn recorded(&self) -> Vec<String> {
         let data = self.data.iter().map(|choice| format!("{DATA} {choice}"));
         let types = self.types.iter().map(|choice| format!("{TYPE} {choice}"));
         let ignored = self.ignore_symbol.iter().map(|name| format!("{IGNORE} {name}"));
@@ -24,8 +39,8 @@ impl ComparisonArgs {
         choices
     }
 
-    /// Parses the output of [`Self::choices`].
-    pub(crate) fn from_choices(choices: &[String]) -> Result<Self, String> {
+    /// Parses the output of [`Self::recorded`].
+    pub fn read(choices: &[String]) -> Result<Self, String> {
         let (mut data, mut types, mut ignore_symbol, mut classes, mut values) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for choice in choices {
@@ -38,12 +53,12 @@ impl ComparisonArgs {
                 _ => return Err(format!("`{}` is not a choice that is known", choice.escape_debug())),
             }
         }
-        Ok(Self { data, types, on: Vec::new(), critical: None, ignore_symbol, classes, values })
+        Ok(Self { data, types, ignore_symbol, classes, values })
     }
 }
 
 /// Reads `CLASS.FIELD=VALUE`.
-pub(super) fn field_value(text: &str) -> Result<(String, String), String> {
+pub fn field_value(text: &str) -> Result<(String, String), String> {
     let parts = text.split_once('=').map(|(field, value)| (field.trim().to_owned(), value.trim().to_owned()));
     parts
         .filter(|(field, value)| field.contains('.') && !value.is_empty())
@@ -64,9 +79,9 @@ mod tests {
             "--value a.B.c=\"d=e\"",
         ]
         .map(str::to_owned);
-        assert_eq!(ComparisonArgs::from_choices(&written).unwrap().choices(), written);
+        assert_eq!(Choices::read(&written).unwrap().recorded(), written);
         for wrong in ["--data a=drop", "--on fix.delta", "data", ""] {
-            assert!(ComparisonArgs::from_choices(&[wrong.to_owned()]).is_err(), "{wrong}");
+            assert!(Choices::read(&[wrong.to_owned()]).is_err(), "{wrong}");
         }
     }
 }

@@ -1,23 +1,18 @@
 //! Selects the refusals that `suture sign --withdraw` withdraws.
 
-use suture_host::Failure;
-use suture_host::trust::statement_file::{self, StatementFile};
-use suture_host::trust::trust_dir;
 use suture_trust::{Digest, Envelope, Predicate, PublicKey, Statement, Subject};
 
-use crate::args::Withdraw;
+use super::statement_file::{self, StatementFile};
+use super::trust_dir;
+use crate::Failure;
 
 /// Returns the named refusal, or else all refusals by `key` that are in force.
-pub(super) fn refusals(
-    withdraw: Option<Withdraw>,
+pub fn refusals(
+    named: Option<Digest>,
     subject: &Subject,
     file: &StatementFile,
     key: &PublicKey,
 ) -> Result<Vec<Digest>, Failure> {
-    let named = match withdraw {
-        Some(Withdraw::One(named)) => Some(named),
-        Some(Withdraw::Own) | None => None,
-    };
     let is_own = |envelope: &Envelope| {
         let pae = envelope.pae();
         envelope.signatures.iter().any(|signature| key.verifies(&pae, &signature.signature))

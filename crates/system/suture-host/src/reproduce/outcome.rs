@@ -8,28 +8,30 @@ use suture_diff::compare::Comparison;
 
 /// The result for one delta.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct Outcome {
+pub struct Outcome {
     /// Its name in the bundle.
-    pub(super) name: String,
-    pub(super) id: String,
-    pub(super) state: Reproduction,
+    pub name: String,
+    /// Its SHA-256.
+    pub id: String,
+    /// How it came out.
+    pub state: Reproduction,
     /// SHA-256 of the rebuilt delta; `null` if the rebuild gave no hot patch.
-    pub(super) rebuilt: Option<String>,
+    pub rebuilt: Option<String>,
     /// The differences from the build record.
-    pub(super) differences: Vec<Difference>,
+    pub differences: Vec<Difference>,
     /// Functions and objects that differ from the bundled delta.
-    pub(super) parts: Vec<PartDifference>,
+    pub parts: Vec<PartDifference>,
     /// The likely cause in one sentence; empty if the delta is identical.
-    pub(super) conclusion: &'static str,
+    pub conclusion: &'static str,
     /// Whether the build without the fix is the one that the delta is for.
     #[serde(skip)]
-    pub(super) fits: bool,
+    pub fits: bool,
 }
 
 /// How a delta came out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Reproduction {
+pub enum Reproduction {
     /// Byte for byte.
     Same,
     /// Not the same.
@@ -40,10 +42,13 @@ pub(super) enum Reproduction {
 
 /// One difference from the build record.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct Difference {
-    pub(super) what: String,
-    pub(super) recorded: String,
-    pub(super) here: String,
+pub struct Difference {
+    /// What differs.
+    pub what: String,
+    /// What the dossier says.
+    pub recorded: String,
+    /// What the rebuild has.
+    pub here: String,
 }
 
 /// The result of a rebuild.

@@ -5,12 +5,10 @@ use std::path::{Path, PathBuf};
 use suture_builder::Release;
 use suture_bundle::dossier::{Dossier, Origin};
 use suture_bundle::{Bundle, BundledDelta, Contents, Digest, Role};
-use suture_host::Failure;
-use suture_host::files;
 use suture_text::page::clean;
 
-use crate::args::ReproduceArgs;
-use crate::commands::dossier;
+use super::Request;
+use crate::{Failure, bundles, files};
 
 /// One pair of builds, and the deltas made from it.
 pub(super) struct Order<'a> {
@@ -22,16 +20,17 @@ pub(super) struct Order<'a> {
     pub(super) deltas: Vec<(&'a BundledDelta, Origin)>,
 }
 
-/// The orders for the deltas that `args` choose.
+/// The orders for the deltas that `request` chooses.
 pub(super) fn orders<'a>(
-    args: &ReproduceArgs,
+    request: &Request<'_>,
     bundle: &Bundle<'_>,
     contents: &'a Contents<'_>,
 ) -> Result<Vec<Order<'a>>, Failure> {
-    let dossier = Dossier::parse(contents.dossier).map_err(|error| dossier::unusable(&args.file, &error))?;
-    let fixes = Fixes::read(&args.patches)?;
+    let dossier =
+        Dossier::parse(contents.dossier).map_err(|error| bundles::unusable_dossier(request.file, &error))?;
+    let fixes = Fixes::read(request.patches)?;
     let mut orders: Vec<Order<'a>> = Vec::new();
-    for delta in chosen(&args.deltas, &contents.deltas)? {
+    for delta in chosen(request.deltas, &contents.deltas)? {
         let stated = dossier.answers.delta.iter().find(|stated| stated.id == delta.facts.id);
         let origin = stated.map(|stated| &stated.origin).filter(|origin| origin.is_known());
         let origin = origin.ok_or_else(|| {
@@ -39,7 +38,7 @@ pub(super) fn orders<'a>(
                 .why("the dossier has no record of its builds")
                 .help("ask its author for a bundle whose dossier was made with --provenance")
         })?;
-        if args.source.is_none() && args.running.is_none() && !Release::is_recorded(&origin.command) {
+        if request.source.is_none() && request.running.is_none() && !Release::is_recorded(&origin.command) {
             return Err(Failure::usage(format!("{} is built from source", delta.name))
                 .help("give the source tree with --source, or a Go program with --running"));
         }

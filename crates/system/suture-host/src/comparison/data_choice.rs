@@ -5,11 +5,11 @@ use std::str::FromStr;
 
 /// The author's decision about one writable object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct DataChoice {
+pub struct DataChoice {
     /// Name of the object, demangled or as in the symbol table.
-    pub(crate) name: String,
+    pub name: String,
     /// Whether its live value is overwritten with the new initial value; kept otherwise.
-    pub(crate) overwrite: bool,
+    pub overwrite: bool,
 }
 
 impl FromStr for DataChoice {

@@ -1,4 +1,4 @@
-//! `suture ps --outdated`: finds running code for which a newer package version exists.
+//! Finds running code for which a newer package version exists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use serde::Serialize;
-use suture_host::Failure;
-use suture_host::engine::live::applied::PatchState;
-use suture_host::software::is_of_system;
 
 use super::Process;
 use super::cves::{Cves, Fix};
+use crate::Failure;
+use crate::engine::live::applied::PatchState;
+use crate::software::is_of_system;
 
 /// The suffix that the kernel adds to the path of a removed or replaced file.
 const DELETED: &str = " (deleted)";
@@ -19,7 +19,7 @@ const DELETED: &str = " (deleted)";
 /// A program or a library of which there is a newer version.
 #[derive(Debug, Serialize)]
 #[expect(clippy::struct_excessive_bools, reason = "these are keys of a document")]
-pub(super) struct Outdated {
+pub struct Outdated {
     path: String,
     package: String,
     /// The version that is on disk.
@@ -29,7 +29,7 @@ pub(super) struct Outdated {
     /// The version that an upgrade would install.
     waiting: Option<String>,
     /// Whether that is a security update.
-    pub(super) security: bool,
+    pub security: bool,
     /// The enabled patches for this file.
     patches: Vec<String>,
     /// What they do about the update. Absent without patches.
@@ -44,7 +44,7 @@ pub(super) struct Outdated {
 
 impl Outdated {
     /// Describes the update, and how to apply it without a restart.
-    pub(super) fn text(&self, process: &Process) -> String {
+    pub fn text(&self, process: &Process) -> String {
         let pid = process.pid;
         let Self { path, package, version, .. } = self;
         let what = match &self.waiting {
@@ -75,7 +75,7 @@ impl Outdated {
 }
 
 /// Finds what is outdated in each process.
-pub(super) fn mark(processes: &mut [Process], fixes: &[Fix]) -> Result<(), Failure> {
+pub fn mark(processes: &mut [Process], fixes: &[Fix]) -> Result<(), Failure> {
     let mut processes: Vec<&mut Process> =
         processes.iter_mut().filter(|process| is_of_system(process.pid)).collect();
     let paths = processes.iter().flat_map(|process| process.builds.iter().map(|build| on_disk(&build.path)));

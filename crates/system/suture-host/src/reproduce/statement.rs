@@ -3,24 +3,23 @@
 use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
-use suture_host::Failure;
-use suture_host::trust::statement_file;
 use suture_trust::{Digest, KeyId, Kind, Role, Signer, Statement, Subject};
 
+use super::Request;
 use super::outcome::{Outcome, Reproduction};
 use super::rebuild::Built;
-use crate::args::ReproduceArgs;
-use crate::commands::sign;
+use crate::Failure;
+use crate::trust::{signing, statement_file};
 
 /// A statement that was signed.
 #[derive(Serialize)]
-pub(super) struct Signed {
+pub struct Signed {
     role: Role,
     key: KeyId,
     /// SHA-256 of the statement.
     pub(super) id: Digest,
     /// Where it was added.
-    pub(super) statements: String,
+    pub statements: String,
 }
 
 /// Refuses a role that can't sign `reproduced`.
@@ -35,12 +34,12 @@ pub(super) fn check_role(role: Role) -> Result<(), Failure> {
 
 /// Signs a statement for each build with identical deltas, and appends it to the statements file.
 pub(super) fn sign(
-    args: &ReproduceArgs,
+    request: &Request<'_>,
     bundle: &[u8],
     built: &[Built],
     signer: &dyn Signer,
 ) -> Result<Vec<Signed>, Failure> {
-    let name = args.file.file_name().map(|name| name.to_string_lossy().into_owned());
+    let name = request.file.file_name().map(|name| name.to_string_lossy().into_owned());
     let subject = Subject { name: name.unwrap_or_default(), digest: Digest::of(bundle) };
     let now = Timestamp::now();
     let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
@@ -52,18 +51,18 @@ pub(super) fn sign(
             same.map(|outcome| json!({"name": outcome.name, "digest": {"sha256": outcome.id}})).collect();
         let fields = Map::from_iter([
             ("signedOn".to_owned(), json!(now)),
-            ("role".to_owned(), json!(args.role)),
+            ("role".to_owned(), json!(request.role)),
             ("buildDefinition".to_owned(), Value::Object(built.origin.build_definition())),
             ("products".to_owned(), Value::Array(products)),
         ]);
         let statement = Statement::from_fields(vec![subject.clone()], Kind::Reproduced, fields, now)
             .map_err(|error| Failure::unexpected("the statement can't be made").why(&error))?;
-        envelopes.push(sign::sign(&statement, signer)?);
+        envelopes.push(signing::sign(&statement, signer)?);
     }
-    let path = args.statements.clone().unwrap_or_else(|| statement_file::beside(&args.file));
+    let path = request.statements.map_or_else(|| statement_file::beside(request.file), Into::into);
     statement_file::append(&path, &envelopes)?;
     let entries = envelopes.iter().map(|envelope| Signed {
-        role: args.role,
+        role: request.role,
         key: signer.public_key().id(),
         id: Digest::of(&envelope.payload),
         statements: path.display().to_string(),

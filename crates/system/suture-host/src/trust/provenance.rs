@@ -5,20 +5,20 @@ use std::path::Path;
 use serde_json::{Map, Value, json};
 use suture_bundle::dossier::{Dossier, Origin};
 use suture_bundle::{BundledDelta, begins_like_a_bundle};
-use suture_host::Failure;
 
-use crate::commands::{bundle, dossier};
+use crate::{Failure, bundles};
 
 /// Returns one predicate for each build, covering all deltas made from it.
-pub(super) fn of_bundle(path: &Path, bytes: &[u8]) -> Result<Vec<Map<String, Value>>, Failure> {
+pub fn of_bundle(path: &Path, bytes: &[u8]) -> Result<Vec<Map<String, Value>>, Failure> {
     if !begins_like_a_bundle(bytes) {
         return Err(Failure::usage("`built` needs --predicate")
             .why(&format!("`{}` is not a bundle, so it has no build provenance", path.display()))
             .help("`suture help statement-format` has an example"));
     }
-    let (_, contents) = bundle::open(path, bytes)?;
-    bundle::require_deltas(path, &contents, "name the SLSA provenance of its files with --predicate")?;
-    let dossier = Dossier::parse(contents.dossier).map_err(|error| dossier::unusable(path, &error))?;
+    let (_, contents) = bundles::open(path, bytes)?;
+    bundles::require_deltas(path, &contents, "name the SLSA provenance of its files with --predicate")?;
+    let dossier =
+        Dossier::parse(contents.dossier).map_err(|error| bundles::unusable_dossier(path, &error))?;
     let mut builds: Vec<(Map<String, Value>, &Origin, Vec<Value>)> = Vec::new();
     for delta in &contents.deltas {
         let stated = dossier.answers.delta.iter().find(|stated| stated.id == delta.facts.id);

@@ -10,11 +10,11 @@ const REASON_MAX: usize = 1000;
 
 /// The author's decision about one type whose layout changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct TypeChoice {
+pub struct TypeChoice {
     /// Name of the type, scopes included.
-    pub(crate) name: String,
+    pub name: String,
     /// Why new code can use old objects as they are; `None`: hooks convert them.
-    pub(crate) compatible: Option<String>,
+    pub compatible: Option<String>,
 }
 
 impl FromStr for TypeChoice {

@@ -1,4 +1,4 @@
-//! Asks the server how far the rollouts of a case protect, and the policy whether that is enough.
+//! Counts how far the rollouts of a case protect, and asks the policy whether that is enough.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,32 +7,31 @@ use jiff::Timestamp;
 use suture_advisory::Advisory;
 use suture_authorization::{Rules, route_of};
 use suture_fleet_api::view::{GroupView, NodeState, NodeView, RolloutState, RolloutView};
-use suture_host::Failure;
-use suture_host::cases::advisory::AdvisoryLocation;
-use suture_host::trust::trust_dir;
 use suture_policy::{Group, Protection, Quorum, disclose};
 use suture_rollout::{Class, Progress};
 use suture_text::page::clean;
 
-use crate::commands::connection::Connection;
+use super::advisory::AdvisoryLocation;
+use crate::Failure;
+use crate::trust::trust_dir;
 
 /// What these rollouts protect now. A group counts for each rollout by itself, because two plans may
 /// use one name for different groups.
-pub(super) fn protection(
-    server: &Connection<'_>,
+pub fn protection(
+    nodes: &[NodeView],
     names: &[String],
+    ask: impl Fn(&str) -> Result<RolloutView, Failure>,
     advisory: &Advisory,
 ) -> Result<Protection, Failure> {
-    let nodes = server.ask(suture_transport::OperatorClient::fleet)?.nodes;
     let mut protection = Protection::default();
     for name in names.iter().collect::<BTreeSet<_>>() {
-        let view = server.ask(|client, login| client.rollout(login, name))?;
+        let view = ask(name)?;
         check(&view, advisory)?;
         let protects = protects(&view);
         protection.targets += view.summary.targets as u64;
         protection.patched += if protects { view.summary.patched as u64 } else { 0 };
         protection.groups.extend(view.groups.iter().map(|view| group(view, protects)));
-        protection.groups.extend(unknown_groups(&view, &nodes).into_iter().map(|name| Group {
+        protection.groups.extend(unknown_groups(&view, nodes).into_iter().map(|name| Group {
             name,
             quorum: Quorum::Unknown,
             patched: 0,
@@ -43,13 +42,13 @@ pub(super) fn protection(
 }
 
 /// Why the rules forbid disclosure, if they do.
-pub(super) fn objection(
+pub fn objection(
     location: &AdvisoryLocation,
     protection: Option<&Protection>,
     trust: Option<&Path>,
 ) -> Result<Option<String>, Failure> {
     let (cases, id) = location.case()?;
-    let (case, found) = suture_host::cases::classified(cases, id)?;
+    let (case, found) = super::classified(cases, id)?;
     let rules = trust_dir::rules_or_default(trust)?;
     let (pack, principals) = (&rules.pack, &rules.people);
     let decision = route_of(&case, &found, Rules { pack, principals }, Timestamp::now())
