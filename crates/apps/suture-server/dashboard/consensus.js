@@ -40,16 +40,17 @@ export function activationCard({ activation, at = null, progress, position = nul
 /**
  * The groups that miss a member come first.
  * @param {GroupView[]} groups
+ * @param {string} done The word for a member that has the change.
  */
-export function groupCards(groups) {
+export function groupCards(groups, done) {
   const sorted = groups.toSorted((one, other) => Number(one.away === 0) - Number(other.away === 0));
   const rest = sorted.slice(GROUPS_MAX).map((group) => group.name);
   const more = rest.length > 0 && panel("More groups", false, h("p.muted", {}, atMost(12, rest).join(", ")));
-  return [...sorted.slice(0, GROUPS_MAX).map(groupCard), ...(more ? [more] : [])];
+  return [...sorted.slice(0, GROUPS_MAX).map((group) => groupCard(group, done)), ...(more ? [more] : [])];
 }
 
-/** @param {GroupView} group */
-function groupCard({ name, quorum, power, tolerated, away, patched, members, bands }) {
+/** @type {(group: GroupView, done: string) => Element} */
+function groupCard({ name, quorum, power, tolerated, away, patched, members, bands }, done) {
   if (members.length === 0) return panel(`Group ${name}`, false, h("p", {}, "No member has answered yet."));
   const shown = members.filter((member) => members.length <= MEMBERS_MAX || member.leads || member.away);
   const chips = shown.slice(0, MEMBERS_MAX).map((member) => {
@@ -58,10 +59,10 @@ function groupCard({ name, quorum, power, tolerated, away, patched, members, ban
   });
   const reached = bands.findLast((band) => band.from <= patched);
   const items = bands.map((band) => {
-    const text = `From ${count(band.from)} patched, ${band.meaning}`;
+    const text = `From ${count(band.from)} ${done}, ${band.meaning}`;
     return band === reached ? h("li", {}, h("strong", {}, text)) : h("li.muted", {}, text);
   });
-  const numbers = `${count(patched)} patched, ${count(away)} away, can spare ${count(tolerated)}`;
+  const numbers = `${count(patched)} ${done}, ${count(away)} away, can spare ${count(tolerated)}`;
   return panel(
     `Group ${name}`,
     h("span.muted", {}, quorum === "bft" ? "BFT" : "Majority"),

@@ -6,8 +6,14 @@ import { h } from "./dom.js";
 
 /** The colour of each state. All others are grey. */
 const TONES = Object.entries({
-  good: ["completed", "online", "pass", "passed", "patched", "present", "active", "closed", "fixed"],
-  busy: ["running", "soaking", "patching", "activating", "arming", "committed", "decided", "building"],
+  good: [
+    ...["completed", "online", "pass", "passed", "patched", "updated"],
+    ...["present", "active", "closed", "fixed"],
+  ],
+  busy: [
+    ...["running", "soaking", "patching", "updating", "activating"],
+    ...["arming", "committed", "decided", "building"],
+  ],
   warn: [
     ...["paused", "blocked", "waiting-for-window", "unsure", "silent", "partial", "missing", "reverting"],
     ...["away", "calling-off", "called-off", "unknown", "gone", "incomplete", "to-review", "assumed"],
@@ -72,13 +78,22 @@ export const atMost = (most, texts) =>
 /** @param {import("./types.js").Method | undefined} method */
 export const restarts = (method = "live") => method !== "live";
 
+/**
+ * The words for a node before, during and after its change.
+ * @param {import("./types.js").Method | undefined} method
+ */
+export const steps = (method) =>
+  restarts(method)
+    ? { before: "not-updated", during: "updating", after: "updated" }
+    : { before: "unpatched", during: "patching", after: "patched" };
+
 /** @param {import("./types.js").RolloutSummary} rollout */
 export function coverage({ patched, dark = 0, fixed = 0, gone = 0, targets, method }) {
   const others = Object.entries({ dark, "with a fixed build": fixed, gone }).filter(
     ([, number]) => number > 0,
   );
   const rest = others.map(([what, number]) => `, ${count(number)} ${what}`).join("");
-  return `${count(patched)} of ${count(targets)} ${restarts(method) ? "updated" : "patched"}${rest}`;
+  return `${count(patched)} of ${count(targets)} ${steps(method).after}${rest}`;
 }
 
 /**

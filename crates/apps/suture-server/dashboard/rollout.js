@@ -15,8 +15,10 @@ import {
   notice,
   restarts,
   standing,
+  steps,
   time,
   tone,
+  words,
 } from "./parts.js";
 import { controls } from "./steering.js";
 
@@ -30,9 +32,10 @@ const NAMES_MAX = 8;
 /** @type {(rollout: RolloutView, log: LogLine[], choice: Choice, may: string[]) => Child[]} */
 export function rolloutView(rollout, log, choice, may) {
   const stages = rollout.stages.map((stage, index) => stageCard(rollout, stage, index + 1));
-  const nodes = nodesCard(["Stage", "Notes"], rollout.nodes.map(row), choice);
+  const rows = rollout.nodes.map((member) => row(rollout, member));
+  const nodes = nodesCard(["Stage", "Notes"], rows, choice);
   const activation = rollout.activation ? [activationCard(rollout.activation)] : [];
-  const consensus = [...activation, ...groupCards(rollout.groups ?? [])];
+  const consensus = [...activation, ...groupCards(rollout.groups ?? [], steps(rollout.method).after)];
   return [
     h("header.heading", {}, title(rollout), controls(rollout, may)),
     notice("bad", "Alarms", rollout.alarms),
@@ -86,7 +89,7 @@ function stageCard(rollout, stage, number) {
     h("header", {}, h("h2", {}, `Stage ${number}`), h("span.muted", {}, stage.scope), badge(state)),
     h("progress", { value: !isHalted && soaked, "aria-label": `Soak of stage ${number}` }),
     h("p.muted", {}, facts.filter(Boolean).join(" · ")),
-    members.length > 0 && h("p.chips", {}, chips(members)),
+    members.length > 0 && h("p.chips", {}, chips(rollout, members)),
   );
 }
 
@@ -98,34 +101,35 @@ function stageState({ state, stage }, number, members) {
   return state === "rolling-back" ? state : "rolled-back";
 }
 
-/** @param {MemberView[]} members */
-function chips(members) {
-  return [...Map.groupBy(members, memberState)].flatMap(([state, group]) => {
-    const chip = `span.${tone(state)}`;
-    if (members.length > NAMES_MAX) return h(chip, {}, `${count(group.length)} ${state}`);
-    return group.map(({ name }) => h(chip, { title: state }, name, h("span.unseen", {}, ` ${state}`)));
+/** @type {(rollout: RolloutView, members: MemberView[]) => Element[]} */
+function chips(rollout, members) {
+  return [...Map.groupBy(members, (member) => memberState(rollout, member))].flatMap(([state, group]) => {
+    const [chip, text] = [`span.${tone(state)}`, words(state)];
+    if (members.length > NAMES_MAX) return h(chip, {}, `${count(group.length)} ${text}`);
+    return group.map(({ name }) => h(chip, { title: text }, name, h("span.unseen", {}, ` ${text}`)));
   });
 }
 
-/** @param {MemberView} member */
-function memberState({ desired, observed, skipped, fixed, gone, exposed }) {
+/** @type {(rollout: RolloutView, member: MemberView) => string} */
+function memberState({ method }, { desired, observed, skipped, fixed, gone, exposed }) {
+  const { before, during, after } = steps(method);
   if (observed === null) return gone ? "gone" : "silent";
   if (fixed) return "fixed";
   if (exposed) return "exposed";
   if (observed === "partial") return observed;
-  if (desired === "on") return observed === "on" ? "patched" : "patching";
-  if (desired === "dark") return observed === "dark" ? "dark" : "patching";
+  if (desired === "on") return observed === "on" ? after : during;
+  if (desired === "dark") return observed === "dark" ? "dark" : during;
   if (observed !== "removed") return "reverting";
-  return skipped ? "skipped" : "unpatched";
+  return skipped ? "skipped" : before;
 }
 
-/** @type {(member: MemberView) => Row} */
-function row(member) {
+/** @type {(rollout: RolloutView, member: MemberView) => Row} */
+function row(rollout, member) {
   const notes = [member.unavailable && "unavailable", member.drained && "drained", member.problem].filter(
     Boolean,
   );
   const cells = [String(member.stage ?? "–"), notes.join(", ")];
-  return { name: member.name, state: memberState(member), cells, urgent: notes.length > 0 };
+  return { name: member.name, state: memberState(rollout, member), cells, urgent: notes.length > 0 };
 }
 
 /** @param {RolloutView} rollout */

@@ -71,7 +71,7 @@ function views() {
   const processes = names.slice(0, 10).map((node) => ({ node, since: AT, why: MARKUP }));
   const counts = { exposed: 10, unknown: 1, patched: 4989, fixed: 0 };
   const hole = { id: "CVE-2026-0001", title: LONG, bundles: [rollout.bundle], rollouts: ["large"] };
-  const exposure = { vulnerabilities: [{ ...hole, ...counts, processes }] };
+  const exposure = { vulnerabilities: [{ ...hole, ...counts, processes }], unchecked: [MARKUP] };
   return { fleet, rollout, exposure, log: [line(7, "first")] };
 }
 
@@ -98,6 +98,27 @@ function arming(rollout) {
       activation: { feature: "keys", version: 2, unit: "height", threshold: 95 },
       ...{ at: 1200, progress: "arming", position: 1012, armed_percent: 71 },
     },
+  };
+}
+
+/** Three members of a group, of which the second restarts with the new version. */
+function updating(rollout) {
+  const nodes = [
+    { name: "store-1", stage: 1, desired: "on", observed: "on" },
+    { name: "store-2", stage: 2, desired: "on", observed: "removed", unavailable: true, drained: true },
+    { name: "store-3", stage: 2, desired: "removed", observed: "removed" },
+  ];
+  const members = nodes.map(({ name, unavailable }, index) => {
+    return { name, power: 1, leads: index === 2, away: unavailable ? "doesn't answer" : null };
+  });
+  return {
+    ...rollout,
+    ...{ title: "store 3.6.17", method: "update", state: "running", soak_left: null, nodes },
+    ...{ patched: 1, targets: 3, gates: [], alarms: [], blockers: [] },
+    stages: ["1 node", "100 %"].map((scope) => ({ scope, soak: 600 })),
+    groups: [
+      { name: "store", quorum: "majority", power: 3, tolerated: 1, away: 1, patched: 1, members, bands: [] },
+    ],
   };
 }
 
@@ -161,6 +182,7 @@ test("the page before a scripted server", async (t) => {
   await t.test("an open vulnerability is shown with its reason", async () => {
     await sees(region(page, "Exposure"), /^Open$/);
     await sees(region(page, "Exposure"), MARKUP);
+    await sees(region(page, "Not checked"), MARKUP);
     assert.equal(await page.locator("main img, main b").count(), 0);
   });
 
@@ -229,6 +251,18 @@ test("the page before a scripted server", async (t) => {
     await inspect(page, "arming");
     await steer(page, "Call off", "too slow");
     assert.deepEqual(server.acts.at(-1).command, { steer: { rollout: "large", request: "call-off" } });
+  });
+
+  await t.test("a full update speaks of updates and restarts", async () => {
+    server.send("rollout", updating(server.views.rollout));
+    await page.getByLabel("Filter").fill("");
+    await sees(page, "1 of 3 updated");
+    for (const state of [/^Updated$/, /^Updating$/, /^Not updated$/]) await sees(nodes, state);
+    assert.doesNotMatch(await page.locator("main").innerText(), /patch/i);
+    await inspect(page, "full-update");
+    const dialog = await begin(page, "Roll back", "too slow");
+    await sees(dialog, "their services restart in turn");
+    await button(dialog, "Cancel").click();
   });
 
   await t.test("a revoked token leaves nothing behind", async () => {

@@ -66,13 +66,13 @@ pub(super) fn activation(page: &mut Page, view: &ActivationView) {
 }
 
 /// One line for a group, and with `in_full` its leaders, absent members and bands.
-pub(super) fn group(page: &mut Page, group: &GroupView, in_full: bool) {
+pub(super) fn group(page: &mut Page, group: &GroupView, done: &str, in_full: bool) {
     let GroupView { name, power, tolerated, away, patched, .. } = group;
     if group.members.is_empty() {
         return page.prose(INDENT, &format!("{name}:"), Tone::Warn, "no member has answered yet");
     }
     let kind = if group.quorum == Quorum::Bft { "BFT" } else { "majority" };
-    let line = format!("{kind}, voting power {power}: {patched} patched, {away} away, can spare {tolerated}");
+    let line = format!("{kind}, voting power {power}: {patched} {done}, {away} away, can spare {tolerated}");
     page.prose(INDENT, &format!("{name}:"), if away > tolerated { Tone::Bad } else { Tone::Plain }, &line);
     if !in_full {
         return;
@@ -89,6 +89,6 @@ pub(super) fn group(page: &mut Page, group: &GroupView, in_full: bool) {
     let reached = group.bands.iter().rposition(|band| band.from <= *patched);
     for (index, band) in group.bands.iter().enumerate() {
         let (mark, tone) = if Some(index) == reached { (">", Tone::Strong) } else { (" ", Tone::Faint) };
-        page.prose(2 * INDENT, &format!("{mark} from {} patched,", band.from), tone, &band.meaning);
+        page.prose(2 * INDENT, &format!("{mark} from {} {done},", band.from), tone, &band.meaning);
     }
 }

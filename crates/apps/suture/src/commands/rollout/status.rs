@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use suture_fleet::report::words;
-use suture_fleet_api::view::{
-    Approvals, GroupView, MemberView, RolloutState, RolloutSummary, RolloutView, StageView,
-};
+use suture_fleet_api::view::{Approvals, MemberView, RolloutState, RolloutSummary, RolloutView, StageView};
 use suture_rollout::Observed;
 use suture_text::page::{Cell, Column, INDENT, Look, Page, Tone, clean, counted, grouped, listed, paint};
 
@@ -100,8 +98,13 @@ pub(super) fn headline(view: &RolloutView) -> String {
     let others = others.into_iter().filter(|(count, _)| *count > 0);
     let others: String =
         others.flat_map(|(count, what)| [", ".into(), grouped(count as u64), format!(" {what}")]).collect();
-    let verb = if view.summary.method.is_update() { "updated" } else { "patched" };
+    let verb = done(view);
     clean(&format!("{name} is {state}{place}: {patched} of {} {verb}{others}", counted(*targets, "node")))
+}
+
+/// The word for a node that has the change.
+fn done(view: &RolloutView) -> &'static str {
+    if view.summary.method.is_update() { "updated" } else { "patched" }
 }
 
 pub(super) fn text(view: &RolloutView, look: &Look, detail: Detail) -> String {
@@ -144,8 +147,8 @@ pub(super) fn text(view: &RolloutView, look: &Look, detail: Detail) -> String {
         detail.heading(&mut page, "Activation");
         consensus::activation(&mut page, activation);
     }
-    groups(&mut page, &view.groups, detail);
-    nodes(&mut page, &view.nodes, detail);
+    groups(&mut page, view, detail);
+    nodes(&mut page, view, detail);
     approvals(&mut page, &view.approvals, detail);
     page.finish()
 }
@@ -169,7 +172,7 @@ fn stage_row(view: &RolloutView, planned: &StageView, number: usize) -> Vec<Cell
         None if planned.needs_approval => "needs an approval".to_owned(),
         None => String::new(),
     };
-    let (observed, word) = if planned.dark { (Observed::Dark, "dark") } else { (Observed::On, "patched") };
+    let (observed, word) = if planned.dark { (Observed::Dark, "dark") } else { (Observed::On, done(view)) };
     let patched = members().filter(|node| node.observed == Some(observed)).count();
     vec![
         (number.to_string(), Tone::Plain),
@@ -182,15 +185,15 @@ fn stage_row(view: &RolloutView, planned: &StageView, number: usize) -> Vec<Cell
 }
 
 /// Shows first the groups that miss a member.
-fn groups(page: &mut Page, groups: &[GroupView], detail: Detail) {
-    if groups.is_empty() {
+fn groups(page: &mut Page, view: &RolloutView, detail: Detail) {
+    if view.groups.is_empty() {
         return;
     }
     detail.heading(page, "Groups");
-    let mut groups: Vec<_> = groups.iter().collect();
+    let mut groups: Vec<_> = view.groups.iter().collect();
     groups.sort_by_key(|group| group.away == 0);
     for group in groups.iter().take(detail.items()) {
-        consensus::group(page, group, detail == Detail::Full);
+        consensus::group(page, group, done(view), detail == Detail::Full);
     }
     if groups.len() > detail.items() {
         page.prose(
@@ -203,7 +206,9 @@ fn groups(page: &mut Page, groups: &[GroupView], detail: Detail) {
 }
 
 /// Groups the nodes by state, so that a large fleet takes no more lines than a small one.
-fn nodes(page: &mut Page, nodes: &[MemberView], detail: Detail) {
+fn nodes(page: &mut Page, view: &RolloutView, detail: Detail) {
+    let nodes = &view.nodes;
+    let before = if view.summary.method.is_update() { "not updated:" } else { "unpatched:" };
     detail.heading(page, if nodes.is_empty() { "No node has the labels of the plan" } else { "Nodes" });
     let mut group = |word: &str, tone, is_in: fn(&MemberView) -> bool| {
         let names: Vec<_> = nodes.iter().filter(|node| is_in(node)).map(|node| node.name.clone()).collect();
@@ -211,12 +216,14 @@ fn nodes(page: &mut Page, nodes: &[MemberView], detail: Detail) {
             page.prose(INDENT, word, tone, &listed(&names, detail.items().max(4)));
         }
     };
-    group("patched:", Tone::Good, |node| node.observed == Some(Observed::On) && !node.fixed && !node.exposed);
+    group(&format!("{}:", done(view)), Tone::Good, |node| {
+        node.observed == Some(Observed::On) && !node.fixed && !node.exposed
+    });
     group("not protected:", Tone::Bad, |node| node.exposed);
     group("fixed build:", Tone::Good, |node| node.fixed && node.observed.is_some());
     group("dark:", Tone::Plain, |node| node.observed == Some(Observed::Dark));
-    group("partly patched:", Tone::Bad, |node| node.observed == Some(Observed::Partial));
-    group("unpatched:", Tone::Plain, |node| {
+    group(&format!("partly {}:", done(view)), Tone::Bad, |node| node.observed == Some(Observed::Partial));
+    group(before, Tone::Plain, |node| {
         matches!(node.observed, Some(Observed::Off | Observed::Removed)) && !node.fixed && !node.exposed
     });
     group("silent:", Tone::Bad, |node| node.observed.is_none() && !node.gone);
