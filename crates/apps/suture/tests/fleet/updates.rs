@@ -41,7 +41,7 @@ fn nodes_restart_one_at_a_time_on_the_way_there_and_back_and_that_is_no_crash() 
     let mut status = site.fleet.command(&["rollout", "status", "fix"]);
     let status =
         String::from_utf8(status.env("SUTURE_TOKEN", &site.fleet.token).output().unwrap().stdout).unwrap();
-    assert!(status.contains("3 of 3 nodes updated") && !status.contains("patched"), "{status}");
+    assert!(status.contains("3 of 3 nodes updated") && status.contains("updated: a, b, c"), "{status}");
 
     let updates = site.services[0].node.here.join("state/fleet/updates");
     fs::remove_dir_all(updates.read_dir().unwrap().next().unwrap().unwrap().path()).unwrap();

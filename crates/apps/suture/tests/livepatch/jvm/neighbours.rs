@@ -64,10 +64,21 @@ fn attach_rewriter(target: &Target, option: &str) {
 
 #[test]
 fn an_agent_that_comes_later_and_brings_the_old_class_back_ends_the_protection() {
+    a_later_agent_ends_the_protection(INSTALLED);
+}
+
+#[test]
+fn deep_a_later_agent_is_noticed_in_each_java() {
+    for version in ["11", "21", "25"] {
+        a_later_agent_ends_the_protection(version);
+    }
+}
+
+fn a_later_agent_ends_the_protection(version: &str) {
     let pair = jars(GATE, 8);
     pair.diff();
     make_agents(&pair);
-    let mut target = start(INSTALLED, &pair.old, &[]);
+    let mut target = start(version, &pair.old, &[]);
     assert_eq!(target.ask("ask"), "open");
     done(&pair, &["apply"], &target);
     assert_eq!(target.ask("ask"), "shut");
