@@ -23,7 +23,10 @@ pub(crate) fn measure(suture: &Path, directory: &Path) -> Result<(), Failure> {
     );
     for fix in list()?.iter().filter(|fix| FIXES.contains(&fix.advisory.as_str())) {
         let trial = Trial::new(suture, directory, fix)?;
-        trial.build()?;
+        let report = trial.build()?;
+        if let Some(refusal) = report["refusals"].get(0) {
+            return Err(format!("{} is refused: {}", fix.advisory, refusal["message"]).into());
+        }
         trial.compile("Cost")?;
         fs::write(
             trial.work.join("manifest"),

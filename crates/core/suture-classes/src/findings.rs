@@ -60,7 +60,8 @@ impl Findings<'_> {
     /// Refuses for lack of a class outside the jar.
     pub(crate) fn lack(&mut self, class: &Class, symbol: &str, unknown: &str) {
         let message = format!("it depends on {}, which is not in the jar", names::class(unknown));
-        let help = "put the jars of the program beside the old one or into CLASSPATH, and set JAVA_HOME to a JDK with `jmods`";
+        let help =
+            "put the jars of the program beside the old one or into CLASSPATH, and set JAVA_HOME to a JDK";
         self.refuse(RefusalCode::UnresolvedReference, Some(class), symbol, &message, help);
     }
 }

@@ -3,6 +3,8 @@
 use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
 
+use ristretto_jimage::Image;
+
 /// Gives the file of a class by a name such as `java/util/List`. No jar is opened before the first question.
 pub fn beside(jar: &Path) -> impl Fn(&str) -> Option<Vec<u8>> {
     let archives = LazyCell::new(move || {
@@ -33,7 +35,11 @@ pub fn beside(jar: &Path) -> impl Fn(&str) -> Option<Vec<u8>> {
         };
         paths.into_iter().filter_map(names).collect::<Vec<_>>()
     });
+    let runtime = LazyCell::new(|| Runtime::open(&jdk()?));
     move |class| {
+        if let Some(file) = runtime.as_ref().and_then(|runtime| runtime.class(class)) {
+            return Some(file);
+        }
         let wanted = [format!("{class}.class"), format!("classes/{class}.class")];
         archives.iter().find_map(|(names, path)| {
             let name = wanted.iter().find(|name| names.binary_search(name).is_ok())?;
@@ -42,11 +48,33 @@ pub fn beside(jar: &Path) -> impl Fn(&str) -> Option<Vec<u8>> {
     }
 }
 
-/// `JAVA_HOME`, or else the JDK of `javac`.
+/// The classes of Java 9 or later. A JRE has no `jmods`, and since Java 24 a JDK needs none.
+struct Runtime {
+    image: Image,
+    modules: Vec<String>,
+}
+
+impl Runtime {
+    fn open(home: &Path) -> Option<Self> {
+        let release = std::fs::read_to_string(home.join("release")).ok()?;
+        let modules = release.lines().find_map(|line| line.strip_prefix("MODULES="))?;
+        let modules = modules.trim_matches('"').split_whitespace().map(str::to_owned).collect();
+        Some(Self { image: Image::from_file(&home.join("lib/modules")).ok()?, modules })
+    }
+
+    /// A class that `jlink` has compressed counts as absent.
+    fn class(&self, name: &str) -> Option<Vec<u8>> {
+        let in_module = |module| self.image.get_resource(&format!("/{module}/{name}.class")).ok();
+        let file = self.modules.iter().find_map(in_module)?.data().to_vec();
+        file.starts_with(&[0xca, 0xfe, 0xba, 0xbe]).then_some(file)
+    }
+}
+
+/// `JAVA_HOME`, or else the home of `javac` or `java`.
 fn jdk() -> Option<PathBuf> {
     std::env::var_os("JAVA_HOME").map(PathBuf::from).or_else(|| {
-        let compiler = std::env::split_paths(&std::env::var_os("PATH")?)
-            .find_map(|directory| directory.join("javac").canonicalize().ok())?;
-        compiler.ancestors().nth(2).map(Path::to_owned)
+        let path = std::env::var_os("PATH")?;
+        let find = |name| std::env::split_paths(&path).find_map(|own| own.join(name).canonicalize().ok());
+        find("javac").or_else(|| find("java"))?.ancestors().nth(2).map(Path::to_owned)
     })
 }

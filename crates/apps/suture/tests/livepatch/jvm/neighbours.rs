@@ -170,6 +170,29 @@ fn the_agent_needs_nothing_that_musl_lacks() {
 }
 
 #[test]
+fn the_classes_of_a_runtime_without_jmods_are_found() {
+    const ADDED: &str = r#"
+// app/Main
+public class Main { public static String answer(String line) { return new Gate().check(); } }
+// app/Gate
+class Gate implements Cloneable { String check() { return «"open"|added()»; } «|public String added() { return "shut"; }» }
+"#;
+    let pair = jars(ADDED, 8);
+    let home = pair.directory().join("runtime");
+    let diff = || {
+        let mut command = pair.suture();
+        command.env("JAVA_HOME", &home).arg("diff").arg("--old").arg(&pair.old).arg("--new").arg(&pair.new);
+        command.arg("-o").arg(&pair.delta).output().unwrap()
+    };
+    let refused = diff();
+    assert!(String::from_utf8_lossy(&refused.stdout).contains("java.lang.Cloneable"), "{refused:?}");
+    run(Command::new("jlink").args(["--add-modules", "java.base", "--output"]).arg(&home));
+    assert!(!home.join("jmods").exists());
+    let made = diff();
+    assert!(made.status.success(), "{made:?}");
+}
+
+#[test]
 fn deep_a_build_from_source_finds_the_libraries_beside_the_running_jar() {
     let script = r#"mkdir a b lib
         echo 'public class Rule { public static int limit() { return 1; } }' > Rule.java
