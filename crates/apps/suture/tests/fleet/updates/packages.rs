@@ -165,10 +165,11 @@ fn dpkg_fails_on_a_full_disk_and_on_a_bad_package_and_waits_for_its_lock() {
     stays_old("post-installation script");
 
     machine.run("rm /run/fail-postinst-2");
-    let hold = "import fcntl, os, time\nlock = open('/var/lib/dpkg/lock-frontend', 'w'); fcntl.lockf(lock, fcntl.LOCK_EX)\nopen('locked', 'w')\ntime.sleep(600)";
-    let holder =
-        Running::start(machine.enter("python3").args(["-c", hold]), &machine.node.here.join("lock.log"));
-    until("the lock", || machine.node.here.join("locked").exists(), |exists| *exists);
+    let hold = "import fcntl, os, time\nlock = open('/var/lib/dpkg/lock-frontend', 'w'); fcntl.lockf(lock, fcntl.LOCK_EX)\nos.write(2, b'locked')\ntime.sleep(600)";
+    // If the checkout lies under `/var`, a file that the machine writes there stays in its layer.
+    let log = machine.node.here.join("lock.log");
+    let holder = Running::start(machine.enter("python3").args(["-c", hold]), &log);
+    until("the lock", || fs::read_to_string(&log).unwrap(), |said| said.ends_with("locked"));
     fleet.steer("fix", Steering::Retry("a".into())).unwrap();
     stays_old("has held the lock of dpkg");
 
