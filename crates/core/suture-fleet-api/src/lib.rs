@@ -17,6 +17,7 @@ pub mod exposure;
 pub mod node;
 pub mod proposal;
 pub mod record;
+pub mod scan;
 pub mod signal;
 pub mod software;
 pub mod view;

@@ -1,9 +1,15 @@
 //! Which packages, modules, crates and jars the processes of a node are made of.
 
+mod linked;
+
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use suture_trust::Digest;
 use utoipa::ToSchema;
+
+pub use self::linked::Linked;
 
 /// Where a component is published.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -44,8 +50,46 @@ pub struct LoadedFile {
     pub path: String,
     /// Its build-id.
     pub build: String,
-    /// Its package, or else what it contains. There is none if nobody can tell.
+    /// Its package, if it has one, and the modules, crates or artifacts that it contains.
     pub components: Vec<Component>,
+    /// The parts of it that could not be identified.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<Gap>,
+    /// The code that a Go program links. Without it, all code of its modules counts as linked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub linked: Option<Linked>,
+    /// The version of its package that is on disk, if the process still runs an earlier file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replaced_by: Option<String>,
+}
+
+/// Something that could not be checked for vulnerabilities.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+pub struct Gap {
+    /// The path, module, package, process or node.
+    pub subject: String,
+    /// Why it was not checked.
+    pub reason: String,
+    /// What the operator can do about it.
+    pub remedy: String,
+}
+
+impl Gap {
+    /// A gap always has a reason and a remedy.
+    pub fn new(subject: impl Into<String>, reason: impl Into<String>, remedy: impl Into<String>) -> Self {
+        Self { subject: subject.into(), reason: reason.into(), remedy: remedy.into() }
+    }
+}
+
+/// An operator's decision to tolerate a vulnerability or a gap for some time.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+pub struct Acceptance {
+    /// An id of the vulnerability, or the subject of the gap.
+    pub subject: String,
+    /// The operator's reason.
+    pub reason: String,
+    /// When it expires.
+    pub until: Timestamp,
 }
 
 impl LoadedFile {
@@ -74,9 +118,28 @@ pub struct Service {
     pub files: Vec<LoadedFile>,
     /// What they use of `memory`, `threads` and `descriptors`, rounded up to a power of two.
     pub usage: BTreeMap<String, u64>,
+    /// What could not be found out about them, apart from the gaps of their files.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<Gap>,
+    /// What the operator of their machine has accepted for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub accepted: Vec<Acceptance>,
 }
 
 impl Service {
+    /// Identifies all that the scan of one of its files depends on. Files with the same key have the same findings.
+    pub fn key_of(&self, file: &LoadedFile) -> String {
+        let release = file.package().map(|_| &self.release);
+        let name = if file.build.is_empty() { &file.path } else { &file.build };
+        let inputs = serde_json::json!([release, name, file.components, file.gaps, file.linked.is_some()]);
+        format!("{:.20}", Digest::of(inputs.to_string().as_bytes()).to_string())
+    }
+
+    /// The acceptance of a subject, unless it has expired.
+    pub fn acceptance(&self, subject: &str, now: Timestamp) -> Option<&Acceptance> {
+        self.accepted.iter().find(|entry| now < entry.until && entry.subject.eq_ignore_ascii_case(subject))
+    }
+
     /// Whether a word is the name of one of its components or source packages.
     pub fn has(&self, word: &str) -> bool {
         let mut components = self.files.iter().flat_map(|file| &file.components);

@@ -82,13 +82,22 @@ fn of_system(in_container: bool, groups: Vec<(Vec<Module>, Vec<i32>)>) -> Vec<Ru
                 Some(_) => Vec::from_iter(Database::earlier_owner(&path, started)),
                 None => recorded(pids[0], module),
             };
-            LoadedFile { path, build: module.build.clone().unwrap_or_default(), components }
+            LoadedFile {
+                path,
+                build: module.build.clone().unwrap_or_default(),
+                components,
+                ..LoadedFile::default()
+            }
         };
         let is_agent = |own: &LoadedFile| own.path.ends_with(JVM_AGENT) && jvm::obstacle(pids[0]).is_some();
         let files: Vec<_> = modules.iter().map(file).filter(|own| !is_agent(own)).collect();
         let (name, release, unit) =
             (name(pids[0]), database.release.clone(), unit(&database, &files, pids[0]));
-        Running { service: Service { name, release, unit, files, usage: usage(&pids) }, pids, in_container }
+        Running {
+            service: Service { name, release, unit, files, usage: usage(&pids), ..Service::default() },
+            pids,
+            in_container,
+        }
     };
     groups.into_iter().map(running).collect()
 }

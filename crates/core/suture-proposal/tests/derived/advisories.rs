@@ -34,7 +34,12 @@ fn an_update_goes_to_the_first_version_that_has_all_fixes() {
             source: String::new(),
         };
         let found = updates(
-            &[&LoadedFile { path: "/opt/server".into(), build: "b".into(), components: vec![module] }],
+            &[&LoadedFile {
+                path: "/opt/server".into(),
+                build: "b".into(),
+                components: vec![module],
+                ..LoadedFile::default()
+            }],
             &all,
         );
         found
