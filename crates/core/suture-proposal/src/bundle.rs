@@ -5,6 +5,7 @@ use suture_bundle::dossier::{Dossier, Draft, Origin, Stated, draft, lint};
 use suture_bundle::{Bundle, Contents, DOSSIER, Facts, Member, MemberName, payload_name};
 use suture_case::names::VulnerabilityId;
 use suture_fleet_api::proposal::plain;
+use suture_fleet_api::software::Component;
 
 use crate::answers::{Authorship, derive};
 use crate::update::{Fate, Fates, Update};
@@ -21,6 +22,8 @@ pub struct Made {
     pub deltas: Vec<Delta>,
     /// What becomes of each vulnerability.
     pub fates: Fates,
+    /// The component versions that the deltas bring in, including dependencies that were raised on the way.
+    pub raised: Vec<Component>,
 }
 
 /// One delta.
@@ -48,6 +51,9 @@ pub struct Record {
     pub accepted: Vec<String>,
     /// What came of it.
     pub fates: Fates,
+    /// The component versions that the deltas bring in, including dependencies that were raised on the way.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub raised: Vec<Component>,
 }
 
 /// The bundle of a proposal, read.
@@ -120,6 +126,7 @@ impl Made {
             update: update.clone(),
             accepted: accepted.to_vec(),
             fates: self.fates.clone(),
+            raised: self.raised.clone(),
         };
         let (record, diff) = (serde_json::to_string_pretty(&record).map_err(words)?, self.diff());
         let texts = [

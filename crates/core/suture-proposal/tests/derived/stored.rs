@@ -35,6 +35,7 @@ fn a_second_build_must_confirm_deltas_source_and_claims() {
                 fates: fates.clone(),
             }],
             fates,
+            raised: Vec::new(),
         }
     };
     let own = made("fix.delta", "+check", Fate::Live);
