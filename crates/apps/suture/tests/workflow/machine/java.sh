@@ -1,0 +1,46 @@
+# Jars with Maven's records, and a daemon in Java.
+# shellcheck shell=bash
+
+# Usage: java_jar ARTIFACT VERSION CLASS < SOURCE   Makes ARTIFACT-VERSION.jar of the group org.example.
+java_jar() {
+  local tree record
+  tree=$(mktemp -d)
+  record=$tree/META-INF/maven/org.example/$1
+  mkdir -p "$record"
+  printf '%s\n' groupId=org.example "artifactId=$1" "version=$2" > "$record/pom.properties"
+  cat > "$tree/$3.java"
+  javac -J-XX:TieredStopAtLevel=1 -J-XX:-UsePerfData -cp "$WORK/*" "$tree/$3.java"
+  env -C "$tree" zip --quiet --recurse-paths "$WORK/$1-$2.jar" . --exclude '*.java'
+}
+
+# Usage: java_library VERSION ANSWER   Makes answer-VERSION.jar.
+java_library() {
+  java_jar answer "$1" Answer <<< "public class Answer { public static String text() { return \"$2\"; } }"
+}
+
+# Makes server-1.0.0.jar, whose class Server serves the library's answer.
+java_daemon() {
+  java_jar server 1.0.0 Server << 'END'
+import java.io.IOException;
+import java.net.*;
+
+public class Server {
+  public static void main(String[] arguments) throws IOException {
+    ServerSocket listener = new ServerSocket(7001, 16, InetAddress.getLoopbackAddress());
+    while (true) {
+      try (Socket client = listener.accept()) {
+        client.getOutputStream().write(Answer.text().concat("\n").getBytes());
+      } catch (IOException error) {
+        System.err.println(error);
+      }
+    }
+  }
+}
+END
+}
+
+# Usage: start_java ARGUMENT...   Starts Debian's JVM, whose libraries belong to a package.
+start_java() {
+  local installed=(/usr/lib/jvm/java-*-openjdk-amd64/bin/java)
+  start "${installed[0]}" -Xmx32m -XX:-UsePerfData "$@"
+}

@@ -1,0 +1,49 @@
+//! Runs `fix`, `init`, `join`, `propose`, `approve` and the builder on throwaway machines.
+//!
+//! Each script in `scenarios` is one test. `machine.sh` says how to write one.
+
+use std::path::Path;
+use std::process::Command;
+
+const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/workflow/scenarios");
+
+fn run(name: &str) {
+    let output = Command::new("bash")
+        .arg(Path::new(SCENARIOS).join(name).with_extension("sh"))
+        .env("SUTURE", env!("CARGO_BIN_EXE_suture"))
+        .output()
+        .unwrap();
+    let (out, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    assert!(output.status.success(), "{out}{errors}");
+}
+
+macro_rules! scenarios {
+    ($($name:ident)*) => {
+        const REGISTERED: &[&str] = &[$(stringify!($name)),*];
+
+        mod scenario {
+            $(#[test]
+            fn $name() {
+                super::run(stringify!($name));
+            })*
+        }
+    };
+}
+
+// One line for each script, in alphabetical order.
+scenarios! {
+    fix_go_module
+    fix_packaged_jar
+    people
+    team_builder
+    team_proposal
+}
+
+#[test]
+fn every_script_is_registered() {
+    for entry in Path::new(SCENARIOS).read_dir().unwrap() {
+        let path = entry.unwrap().path();
+        let name = path.file_stem().unwrap().to_str().unwrap();
+        assert!(REGISTERED.contains(&name), "add `{name}` to `scenarios!` in {}", file!());
+    }
+}

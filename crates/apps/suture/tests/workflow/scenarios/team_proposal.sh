@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# One person proposes the update of a crate, a second approves it, and the rollout patches the node.
+. "$(dirname "$0")/../machine.sh"
+
+rust_library 1.0.0 vulnerable
+rust_daemon
+rust_library 1.0.1 fixed
+advisory CVE-2099-0001 crates.io answer 0.0.0-0 1.0.1
+start rustserver
+team
+exits 0 suture join "$NODE_TOKEN" --daemon rustserver --json
+json '[.daemons[].name] == ["rustserver"]'
+
+exits 0 suture propose --soak 1s --risk 'Clients may depend on the old answer.'
+exits 5 suture exposure CVE-2099-0001
+exits 5 suture approve rustserver --yes --reason 'The daemon has no peers.'
+answers vulnerable
+
+exits 0 by rob suture approve rustserver --yes --reason 'The daemon has no peers.' --json
+json '.outcome == "approved"'
+exits 0 suture rollout watch "$(jq --raw-output .name <<< "$OUT")" --timeout 5m
+answers fixed
+eventually exits 0 suture exposure
