@@ -73,7 +73,10 @@ fn collect(
 ) -> Result<(), String> {
     for command in commands.iter().filter(|command| command.name != "help") {
         let names = [parent, &[command.name.as_str()]].concat();
-        let help = parse(&help(program, &names, "-h")?);
+        let mut rare = parse(&help(program, &names, "--help")?).options;
+        let mut help = parse(&help(program, &names, "-h")?);
+        rare.retain(|option| help.options.iter().all(|listed| listed.name != option.name));
+        help.options.extend(rare);
         let below = help.commands.clone();
         all.push((names.join(" "), help));
         collect(program, &names, &below, all)?;
@@ -94,7 +97,7 @@ fn shared(options: &[&Entry]) -> Vec<Entry> {
 fn describe(name: &str, help: Help, shared: &[Entry], page: &mut String) {
     let level = "#".repeat(name.split(' ').count() + 1);
     let _ = write!(page, "\n{level} suture {name}\n\n{}\n", sentence(&help.about));
-    if !help.commands.is_empty() {
+    if !help.commands.is_empty() && help.usage.ends_with("<COMMAND>") {
         return;
     }
     let _ = write!(page, "\n```\n{}\n```\n", help.usage);
@@ -127,6 +130,10 @@ fn parse(text: &str) -> Help {
         } else if !line.starts_with(' ') && line.ends_with(':') {
             section = line;
         } else {
+            // Options may have a heading of their own.
+            if line.starts_with("      --") {
+                section = "Options:";
+            }
             match section {
                 "" => join(&mut help.about, line),
                 _ if section.to_lowercase().contains("commands") => entry(&mut help.commands, line),

@@ -8,7 +8,7 @@ use suture_diff::Options;
 
 use crate::names;
 
-pub(crate) const RESTART: &str = "leave the class out with --class, or roll out a full update";
+pub(crate) const RESTART: &str = "leave the class out with --class, or restart with the fixed jar";
 
 pub(crate) struct Findings<'o> {
     pub(crate) options: &'o Options,
@@ -51,7 +51,7 @@ impl Findings<'_> {
             self.notes.insert(format!("{symbol} is left as it is, although {message}"));
         } else {
             let help = format!(
-                "if the fix doesn't depend on that, say --ignore-symbol '{symbol}'; or else roll out a full update"
+                "if the fix doesn't depend on that, say --ignore-symbol '{symbol}'; or else restart with the fixed jar"
             );
             self.refuse(code, class, symbol, message, &help);
         }
