@@ -148,8 +148,7 @@ mod tests {
         let file = || sys::file_of_process(sleep.id() as i32).unwrap();
         let (file, other) = (file(), file());
         sleep.kill().and_then(|()| sleep.wait()).unwrap();
-        // An older kernel.
-        let Some((file, other)) = file.zip(other) else { return };
+        let (file, other) = file.zip(other).expect("this test needs Linux 6.9");
         assert_eq!(lock_in_time(&file, Instant::now()), Ok(true));
         assert_eq!(lock_against(&other, Instant::now(), |holder| holder != pid), Ok(true), "it is no matter");
         assert_eq!(lock_against(&other, Instant::now(), |_| true), Err(Refusal::AnotherPatcher(pid)));

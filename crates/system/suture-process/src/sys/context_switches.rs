@@ -113,9 +113,7 @@ mod tests {
     #[test]
     fn the_last_record_has_the_position_of_a_blocked_thread() {
         let cpus = Cpus::online().unwrap();
-        let Ok(mut switches) = ContextSwitches::watch(&cpus.numbers) else {
-            return; // No permission.
-        };
+        let mut switches = ContextSwitches::watch(&cpus.numbers).expect("this test needs root");
         let (gone, come) = std::sync::mpsc::channel();
         let (end, ended) = std::sync::mpsc::channel::<()>();
         let sleeper = std::thread::spawn(move || {

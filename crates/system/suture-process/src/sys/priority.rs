@@ -305,9 +305,7 @@ mod tests {
     /// This is one test, because starvation of any thread ends idle priority for the whole process.
     #[test]
     fn idle_priority_ends_when_a_thread_starves() {
-        if !is_permitted() {
-            return;
-        }
+        assert!(is_permitted(), "this test needs root");
         let before = policy();
         let idle = IdlePriority::begin();
         assert_idle();

@@ -283,9 +283,8 @@ mod tests {
         let pid = std::process::id() as i32;
         let mut sleepers: Vec<Sleeper> = (0..12).map(|_| Sleeper::start()).collect();
         let tids: Vec<i32> = sleepers.iter().map(|sleeper| sleeper.tid).collect();
-        let Ok(Some(mut tracker)) = ThreadTracker::begin(pid, &tids, &Cpus::online().unwrap()) else {
-            return; // No permission.
-        };
+        let begun = ThreadTracker::begin(pid, &tids, &Cpus::online().unwrap());
+        let mut tracker = begun.expect("this test needs root").expect("all threads are blocked");
         let mut count = Count(0);
         let seen = tracker.check(&mut count).unwrap();
         assert_eq!((seen.total, seen.unclear, count.0), (12, 0, 12));

@@ -89,9 +89,7 @@ mod tests {
         };
         let order = [3, 1, 7, 0, 5, 2, 6, 4];
         order.into_iter().for_each(has_turn);
-        if proc::last_run_ns(pid, tids[0]).is_none() {
-            return; // The kernel does not report it.
-        }
+        assert!(proc::last_run_ns(pid, tids[0]).is_some(), "this test needs /proc/PID/sched");
 
         let queue = ResumeOrder::new(pid, QUEUE_LEN_MIN, QUEUE_LEN_MIN + 1);
         let mut threads: Vec<_> = tids.iter().map(|tid| stopped(*tid, true)).collect();
