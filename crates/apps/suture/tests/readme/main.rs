@@ -7,8 +7,11 @@ use std::process::Command;
 
 /// Redefines `sleep` to work on slow machines. It waits until the background program has written a
 /// line and two more, so that one is entirely new.
+///
+/// The program is built already. Building it with other settings would replace it under the other tests.
 const PRELUDE: &str = r#"
 trap 'kill $(jobs -p) 2>/dev/null || true' EXIT
+cargo() { [ "$*" = 'build --package suture' ] || command cargo "$@"; }
 sleep() {
   local log=/proc/$pid/fd/1 lines
   until [ -f "$log" ]; do kill -0 "$pid"; command sleep 0.01; done
