@@ -13,6 +13,8 @@ use crate::names;
 use crate::versions::Versions;
 
 const PROPERTIES: &str = ".properties";
+/// Each release of netty rewrites it with its version, commit and date.
+const VERSION_LIST: &str = "META-INF/io.netty.versions.properties";
 
 /// The messages of resource bundles that a fix adds or changes.
 #[derive(Default)]
@@ -46,8 +48,11 @@ pub(crate) fn carry(
     let bundles: BTreeSet<_> =
         new.names().filter_map(|path| Some(path.strip_suffix(PROPERTIES)?.replace('/', "."))).collect();
     let (mut messages, mut table, mut left) = (Messages::default(), Vec::new(), Vec::new());
-    let paths: BTreeSet<&str> =
-        old.names().chain(new.names()).filter(|path| !is_class(path) && !is_description(path)).collect();
+    let paths: BTreeSet<&str> = old
+        .names()
+        .chain(new.names())
+        .filter(|path| !is_class(path) && !is_description(path) && *path != VERSION_LIST)
+        .collect();
     for path in paths.into_iter().filter(|path| old.read(path).ok() != new.read(path).ok()) {
         let is_named = |texts: &BTreeSet<String>| {
             texts.iter().any(|text| text.rsplit('/').next() == path.rsplit('/').next())
