@@ -15,6 +15,7 @@ mod messages;
 mod rehearsal;
 mod sandbox;
 mod settings;
+mod summary;
 mod transfer;
 
 pub use inside::{connect, serve};
@@ -22,3 +23,4 @@ pub use messages::Check;
 pub use rehearsal::{Outcome, rehearse};
 pub use sandbox::{INSIDE_COMMAND, Setup};
 pub use settings::{CONNECT_COMMAND, Settings};
+pub use summary::Summary;

@@ -6,8 +6,8 @@
 //!  approve:  server ─► page ─► make again ─► sign ─► rollout
 //! ```
 //!
-//! `suture-proposal` derives the files. Builds and rehearsals are commands of the long way, which run as
-//! children: they need root and run other people's code, and the keys stay here.
+//! `suture-proposal` derives the files. Builds and rehearsals run in child processes with typed
+//! results: they need root and run other people's code, and the keys stay here.
 #![forbid(unsafe_code)]
 
 pub mod connection;

@@ -1,6 +1,8 @@
 //! From running services to a rehearsed patch.
 
+mod evidence;
 pub(crate) mod make;
+mod recipes;
 pub(crate) mod rehearse;
 pub(crate) mod search;
 

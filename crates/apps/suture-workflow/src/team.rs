@@ -2,6 +2,7 @@
 
 pub mod approve;
 pub mod builder;
+mod cases;
 pub mod init;
 pub mod join;
 mod login;

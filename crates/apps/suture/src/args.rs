@@ -34,9 +34,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, ColorChoice, Parser, Subcommand, ValueEnum, ValueHint};
-use suture_host::comparison::{Choices, DataChoice, TypeChoice, field_value};
+use suture_host::comparison::{Choices, DataChoice, Settings, TypeChoice, field_value};
 
-pub(crate) use build::{BuildArgs, PackageArgs, ProjectArgs};
+pub(crate) use build::BuildArgs;
 pub(crate) use bundle::{
     BundleArgs, BundleCommand, BundleCreateArgs, BundleDiffArgs, BundleShowArgs, BundleVerifyArgs,
 };
@@ -97,6 +97,10 @@ pub(crate) enum Command {
     Builder(short_way::BuilderArgs),
     Diff(DiffArgs),
     Build(Box<BuildArgs>),
+    #[command(name = suture_host::pipeline::COMMAND, hide = true)]
+    BuildRequest {
+        file: PathBuf,
+    },
     Inspect(InspectArgs),
     Ps(PsArgs),
     Doctor(DoctorArgs),
@@ -229,9 +233,9 @@ pub(crate) struct ComparisonArgs {
 }
 
 impl ComparisonArgs {
-    pub(crate) fn choices(&self) -> Choices {
-        let Self { data, types, ignore_symbol, classes, values, .. } = self.clone();
-        Choices { data, types, ignore_symbol, classes, values }
+    pub(crate) fn settings(&self) -> Settings {
+        let Self { data, types, ignore_symbol, classes, values, on: bases, critical } = self.clone();
+        Settings { choices: Choices { data, types, ignore_symbol, classes, values }, bases, critical }
     }
 }
 

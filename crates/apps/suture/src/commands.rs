@@ -74,6 +74,7 @@ pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exi
         Command::Builder(args) => short_way::propose::builder(args, console),
         Command::Diff(args) => diff::run(args, console),
         Command::Build(args) => build::run(args, console),
+        Command::BuildRequest { file } => build::serve(file, console),
         Command::Inspect(args) => inspect::run(args, console),
         Command::Ps(args) => ps::run(args, console),
         Command::Doctor(args) => doctor::run(args, console),

@@ -13,6 +13,7 @@
 #![forbid(unsafe_code)]
 
 pub mod added;
+mod calls;
 mod compare;
 pub mod copies;
 mod emit;
@@ -32,4 +33,5 @@ mod shapes;
 mod stacking;
 mod versions;
 
+pub use calls::calls_changed_code;
 pub use compare::{Input, compare};

@@ -7,7 +7,7 @@ use suture_bundle::dossier::{
 };
 use suture_fleet_api::proposal::Basis;
 
-use crate::plan;
+use crate::plan::Plan;
 use crate::update::Update;
 
 const DERIVED: &str = "Derived: ";
@@ -22,8 +22,8 @@ pub struct Authorship<'a> {
     pub risk: Option<&'a str>,
     /// Whether a member of a consensus group runs the program.
     pub in_group: bool,
-    /// The text of the plan. One machine has none.
-    pub plan: Option<&'a str>,
+    /// The plan. One machine has none.
+    pub plan: Option<&'a Plan>,
 }
 
 /// Whether a text says more than "n/a" does.
@@ -50,17 +50,16 @@ pub(crate) fn derive(update: &Update, authorship: Authorship<'_>) -> Answers {
     let rated = update.holes.values().map(|hole| hole.severity.as_str()).filter(|own| !own.is_empty());
     let rated = Vec::from_iter(rated.collect::<BTreeSet<_>>()).join(", ");
     let steps =
-        authorship.plan.map_or_else(|| vec!["all processes of one machine at once".to_owned()], plan::lines);
+        authorship.plan.map_or_else(|| vec!["all processes of one machine at once".to_owned()], Plan::steps);
     let crash =
         ["a crash or a failed check", "the agent", "one crash, or three failed checks in a row", "roll back"];
-    let gates = steps.iter().filter_map(|line| line.strip_prefix("gate ")?.split_once(": "));
+    let gates = authorship.plan.into_iter().flat_map(Plan::gates);
     let signals = gates
-        .map(|(name, rule)| [name, "the agents", rule, "as the plan says"])
-        .chain([crash])
-        .map(|texts| {
-            let [name, source, threshold, action] = texts.map(str::to_owned);
-            Signal { name, source, threshold, action }
-        });
+        .map(|gate| {
+            [&*gate.name, "the agents", &gate.rule.to_string(), "as the plan says"].map(str::to_owned)
+        })
+        .chain([crash.map(str::to_owned)])
+        .map(|[name, source, threshold, action]| Signal { name, source, threshold, action });
     Answers {
         title: update.title(),
         case: Case {
@@ -109,7 +108,7 @@ pub(crate) fn derive(update: &Update, authorship: Authorship<'_>) -> Answers {
             signals: signals.collect(),
         },
         deployment: Deployment {
-            steps: steps.iter().filter(|line| !line.starts_with("gate ")).map(|line| derived(line)).collect(),
+            steps: steps.iter().map(|line| derived(line)).collect(),
             full_update: derived(&format!("upgrade to {} at the next restart", update.to)),
         },
         rollback: Rollback {

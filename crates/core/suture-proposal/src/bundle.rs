@@ -8,6 +8,7 @@ use suture_fleet_api::proposal::plain;
 use suture_fleet_api::software::Component;
 
 use crate::answers::{Authorship, derive};
+use crate::plan::Plan;
 use crate::update::{Fate, Fates, Update};
 
 const RECORD: &str = "documents/proposal.json";
@@ -133,7 +134,7 @@ impl Made {
             (DOSSIER, dossier.as_str()),
             (RECORD, &record),
             (DIFF, &diff),
-            (PLAN, authorship.plan.unwrap_or_default()),
+            (PLAN, authorship.plan.map_or("", Plan::text)),
         ];
         let texts = texts
             .into_iter()
@@ -178,12 +179,24 @@ impl Opened {
         let is_hidden = |(id, fate): &(&String, &Fate)| {
             matches!(fate, Fate::Open(_)) && !matches!(self.record.fates.get(*id), Some(Fate::Open(_)))
         };
+        let is_recorded = |raised: &Component| {
+            let mut versions = self
+                .record
+                .update
+                .steps()
+                .filter(|step| step.from.name == raised.name)
+                .flat_map(|step| &step.to);
+            self.record.raised.contains(raised)
+                || versions.any(|to| to.trim_start_matches('v') == raised.version.trim_start_matches('v'))
+        };
         if let Some((id, Fate::Open(why))) = made.fates.iter().find(is_hidden) {
             Some(format!("{id} stays open here: {why}"))
         } else if let Some(facts) = self.facts.iter().find(|facts| !is_made(facts)) {
             Some(format!("the delta for {} is not what the published update gives", facts.program))
         } else if made.deltas.len() != self.facts.len() {
             Some("the update changes a file for which the bundle has no delta".to_owned())
+        } else if let Some(raised) = made.raised.iter().find(|raised| !is_recorded(raised)) {
+            Some(format!("it brings in {} {}, which its record omits", raised.name, raised.version))
         } else if made.diff() != self.diff {
             Some("the source change that it shows is not the one that was built".to_owned())
         } else {

@@ -1,13 +1,15 @@
 //! The default plan: one node, a quarter, all, with gates on the signals that the nodes send.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use suture_fleet_api::proposal::{Proposal, RUNS};
 use suture_fleet_api::software::SoftwareView;
 use suture_fleet_api::view::{SignalKind, Sources};
-use toml::Value;
+use suture_rollout::Action;
+use toml::{Table, Value};
 
 use crate::update::Update;
 
@@ -57,97 +59,193 @@ impl<'a> Nodes<'a> {
     }
 }
 
-/// The text of a plan.
-pub fn of(subject: &str, soak: Duration, Nodes { sources, usage, idle }: &Nodes<'_>) -> String {
-    let (label, soak) = (Value::from(Proposal::label(subject)), soak.as_secs().max(1));
-    let mut text = format!("version = 1\nlabels = {{ {label} = \"{RUNS}\" }}\n");
-    // A quarter may be the first node alone today, but more nodes can join before the approval.
-    for (scope, soak) in [("count = 1", soak), ("percent = 25", soak), ("percent = 100", soak.min(LAST_SOAK))]
-    {
-        let _ = write!(text, "\n[[stage]]\n{scope}\nsoak = \"{soak}s\"\n");
+/// The rollout plan of a proposal.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Plan {
+    file: File,
+    comments: Vec<String>,
+    text: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+struct File {
+    version: u32,
+    #[serde(flatten)]
+    settings: Table,
+    #[serde(default)]
+    stage: Vec<Stage>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    gate: Vec<Gate>,
+}
+
+/// A table with any other key is `Other`, so that the reviewer sees every key.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(untagged, deny_unknown_fields)]
+enum Stage {
+    Count { count: u32, soak: String },
+    Percent { percent: u8, soak: String },
+    Other(Table),
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Gate {
+    #[serde(default)]
+    pub(crate) name: String,
+    #[serde(flatten)]
+    pub(crate) rule: Rule,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(untagged, deny_unknown_fields)]
+pub(crate) enum Rule {
+    Compare { compare: String, min_requests: u64, action: Action },
+    Threshold { threshold: String, max: u64, r#for: String, action: Action },
+    Other(Table),
+}
+
+impl Plan {
+    /// The default plan for the nodes that run `subject`.
+    pub fn derive(subject: &str, soak: Duration, nodes: &Nodes<'_>) -> Result<Self, String> {
+        let soak = soak.as_secs().max(1);
+        let labels = Table::from_iter([(Proposal::label(subject), RUNS.into())]);
+        let mut file = File {
+            version: 1,
+            settings: Table::from_iter([("labels".to_owned(), labels.into())]),
+            // A quarter may be the first node alone today, but more nodes can join before the approval.
+            stage: vec![
+                Stage::Count { count: 1, soak: seconds(soak) },
+                Stage::Percent { percent: 25, soak: seconds(soak) },
+                Stage::Percent { percent: 100, soak: seconds(soak.min(LAST_SOAK)) },
+            ],
+            gate: Vec::new(),
+        };
+        let mut comments = Vec::new();
+        for (signal, kind) in
+            nodes.sources.iter().flat_map(|source| &source.signals).collect::<BTreeMap<_, _>>()
+        {
+            let name = signal.replace(char::is_control, " ");
+            match Rule::derive(signal, &name, kind, soak, nodes) {
+                Ok(rule) => file.gate.push(Gate { name, rule }),
+                Err(why) => comments.push(format!("The signal {name:?} has no gate: {why}.")),
+            }
+        }
+        let mut text =
+            toml::to_string(&file).map_err(|error| format!("the plan can't be written: {error}"))?;
+        for comment in &comments {
+            let _ = write!(text, "\n# {comment}\n");
+        }
+        Ok(Self { file, comments, text })
     }
-    let signals: BTreeMap<_, _> = sources.iter().flat_map(|own| &own.signals).collect();
-    for (signal, kind) in signals {
-        let name = Value::from(signal.replace(char::is_control, " "));
-        let is_everywhere = sources.iter().all(|own| own.signals.get(signal) == Some(kind));
+
+    /// Reads a plan file, whoever has written it. The server checks its values.
+    pub fn read(text: &str) -> Result<Self, String> {
+        let file =
+            toml::from_str(text).map_err(|error| format!("the plan can't be read: {}", error.message()))?;
+        let comments = text.lines().filter_map(|line| line.strip_prefix("# ")).map(str::to_owned).collect();
+        Ok(Self { file, comments, text: text.to_owned() })
+    }
+
+    /// The content of its file.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    pub(crate) fn gates(&self) -> &[Gate] {
+        &self.file.gate
+    }
+
+    /// One line for each stage, setting and comment.
+    pub(crate) fn steps(&self) -> Vec<String> {
+        let stages = self.file.stage.iter().map(|stage| format!("stage: {stage}"));
+        let settings = self.file.settings.iter().flat_map(|(key, value)| {
+            let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+            items.iter().map(move |item| format!("{key}: {}", inline(item.clone())))
+        });
+        stages.chain(settings).chain(self.comments.clone()).collect()
+    }
+
+    /// One line for each stage, gate, setting and comment.
+    pub fn lines(&self) -> Vec<String> {
+        let (mut lines, at) = (self.steps(), self.file.stage.len());
+        lines.splice(at..at, self.gates().iter().map(|Gate { name, rule }| format!("gate {name}: {rule}")));
+        lines
+    }
+}
+
+impl Rule {
+    /// The error says why the signal gets no gate.
+    fn derive(
+        signal: &String,
+        name: &str,
+        kind: &SignalKind,
+        soak: u64,
+        nodes: &Nodes<'_>,
+    ) -> Result<Self, &'static str> {
+        let is_everywhere = nodes.sources.iter().all(|source| source.signals.get(signal) == Some(kind));
         let is_probe = signal.trim_end_matches("_latency").ends_with(crate::daemons::PROBE);
         // A probe makes one request a second.
-        let compare = format!("compare = {name}\nmin_requests = {}", soak.min(30));
-        let limit = |max: u64, time: u64| format!("threshold = {name}\nmax = {max}\nfor = \"{time}s\"");
-        let gate = match (signal.as_str(), kind, usage.get(signal)) {
-            ("restarts", ..) => Ok((limit(0, 0), "hold")),
-            ("cpu", ..) => Ok((limit(95, 60), "tell")),
-            (.., Some(used)) => Ok((limit(GROWTH * used + SLACK, 30), "hold")),
+        let compare =
+            |action| Ok(Self::Compare { compare: name.to_owned(), min_requests: soak.min(30), action });
+        let limit = |max, time, action| {
+            Ok(Self::Threshold { threshold: name.to_owned(), max, r#for: seconds(time), action })
+        };
+        match (signal.as_str(), kind, nodes.usage.get(signal)) {
+            ("restarts", ..) => limit(0, 0, Action::Hold),
+            ("cpu", ..) => limit(95, 60, Action::Tell),
+            (.., Some(used)) => limit(GROWTH * used + SLACK, 30, Action::Hold),
             _ if !is_everywhere => Err("not all nodes send it alike"),
             // A rollout would wait for ever for the requests of an idle node.
-            _ if idle.contains(&signal) => Ok((compare, "tell")),
-            (_, SignalKind::Counts, _) => Ok((compare, "roll-back")),
-            (_, SignalKind::Histogram(_), _) => Ok((compare, if is_probe { "hold" } else { "roll-back" })),
+            _ if nodes.idle.contains(&signal) => compare(Action::Tell),
+            (_, SignalKind::Histogram(_), _) if is_probe => compare(Action::Hold),
+            (_, SignalKind::Counts | SignalKind::Histogram(_), _) => compare(Action::RollBack),
             (_, SignalKind::Gauge, _) => Err("only you know its limit"),
             (_, SignalKind::Unknown, _) => Err("no node has measured it yet"),
-        };
-        let _ = match gate {
-            Ok((rule, action)) => write!(text, "\n[[gate]]\nname = {name}\n{rule}\naction = \"{action}\"\n"),
-            Err(why) => write!(text, "\n# The signal {name} has no gate: {why}.\n"),
-        };
+        }
     }
-    text
 }
 
-/// One line for each setting, stage and gate of a plan, whoever has written it. Its comments follow.
-pub fn lines(text: &str) -> Vec<String> {
-    let Ok(mut plan) = text.parse::<toml::Table>() else { return vec!["the plan can't be read".to_owned()] };
-    plan.remove("version");
-    let stages = plan.remove("stage").map(|stages| ("stage".to_owned(), stages));
-    let mut lines = Vec::new();
-    for (key, value) in stages.into_iter().chain(plan) {
-        let items = value.as_array().map_or(std::slice::from_ref(&value), Vec::as_slice);
-        lines.extend(items.iter().map(|item| {
-            let mut item = item.clone();
-            let name = item.as_table_mut().filter(|_| key == "gate").and_then(|gate| gate.remove("name"));
-            let name = name.map(|name| format!(" {name}")).unwrap_or_default();
-            let text = sentence(&item).unwrap_or_else(|| item.to_string());
-            format!("{key}{name}: {}", text.trim_matches(['{', '}', ' '])).replace('"', "")
-        }));
+impl fmt::Display for Stage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Count { count, soak } => write!(f, "{count} of the nodes, watched for {soak}"),
+            Self::Percent { percent, soak } => write!(f, "{percent} % of the nodes, watched for {soak}"),
+            Self::Other(table) => f.write_str(&inline(table.clone())),
+        }
     }
-    lines.extend(text.lines().filter_map(|line| line.strip_prefix("# ")).map(str::to_owned));
-    lines
 }
 
-/// A stage or a gate in words, if it has exactly the keys that the default plan uses.
-fn sentence(item: &Value) -> Option<String> {
-    let keys: BTreeSet<_> = item.as_table()?.keys().map(String::as_str).collect();
-    let action = || match item["action"].as_str()? {
-        "roll-back" => Some("rolls back"),
-        "hold" => Some("holds the rollout"),
-        "tell" => Some("only warns"),
-        _ => None,
-    };
-    Some(match Vec::from_iter(keys)[..] {
-        ["count", "soak"] => format!("{} of the nodes, watched for {}", item["count"], item["soak"]),
-        ["percent", "soak"] => format!("{} % of the nodes, watched for {}", item["percent"], item["soak"]),
-        ["action", "compare", "min_requests"] => {
-            format!(
-                "{} if {} is worse with the patch, in at least {} requests",
-                action()?,
-                item["compare"],
-                item["min_requests"]
-            )
+impl fmt::Display for Rule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let verb = |action: &Action| match action {
+            Action::RollBack => "rolls back",
+            Action::Hold => "holds the rollout",
+            Action::Tell => "only warns",
+        };
+        match self {
+            Self::Compare { compare, min_requests, action } => {
+                write!(
+                    f,
+                    "{} if {compare} is worse with the patch, in at least {min_requests} requests",
+                    verb(action)
+                )
+            }
+            Self::Threshold { threshold, max, r#for: time, action } => {
+                let unit = match threshold.as_str() {
+                    "memory" => " MiB",
+                    "cpu" => " % of a core",
+                    _ => "",
+                };
+                write!(f, "{} if {threshold} is above {max}{unit} for {time}", verb(action))
+            }
+            Self::Other(table) => f.write_str(&inline(table.clone())),
         }
-        ["action", "for", "max", "threshold"] => {
-            let unit = match item["threshold"].as_str()? {
-                "memory" => " MiB",
-                "cpu" => " % of a core",
-                _ => "",
-            };
-            format!(
-                "{} if {} is above {}{unit} for {}",
-                action()?,
-                item["threshold"],
-                item["max"],
-                item["for"]
-            )
-        }
-        _ => return None,
-    })
+    }
+}
+
+fn seconds(count: u64) -> String {
+    format!("{count}s")
+}
+
+fn inline(value: impl Into<Value>) -> String {
+    value.into().to_string().trim_matches(['{', '}', ' ']).replace('"', "")
 }

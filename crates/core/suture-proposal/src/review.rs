@@ -8,7 +8,7 @@ use suture_trust::{Digest, Predicate, Statement, TrustRoot};
 
 use crate::answers::basis;
 use crate::bundle::{Opened, Record};
-use crate::plan;
+use crate::plan::Plan;
 use crate::update::{Fate, Target};
 
 type Rows = Vec<(Basis, String)>;
@@ -27,7 +27,7 @@ pub fn page(opened: &Opened, digest: Digest, statements: &[u8], root: &TrustRoot
             ),
         ),
         ("Rehearsal and signatures", signed(digest, statements, root)),
-        ("Rollout", derived(plan::lines(&opened.plan))),
+        ("Rollout", derived(Plan::read(&opened.plan).map_or_else(|why| vec![why], |plan| plan.lines()))),
         ("What you confirm", confirmed(answers)),
     ];
     let section = |(title, rows): (&str, Rows)| ReviewSection {

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use jiff::{SignedDuration, Timestamp};
-use suture_policy::DEFAULT_PACK;
+use suture_policy::Source;
 use suture_trust::{Digest, PublicKey};
 use toml::Value;
 
@@ -15,8 +15,6 @@ pub const BUILDER: &[&str] = &["author", "rehearser"];
 const KEY_LIFE: SignedDuration = SignedDuration::from_hours(5 * 365 * 24);
 /// For machines whose clocks are behind.
 const SKEW: SignedDuration = SignedDuration::from_hours(2);
-/// The default rules that two people of one team can't meet.
-const DROPPED: [&str; 2] = ["reviewer-of-another-team", "consensus-by-two-teams"];
 
 /// What these rules give up, in the words that their first file and `suture init` use.
 pub const GIVEN_UP: [&str; 3] = [
@@ -25,20 +23,20 @@ pub const GIVEN_UP: [&str; 3] = [
     "The builder signs as an author, so a reviewer with root on its machine needs no second person. `suture init --help` says how to move it.",
 ];
 
-/// The name and the text of each file of `policy/`.
-pub fn rules() -> Vec<(&'static str, String)> {
-    let is_kept = |rule: &&str| !DROPPED.iter().any(|id| rule.contains(&format!("@id(\"{id}\")")));
-    let mut files = DEFAULT_PACK.map(|file| {
-        let text = file.text.trim_end().split("\n\n").filter(is_kept).collect::<Vec<_>>().join("\n\n");
-        let text = text
-            .replace(" of another team", " other than the author")
-            .replace("approved by two teams", "approved");
-        (file.name, text + "\n")
-    });
-    let given_up = GIVEN_UP.join("\n// - ");
-    files[0].1.insert_str(0, &format!("// The default rules, made to work for two people of one team. They give up this:\n// - {given_up}\n\n"));
-    files.into()
-}
+/// The files of `policy/`: the default rules, without the two that people of one team can't meet.
+pub const RULES: [Source<'static>; 5] = [
+    Source { name: "1-signing.cedar", text: include_str!("../../../../policies/small-team/1-signing.cedar") },
+    Source { name: "2-running.cedar", text: include_str!("../../../../policies/small-team/2-running.cedar") },
+    Source {
+        name: "3-emergency.cedar",
+        text: include_str!("../../../../policies/small-team/3-emergency.cedar"),
+    },
+    Source { name: "4-route.cedar", text: include_str!("../../../../policies/small-team/4-route.cedar") },
+    Source {
+        name: "5-disclosure.cedar",
+        text: include_str!("../../../../policies/small-team/5-disclosure.cedar"),
+    },
+];
 
 /// The tables of `root.toml` for somebody who comes.
 pub fn arrival(name: &str, roles: &[&str], key: &PublicKey, at: Timestamp) -> String {

@@ -2,6 +2,7 @@
 
 pub(crate) mod modules;
 pub(crate) mod recipe;
+mod requirements;
 pub(crate) mod versions;
 
 use std::fs;

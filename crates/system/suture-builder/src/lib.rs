@@ -21,7 +21,9 @@
 mod artifact;
 mod build_path;
 mod command;
+mod coverage;
 mod crate_hashes;
+mod crate_lock;
 mod crate_versions;
 mod environment;
 mod error;
@@ -40,10 +42,11 @@ pub mod update;
 mod wrappers;
 
 pub use artifact::is_jar;
+pub use coverage::Coverage;
 pub use crate_versions::{has_locked_crates, update_crates};
 pub use error::{BuildError, GoError, PackageError, TwinDifference};
 pub use go::recipe::Recipe;
-pub use go::versions::ModuleChange;
+pub use go::versions::{ModuleChange, ModuleFix};
 pub use package::{
     Database, Fix, Installed, Jars, News, Origins, PackageOrder, Program, Release, System, Upgrade, Waiting,
     build_package, contained, installed, is_newer, news, package_series, prepare_package, program_of,

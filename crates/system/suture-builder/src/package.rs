@@ -14,6 +14,7 @@ mod built;
 mod contents;
 mod debian;
 mod distribution;
+mod jar_coverage;
 mod jars;
 mod maven;
 mod program;

@@ -131,7 +131,7 @@ impl Provenance {
 }
 
 /// Where a delta comes from.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Record {
     /// The two builds.
     #[serde(flatten)]

@@ -1,5 +1,6 @@
 //! A series of patches, such as a security update, and the fix that any part of it makes.
 
+mod coverage;
 mod search;
 
 use std::collections::BTreeSet;
@@ -43,6 +44,9 @@ pub struct Series {
     pub(crate) unsplit: Option<String>,
     /// For another version of a package: the diff between the two sources, for people.
     pub changes: Option<Vec<u8>>,
+    /// For another version of a package: all files that differ, and the new entries of its changelog.
+    pub(crate) changed_files: BTreeSet<String>,
+    news: String,
     /// The files that the patches change, as they are without them.
     base: TempDir,
 }
@@ -171,14 +175,22 @@ impl Series {
             patch.find_files(tree);
             copy(&patch.files, tree, base.path())?;
         }
-        Ok(Self { patches, named: BTreeSet::new(), unsplit: None, changes: None, base })
+        Ok(Self {
+            patches,
+            named: BTreeSet::new(),
+            unsplit: None,
+            changes: None,
+            changed_files: BTreeSet::new(),
+            news: String::new(),
+            base,
+        })
     }
 
     /// Takes the CVEs from the changelog entries that came with the patches. A patch without one gets those of
     /// the item that names it.
     #[must_use]
     pub fn with_changelog(mut self, news: &str) -> Self {
-        self.named = cves(news);
+        (self.named, self.news) = (cves(news), news.to_owned());
         for patch in &mut self.patches {
             // A description may name an older CVE, whose fix it repairs.
             patch.cves.retain(|id| self.named.is_empty() || self.named.contains(id));

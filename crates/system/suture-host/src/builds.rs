@@ -3,10 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use suture_builder::series::Trial;
-use suture_builder::{BuildError, PackageFile, Pair, Program, Recipe};
-use suture_delta::refusal::RefusalCode;
-use suture_delta::report::Report;
+use suture_builder::{BuildError, Program, Recipe};
 use suture_elf::Build;
 use suture_elf::runtime::Runtime;
 use suture_livepatch::modules::Module;
@@ -153,27 +150,4 @@ pub fn failure(error: &BuildError) -> Failure {
         _ => Failure::usage(what),
     };
     failure.why(error).help(error.help())
-}
-
-/// What a build with some patches of a series shows about them.
-pub fn trial(pair: &Pair, report: &Report) -> Trial {
-    let Some(first) = report.refusals.iter().find(|refusal| refusal.code != RefusalCode::NoDifference) else {
-        let mut others = pair.provenance.package.iter().flat_map(|package| &package.also_changed);
-        let files = report
-            .changed
-            .iter()
-            .map(|function| &function.file)
-            .chain(report.new.iter().map(|function| &function.file));
-        let live = Trial::Live {
-            files: files.cloned().collect(),
-            changes_library: others.any(PackageFile::is_library),
-        };
-        return if report.refusals.is_empty() { live } else { Trial::Same };
-    };
-    let places = report.refusals.iter().map(|refusal| (refusal.file.clone(), refusal.symbol.clone()));
-    let why = match first.symbol.as_str() {
-        "" => first.message.clone(),
-        symbol => format!("`{symbol}`: {}", first.message),
-    };
-    Trial::Refused { why, places: places.collect() }
 }

@@ -1,7 +1,9 @@
 //! The records of vulnerabilities on disk: cases, their advisories, and what must stay secret about them.
 
 pub mod advisory;
+pub mod changes;
 pub mod disclosure;
+pub mod judge;
 pub mod secrets;
 pub mod store;
 

@@ -1,6 +1,7 @@
 //! Compares two builds with the engine that they are for.
 
 mod choices;
+mod compared;
 mod data_choice;
 mod type_choice;
 
@@ -21,6 +22,7 @@ use suture_elf::{Build, ElfError};
 use suture_go::GoBuild;
 
 pub use self::choices::{Choices, field_value};
+pub use self::compared::{Compared, Settings};
 pub use self::data_choice::DataChoice;
 pub use self::type_choice::TypeChoice;
 use crate::{Failure, files, java_library};

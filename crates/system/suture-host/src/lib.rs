@@ -6,7 +6,7 @@
 //!          statements, age      before it      chosen, in parallel
 //! ```
 //!
-//! The jobs of authors and reviewers on files are here too: [`comparison`], [`bundles`], [`reproduce`] and [`trust::signing`].
+//! The jobs of authors and reviewers on files are here too: [`pipeline`], [`comparison`], [`bundles`], [`reproduce`] and [`trust::signing`].
 //!
 //! The command line and the agent both use this crate. It doesn't parse arguments or print. It
 //! returns values, or a [`Failure`] with a cause and a remedy.
@@ -23,6 +23,7 @@ pub mod failure;
 pub mod files;
 pub mod java_library;
 pub mod listing;
+pub mod pipeline;
 pub mod processes;
 pub mod publishing;
 pub mod reproduce;

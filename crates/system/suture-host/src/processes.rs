@@ -15,7 +15,7 @@ const DELETED: &str = " (deleted)";
 const SERVICE: &str = ".service";
 
 /// The user's selection of processes.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Selection {
     /// By their ids.
     pub pids: Vec<i32>,

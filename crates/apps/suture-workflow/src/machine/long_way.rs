@@ -5,12 +5,46 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use serde_json::Value;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
+use suture_host::comparison::{PROJECT_FILE, Settings};
+use suture_host::pipeline::{self, Outcome, Request, Subject};
 
-use super::is_root;
+use super::{is_root, scratch, write};
 use crate::Voice;
+
+/// Runs the build pipeline in a child. `marks` is the text of `suture.toml`, unless the source tree has that file.
+pub(crate) fn build(
+    subject: Subject,
+    marks: Option<&str>,
+    needs_root: bool,
+    voice: &dyn Voice,
+) -> Result<Outcome, Failure> {
+    const REQUEST: &str = "request.json";
+    let request = serde_json::to_vec(&Request { subject, comparison: Settings::default(), if_changed: true })
+        .map_err(|error| Failure::usage("the build request can't be written").why(&error))?;
+    let work = scratch()?;
+    write(&work.path().join(REQUEST), 0o644, request)?;
+    marks.map_or(Ok(()), |marks| write(&work.path().join(PROJECT_FILE), 0o644, marks))?;
+    Suture::new(&[pipeline::COMMAND, REQUEST]).by_root(needs_root).run(work.path(), voice)
+}
+
+/// Any document of a child.
+#[derive(Deserialize)]
+struct Answer {
+    error: Option<Explanation>,
+}
+
+#[derive(Deserialize)]
+struct Explanation {
+    exit: u8,
+    code: String,
+    what: String,
+    why: Option<String>,
+    help: Option<String>,
+}
 
 pub(crate) struct Suture {
     arguments: Vec<OsString>,
@@ -37,7 +71,7 @@ impl Suture {
     }
 
     /// Its document, whatever its exit code, unless that is an error.
-    pub(crate) fn run(self, directory: &Path, voice: &dyn Voice) -> Result<Value, Failure> {
+    pub(crate) fn run<T: DeserializeOwned>(self, directory: &Path, voice: &dyn Voice) -> Result<T, Failure> {
         let mut command = Command::new("/proc/self/exe");
         let name = format!("`suture {}`", self.arguments[0].display());
         let mut failure = Failure::unexpected(format!("{name} has given no answer"));
@@ -63,13 +97,43 @@ impl Suture {
             }
             waiting.join().ok()?.ok()
         });
-        let document: Value = output
-            .and_then(|output| serde_json::from_slice(&output.stdout).ok())
-            .ok_or_else(|| failure.why(&last))?;
-        let Some(error) = document.get("error") else { return Ok(document) };
-        let [what, why, help] = ["what", "why", "help"].map(|key| error[key].as_str().map(str::to_owned));
-        let kind = if error["exit"] == 1 { Failure::unexpected("") } else { Failure::usage("") };
-        let code = if error["code"] == INTERRUPTED { INTERRUPTED } else { kind.code };
-        Err(Failure { what: what.unwrap_or_default(), why, help, code, ..kind })
+        read(&output.map(|output| output.stdout).unwrap_or_default())
+            .unwrap_or_else(|| Err(failure.why(&last)))
+    }
+}
+
+/// `None` if the child has printed no document.
+fn read<T: DeserializeOwned>(stdout: &[u8]) -> Option<Result<T, Failure>> {
+    let Some(Explanation { exit, code, what, why, help }) =
+        serde_json::from_slice::<Answer>(stdout).ok()?.error
+    else {
+        let unknown =
+            |error| Failure::unexpected(format!("the answer of a child process can't be read: {error}"));
+        return Some(serde_json::from_slice(stdout).map_err(unknown));
+    };
+    let kind = if exit == 1 { Failure::unexpected(what) } else { Failure::usage(what) };
+    let code = if code == INTERRUPTED { INTERRUPTED } else { kind.code };
+    Some(Err(Failure { why, help, code, ..kind }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_answer_is_no_outcome() {
+        for text in [
+            "",
+            "{}",
+            "null",
+            r#"{"id":null}"#,
+            r#"{"Built":{}}"#,
+            r#"{"Unchanged":["a",{}]}"#,
+            r#"{"error":1}"#,
+        ] {
+            assert!(read::<Outcome>(text.as_bytes()).is_none_or(|read| read.is_err()), "{text}");
+        }
+        let interrupted = format!(r#"{{"error":{{"exit":1,"code":"{INTERRUPTED}","what":"x"}}}}"#);
+        assert_eq!(read::<Outcome>(interrupted.as_bytes()).unwrap().unwrap_err().code, INTERRUPTED);
     }
 }

@@ -17,7 +17,7 @@ use super::member::Member;
 use super::propose::{Needs, Proposed, Terms};
 use crate::Voice;
 use crate::machine::require_root;
-use crate::patches::make::package_build;
+use crate::patches::make::prepare_twin;
 use crate::patches::search::Search;
 use crate::patches::{failure, reason};
 
@@ -145,9 +145,7 @@ impl<'a> Builder<'a> {
         }
         if !is_jvm || self.all_twins {
             self.voice.step(&format!("preparing the twin of {}", file.path));
-            let build = package_build(&["build", "--prepare"], supply)
-                .with("package", [format!("{}={}", package.name, package.version)]);
-            build.with("installed", [&file.path]).run(self.directory, self.voice)?;
+            prepare_twin(package, &file.path, supply, self.voice)?;
         }
         let Some(packages) =
             rehearsal::packages(service, |own| own == file && !is_jvm).filter(|_| is_program)

@@ -116,7 +116,7 @@ impl Founding<'_> {
         voice.step("starting the server");
         let words: &[_] =
             if self.starts_builder { &[INSTALL_COMMAND, "--builder"] } else { &[INSTALL_COMMAND] };
-        Suture::new(words).by_root(true).run(stage.path(), voice)?;
+        Suture::new(words).by_root(true).run::<serde::de::IgnoredAny>(stage.path(), voice)?;
         let login = Login::write(&home, &invitation, &own)?;
         units::SERVER
             .caveat()

@@ -89,9 +89,9 @@ pub(super) fn write_trust(directory: &Path, root: &str) -> Result<(), Failure> {
     if amendments::root_text(directory).is_ok() {
         return Ok(());
     }
-    team::rules()
+    team::RULES
         .iter()
-        .try_for_each(|(name, text)| write(&directory.join("policy").join(name), 0o644, text))?;
+        .try_for_each(|file| write(&directory.join("policy").join(file.name), 0o644, file.text))?;
     write(&directory.join(amendments::FILE), 0o644, "[]")?;
     write(&directory.join("root.toml"), 0o644, root)
 }

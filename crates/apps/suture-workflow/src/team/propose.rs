@@ -12,7 +12,7 @@ use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
 use suture_patch::Class;
 use suture_proposal::bundle::Made;
-use suture_proposal::plan::{self, Nodes};
+use suture_proposal::plan::{Nodes, Plan};
 use suture_proposal::update::{Fate, Fates, Update};
 use suture_proposal::{Authorship, marks};
 use suture_text::page::listed;
@@ -20,8 +20,7 @@ use suture_transport::OperatorClient;
 use suture_trust::{Digest, Kind, Role};
 
 use super::member::Member;
-use crate::machine::long_way::Suture;
-use crate::machine::{scratch, wait, write};
+use crate::machine::wait;
 use crate::patches::make::Maker;
 use crate::patches::search::Search;
 use crate::patches::{Supply, Unchecked, reason, rehearse};
@@ -239,9 +238,9 @@ impl Member<'_> {
         // By now, nodes that had just joined have measured their signals.
         let (fleet, present) =
             (self.server.ask(OperatorClient::fleet)?, self.server.ask(OperatorClient::software)?);
-        let plan = terms.plan.clone().unwrap_or_else(|| {
-            plan::of(&update.subject, terms.soak, &Nodes::of(update, &present, &fleet.sources))
-        });
+        let derived =
+            || Plan::derive(&update.subject, terms.soak, &Nodes::of(update, &present, &fleet.sources));
+        let plan = terms.plan.as_deref().map_or_else(derived, Plan::read).map_err(Failure::usage)?;
         let authorship =
             Authorship { by: &self.name, risk: terms.risk.as_deref(), in_group, plan: Some(&plan) };
         let bundle = made
@@ -269,52 +268,6 @@ impl Member<'_> {
         self.server.ask(|client, login| client.upload_bundle(login, &bundle))?;
         self.server.ask(|client, login| client.upload_statements(login, &digest, statements.as_bytes()))?;
         Ok(Readiness::Ready(digest))
-    }
-
-    fn classify_case(&self, update: &Update, delta: &[u8]) {
-        let classify = || {
-            let work = scratch()?;
-            let file = work.path().join("fix.delta");
-            write(&file, 0o644, delta)?;
-            let command = Suture::new(&["case", "classify", &update.name(), "--trust=trust"]);
-            command.with("delta", [file]).with("by", [&self.name]).run(&self.login.directory, self.voice)
-        };
-        if let Err(failure) = classify() {
-            self.voice.note(&format!(
-                "the case {} can't be classified: {}",
-                update.name(),
-                failure.in_one_line()
-            ));
-        }
-    }
-
-    fn open_case(&self, update: &Update) {
-        const CASE_IDS_MAX: usize = 64;
-        let (name, directory) = (update.name(), &self.login.directory);
-        if directory.join("cases").join(&name).exists() {
-            return;
-        }
-        let ids = update
-            .holes
-            .keys()
-            .filter(|id| id.starts_with("CVE-") || id.starts_with("GHSA-"))
-            .take(CASE_IDS_MAX);
-        let rank =
-            |severity: &str| ["low", "medium", "high", "critical"].iter().position(|own| *own == severity);
-        let worst = update.holes.values().max_by_key(|hole| rank(&hole.severity));
-        let vector =
-            |version| worst.and_then(|hole| hole.vectors.iter().find(|own| own.starts_with(version)));
-        let command = Suture::new(&["case", "new", &name, "--tlp=clear", "--trust=trust"])
-            .with("title", [update.title()])
-            .with("program", [&update.subject])
-            .with("id", ids)
-            .with("cvss-v3", vector("CVSS:3"))
-            .with("cvss-v4", vector("CVSS:4"))
-            .with("role", [format!("author={}", self.name)])
-            .with("by", [&self.name]);
-        if let Err(failure) = command.run(directory, self.voice) {
-            self.voice.note(&format!("the case {name} can't be opened: {}", failure.in_one_line()));
-        }
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args, ValueHint};
 use suture_builder::ModuleChange;
+use suture_host::pipeline::{Package, PackageFix, Project, ProjectFix, Request, Subject};
 
 use super::{ComparisonArgs, ProcessArgs, duration};
 
@@ -67,6 +68,7 @@ pub(crate) struct BuildArgs {
 
     /// Take the fix from another version of a Go module or a crate; can be repeated
     ///
+    /// The dependencies are raised as that version requires, unless FROM or --only selects a part of a Go module.
     /// With FROM, only the changes between the two versions are taken. The standard library is `std`, as in
     /// std@go1.22.1..go1.22.2.
     #[arg(long = "module", value_name = "MODULE@[FROM..]TO", requires = "running", conflicts_with_all = ["patch", "commits"])]
@@ -93,7 +95,7 @@ pub(crate) struct BuildArgs {
 }
 
 /// What is built of a source tree.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct ProjectArgs {
     /// The source tree, without the fix
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, requires = "command", requires = "file")]
@@ -168,4 +170,46 @@ pub(crate) struct PackageArgs {
     /// ~/.cache/suture]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) cache: Option<PathBuf>,
+}
+
+impl BuildArgs {
+    pub(crate) fn request(&self) -> Request {
+        let subject = if self.project.source.is_some() || self.project.running.is_some() {
+            Subject::Project(self.project())
+        } else {
+            Subject::Package(self.package())
+        };
+        Request { subject, comparison: self.comparison.settings(), if_changed: self.if_changed }
+    }
+
+    fn project(&self) -> Project {
+        let ProjectArgs { source, run, artifact, running } = self.project.clone();
+        let fix = match &self.commits {
+            Some(range) => ProjectFix::Commits(range.clone()),
+            None if self.modules.is_empty() => ProjectFix::Patches(self.patch.clone()),
+            None => ProjectFix::Modules { changes: self.modules.clone(), only: self.only.clone() },
+        };
+        Project { source, run, artifact, running, fix }
+    }
+
+    fn package(&self) -> Package {
+        let args = &self.package;
+        Package {
+            name: args.package.clone(),
+            installed: args.installed.clone(),
+            processes: args.processes.selection(),
+            fix: match &args.to {
+                Some(version) => PackageFix::Version(version.clone()),
+                None if args.prepare => PackageFix::Prepare,
+                None => PackageFix::Patches(self.patch.clone()),
+            },
+            accepted: args.accept.clone(),
+            sources: args.sources.clone(),
+            archives: args.archives.clone(),
+            buildinfo: args.buildinfo.clone(),
+            timeout: args.timeout,
+            cache: args.cache.clone(),
+            checks_release: false,
+        }
+    }
 }

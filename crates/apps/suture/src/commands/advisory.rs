@@ -21,14 +21,14 @@ use suture_case::values::Line;
 use suture_host::Failure;
 use suture_host::audit::act::{Act, content};
 use suture_host::cases::advisory::{self as location, AdvisoryLocation};
+use suture_host::cases::changes::{Changes, now};
 use suture_host::cases::disclosure;
 use suture_host::cases::store::Stored;
 use suture_policy::Protection;
 use suture_text::page::clean;
 use suture_transport::OperatorClient;
 
-use super::case::changes::Changes;
-use super::case::{now, who};
+use super::case::who;
 use super::connection::Connection;
 use crate::args::advisory::{
     AdvisoryArgs, AdvisoryCommand, Category, Format, NewArgs, PublishArgs, RenderArgs, ShowArgs, StageChoice,

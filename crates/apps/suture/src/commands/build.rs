@@ -1,99 +1,55 @@
-//! `suture build --source DIR --patch FILE --run CMD --artifact PATH`.
+//! `suture build`: runs the build pipeline, writes the files that were asked for, and prints the outcome.
 
-mod jar;
-mod package;
 mod series;
 
 use std::path::{Path, PathBuf};
 
-use suture_builder::series::Series;
-use suture_builder::{BuildError, Builds, Order, Pair, Recipe, Stage};
-use suture_host::builds::{Tree, failure, place_of_build, running};
-use suture_host::comparison::{BuildFile, PROJECT_FILE};
+use suture_builder::{Pair, Shipped};
+use suture_host::pipeline::{self, Observer, Outcome, single_patch};
 use suture_host::{Failure, files};
 
 use super::comparison;
-use crate::args::{BuildArgs, ComparisonArgs, ProjectArgs};
+use crate::args::BuildArgs;
 use crate::console::{Console, Progress};
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
 
 pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> {
-    let ProjectArgs { source: own_tree, run, artifact, running: runs } = &args.project;
-    if own_tree.is_none() && runs.is_none() {
-        return package::run(args, console);
-    }
-    let failed = |error| failure(&error);
-    let running = runs.as_deref().map(|named| running(named, artifact.as_deref())).transpose()?;
-    let recipe = || Recipe::of(running.as_deref().unwrap_or_default());
-    let tree = Tree::of(own_tree.as_deref(), running.as_deref())?;
-    let source = tree.path();
-    let run = run.clone().map_or_else(|| recipe()?.command(own_tree.is_some()), Ok).map_err(failed)?;
-    let artifact =
-        &artifact.clone().map_or_else(|| recipe().map(|own| own.artifact()), Ok).map_err(failed)?;
-    let comparison = with_project_marks(&args.comparison, source);
     let patches: Vec<&Path> = args.patch.iter().map(PathBuf::as_path).collect();
-    let output = comparison::output(args.output.as_deref(), &patches, &comparison)?;
-    let kept = args.keep.as_deref().map(|directory| Kept::new(directory, artifact)).transpose()?;
-    let order = Order {
-        source,
-        patch: single_patch(args).unwrap_or(source),
-        run: &run,
-        artifact,
-        directory: None,
-        environment: None,
-        flags: None,
-        running: running.as_deref(),
+    let output = comparison::output(args.output.as_deref(), &patches, &args.comparison)?;
+    let output = output.as_ref();
+    // A fix that Suture has made lies beside its delta.
+    let beside = |delta: &Output| Output::new(&delta.path().with_added_extension("patch"), Kind::Fix, []);
+    let fix = output.filter(|_| single_patch(&args.patch).is_none()).map(beside).transpose()?;
+    let outcome =
+        pipeline::run(&args.request(), &mut Terminal::new(console, args.keep.as_deref(), fix.as_ref()))?;
+    let built = match outcome {
+        Outcome::Prepared(file, package) => return prepared(&file, &package, console),
+        Outcome::Unchanged(file, _) => return unchanged(&file, console),
+        Outcome::Built(built) => built,
     };
-    let artifact = &place_of_build(runs.as_deref(), artifact);
-    if single_patch(args).is_none() && args.modules.is_empty() {
-        let of_files = || Series::of_files(source, &args.patch);
-        let series = args.commits.as_ref().map_or_else(of_files, |range| Series::of_commits(source, range));
-        let (series, whole) =
-            series.and_then(|series| series.fix(&series.whole()).map(|fix| (series, fix))).map_err(failed)?;
-        let mut builds = staged(|on_stage| Builds::start(order, &whole, on_stage)).map_err(failed)?;
-        let pair = staged(|on_stage| builds.with(&whole, on_stage)).map_err(failed)?;
-        let job = series::Job {
-            series: &series,
-            artifact,
-            comparison: &comparison,
-            output: output.as_ref(),
-            kept: kept.as_ref(),
-        };
-        return job.run(pair, Some(whole), &mut |fix| builds.with(fix, &mut |_| ()), console);
-    }
-    let pair = if args.modules.is_empty() {
-        staged(|on_stage| suture_builder::build(order, on_stage)).map_err(failed)?
-    } else {
-        let place = output.as_ref().map(place_of_fix).transpose()?;
-        let progress = Progress::step("fetching both versions");
-        let fix = match recipe() {
-            Err(_) if suture_builder::has_locked_crates(source) && !args.only.is_empty() => {
-                return Err(Failure::usage("a crate is updated as a whole").help("leave --only out"));
-            }
-            Err(_) if suture_builder::has_locked_crates(source) => {
-                suture_builder::update_crates(source, &args.modules)
-            }
-            recipe => recipe.and_then(|own| own.fix(&args.modules, &args.only, own_tree.as_deref())),
-        };
-        let fix = fix.map_err(failed)?;
-        drop(progress);
-        // It is written before the builds, because a fix that fails is the start of one by hand.
-        if let Some(place) = place {
-            place.write(&fix)?;
-            console.note(&format!("the fix is in {}", place.path().display()));
-        }
-        match staged(|on_stage| Builds::start(order, &fix, on_stage)?.with(&fix, on_stage)) {
-            Err(BuildError::SameArtifact { .. }) if args.if_changed => return unchanged(artifact, console),
-            pair => pair.map_err(failed)?,
-        }
+    let exit = match &built.split {
+        Some(split) => series::answer(&built, split, output, fix.as_ref(), console)?,
+        None => comparison::answer(&built.whole, output, console)?,
     };
-    if let Some(kept) = &kept {
-        kept.write(&pair)?;
+    for other in built.also_changed() {
+        console.note(&format!("the fix also changes {other}; make its delta with --installed"));
     }
-    let old = BuildFile { path: artifact, content: &pair.old };
-    let new = BuildFile { path: artifact, content: &pair.new };
-    comparison::run(&old, &new, &comparison, output.as_ref(), console, Some(&pair.provenance))
+    for component in &built.raised {
+        console.note(&format!("the fix contains {} {}", component.name, component.version));
+    }
+    Ok(exit)
+}
+
+/// Carries out the request of a parent process.
+pub(super) fn serve(file: &Path, console: &Console) -> Result<Exit, Failure> {
+    let request = serde_json::from_str(&files::read_text(file, "the build request")?).map_err(|error| {
+        Failure::usage(format!("`{}` is not a build request", file.display()))
+            .why(&error)
+            .help("use `suture build`")
+    })?;
+    let outcome = pipeline::run(&request, &mut Terminal::new(console, None, None))?;
+    console.print(&crate::console::in_one_line(&outcome)?).map(|()| Exit::Done)
 }
 
 /// The answer of `--if-changed`.
@@ -104,32 +60,59 @@ fn unchanged(file: &Path, console: &Console) -> Result<Exit, Failure> {
         .map(|()| Exit::Done)
 }
 
-/// A fix that Suture has made lies beside its delta.
-fn place_of_fix(delta: &Output) -> Result<Output, Failure> {
-    Output::new(&delta.path().with_added_extension("patch"), Kind::Fix, [])
+/// The answer of `--prepare`.
+fn prepared(file: &Path, package: &Shipped, console: &Console) -> Result<Exit, Failure> {
+    let file = file.display().to_string();
+    let document = serde_json::json!({ "schema": 1, "artifact": file, "package": package });
+    let Shipped { source, version, accepted, .. } = package;
+    let except = if accepted.is_empty() { "" } else { ", except for what was accepted" };
+    console.answer(&document, |_| {
+        format!("{file} is ready for a fix: a new build of {source} {version} equals it{except}\n")
+    })?;
+    Ok(Exit::Done)
 }
 
-/// Shows each stage of `work`.
-pub(super) fn staged<T>(work: impl FnOnce(&mut dyn FnMut(Stage)) -> T) -> T {
-    let mut progress = None;
-    work(&mut |stage| drop(progress.replace(Progress::step(&stage.to_string()))))
+/// Shows the progress, and writes the intermediate results.
+struct Terminal<'a> {
+    console: &'a Console,
+    keep: Option<&'a Path>,
+    fix: Option<&'a Output>,
+    kept: Option<Kept>,
+    progress: Option<Progress>,
 }
 
-fn tell_of_others(pair: &Pair, console: &Console) {
-    for other in pair.provenance.package.iter().flat_map(|package| &package.also_changed) {
-        console.note(&format!("the fix also changes {other}; make its delta with --installed"));
+impl<'a> Terminal<'a> {
+    fn new(console: &'a Console, keep: Option<&'a Path>, fix: Option<&'a Output>) -> Self {
+        Self { console, keep, fix, kept: None, progress: None }
     }
 }
 
-/// The fix, unless it is a series or an update.
-fn single_patch(args: &BuildArgs) -> Option<&Path> {
-    args.patch.first().filter(|patch| args.patch.len() == 1 && !patch.is_dir()).map(PathBuf::as_path)
-}
+impl Observer for Terminal<'_> {
+    fn step(&mut self, what: &str) {
+        self.progress = Some(Progress::step(what));
+    }
 
-/// Defaults `--critical` to the `suture.toml` in the source tree.
-fn with_project_marks(args: &ComparisonArgs, source: &Path) -> ComparisonArgs {
-    let of_project = Some(source.join(PROJECT_FILE)).filter(|path| path.exists());
-    ComparisonArgs { critical: args.critical.clone().or(of_project), ..args.clone() }
+    fn comparing(&mut self) {
+        self.progress = Some(Progress::start(comparison::COMPARING));
+    }
+
+    fn artifact(&mut self, file: &Path) -> Result<(), Failure> {
+        self.kept = self.keep.map(|directory| Kept::new(directory, file)).transpose()?;
+        Ok(())
+    }
+
+    fn module_fix(&mut self, diff: &[u8]) -> Result<(), Failure> {
+        drop(self.progress.take());
+        if let Some(place) = self.fix {
+            place.write(diff)?;
+            self.console.note(&format!("the fix is in {}", place.path().display()));
+        }
+        Ok(())
+    }
+
+    fn builds(&mut self, pair: &Pair) -> Result<(), Failure> {
+        self.kept.iter().try_for_each(|kept| kept.write(pair))
+    }
 }
 
 /// Where the two builds are kept, as `NAME.old` and `NAME.new`.

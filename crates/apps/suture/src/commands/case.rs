@@ -6,10 +6,9 @@
 //!                          └────► Judge: tables, rules ─► page, documents
 //! ```
 
-pub(super) mod changes;
+mod changes;
 mod delta;
 mod documents;
-mod judge;
 mod list;
 mod page;
 mod prompts;
@@ -19,10 +18,12 @@ use std::path::Path;
 
 use suture_audit_log::Subject;
 use suture_case::names::{CaseId, VulnerabilityId};
-use suture_case::values::{Line, Moment};
+use suture_case::values::Line;
 use suture_case::{Case, epss, kev};
 use suture_host::Failure;
 use suture_host::audit::Act;
+use suture_host::cases::changes::{Changes, now};
+use suture_host::cases::judge::Judge;
 use suture_host::cases::store::Store;
 use suture_host::cases::unusable;
 use suture_host::files;
@@ -30,8 +31,7 @@ use suture_host::files;
 use crate::args::case::{CaseArgs, CaseCommand, CasesDirArgs, ClassifyArgs, NewArgs, RulesArgs, ShowArgs};
 use crate::console::Console;
 use crate::exit::Exit;
-use changes::Changes;
-use judge::Judge;
+use changes::Editor;
 
 pub(super) fn run(args: &CaseArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     match &args.command {
@@ -49,7 +49,7 @@ pub(super) fn route(
     id: &CaseId,
     pack: Option<suture_policy::Pack>,
 ) -> Result<suture_authorization::Routed, Failure> {
-    let mut judge = Judge::new(rules)?;
+    let mut judge = Judge::new(rules.trust.as_deref())?;
     if let Some(pack) = pack {
         judge.rules.pack = pack;
     }
@@ -81,19 +81,16 @@ fn new(args: &NewArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let now = now()?;
     let mut case = Case::new(id, title, program, now);
     let mut changes = Changes::default();
-    changes.apply(&asked, &mut case, now)?;
-    let judge = Judge::new(&args.rules)?;
-    changes.note(format!("route {}", judge.word(&case)?));
-    let stored = store.create(&case, changes.into_entry("opened", now, by)?, act)?;
-    act.became(stored.subject());
-    act.on_each(stored.last_act());
+    Editor(&mut changes).apply(&asked, &mut case, now)?;
+    let judge = Judge::new(args.rules.trust.as_deref())?;
+    let stored = changes.open(&store, &case, by, &judge, act)?;
     documents::answer(&stored, &judge, console)?;
     Ok(Exit::Done)
 }
 
 fn classify(args: &ClassifyArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
     let store = Store::at(&args.place.cases);
-    let judge = Judge::new(&args.rules)?;
+    let judge = Judge::new(args.rules.trust.as_deref())?;
     let mut asked = args.changes.clone();
     let says_nothing = asked.is_empty() && args.kev.is_none() && args.epss.is_none() && !args.has_analysis();
     if says_nothing && console.may_ask() {
@@ -105,29 +102,16 @@ fn classify(args: &ClassifyArgs, act: &Act, console: &Console) -> Result<Exit, F
     act.on(stored.subject());
     let mut case = stored.case.clone();
     let mut changes = Changes::default();
-    changes.apply(&asked, &mut case, now()?)?;
+    Editor(&mut changes).apply(&asked, &mut case, now()?)?;
     look_up(args, &mut case, &mut changes)?;
-    let stored = if case == stored.case {
-        act.ends("unchanged");
-        stored
-    } else {
-        let (before, after) = (judge.word(&stored.case)?, judge.word(&case)?);
-        if before != after {
-            changes.note(format!("route {after} instead of {before}"));
-        }
-        let entry = changes.into_entry("classified", now()?, who(asked.by.as_ref())?)?;
-        let stored = stored.change(&case, entry, act)?;
-        act.on_each(stored.last_act());
-        stored
-    };
-    act.became(stored.subject());
+    let stored = changes.classify(stored, &case, || who(asked.by.as_ref()), &judge, act)?;
     documents::answer(&stored, &judge, console)?;
     Ok(Exit::Done)
 }
 
 fn show(args: &ShowArgs, console: &Console) -> Result<Exit, Failure> {
     let stored = Store::at(&args.place.cases).open(&args.id)?;
-    let judge = Judge::new(&args.rules)?;
+    let judge = Judge::new(args.rules.trust.as_deref())?;
     if args.ssvc {
         let urgency = judge.classify(&stored.case).urgency;
         let list = suture_case::selection::selection_list(
@@ -166,10 +150,7 @@ fn look_up(args: &ClassifyArgs, case: &mut Case, changes: &mut Changes) -> Resul
         case.epss = Some(found);
     }
     if let Some(path) = &args.delta {
-        let (delta, id, bytes) = files::read_delta(path)?;
-        let summary = delta::summary(&delta, &id, bytes.len())?;
-        changes.note(format!("read delta {}", summary.id));
-        (case.delta, case.full_update) = (Some(summary), None);
+        changes.read_delta(case, path, &files::read_delta_bytes(path)?)?;
     }
     if let Some(path) = &args.analysis {
         let refused = delta::refusal(path)?;
@@ -181,11 +162,6 @@ fn look_up(args: &ClassifyArgs, case: &mut Case, changes: &mut Changes) -> Resul
 
 fn read(path: &Path, role: &str, limit: usize) -> Result<String, Failure> {
     files::read_text_up_to(path, role, limit as u64)
-}
-
-pub(super) fn now() -> Result<Moment, Failure> {
-    let now = jiff::Timestamp::now().as_second();
-    Moment::from_unix_s(now).map_err(|why| Failure::unexpected("the clock can't be used").why(&why))
 }
 
 /// The author of a change: `--by`, or else the user name.

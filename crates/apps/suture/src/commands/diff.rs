@@ -1,12 +1,12 @@
 //! `suture diff --old FILE --new FILE`.
 
 use suture_host::Failure;
-use suture_host::comparison::BuildFile;
+use suture_host::comparison::{BuildFile, Compared};
 use suture_host::files;
 
 use super::comparison;
 use crate::args::DiffArgs;
-use crate::console::Console;
+use crate::console::{Console, Progress};
 use crate::exit::Exit;
 
 pub(super) fn run(args: &DiffArgs, console: &Console) -> Result<Exit, Failure> {
@@ -19,5 +19,8 @@ pub(super) fn run(args: &DiffArgs, console: &Console) -> Result<Exit, Failure> {
     let new = files::read_build(&args.new, "the new build")?;
     let old = BuildFile { path: &args.old, content: &old };
     let new = BuildFile { path: &args.new, content: &new };
-    comparison::run(&old, &new, &args.comparison, output.as_ref(), console, None)
+    let progress = Progress::start(comparison::COMPARING);
+    let compared = Compared::of(&old, &new, &args.comparison.settings(), None)?;
+    drop(progress);
+    comparison::answer(&compared, output.as_ref(), console)
 }

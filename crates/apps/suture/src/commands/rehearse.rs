@@ -12,7 +12,7 @@ use suture_bundle::dossier::Dossier;
 use suture_host::audit::act::{Act, content};
 use suture_host::trust::{signing, statement_file};
 use suture_host::{Failure, builds, bundles, files, signer};
-use suture_rehearsal::{Check, Outcome, Settings, Setup};
+use suture_rehearsal::{Outcome, Settings, Setup, Summary};
 use suture_text::page::{INDENT, Look, Page, Tone, clean};
 use suture_trust::{Digest, KeyId, Kind, Statement, Subject, TestResult};
 
@@ -32,16 +32,8 @@ struct Document {
     schema: u32,
     /// SHA-256 of the bundle.
     id: Digest,
-    passed: bool,
-    checks: Vec<Check>,
-    /// The ids of the deltas that were tried, and of those for other builds.
-    deltas: Vec<String>,
-    untried: Vec<String>,
-    /// The longest stop of a process.
-    longest_pause_us: Option<u64>,
-    /// How long a JVM was slower after the patch.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    warm_up_ms: Option<u64>,
+    #[serde(flatten)]
+    summary: Summary,
     /// What the rehearsal file should check, and doesn't.
     warnings: Vec<&'static str>,
     signed: Option<Signed>,
@@ -80,12 +72,14 @@ pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<E
     let mut document = Document {
         schema: 1,
         id: Digest::of(&bundle),
-        passed,
-        checks,
-        deltas,
-        untried,
-        longest_pause_us: pause_us,
-        warm_up_ms: warm_up.map(|time| time.as_millis() as u64),
+        summary: Summary {
+            passed,
+            checks,
+            deltas,
+            untried,
+            longest_pause_us: pause_us,
+            warm_up_ms: warm_up.map(|time| time.as_millis() as u64),
+        },
         warnings: is_unchecked
             .then_some(NO_SNAPSHOT)
             .into_iter()
@@ -152,6 +146,7 @@ fn statement(args: &RehearseArgs, document: &Document, settings: Digest) -> Resu
     let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let checks = |passed: bool| -> Value {
         document
+            .summary
             .checks
             .iter()
             .filter(|check| check.passed == passed)
@@ -159,15 +154,16 @@ fn statement(args: &RehearseArgs, document: &Document, settings: Digest) -> Resu
             .collect()
     };
     let settings = json!({"name": name(&args.settings), "digest": {"sha256": settings}});
-    let deltas = document.deltas.iter().map(|id| json!({"name": "delta", "digest": {"sha256": id}}));
+    let deltas = document.summary.deltas.iter().map(|id| json!({"name": "delta", "digest": {"sha256": id}}));
     let mut fields = Map::from_iter([
-        ("result".to_owned(), json!(if document.passed { "PASSED" } else { "FAILED" })),
+        ("result".to_owned(), json!(if document.summary.passed { "PASSED" } else { "FAILED" })),
         ("configuration".to_owned(), std::iter::once(settings).chain(deltas).collect()),
         ("passedTests".to_owned(), checks(true)),
         ("failedTests".to_owned(), checks(false)),
     ]);
-    fields.extend(document.longest_pause_us.map(|pause| (TestResult::PAUSE.to_owned(), json!(pause))));
-    fields.extend(document.warm_up_ms.map(|time| (TestResult::WARM_UP.to_owned(), json!(time))));
+    fields
+        .extend(document.summary.longest_pause_us.map(|pause| (TestResult::PAUSE.to_owned(), json!(pause))));
+    fields.extend(document.summary.warm_up_ms.map(|time| (TestResult::WARM_UP.to_owned(), json!(time))));
     let subject = Subject { name: name(&args.file), digest: document.id };
     let now = Timestamp::now();
     Statement::from_fields(
@@ -182,11 +178,11 @@ fn statement(args: &RehearseArgs, document: &Document, settings: Digest) -> Resu
 fn text(document: &Document, look: Look) -> String {
     let mut page = Page::new(look);
     page.heading(&format!("bundle {}", document.id));
-    for check in &document.checks {
+    for check in &document.summary.checks {
         let (word, tone) = if check.passed { ("passed", Tone::Good) } else { ("FAILED", Tone::Bad) };
         page.prose(INDENT, &format!("{word}  {:18}", clean(&check.name)), tone, &clean(&check.detail));
     }
-    for id in &document.untried {
+    for id in &document.summary.untried {
         page.prose(INDENT, "not tried:", Tone::Strong, &format!("delta {id:.12} is for another build"));
     }
     for warning in &document.warnings {
@@ -197,7 +193,7 @@ fn text(document: &Document, look: Look) -> String {
         Some(signed) => format!("signed, in {}", clean(&signed.statements)),
         None => "nothing was signed: give --key FILE or --agent NAME to say so".to_owned(),
     };
-    let (word, tone) = if document.passed { ("PASSED:", Tone::Good) } else { ("FAILED:", Tone::Bad) };
+    let (word, tone) = if document.summary.passed { ("PASSED:", Tone::Good) } else { ("FAILED:", Tone::Bad) };
     page.prose(0, word, tone, &signed);
     page.finish()
 }

@@ -32,7 +32,9 @@ macro_rules! scenarios {
 
 // One line for each script, in alphabetical order.
 scenarios! {
+    fix_go_dependency
     fix_go_module
+    fix_outside_the_jar
     fix_packaged_jar
     people
     team_builder

@@ -5,9 +5,9 @@ use std::time::Duration;
 use suture_fleet::gates::PlanFile;
 use suture_fleet_api::software::{LoadedFile, Service, ServiceView, SoftwareView};
 use suture_fleet_api::view::{SignalKind, Sources};
-use suture_policy::{Pack, Source};
+use suture_policy::{DEFAULT_PACK, Pack, Source};
 use suture_proposal::daemons::{Daemon, rule, written};
-use suture_proposal::plan::{self, Nodes};
+use suture_proposal::plan::{Nodes, Plan};
 use suture_proposal::update::{Fate, Fates, Target, Update, halved};
 use suture_proposal::{is_answer, team};
 
@@ -40,9 +40,10 @@ fn the_plan_gates_each_signal_or_says_why_not() {
     };
     let nodes = Nodes::of(&update, &software, &sources);
     assert!(!nodes.in_group());
-    let text = plan::of("web", Duration::from_mins(2), &nodes);
-    PlanFile::parse(&text).unwrap();
-    let lines = plan::lines(&text);
+    let plan = Plan::derive("web", Duration::from_mins(2), &nodes).unwrap();
+    PlanFile::parse(plan.text()).unwrap();
+    assert_eq!(Plan::read(plan.text()).unwrap(), plan);
+    let lines = plan.lines();
     let has = |words: &[&str]| lines.iter().any(|line| words.iter().all(|word| line.contains(word)));
     assert_eq!(lines.iter().filter(|line| line.starts_with("stage")).count(), 3);
     assert!(
@@ -52,9 +53,19 @@ fn the_plan_gates_each_signal_or_says_why_not() {
         "{lines:?}"
     );
     assert!(has(&["has no gate"]) && has(&["runs-web"]) && has(&["25 % of the nodes, watched for 120s"]));
+}
+
+#[test]
+fn the_reviewer_sees_every_key_of_a_written_plan() {
+    let text = "version = 1\ndeadline = { at = 2030-01-01T00:00:00Z }\n[[stage]]\ncount = 1\nsoak = '1s'\ndark = true\n\
+                [[gate]]\nname = 'a: b'\ncompare = 'errors'\nmin_requests = 1\naction = 'hold'\nratio = 99";
     assert_eq!(
-        plan::lines("[[stage]]\ncount = 1\nsoak = 0\nmore = 2"),
-        ["stage: count = 1, more = 2, soak = 0"]
+        Plan::read(text).unwrap().lines(),
+        [
+            "stage: count = 1, dark = true, soak = 1s",
+            "gate a: b: action = hold, compare = errors, min_requests = 1, ratio = 99",
+            "deadline: at = 2030-01-01T00:00:00Z"
+        ]
     );
 }
 
@@ -91,15 +102,19 @@ fn the_agent_reads_each_guess() {
 
 #[test]
 fn the_rules_of_a_team_lack_two_of_the_default_ones() {
-    let files = team::rules();
-    Pack::load(&files.iter().map(|(name, text)| Source { name, text }).collect::<Vec<_>>()).unwrap();
-    let kept: String = files.into_iter().map(|(_, text)| text).collect();
-    let ids = suture_policy::DEFAULT_PACK
-        .iter()
-        .flat_map(|file| file.text.lines())
-        .filter(|line| line.starts_with("@id"));
-    let lost: Vec<_> = ids.filter(|id| !kept.contains(id)).collect();
-    assert_eq!(lost, [r#"@id("reviewer-of-another-team")"#, r#"@id("consensus-by-two-teams")"#]);
+    /// Each rule without its comments and explanations.
+    fn rules(pack: &[Source<'_>]) -> Vec<String> {
+        let is_code = |line: &&str| !["//", "@says", "@needs"].iter().any(|start| line.starts_with(start));
+        let code: String = pack.iter().flat_map(|file| file.text.lines()).filter(is_code).collect();
+        code.split("@id(\"").map(str::to_owned).collect()
+    }
+    Pack::load(&team::RULES).unwrap();
+    let mut kept = rules(&DEFAULT_PACK);
+    kept.retain(|rule| {
+        !rule.starts_with("reviewer-of-another-team") && !rule.starts_with("consensus-by-two-teams")
+    });
+    assert_eq!(rules(&team::RULES), kept);
+    assert!(team::GIVEN_UP.iter().all(|text| team::RULES[0].text.contains(text)));
 }
 
 #[test]

@@ -44,7 +44,14 @@ fn a_second_build_must_confirm_deltas_source_and_claims() {
     )
     .unwrap();
     assert_eq!((opened.difference(&own), &opened.record.fates), (None, &record.fates));
+    let raised =
+        serde_json::from_str(r#"[{"ecosystem":"go","name":"example.org/a","version":"v1.0.1"}]"#).unwrap();
+    let raising = Made { raised, ..own.clone() };
+    let bundle =
+        raising.bundle(&record.update, &[], Authorship { by: "ann", ..Authorship::default() }).unwrap();
+    assert_eq!(Opened::read(&bundle).unwrap().difference(&raising), None);
     for (other, why) in [
+        (raising, "example.org/a v1.0.1, which its record omits"),
         (made("go.delta", "+check", Fate::Live), "not what the published update gives"),
         (made("fix.delta", "+door", Fate::Live), "source change"),
         (made("fix.delta", "+check", Fate::NotInProgram), "doesn't close CVE-2099-0001"),

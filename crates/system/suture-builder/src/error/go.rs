@@ -22,6 +22,8 @@ pub enum GoError {
         "the new version of {module} is written for Go 1.22, in which loops have another meaning than in the program's toolchain"
     )]
     OtherLanguage { module: String },
+    #[error("the patch can't follow the go.mod of {release}: {why}")]
+    Requirement { release: String, why: String },
     #[error("{what} is the same in both versions")]
     Unchanged { what: String },
     #[error(
@@ -43,6 +45,7 @@ impl GoError {
             Self::NoVersion { module } => format!("name both versions, as {module}@FROM..TO"),
             Self::NoModule { .. } => "check the name, and that `go` is 1.21 or later and reaches a module proxy".to_owned(),
             Self::OtherLanguage { .. } => "name an earlier version, or write the fix as a patch".to_owned(),
+            Self::Requirement { .. } => "install that release, or choose the files of the fix with `suture build --only`".to_owned(),
             Self::Unchanged { .. } => "check the versions; --only takes paths inside the module, such as http2/frame.go".to_owned(),
             Self::NoNamespace => "build as root or with user namespaces, or run `go mod vendor` and patch those files".to_owned(),
         }

@@ -1,9 +1,11 @@
 //! Makes the fix that takes a module of a Go program to another version, as a whole or in some files.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
+
+use suture_fleet_api::software::Component;
 
 use super::modules::{STANDARD, fetch, is_path};
 use super::recipe::Recipe;
@@ -15,12 +17,23 @@ const OWN_LOOP_VARIABLES: u32 = 22;
 const SOURCES: [&str; 7] = ["go", "s", "S", "c", "cc", "cpp", "h"];
 
 /// The changes between two versions of a module, or of a crate.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ModuleChange {
     pub(crate) module: String,
     /// The program's own, unless another is named.
     pub(crate) from: Option<String>,
     pub(crate) to: String,
+}
+
+/// The fix that takes modules or crates to other versions.
+#[derive(Debug, Default)]
+pub struct ModuleFix {
+    /// Its diff.
+    pub diff: Vec<u8>,
+    /// The versions that it contains in full, including the dependencies that they require.
+    pub raised: Vec<Component>,
+    /// The required versions of the Go modules that the program doesn't link so far.
+    pub(crate) unlinked: BTreeMap<String, String>,
 }
 
 impl FromStr for ModuleChange {
@@ -30,10 +43,15 @@ impl FromStr for ModuleChange {
         const FORM: &str = "write MODULE@VERSION or MODULE@FROM..TO, such as golang.org/x/net@v0.23.0 or std@go1.22.1..go1.22.2";
         let (module, versions) = text.split_once('@').ok_or(FORM)?;
         let (from, to) = versions.split_once("..").map_or((None, versions), |(from, to)| (Some(from), to));
+        Self::new(module, from, to).ok_or(FORM)
+    }
+}
+
+impl ModuleChange {
+    /// `None` if a word can't be the name or the version of a module.
+    pub fn new(module: &str, from: Option<&str>, to: &str) -> Option<Self> {
         let is_sound = from.into_iter().chain([module, to]).all(is_path);
-        is_sound
-            .then(|| Self { module: module.to_owned(), from: from.map(str::to_owned), to: to.to_owned() })
-            .ok_or(FORM)
+        is_sound.then(|| Self { module: module.to_owned(), from: from.map(str::to_owned), to: to.to_owned() })
     }
 }
 
@@ -55,11 +73,16 @@ impl Recipe<'_> {
         changes: &[ModuleChange],
         only: &[PathBuf],
         source: Option<&Path>,
-    ) -> Result<Vec<u8>, BuildError> {
+    ) -> Result<ModuleFix, BuildError> {
+        let (changes, resolved) = if only.is_empty() {
+            self.with_requirements(changes)?
+        } else {
+            (changes.to_vec(), ModuleFix::default())
+        };
         let (mut fix, mut unused) = (Vec::new(), only.iter().collect::<BTreeSet<_>>());
         let failed = || BuildError::doing("writing a temporary file");
         let marked = tempfile::NamedTempFile::new().map_err(failed())?;
-        for ModuleChange { module, from, to } in changes {
+        for ModuleChange { module, from, to } in &changes {
             let (own, place) = self.place(module, source)?;
             let from =
                 from.as_deref().or(own).ok_or_else(|| GoError::NoVersion { module: module.clone() })?;
@@ -98,7 +121,7 @@ impl Recipe<'_> {
         match unused.first() {
             Some(path) => Err(GoError::Unchanged { what: format!("`{}`", path.display()) }.into()),
             None if fix.is_empty() => Err(GoError::Unchanged { what: "the code".to_owned() }.into()),
-            None => Ok(fix),
+            None => Ok(ModuleFix { diff: fix, ..resolved }),
         }
     }
 

@@ -5,6 +5,7 @@ mod archives;
 mod buildinfo;
 mod changelog;
 mod control;
+mod coverage;
 mod database;
 mod owners;
 mod quilt;
@@ -32,6 +33,7 @@ use crate::{artifact, go, tree, wrappers};
 pub(super) use apt::candidate;
 use buildinfo::BuildInfo;
 pub use changelog::{News, news, update_cves};
+pub(super) use coverage::of_binary_update;
 pub use owners::Database;
 pub(super) use source::change as source_change;
 pub use system::System;
@@ -115,9 +117,7 @@ impl Distribution for Debian {
         let [old, new] = ["old", "new"].map(|name| trees.path().join(name));
         source::unpack(watch, root, package, &old)?;
         source::unpack(watch, root, other, &new)?;
-        let mut series = quilt::series((&old, package), (&new, other))?;
-        series.changes = Some(quilt::changes(watch, [&old, &new])?);
-        Ok(series)
+        quilt::update(watch, (&old, package), (&new, other))
     }
 
     fn prepare(

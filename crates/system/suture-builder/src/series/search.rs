@@ -9,6 +9,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::{Part, Patch, Series};
+use crate::coverage::FileKind;
 
 /// What a build with some patches has shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -123,9 +124,10 @@ pub(super) fn split<E>(
             _ if !unit.all.is_subset(&search.live) => (State::NeedsRestart, Some(search.why(unit))),
             Trial::Live { files, changes_library } if !absent.contains(&at) => {
                 let is_code = |file: &&String| {
-                    Path::new(file)
-                        .extension()
-                        .is_some_and(|end| ["c", "cc", "cpp", "cxx", "rs"].iter().any(|own| end == *own))
+                    FileKind::of(file) == FileKind::Compiled
+                        && Path::new(file)
+                            .extension()
+                            .is_some_and(|end| ["c", "cc", "cpp", "cxx", "rs"].iter().any(|own| end == *own))
                 };
                 let is_elsewhere =
                     files_of(series, &unit.own).filter(is_code).any(|file| !is_among(file, files));
@@ -151,24 +153,22 @@ pub(super) fn split<E>(
 }
 
 /// A patch that names no CVE may complete or prepare a fix in the same files, so it counts to that one.
+pub(super) fn patches_of(patches: &[Patch], id: &str) -> Part {
+    let named: Vec<_> = patches.iter().filter(|patch| patch.cves.contains(id)).collect();
+    let is_near = |patch: &Patch| {
+        patch.cves.is_empty() && named.iter().any(|other| !other.files.is_disjoint(&patch.files))
+    };
+    (0..patches.len()).filter(|at| patches[*at].cves.contains(id) || is_near(&patches[*at])).collect()
+}
+
 fn units(patches: &[Patch], needs: &[Part]) -> Vec<Unit> {
     let unit = |id: Option<&String>, own: Part| Unit {
         id: id.cloned(),
         all: own.iter().flat_map(|at| &needs[*at]).copied().collect(),
         own,
     };
-    let those = |chosen: &dyn Fn(&Patch) -> bool| {
-        (0..patches.len()).filter(|at| chosen(&patches[*at])).collect::<Part>()
-    };
     let ids: BTreeSet<&String> = patches.iter().flat_map(|patch| &patch.cves).collect();
-    let of_id = |id: &String| {
-        let named = those(&|patch| patch.cves.contains(id));
-        let is_near = |patch: &Patch| {
-            patch.cves.is_empty() && named.iter().any(|at| !patches[*at].files.is_disjoint(&patch.files))
-        };
-        unit(Some(id), &named | &those(&is_near))
-    };
-    let mut units: Vec<_> = ids.into_iter().map(of_id).collect();
+    let mut units: Vec<_> = ids.into_iter().map(|id| unit(Some(id), patches_of(patches, id))).collect();
     units.sort_by_key(|unit| unit.own.last().copied());
     let rest: Vec<_> =
         (0..patches.len()).filter(|at| units.iter().all(|unit| !unit.own.contains(at))).collect();

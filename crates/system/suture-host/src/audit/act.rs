@@ -32,6 +32,8 @@ pub struct Act {
     facts: Mutex<ActFacts>,
     pub(super) recording: Mutex<Recording>,
     pub(super) early_end: Mutex<EarlyEnd>,
+    /// Whether the process ends with this operation, and may therefore keep its signal handlers.
+    pub(super) ends_process: bool,
 }
 
 #[derive(Default)]
@@ -47,13 +49,13 @@ struct ActFacts {
 impl Act {
     /// Creates an operation that is not logged.
     pub fn unrecorded() -> Arc<Self> {
-        Self::new("")
+        Self::new("", true)
     }
 
     /// Writes a pending record for the operation `name`, if the environment names a log. If that
     /// fails, only a rollback may proceed. From here on, interruptions are logged too.
     pub fn begin(name: &str, is_rollback: bool, note: Note<'_>) -> Result<Arc<Self>, Failure> {
-        let act = Self::new(name);
+        let act = Self::new(name, true);
         let known = act.entries(&Outcome::failed(INTERRUPTED));
         let record =
             if is_rollback { Record::begin_rollback(&known, note) } else { Record::begin(&known, note)? };
@@ -64,12 +66,29 @@ impl Act {
         Ok(act)
     }
 
-    fn new(name: &str) -> Arc<Self> {
+    /// Logs one operation of a process that keeps running, and leaves its signal handling as it is.
+    pub fn within<T>(
+        name: &str,
+        note: Note<'_>,
+        work: impl FnOnce(&Self) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let act = Self::new(name, false);
+        if let Some(record) = Record::begin(&act.entries(&Outcome::failed(INTERRUPTED)), note)? {
+            *act.recording() = Recording::Open(record);
+        }
+        let result = work(&act);
+        let done = Outcome { code: act.code().map(str::to_owned), ..Outcome::done() };
+        act.end(&result.as_ref().map_or_else(Failure::outcome, |_| done))?;
+        result
+    }
+
+    fn new(name: &str, ends_process: bool) -> Arc<Self> {
         let facts = ActFacts { name: name.to_owned(), ..ActFacts::default() };
         Arc::new(Self {
             facts: Mutex::new(facts),
             recording: Mutex::new(Recording::Closed),
             early_end: Mutex::default(),
+            ends_process,
         })
     }
 

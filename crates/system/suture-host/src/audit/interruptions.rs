@@ -89,7 +89,7 @@ impl Act {
     /// it.
     pub fn ignore_interruptions(&self) {
         let caught = Arc::new(AtomicBool::new(false));
-        for signal in TERMINATION_SIGNALS {
+        for signal in TERMINATION_SIGNALS.into_iter().filter(|_| self.ends_process) {
             // Writes are atomic even if this fails. At worst a temporary file stays.
             let _ = flag::register(signal, Arc::clone(&caught));
         }

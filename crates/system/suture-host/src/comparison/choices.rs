@@ -9,7 +9,7 @@ const CLASS: &str = "--class";
 const IGNORE: &str = "--ignore-symbol";
 
 /// What the author says about a change that would be refused otherwise.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, serde::Serialize, serde::Deserialize)]
 pub struct Choices {
     /// About variables whose initial value changed.
     pub data: Vec<DataChoice>,

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 /// The author's decision about one writable object.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct DataChoice {
     /// Name of the object, demangled or as in the symbol table.
     pub name: String,

@@ -9,7 +9,7 @@ const COMPATIBLE: &str = "=compatible:";
 const REASON_MAX: usize = 1000;
 
 /// The author's decision about one type whose layout changed.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct TypeChoice {
     /// Name of the type, scopes included.
     pub name: String,

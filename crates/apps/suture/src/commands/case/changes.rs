@@ -1,13 +1,10 @@
 //! Applies options and prompted answers to a case, and describes the changes for the timeline.
 
-use std::collections::BTreeMap;
-
 use suture_case::Case;
 use suture_case::model::Declaration;
-use suture_case::names::{Person, Role};
-use suture_case::timeline::TimelineEntry;
-use suture_case::values::{Digest, Line, List, Moment, PROSE_BYTES_MAX};
+use suture_case::values::{List, Moment};
 use suture_host::Failure;
+use suture_host::cases::changes::Changes;
 
 use crate::args::case::ChangeArgs;
 
@@ -38,19 +35,10 @@ fn twice<K: Copy + PartialEq, V: PartialEq>(pairs: &[(K, V)]) -> Option<K> {
     pairs.iter().enumerate().find_map(differs)
 }
 
-/// The changes so far, one phrase each.
-#[derive(Debug, Default)]
-pub(in crate::commands) struct Changes {
-    phrases: Vec<String>,
-    roles: BTreeMap<Role, Option<Person>>,
-}
+/// Changes a case, and notes each change.
+pub(super) struct Editor<'a>(pub(super) &'a mut Changes);
 
-impl Changes {
-    /// Adds the description of a change.
-    pub(in crate::commands) fn note(&mut self, phrase: String) {
-        self.phrases.push(phrase);
-    }
-
+impl Editor<'_> {
     /// Writes the given options into `case`.
     pub(super) fn apply(&mut self, args: &ChangeArgs, case: &mut Case, now: Moment) -> Result<(), Failure> {
         refuse_contradictions(args)?;
@@ -68,7 +56,7 @@ impl Changes {
         self.set_some(&mut case.embargo_until, args.embargo_until.as_ref(), "embargo");
         self.set_some(&mut case.toggle, args.toggle.as_ref(), "switch that turns it off");
         if args.no_toggle && case.toggle.take().is_some() {
-            self.note("no switch turns it off".to_owned());
+            self.0.note("no switch turns it off".to_owned());
         }
         self.set_some(&mut case.severity.cvss_v3, args.cvss_v3.as_ref(), "CVSS v3.1 vector");
         self.set_some(&mut case.severity.cvss_v4, args.cvss_v4.as_ref(), "CVSS v4.0 vector");
@@ -79,73 +67,43 @@ impl Changes {
             if case.inputs.get(choice.input) != Some(choice.answer) {
                 let set = case.inputs.set(choice.input, choice.answer);
                 set.map_err(|why| Failure::usage("an answer is invalid").why(&why))?;
-                self.note(format!("answered {}: {}", choice.input, choice.answer));
+                self.0.note(format!("answered {}: {}", choice.input, choice.answer));
             }
         }
         for choice in &args.axes {
             if case.axes.get(choice.axis) != Some(&choice.judged) {
                 case.axes.set(choice.axis, choice.judged.clone());
-                self.note(format!("judged {}: {}", choice.axis.name(), choice.judged.impact.name()));
+                self.0.note(format!("judged {}: {}", choice.axis.name(), choice.judged.impact.name()));
             }
         }
         if let Some(choice) = &args.class {
             let declared = Declaration { declared: choice.class, reason: choice.reason.clone() };
             if case.class.as_ref() != Some(&declared) {
                 case.class = Some(declared);
-                self.note(format!("declared {}", choice.class.name()));
+                self.0.note(format!("declared {}", choice.class.name()));
             }
         }
         self.assign(args, case);
         Ok(())
     }
 
-    /// Builds the timeline entry. The digest of the case is filled in when it is written.
-    pub(in crate::commands) fn into_entry(
-        self,
-        act: &str,
-        at: Moment,
-        by: Line,
-    ) -> Result<TimelineEntry, Failure> {
-        let mut what = if self.phrases.is_empty() { act.to_owned() } else { self.phrases.join("; ") };
-        if what.len() > PROSE_BYTES_MAX {
-            what = format!("{} changes", self.phrases.len());
-        }
-        let odd = |why: String| Failure::unexpected("the timeline entry can't be recorded").why(&why);
-        Ok(TimelineEntry {
-            at,
-            by,
-            act: act.parse().map_err(odd)?,
-            what: what.parse().map_err(odd)?,
-            roles: self.roles,
-            case: Digest::none(),
-        })
-    }
-
     fn assign(&mut self, args: &ChangeArgs, case: &mut Case) {
         for choice in &args.roles {
-            if case.people.get(choice.role) == choice.person.as_ref() {
-                continue;
-            }
-            case.people.set(choice.role, choice.person.clone());
-            self.note(match &choice.person {
-                Some(person) => format!("{person} is {}", choice.role.name()),
-                None => format!("nobody is {}", choice.role.name()),
-            });
-            self.roles.insert(choice.role, choice.person.clone());
+            self.0.assign(case, choice.role, choice.person.clone());
         }
     }
 
     fn set<T: Clone + PartialEq>(&mut self, field: &mut T, value: Option<&T>, what: &str) {
         if let Some(value) = value.filter(|value| *value != field) {
             *field = value.clone();
-            self.note(format!("set the {what}"));
+            self.0.note(format!("set the {what}"));
         }
     }
 
     fn set_some<T: Clone + PartialEq>(&mut self, field: &mut Option<T>, value: Option<&T>, what: &str) {
         if let Some(value) = value.filter(|value| field.as_ref() != Some(*value)) {
             *field = Some(value.clone());
-            self.note(format!("set the {what}"));
+            self.0.note(format!("set the {what}"));
         }
     }
 
@@ -159,7 +117,7 @@ impl Changes {
         for value in values {
             if !items.contains(value) {
                 items.push(value.clone());
-                self.note(format!("added the {what} {value}"));
+                self.0.note(format!("added the {what} {value}"));
             }
         }
         *field = List::new(items)

@@ -5,10 +5,10 @@ use suture_case::names::{Person, Role};
 use suture_case::timeline::Act;
 use suture_case::{Case, Classification};
 use suture_host::Failure;
+use suture_host::cases::judge::Judge;
 use suture_host::cases::store::Stored;
 use suture_policy::RouteDecision;
 
-use super::judge::Judge;
 use super::page;
 use crate::console::{self, Console};
 

@@ -7,11 +7,11 @@ use suture_case::names::{CaseId, Role};
 use suture_case::severity::Rating;
 use suture_case::values::{Day, Line};
 use suture_host::Failure;
+use suture_host::cases::judge::Judge;
 use suture_host::cases::store::Store;
 use suture_policy::Route;
 use suture_text::page::{Column, Look, Page, Tone};
 
-use super::judge::Judge;
 use super::page::rating_tone;
 use crate::args::case::ListArgs;
 use crate::console::Console;
@@ -48,7 +48,7 @@ struct Unreadable {
 
 pub(super) fn run(args: &ListArgs, console: &Console) -> Result<Exit, Failure> {
     let store = Store::at(&args.place.cases);
-    let judge = Judge::new(&args.rules)?;
+    let judge = Judge::new(args.rules.trust.as_deref())?;
     let (mut cases, mut unreadable) = (Vec::new(), Vec::new());
     for id in store.ids()? {
         match store.open(&id).and_then(|stored| line(stored.case, &judge)) {

@@ -12,6 +12,10 @@ exits 0 suture join "$NODE_TOKEN" --daemon rustserver --json
 json '[.daemons[].name] == ["rustserver"]'
 
 exits 0 suture propose --soak 1s --risk 'Clients may depend on the old answer.'
+case=$(dirname "$(find "$HOME" -name case.toml)")
+exits 0 suture case show "${case##*/}" --cases "${case%/*}"
+prints CVE-2099-0001
+grep 'read delta' "$case/timeline.jsonl"
 exits 5 suture exposure CVE-2099-0001
 exits 5 suture approve rustserver --yes --reason 'The daemon has no peers.'
 answers vulnerable

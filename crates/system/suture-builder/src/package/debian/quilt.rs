@@ -13,8 +13,18 @@ use crate::{patch, tree};
 
 const PATCHES: &str = "debian/patches";
 
-/// Each tree has its package unpacked, with its patches applied.
-pub(super) fn series(
+/// The patches of an update, with all its changes. Each tree has its package unpacked, with its patches applied.
+pub(super) fn update(
+    watch: &Watch,
+    old: (&Path, &Package),
+    new: (&Path, &Package),
+) -> Result<Series, BuildError> {
+    let (mut series, (diff, files)) = (series(old, new)?, changes(watch, [old.0, new.0])?);
+    (series.changes, series.changed_files) = (Some(diff), files);
+    Ok(series)
+}
+
+fn series(
     (old_tree, old): (&Path, &Package),
     (new_tree, new): (&Path, &Package),
 ) -> Result<Series, BuildError> {
@@ -56,12 +66,12 @@ pub(super) fn series(
     Ok(series)
 }
 
-/// The diff between two such trees. It has the effect of each patch, and not its file.
-pub(super) fn changes(watch: &Watch, trees: [&Path; 2]) -> Result<Vec<u8>, BuildError> {
+/// The diff between two such trees, and the files in it. It has the effect of each patch, and not its file.
+pub(super) fn changes(watch: &Watch, trees: [&Path; 2]) -> Result<(Vec<u8>, BTreeSet<String>), BuildError> {
     let [old, new] = trees.map(|tree| {
         tree::files(watch, tree).map(BTreeSet::from_iter).map_err(BuildError::doing("comparing the sources"))
     });
-    let (files, mut diff) = ([old?, new?], Vec::new());
+    let (files, mut diff, mut changed) = ([old?, new?], Vec::new(), BTreeSet::new());
     for file in
         files[0].union(&files[1]).filter(|file| !file.starts_with(".pc") && !file.starts_with(PATCHES))
     {
@@ -69,13 +79,14 @@ pub(super) fn changes(watch: &Watch, trees: [&Path; 2]) -> Result<Vec<u8>, Build
         let sides = [0, 1]
             .map(|side| if files[side].contains(file) { trees[side].join(file) } else { PathBuf::new() });
         let [before, after] = sides.each_ref().map(|path| fs::read(path).unwrap_or_default());
+        changed.extend((before != after).then(|| file.to_string_lossy().into_owned()));
         if before != after && (before.contains(&0) || after.contains(&0)) {
             diff.extend(format!("Binary files a/{0} and b/{0} differ\n", file.display()).bytes());
         } else if before != after {
             diff.extend(patch::between(&file.to_string_lossy(), &sides)?);
         }
     }
-    Ok(diff)
+    Ok((diff, changed))
 }
 
 /// The entries before the first that the old changelog has too.

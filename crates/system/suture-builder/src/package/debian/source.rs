@@ -111,15 +111,27 @@ pub(in crate::package) fn change(
     origins: Origins<'_>,
     scratch: &Path,
 ) -> Result<Vec<u8>, BuildError> {
-    let (root, trees) = (Root::take(scratch, "sources")?, ["old", "new"].map(|side| scratch.join(side)));
+    let [(old, _), (new, _)] = unpack_both(watch, source, versions, origins, scratch)?;
+    quilt::changes(watch, [&old, &new]).map(|(diff, _)| diff)
+}
+
+/// Fetches two versions of a source package, and unpacks them in `scratch`.
+pub(super) fn unpack_both(
+    watch: &Watch,
+    source: &str,
+    versions: [&str; 2],
+    origins: Origins<'_>,
+    scratch: &Path,
+) -> Result<[(PathBuf, Package); 2], BuildError> {
+    let root = Root::take(scratch, "sources")?;
     apt::install_lists(&root)?;
-    for (version, tree) in versions.into_iter().zip(&trees) {
+    let side = |directory: &str, version: &str| {
         let [name, source, version, binary_version] = [source, source, version, version].map(str::to_owned);
-        let package = Package { name, source, version, binary_version };
+        let (tree, package) = (scratch.join(directory), Package { name, source, version, binary_version });
         fetch(watch, &root, &package, origins)?;
-        unpack(watch, &root, &package, tree)?;
-    }
-    quilt::changes(watch, trees.each_ref().map(PathBuf::as_path))
+        unpack(watch, &root, &package, &tree).map(|()| (tree, package))
+    };
+    Ok([side("old", versions[0])?, side("new", versions[1])?])
 }
 
 /// Unpacks a source package with the distribution's patches, in the place of whatever `tree` was.

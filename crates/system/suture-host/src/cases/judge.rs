@@ -1,33 +1,33 @@
 //! Evaluates a case: its urgency by the decision tables, and its route by the policy.
 
+use std::path::Path;
+
 use jiff::Timestamp;
 use suture_authorization::{Routed, Rules, route_of};
 use suture_case::table::Table;
 use suture_case::{Case, Classification};
-use suture_host::Failure;
-use suture_host::trust::trust_dir::{self, RuleSet};
 use suture_policy::{RequestError, Route, example};
 
-use crate::args::case::RulesArgs;
+use crate::Failure;
+use crate::trust::trust_dir::{self, RuleSet};
 
 /// Tables and rules.
-pub(super) struct Judge {
-    pub(super) tables: Vec<Table>,
-    pub(super) rules: RuleSet,
+pub struct Judge {
+    /// The decision tables.
+    pub tables: Vec<Table>,
+    /// The rules that decide the route.
+    pub rules: RuleSet,
 }
 
 impl Judge {
     /// Loads the built-in tables and the applicable rules.
-    pub(super) fn new(args: &RulesArgs) -> Result<Self, Failure> {
-        Ok(Self {
-            tables: suture_host::cases::tables()?,
-            rules: trust_dir::rules_or_default(args.trust.as_deref())?,
-        })
+    pub fn new(trust: Option<&Path>) -> Result<Self, Failure> {
+        Ok(Self { tables: super::tables()?, rules: trust_dir::rules_or_default(trust)? })
     }
 
     /// Applies the decision tables. Notes a detection time in the future, which commands reject but
     /// a manual edit can introduce.
-    pub(super) fn classify(&self, case: &Case) -> Classification {
+    pub fn classify(&self, case: &Case) -> Classification {
         let mut found = suture_case::classify(case, &self.tables);
         let detected = case.detected;
         if detected.unix_s() > Timestamp::now().as_second() {
@@ -37,19 +37,19 @@ impl Judge {
     }
 
     /// Decides the route by the rules.
-    pub(super) fn route(&self, case: &Case) -> Result<Routed, Failure> {
+    pub fn route(&self, case: &Case) -> Result<Routed, Failure> {
         let rules = Rules { pack: &self.rules.pack, principals: &self.rules.people };
         route_of(case, &self.classify(case), rules, Timestamp::now())
             .map_err(|error| undecidable(case, &error))
     }
 
     /// The route in one word.
-    pub(super) fn word(&self, case: &Case) -> Result<&'static str, Failure> {
+    pub fn word(&self, case: &Case) -> Result<&'static str, Failure> {
         Ok(self.route(case)?.decision.route.map_or("open to none", Route::word))
     }
 
     /// The facts that decide the route, as TOML for `suture policy route --facts`.
-    pub(super) fn question(&self, case: &Case) -> Result<String, Failure> {
+    pub fn question(&self, case: &Case) -> Result<String, Failure> {
         let routed = self.route(case)?;
         example::route_question(&routed.facts, &self.rules.people)
             .map_err(|error| Failure::unexpected("the question can't be written as TOML").why(&error))

@@ -1,0 +1,244 @@
+//! Decides from the outcomes of builds which vulnerabilities a patch closes. Without evidence, each stays open.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use suture_builder::series::State;
+use suture_builder::{Coverage, PackageFile};
+use suture_fleet_api::software::Component;
+use suture_host::pipeline::Outcome;
+use suture_proposal::bundle::{Delta, Made};
+use suture_proposal::update::{Fate, Fates, Step, Target, halved, merge};
+
+const NO_VERDICT: &str = "the build has given no verdict";
+
+/// What the builds for one file have shown.
+pub(super) struct Evidence<'t> {
+    pub(super) target: &'t Target,
+    pub(super) delta: Option<Delta>,
+    /// The steps in the delta, the versions that it brings in, and the functions that it replaces.
+    pub(super) taken: Vec<&'t Step>,
+    pub(super) raised: Vec<Component>,
+    pub(super) replaced: BTreeSet<String>,
+    /// The results for the code of this file alone.
+    code: Fates,
+    /// The vulnerabilities whose fix may also be outside any code that is compared.
+    incomplete: Fates,
+    /// Those that stay open unless another file has their fix, because an unchanged build proves nothing for them.
+    unproven: Fates,
+    /// The libraries that may have another part of a fix.
+    libraries: BTreeMap<String, Vec<PackageFile>>,
+}
+
+impl<'t> Evidence<'t> {
+    pub(super) fn new(target: &'t Target) -> Self {
+        let (delta, taken, raised, replaced, code, incomplete, unproven, libraries) = Default::default();
+        Self { target, delta, taken, raised, replaced, code, incomplete, unproven, libraries }
+    }
+
+    /// A file that was not built.
+    pub(super) fn skipped(target: &'t Target, fate: &Fate) -> Self {
+        Self { code: target.steps.iter().flat_map(|step| step.all(fate)).collect(), ..Self::new(target) }
+    }
+
+    /// The first result, if all vulnerabilities of the file stay open.
+    pub(super) fn total_failure(&self) -> Option<&Fate> {
+        let is_lost = self.code.values().all(|fate| matches!(fate, Fate::Open(_)));
+        let mut tried =
+            self.target.steps.iter().filter(|step| step.to.is_some()).flat_map(|step| &step.holes);
+        tried.find_map(|id| self.code.get(id)).filter(|_| is_lost)
+    }
+
+    pub(super) fn add_all(&mut self, step: &Step, fate: &Fate) {
+        merge(&mut self.code, step.all(fate));
+    }
+
+    /// A vulnerability without a verdict of its own fares as the whole update does.
+    pub(super) fn add(&mut self, step: &Step, outcome: &Outcome) {
+        let open = |why: Option<String>| Fate::Open(why.unwrap_or_else(|| NO_VERDICT.to_owned()));
+        let built = match outcome {
+            Outcome::Prepared(..) => return self.add_all(step, &open(None)),
+            Outcome::Unchanged(_, coverage) => {
+                return self.record(step, step.all(&Fate::NotInProgram), coverage);
+            }
+            Outcome::Built(built) => built,
+        };
+        let mut fates = step.all(&match &built.whole {
+            whole if whole.delta.is_some() => Fate::Live,
+            whole if whole.changes_nothing() => Fate::NotInProgram,
+            whole => open(whole.refusal()),
+        });
+        let mut contained = BTreeSet::new();
+        for verdict in built.split.iter().flat_map(|split| &split.verdicts) {
+            let Some(id) = &verdict.id else { continue };
+            let fate = match verdict.state {
+                State::Live | State::LiveInPart if built.chosen().delta.is_some() => Fate::Live,
+                State::NotInProgram => Fate::NotInProgram,
+                State::Live | State::LiveInPart | State::NeedsRestart => open(verdict.why.clone()),
+            };
+            contained.extend((verdict.state == State::Live).then_some(id));
+            fates.insert(id.clone(), fate);
+        }
+        for (id, _) in fates.iter().filter(|(id, fate)| **fate == Fate::Live && !contained.contains(id)) {
+            self.libraries
+                .insert(id.clone(), built.also_changed().filter(|file| file.is_library()).cloned().collect());
+        }
+        self.record(step, fates, &built.coverage);
+    }
+
+    fn record(&mut self, step: &Step, fates: Fates, coverage: &Coverage) {
+        for (id, fate) in &fates {
+            self.incomplete.extend(coverage.omission(id).map(|why| (id.clone(), Fate::Open(why.to_owned()))));
+            if *fate == Fate::NotInProgram && !coverage.changes_code {
+                let (name, to) = (&step.from.name, step.to.as_deref().unwrap_or_default());
+                let why = format!(
+                    "{name} {to} changes no code of {}, so a patch can't contain its fix; see the advisory",
+                    self.target.name()
+                );
+                self.unproven.insert(id.clone(), Fate::Open(why));
+            }
+        }
+        merge(&mut self.code, fates);
+    }
+}
+
+/// Each family has the files that may run in one process. `loaded` has the paths that local processes use.
+pub(super) fn conclude<'t>(families: impl IntoIterator<Item = Vec<Evidence<'t>>>, loaded: &[&str]) -> Made {
+    let mut made = Made::default();
+    for files in families {
+        let mut fates = Fates::new();
+        for file in &files {
+            merge(&mut fates, file.code.clone());
+        }
+        if let Some((id, why)) = halved(&files.iter().map(|file| &file.code).collect::<Vec<_>>()) {
+            let half = Fate::Open(format!("the patch would have only a part of the fix for {id}: {why}"));
+            fates.values_mut().filter(|fate| **fate == Fate::Live).for_each(|fate| *fate = half.clone());
+        }
+        // The fixed code is worth running even where a setting or a dependency keeps the vulnerability open.
+        let has_fixed_code = fates.values().any(|fate| *fate == Fate::Live);
+        for (id, fate) in &mut fates {
+            let incomplete = files.iter().find_map(|file| file.incomplete.get(id).cloned());
+            let doubt = match fate {
+                Fate::Live => incomplete.or_else(|| unpatched_library(&files, id, loaded)),
+                Fate::NotInProgram => {
+                    incomplete.or_else(|| files.iter().find_map(|file| file.unproven.get(id).cloned()))
+                }
+                Fate::Open(_) => None,
+            };
+            if let Some(open) = doubt {
+                *fate = open;
+            }
+        }
+        for file in files.into_iter().filter(|_| has_fixed_code) {
+            made.deltas.extend(file.delta.map(|delta| Delta { fates: fates.clone(), ..delta }));
+            made.raised.extend(file.raised);
+        }
+        merge(&mut made.fates, fates);
+    }
+    made.raised.sort();
+    made.raised.dedup();
+    made
+}
+
+/// A library counts if it is loaded, or if it is installed with a patched file, which may load it at any time.
+fn unpatched_library(files: &[Evidence<'_>], id: &str, loaded: &[&str]) -> Option<Fate> {
+    let targets = || files.iter().map(|file| file.target);
+    let is_missing = |library: &&PackageFile| {
+        let is_at = |path: &str| Path::new(path).file_name() == library.file.file_name();
+        let is_installed =
+            targets().flat_map(|target| &target.steps).any(|step| step.from.name == library.package);
+        (is_installed || loaded.iter().any(|path| is_at(path)))
+            && !targets().any(|target| is_at(&target.path))
+    };
+    let library = files.iter().filter_map(|file| file.libraries.get(id)).flatten().find(is_missing)?;
+    Some(Fate::Open(format!("a part of its fix may be in {library}, for which the patch has no delta")))
+}
+
+#[cfg(test)]
+mod tests {
+    use suture_fleet_api::software::Ecosystem;
+    use suture_host::comparison::Compared;
+    use suture_host::pipeline::Built;
+
+    use super::*;
+
+    fn target(path: &str, ids: &str) -> Target {
+        let from = Component {
+            ecosystem: Ecosystem::Debian,
+            name: "web".into(),
+            version: "1".into(),
+            source: "web".into(),
+        };
+        let holes = ids.split(' ').map(str::to_owned).collect();
+        Target {
+            path: path.into(),
+            build: path.into(),
+            steps: vec![Step { from, to: Some("2".into()), holes }],
+        }
+    }
+
+    fn after<'t>(target: &'t Target, outcome: &Outcome) -> Evidence<'t> {
+        let mut evidence = Evidence::new(target);
+        evidence.add(&target.steps[0], outcome);
+        evidence
+    }
+
+    fn live(coverage: Coverage) -> Outcome {
+        Built { coverage, ..Built::new(Compared { delta: Some(Vec::new()), ..Compared::default() }) }.into()
+    }
+
+    fn unchanged(changes_code: bool) -> Outcome {
+        Outcome::Unchanged("web".into(), Coverage { changes_code, ..Coverage::default() })
+    }
+
+    fn open(files: Vec<Evidence<'_>>, loaded: &[&str]) -> String {
+        conclude([files], loaded)
+            .fates
+            .into_iter()
+            .filter_map(|(id, fate)| matches!(fate, Fate::Open(_)).then_some(id))
+            .collect()
+    }
+
+    #[test]
+    fn a_missing_delta_closes_nothing_without_a_proof() {
+        let (web, library) = (target("/web", "a"), target("/libweb.so", "a"));
+        assert_eq!(open(vec![after(&web, &Built::new(Compared::default()).into())], &[]), "a");
+        assert_eq!(open(vec![after(&web, &unchanged(false))], &[]), "a");
+        assert_eq!(open(vec![after(&web, &unchanged(true))], &[]), "");
+        assert_eq!(
+            open(vec![after(&web, &unchanged(false)), after(&library, &live(Coverage::default()))], &[]),
+            ""
+        );
+    }
+
+    #[test]
+    fn a_changed_setting_leaves_only_its_vulnerabilities_open() {
+        let web = target("/web", "a b c");
+        let by_id = [("a".into(), None), ("b".into(), Some("web.conf".into()))].into();
+        let coverage = Coverage { by_id, otherwise: Some("web.conf".into()), changes_code: true };
+        for outcome in [live(coverage.clone()), Outcome::Unchanged("web".into(), coverage)] {
+            assert_eq!(open(vec![after(&web, &outcome)], &[]), "bc");
+        }
+    }
+
+    #[test]
+    fn a_file_that_was_not_built_keeps_its_vulnerabilities_open() {
+        let (web, library) = (target("/web", "a"), target("/libweb.so", "a b"));
+        let skipped = Evidence::skipped(&library, &Fate::Open("no source".into()));
+        assert_eq!(open(vec![after(&web, &live(Coverage::default())), skipped], &[]), "ab");
+    }
+
+    #[test]
+    fn a_fix_that_reaches_into_a_library_needs_that_library_if_it_may_run() {
+        let (web, library) = (target("/web", "a"), target("/usr/lib/libweb.so", "a"));
+        let patched = |target| after(target, &live(Coverage::default()));
+        let with_library_of = |package: &str| {
+            let file = PackageFile { package: package.into(), file: "/lib/libweb.so".into() };
+            Evidence { libraries: [("a".into(), vec![file])].into(), ..patched(&web) }
+        };
+        assert_eq!(open(vec![with_library_of("web")], &[]), "a");
+        assert_eq!(open(vec![with_library_of("libweb")], &[&library.path]), "a");
+        assert_eq!(open(vec![with_library_of("libweb")], &[]), "");
+        assert_eq!(open(vec![with_library_of("web"), patched(&library)], &[]), "");
+    }
+}

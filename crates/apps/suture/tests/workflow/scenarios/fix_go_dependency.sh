@@ -1,0 +1,27 @@
+#!/usr/bin/env bash
+# The fix of a Go module is a newer dependency. Another module's release changes nothing, and stays open.
+. "$(dirname "$0")/../machine.sh"
+
+# Usage: release VERSION ANSWER
+release() {
+  local version=$1
+  go_module example.org/words "$version" <<< "package words; func Text() string { return \"$2\" }"
+  go_module example.org/suffix "$version" <<< "package suffix; const Text = \"\"; func Unused() string { return \"$version\" }"
+  go_module example.org/answer "$version" "require example.org/words $version" 'require example.org/suffix v1.0.0' << 'END'
+package answer
+
+import ("example.org/suffix"; "example.org/words")
+
+func Text() string { return words.Text() + suffix.Text }
+END
+}
+release v1.0.0 vulnerable
+go_daemon -trimpath
+release v1.0.1 fixed
+advisory CVE-2099-0001 Go example.org/answer 0 1.0.1
+advisory CVE-2099-0002 Go example.org/suffix 0 1.0.1
+start goserver
+
+exits 3 suture fix goserver --yes --probation 1s --json
+json '.updates[0].fates | .["CVE-2099-0001"].state == "live" and (.["CVE-2099-0002"].why | contains("changes no code"))'
+answers fixed

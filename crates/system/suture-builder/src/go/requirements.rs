@@ -1,0 +1,175 @@
+//! Follows the `go.mod` of a fixed release, because its fix may be, or may need, a newer dependency.
+
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+use std::process::Command;
+use std::time::Duration;
+
+use serde::Deserialize;
+use suture_fleet_api::software::{Component, Ecosystem};
+use suture_os::command::{Leftovers, Run};
+
+use super::modules::{STANDARD, fetch, is_path};
+use super::recipe::Recipe;
+use super::versions::{ModuleChange, ModuleFix};
+use crate::error::{BuildError, GoError};
+
+const READ_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// A `go.mod`, as `go mod edit -json` prints it.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct GoMod {
+    require: Option<Vec<Module>>,
+    replace: Option<Vec<Replace>>,
+    #[serde(alias = "Godebug")]
+    go_debug: Option<Vec<BTreeMap<String, String>>>,
+}
+
+#[derive(PartialEq, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Module {
+    path: String,
+    #[serde(default)]
+    version: String,
+}
+
+#[derive(PartialEq, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Replace {
+    old: Module,
+    new: Module,
+}
+
+impl GoMod {
+    fn of(module: &str, version: &str) -> Result<Self, BuildError> {
+        let file = fetch(module, version)?.join("go.mod");
+        if !file.exists() {
+            return Ok(Self::default());
+        }
+        let failed = |why| GoError::Requirement { release: format!("{module} {version}"), why };
+        let mut go = Command::new("go");
+        go.current_dir("/")
+            .envs([("GO111MODULE", "on"), ("GOWORK", "off")])
+            .args(["mod", "edit", "-json"])
+            .arg(file);
+        let run = Run::start(&mut go, READ_TIMEOUT, Leftovers::Kill)
+            .and_then(Run::succeed)
+            .map_err(|why| failed(format!("`go` {why}")))?;
+        Ok(serde_json::from_slice(&run.stdout.bytes()).map_err(|why| failed(why.to_string()))?)
+    }
+
+    fn replacements(&self, module: &str) -> Vec<&Replace> {
+        self.replace.iter().flatten().filter(|replace| replace.old.path == module).collect()
+    }
+}
+
+fn order(one: &str, other: &str) -> Option<Ordering> {
+    let parse = |version: &str| semver::Version::parse(version.strip_prefix('v')?).ok();
+    Some(parse(one)?.cmp_precedence(&parse(other)?))
+}
+
+/// Keeps the higher version of a module, and returns whether that is the new one.
+fn raise(versions: &mut BTreeMap<String, String>, module: &str, version: &str) -> bool {
+    let is_higher = versions.get(module).is_none_or(|known| order(version, known) == Some(Ordering::Greater));
+    versions.extend(is_higher.then(|| (module.to_owned(), version.to_owned())));
+    is_higher
+}
+
+fn component(name: &str, version: &str) -> Component {
+    Component {
+        ecosystem: Ecosystem::Go,
+        name: name.to_owned(),
+        version: version.to_owned(),
+        source: String::new(),
+    }
+}
+
+impl Recipe<'_> {
+    /// Adds the linked modules that the new versions require in a higher version, as Go's version selection does.
+    pub(super) fn with_requirements(
+        &self,
+        changes: &[ModuleChange],
+    ) -> Result<(Vec<ModuleChange>, ModuleFix), BuildError> {
+        let linked = self.info.module_versions();
+        let running = |module: &str| {
+            let used = linked.iter().map(|(required, replacement)| replacement.unwrap_or(*required));
+            used.enumerate()
+                .find(|(_, used)| used.path == module && is_path(used.version))
+                .map(|(at, used)| (at == 0, used.version))
+        };
+        let is_whole = |change: &ModuleChange| {
+            change.from.is_none() && change.module != STANDARD && running(&change.module).is_some()
+        };
+        let (whole, mut changes): (Vec<_>, Vec<_>) = changes.iter().cloned().partition(is_whole);
+        let mut pending: Vec<_> = whole.into_iter().map(|change| (change.module, change.to)).collect();
+        let (mut selected, mut fix) = (BTreeMap::new(), ModuleFix::default());
+        while let Some((module, to)) = pending.pop() {
+            let Some((is_main, from)) = running(&module).filter(|_| raise(&mut selected, &module, &to))
+            else {
+                continue;
+            };
+            let refused = |why| Err(GoError::Requirement { release: format!("{module} {to}"), why }.into());
+            let [old, new] = [GoMod::of(&module, from)?, GoMod::of(&module, &to)?];
+            // Go obeys these two directives only in the main module.
+            let replaced = linked
+                .iter()
+                .map(|(required, _)| required.path)
+                .find(|path| old.replacements(path) != new.replacements(path));
+            if let Some(path) = replaced.filter(|_| is_main) {
+                return refused(format!("it changes the replacement of {path}"));
+            }
+            if is_main && old.go_debug != new.go_debug {
+                return refused("it changes the defaults of GODEBUG".to_owned());
+            }
+            let is_new = |required: &&Module| old.require.iter().flatten().all(|before| before != *required);
+            for Module { path, version } in new.require.iter().flatten().filter(is_new) {
+                let Some(at) = linked.iter().position(|(required, _)| required.path == path) else {
+                    raise(&mut fix.unlinked, path, version);
+                    continue;
+                };
+                let used = running(path).map(|(_, used)| used);
+                match order(version, used.unwrap_or(linked[at].0.version)) {
+                    // No requirement moves the main module, or a module of which the user has chosen a part.
+                    _ if at == 0 || changes.iter().any(|change| change.module == *path) => {}
+                    Some(Ordering::Equal) => {}
+                    Some(Ordering::Less) if !is_main => {}
+                    Some(Ordering::Greater) if used.is_some() => {
+                        pending.push((path.clone(), version.clone()));
+                    }
+                    Some(Ordering::Less) => return refused(format!("it lowers {path} to {version}")),
+                    _ => {
+                        return refused(format!(
+                            "it requires {path} {version}, and the program has a replacement of that module"
+                        ));
+                    }
+                }
+            }
+        }
+        fix.raised = selected.iter().map(|(module, to)| component(module, to)).collect();
+        changes.extend(selected.into_iter().map(|(module, to)| ModuleChange { module, from: None, to }));
+        Ok((changes, fix))
+    }
+}
+
+impl ModuleFix {
+    /// Adds the Go modules that only the new build links. Go has chosen their versions by the old requirements.
+    pub fn add_newly_linked(&mut self, old: &[u8], new: &[u8]) -> Result<(), BuildError> {
+        let (Ok(old), Ok(new)) = (Recipe::of(old), Recipe::of(new)) else { return Ok(()) };
+        let before = old.info.module_versions();
+        for (module, replacement) in new.info.module_versions() {
+            if before.iter().any(|(known, _)| known.path == module.path) {
+                continue;
+            }
+            let used = replacement.unwrap_or(module);
+            if let Some(required) = self.unlinked.get(module.path)
+                && order(used.version, required).is_none_or(Ordering::is_lt)
+            {
+                let why = format!("it adds {} {required}, and the build has {}", module.path, used.version);
+                return Err(GoError::Requirement { release: "the new version".to_owned(), why }.into());
+            }
+            self.raised.push(component(used.path, used.version));
+        }
+        Ok(())
+    }
+}

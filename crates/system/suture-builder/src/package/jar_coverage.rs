@@ -1,0 +1,79 @@
+//! Finds what the fixed release of a jar changes outside that jar.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use suture_text::page::listed;
+
+use super::debian::{self, Debian};
+use super::distribution::{Origins, Package};
+use super::jars::{Jars, Release};
+use super::watched;
+use crate::coverage::Coverage;
+use crate::error::BuildError;
+use crate::provenance::Shipped;
+
+/// The package of the distribution that has a jar.
+pub struct DebianSource(Package);
+
+impl Release {
+    /// Its package, unless it comes from Maven.
+    pub fn debian_source(&self) -> Result<Option<DebianSource>, BuildError> {
+        let Self::Debian(program) = self else { return Ok(None) };
+        Ok(Some(DebianSource(program.package(&Debian)?)))
+    }
+}
+
+impl Jars {
+    /// The other files that Debian's update changes, or the dependencies that Maven's release raises.
+    pub fn coverage(
+        &self,
+        source: Option<&DebianSource>,
+        origins: Origins<'_>,
+    ) -> Result<Coverage, BuildError> {
+        let failed = || BuildError::doing("comparing the dependencies of the jar");
+        let unknown = || failed()(std::io::Error::other("its release is unknown"));
+        let Some(Shipped { package, version, update: Some(to), .. }) = &self.pair.provenance.package else {
+            return Err(unknown());
+        };
+        if let Some(DebianSource(package)) = source {
+            return watched(&mut |_| (), |watch, _| debian::of_binary_update(watch, package, to, origins));
+        }
+        let fixed = Release::of_maven(&format!("{package}:{to}")).ok_or_else(unknown)?.fetch(
+            version,
+            origins,
+            &mut |_| (),
+        )?;
+        let [before, after] = [&self.path, &fixed.path].map(|jar| dependencies(jar).map_err(failed()));
+        // Projects release all their jars with one version, whether they have changed or not.
+        let is_unaffected_sibling = |name: &str| {
+            let earlier = self.path.with_file_name(name.replace(&format!("-{to}"), &format!("-{version}")));
+            let (Ok(old), Ok(new)) = (fs::read(earlier), fs::read(fixed.path.with_file_name(name))) else {
+                return false;
+            };
+            suture_classes::calls_changed_code(&self.pair.new, [&old, &new]) == Some(false)
+        };
+        let raised: Vec<_> =
+            after?.difference(&before?).filter(|name| !is_unaffected_sibling(name)).cloned().collect();
+        let why = || {
+            format!(
+                "the fix may be in {}, which {package} {to} requires and the patch doesn't contain",
+                listed(&raised, 3)
+            )
+        };
+        Ok(Coverage { otherwise: (!raised.is_empty()).then(why), ..Coverage::default() })
+    }
+}
+
+/// The names of the jars that Maven has put beside this one.
+fn dependencies(jar: &Path) -> std::io::Result<BTreeSet<String>> {
+    let mut names = BTreeSet::new();
+    for entry in suture_os::files::directory_of(jar).read_dir()? {
+        let path = entry?.path();
+        if path != jar && path.extension().is_some_and(|extension| extension == "jar") {
+            names.extend(path.file_name().map(|name| name.to_string_lossy().into_owned()));
+        }
+    }
+    Ok(names)
+}

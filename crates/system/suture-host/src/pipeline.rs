@@ -1,0 +1,135 @@
+//! The build pipeline: builds a program without and with a fix, and compares the builds.
+//!
+//! ```text
+//!  Request ─► project: a source tree ──┬─► one comparison ─────────┬─► Outcome
+//!             package: Debian, Maven ──┴─► series: split by CVE ───┘
+//! ```
+//!
+//! `suture build` calls [`run`] itself. `fix`, `propose` and `approve` send the same [`Request`] to a child process.
+
+mod package;
+mod project;
+mod request;
+mod series;
+
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use suture_builder::series::Verdict;
+use suture_builder::{Coverage, PackageFile, Pair, Shipped, Stage};
+use suture_fleet_api::software::Component;
+
+pub use self::request::{Package, PackageFix, Project, ProjectFix, Request, Subject, single_patch};
+use crate::Failure;
+use crate::comparison::{BuildFile, Compared, Settings};
+
+/// The hidden command that reads a [`Request`] from a file and prints its [`Outcome`].
+pub const COMMAND: &str = "build-request";
+
+/// The result of a request.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Outcome {
+    /// The twin of this file has been built and proven.
+    Prepared(PathBuf, Shipped),
+    /// The other version leaves this file as it is.
+    Unchanged(PathBuf, Coverage),
+    /// The builds have been compared.
+    Built(Box<Built>),
+}
+
+/// The comparisons of a request.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Built {
+    /// The comparison with the whole fix.
+    pub whole: Compared,
+    /// The verdict for each CVE, if the fix is a series.
+    pub split: Option<Split>,
+    /// The diff of [`Self::chosen`], if the pipeline has derived it.
+    pub fix: Option<Vec<u8>>,
+    /// The new versions of Go modules or crates, including the dependencies that they require.
+    pub raised: Vec<Component>,
+    /// The parts of the update that no delta contains.
+    pub coverage: Coverage,
+}
+
+/// The result of splitting a series by CVE.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Split {
+    /// One for each CVE. They judge only the compiled code; see [`Built::coverage`].
+    pub verdicts: Vec<Verdict>,
+    /// The part that can go live, if the whole can't.
+    pub part: Option<Compared>,
+    /// How often the program was built with a fix.
+    pub builds: usize,
+}
+
+impl Built {
+    /// The result of a fix that is not split.
+    pub fn new(whole: Compared) -> Self {
+        Self { whole, split: None, fix: None, raised: Vec::new(), coverage: Coverage::default() }
+    }
+
+    /// The comparison that has the delta, if there is a delta.
+    pub fn chosen(&self) -> &Compared {
+        self.split.as_ref().and_then(|split| split.part.as_ref()).unwrap_or(&self.whole)
+    }
+
+    /// The other programs and libraries of the source package that the same fix changes.
+    pub fn also_changed(&self) -> impl Iterator<Item = &PackageFile> {
+        let packages = self.chosen().provenance.iter().flat_map(|record| &record.builds.package);
+        packages.flat_map(|package| &package.also_changed)
+    }
+}
+
+/// Receives progress and intermediate results. An error ends the pipeline.
+pub trait Observer {
+    /// A long step begins.
+    fn step(&mut self, what: &str);
+    /// A comparison begins.
+    fn comparing(&mut self);
+    /// The file to build is known.
+    fn artifact(&mut self, file: &Path) -> Result<(), Failure>;
+    /// The diff between module versions is ready. It is useful even if the builds fail.
+    fn module_fix(&mut self, diff: &[u8]) -> Result<(), Failure>;
+    /// The two builds of the result are ready.
+    fn builds(&mut self, pair: &Pair) -> Result<(), Failure>;
+}
+
+/// Carries out a request. A change that can't go live is an outcome, not a failure.
+pub fn run(request: &Request, observer: &mut dyn Observer) -> Result<Outcome, Failure> {
+    match &request.subject {
+        Subject::Project(project) => project::run(project, request, observer),
+        Subject::Package(package) => package::run(package, request, observer),
+    }
+}
+
+fn stages(observer: &mut dyn Observer) -> impl FnMut(Stage) {
+    move |stage| observer.step(&stage.to_string())
+}
+
+fn compare(
+    path: &Path,
+    pair: &Pair,
+    settings: &Settings,
+    observer: &mut dyn Observer,
+) -> Result<Compared, Failure> {
+    observer.comparing();
+    let [old, new] = [&pair.old, &pair.new].map(|content| BuildFile { path, content });
+    Compared::of(&old, &new, settings, Some(&pair.provenance))
+}
+
+fn unsplit(
+    path: &Path,
+    pair: &Pair,
+    settings: &Settings,
+    observer: &mut dyn Observer,
+) -> Result<Built, Failure> {
+    observer.builds(pair)?;
+    compare(path, pair, settings, observer).map(Built::new)
+}
+
+impl From<Built> for Outcome {
+    fn from(built: Built) -> Self {
+        Self::Built(Box::new(built))
+    }
+}

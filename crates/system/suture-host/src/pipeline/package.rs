@@ -1,0 +1,130 @@
+//! Builds a package of the distribution, or fetches two versions of a published jar.
+
+use suture_builder::{
+    BuildError, Coverage, Fix, Origins, PackageError, PackageOrder, Program, Release, Stage, build_package,
+    package_series,
+};
+
+use super::series::Job;
+use super::{Built, Observer, Outcome, Package, PackageFix, Request, single_patch, stages, unsplit};
+use crate::builds::{failure, of_process};
+use crate::{Failure, files, processes};
+
+pub(super) fn run(
+    package: &Package,
+    request: &Request,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Failure> {
+    let failed = |error| failure(&error);
+    let cache = files::cache(package.cache.as_deref());
+    let origins = Origins { cache: cache.as_deref().ok(), ..origins(package)? };
+    if let Some(mut release) = package.name.as_deref().and_then(Release::of_maven) {
+        if let (Release::Maven(_, running), false) = (&mut release, package.processes.is_empty()) {
+            *running = Some(program(&Package { name: None, ..package.clone() }, origins)?.content);
+        }
+        return jar(release, origins, package, request, observer);
+    }
+    let program = program(package, origins)?;
+    if suture_builder::is_jar(&program.content) {
+        return jar(Release::of(program).map_err(failed)?, origins, package, request, observer);
+    }
+    let (file, settings) = (&program.file, &request.comparison);
+    observer.artifact(file)?;
+    // Refusals print line breaks and tabs escaped, and users pass them back that way.
+    let accepted: Vec<_> =
+        package.accepted.iter().map(|name| name.replace("\\n", "\n").replace("\\t", "\t")).collect();
+    let (cache, timeout) = (cache.clone()?, package.timeout);
+    let order = PackageOrder { program: &program, accepted: &accepted, origins, cache: &cache, timeout };
+    let (version, patches) = match &package.fix {
+        PackageFix::Prepare => {
+            let shipped = suture_builder::prepare_package(order, &mut stages(observer)).map_err(failed)?;
+            return Ok(Outcome::Prepared(file.clone(), shipped));
+        }
+        PackageFix::Patches(paths) => (None, paths.as_slice()),
+        PackageFix::Version(version) => (Some(version.as_str()), &[][..]),
+    };
+    if let Some(patch) = single_patch(patches) {
+        let fix = std::fs::read(patch).map_err(|error| failed(BuildError::input("patch", patch, error)))?;
+        let pair = build_package(order, Fix::Patch(&fix), &mut stages(observer)).map_err(failed)?;
+        return unsplit(file, &pair, settings, observer).map(Outcome::from);
+    }
+    let series = package_series(order, version, patches, &mut stages(observer)).map_err(failed)?;
+    let fix = version.is_none().then(|| series.fix(&series.whole())).transpose().map_err(failed)?;
+    let whole = version.map_or(Fix::Patch(fix.as_deref().unwrap_or_default()), Fix::Version);
+    // The stages before the builds have been shown.
+    let pair = build_package(order, whole, &mut |stage| {
+        if !matches!(stage, Stage::FindingSources | Stage::Preparing) {
+            observer.step(&stage.to_string());
+        }
+    });
+    let coverage = series.coverage();
+    if request.if_changed && matches!(pair, Err(BuildError::Package(PackageError::Unchanged { .. }))) {
+        return Ok(Outcome::Unchanged(file.clone(), coverage));
+    }
+    let built = Job { series: &series, artifact: file, settings }.run(
+        pair.map_err(failed)?,
+        fix.or_else(|| series.changes.clone()),
+        &mut |fix| build_package(order, Fix::Patch(fix), &mut |_| ()),
+        observer,
+    )?;
+    Ok(Built { coverage, ..built }.into())
+}
+
+fn jar(
+    release: Release,
+    origins: Origins<'_>,
+    package: &Package,
+    request: &Request,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Failure> {
+    let PackageFix::Version(to) = &package.fix else {
+        return Err(Failure::usage("a published jar needs no preparation, and takes its fix from another version")
+            .help("give --to VERSION; for a patch, build the jar from its source with --source, --run and --artifact"));
+    };
+    let source = release.debian_source().map_err(|error| failure(&error))?;
+    let jars = release.fetch(to, origins, &mut stages(observer)).map_err(|error| failure(&error))?;
+    observer.artifact(&jars.path)?;
+    let built = unsplit(&jars.path, &jars.pair, &request.comparison, observer)?;
+    let coverage = if package.checks_release && (built.whole.delta.is_some() || built.whole.changes_nothing())
+    {
+        observer.step("checking the rest of the release");
+        jars.coverage(source.as_ref(), origins).map_err(|error| failure(&error))?
+    } else {
+        Coverage::default()
+    };
+    Ok(Built { coverage, ..built }.into())
+}
+
+fn origins(package: &Package) -> Result<Origins<'_>, Failure> {
+    let directory = package.sources.as_deref();
+    if let Some(directory) = directory {
+        std::fs::read_dir(directory).map_err(|error| {
+            Failure::usage(format!("`{}` can't be read", directory.display()))
+                .why(&error)
+                .help("--sources takes a directory")
+        })?;
+    }
+    Ok(Origins {
+        directory,
+        archives: &package.archives,
+        buildinfo: package.buildinfo.as_deref(),
+        cache: None,
+    })
+}
+
+/// Finds the program to patch: its path in the package, and the content that runs.
+fn program(package: &Package, origins: Origins<'_>) -> Result<Program, Failure> {
+    let file = package.installed.as_ref().map(|file| file.canonicalize().unwrap_or_else(|_| file.clone()));
+    let selection = &package.processes;
+    let process = if selection.is_empty() { None } else { Some(processes::of_one_program(selection)?) };
+    let file = match (&package.name, process, file) {
+        (Some(name), ..) => {
+            let file = package.installed.as_deref();
+            return suture_builder::program_of(name, file, origins).map_err(|error| failure(&error));
+        }
+        (None, Some(pid), file) => return of_process(pid, file.as_deref()),
+        (None, None, file) => file.unwrap_or_default(),
+    };
+    let content = files::read(&file, "the program of the package")?;
+    Ok(Program::installed(file, content))
+}

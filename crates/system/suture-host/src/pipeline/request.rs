@@ -1,0 +1,104 @@
+//! The request of a build: the program, its fix, and the settings of the comparison.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use suture_builder::ModuleChange;
+
+use crate::comparison::Settings;
+use crate::processes::Selection;
+
+/// One run of the pipeline.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Request {
+    /// The program and its fix.
+    pub subject: Subject,
+    /// How the builds are compared.
+    pub comparison: Settings,
+    /// Whether a version that leaves the file as it is gives an outcome instead of a failure.
+    pub if_changed: bool,
+}
+
+/// The two kinds of program.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Subject {
+    /// It is built from a source tree, or from the record in a Go program.
+    Project(Project),
+    /// It was published by a distribution or in a Maven repository.
+    Package(Package),
+}
+
+/// A program outside the distribution. A running Go program supplies the values that are missing.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Project {
+    /// The source tree, without the fix.
+    pub source: Option<PathBuf>,
+    /// The build command.
+    pub run: Option<String>,
+    /// The file that the command builds, relative to the tree.
+    pub artifact: Option<PathBuf>,
+    /// The file or the process id that the build without the fix must match.
+    pub running: Option<PathBuf>,
+    /// The fix.
+    pub fix: ProjectFix,
+}
+
+/// The fix of a project.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum ProjectFix {
+    /// Patches, or directories of patches.
+    Patches(Vec<PathBuf>),
+    /// A range of commits.
+    Commits(String),
+    /// Other versions of Go modules or crates.
+    Modules {
+        /// The versions.
+        changes: Vec<ModuleChange>,
+        /// The files and directories to take, or none for all.
+        only: Vec<PathBuf>,
+    },
+}
+
+/// A published program, library or jar.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Package {
+    /// `NAME`, `NAME=VERSION`, or `GROUP:ARTIFACT:VERSION`.
+    pub name: Option<String>,
+    /// The path of the file.
+    pub installed: Option<PathBuf>,
+    /// The processes from which the file is read.
+    pub processes: Selection,
+    /// The fix.
+    pub fix: PackageFix,
+    /// The names in which the twin may differ from the shipped program.
+    pub accepted: Vec<String>,
+    /// A directory with packages that the archives lack.
+    pub sources: Option<PathBuf>,
+    /// More archives.
+    pub archives: Vec<String>,
+    /// The distribution's record of the build.
+    pub buildinfo: Option<PathBuf>,
+    /// The time limit of each build.
+    pub timeout: Duration,
+    /// Where builds are kept. Defaults to the user's cache.
+    pub cache: Option<PathBuf>,
+    /// Whether the rest of a jar's release is examined too, which takes more downloads.
+    pub checks_release: bool,
+}
+
+/// The fix of a package.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum PackageFix {
+    /// None yet: only the twin is built.
+    Prepare,
+    /// Patches, or directories of patches.
+    Patches(Vec<PathBuf>),
+    /// Another version.
+    Version(String),
+}
+
+/// The only patch, unless the paths are a series.
+pub fn single_patch(paths: &[PathBuf]) -> Option<&Path> {
+    paths.first().filter(|patch| paths.len() == 1 && !patch.is_dir()).map(PathBuf::as_path)
+}
