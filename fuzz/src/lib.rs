@@ -43,9 +43,13 @@ use suture_text::page::Look;
 /// # Panics
 /// If an accepted advisory does not round-trip, or an error has no location.
 pub fn advisory_read(file: &[u8]) {
+    let _ = suture_advisory::incoming::Header::read(file).map(|header| header.matches_nothing());
     for package in Published::read(&String::from_utf8_lossy(file)).into_iter().flat_map(|own| own.packages) {
-        if let Standing::FixedIn(to) = package.standing("1.2.3") {
-            assert!(suture_advisory::incoming::compare(&package.ecosystem, to, "1.2.3").is_gt());
+        if let Ok(Standing::FixedIn(to)) = package.standing("1.2.3") {
+            assert!(
+                suture_advisory::incoming::compare(&package.ecosystem, to, "1.2.3")
+                    .is_some_and(std::cmp::Ordering::is_gt)
+            );
         }
     }
     let secrets = Secrets { symbols: vec!["strbuf_resize".to_owned()], ..Secrets::default() };

@@ -1,27 +1,37 @@
-//! `suture fix`: closes the holes of one machine that has no trust root.
+//! `suture fix`: closes the vulnerabilities of one machine that has no trust root.
 
 mod keeper;
+mod proofs;
+mod selection;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::path::PathBuf;
+use std::time::Duration;
 
 use serde::Serialize;
-use suture_builder::series::cves;
-use suture_host::Failure;
-use suture_host::processes::{self, Selection};
+use suture_fleet_api::scan::ScanVerdict;
+use suture_fleet_api::software::{Gap, Service};
+use suture_host::listing::fixes::{self, Fix};
 use suture_host::software::{self, Running};
 use suture_host::trust::trust_dir;
+use suture_host::{Failure, processes};
 use suture_proposal::daemons::Daemon;
 use suture_proposal::update::{Fate, Fates, Update, merge};
 use suture_proposal::{Authorship, marks};
 
 use self::keeper::Keeper;
 pub(crate) use self::keeper::has_patches;
+use self::proofs::Proofs;
+use self::selection::{Scope, await_start, names, unknown};
 use crate::Voice;
-use crate::machine::{daemons, require_root, scripts};
+use crate::machine::{daemons, require_root};
+use crate::patches::Supply;
 use crate::patches::make::{Maker, obstacle};
-use crate::patches::search::Search;
-use crate::patches::{Supply, Unchecked};
+use crate::scan::report::{Report, Row};
+use crate::scan::{Data, Scanned, Scanner};
+
+/// An id that begins so is taken for one, even if no advisory has it.
+const ID_PREFIXES: [&str; 6] = ["CVE-", "GHSA-", "GO-2", "RUSTSEC-", "DSA-", "DLA-"];
 
 /// What the user asks for.
 pub struct Request<'a> {
@@ -35,15 +45,26 @@ pub struct Request<'a> {
     pub members: bool,
 }
 
-/// The holes of the chosen processes.
+/// The vulnerabilities of the chosen processes.
 #[derive(Serialize)]
 pub struct Survey {
     /// The updates that they lack.
     pub updates: Vec<Finding>,
-    /// What nobody can tell about.
-    pub unchecked: Unchecked,
+    /// The verdicts, which alone decide the exit code.
+    #[serde(flatten)]
+    pub report: Report,
+    /// If one component was named, the others of its processes that have an open vulnerability.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub left_out: BTreeSet<String>,
     #[serde(skip)]
     running: Vec<Running>,
+    #[serde(skip)]
+    scope: Scope,
+    #[serde(skip)]
+    scanner: Scanner,
+    /// The named processes that run a script.
+    #[serde(skip)]
+    scripts: Vec<i32>,
 }
 
 /// One update on this machine.
@@ -66,9 +87,30 @@ impl Finding {
         self.update.holes.keys().any(|id| !self.fates.contains_key(id))
     }
 
-    /// Whether a vulnerability is open.
-    pub fn is_open(&self) -> bool {
-        self.is_due() || self.fates.values().any(|fate| matches!(fate, Fate::Open(_)))
+    /// Whether a verdict is about one of its vulnerabilities in one of its builds.
+    pub fn explains(&self, row: &Row) -> bool {
+        self.update.holes.contains_key(&row.id)
+            && self.update.targets.iter().any(|target| target.build == row.build)
+    }
+
+    /// Lets the processes overrule the records. `unprotected` is the fate of a patch that a process doesn't run.
+    fn follow(&mut self, report: &Report, unprotected: Option<&Fate>) {
+        let mut worst = BTreeMap::new();
+        for row in report.verdicts.iter().filter(|row| self.explains(row)) {
+            worst.entry(&row.id).or_insert(&row.verdict);
+        }
+        for (id, verdict) in worst {
+            let fate = match (verdict, self.fates.remove(id)) {
+                (ScanVerdict::Patched, _) => Some(Fate::Live),
+                (ScanVerdict::NotAffected(_), _) => Some(Fate::NotInProgram),
+                (ScanVerdict::Accepted(accepted), _) => {
+                    Some(Fate::Open(format!("accepted: {}", accepted.reason)))
+                }
+                (_, Some(Fate::Live | Fate::NotInProgram)) => unprotected.cloned(),
+                (_, recorded) => recorded,
+            };
+            self.fates.extend(fate.map(|fate| (id.clone(), fate)));
+        }
     }
 
     fn daemons(&self) -> Vec<Daemon> {
@@ -76,90 +118,120 @@ impl Finding {
     }
 }
 
-/// The processes that a word chooses.
-fn chosen(word: &str) -> Vec<i32> {
-    let (none, own) = (Selection::default, vec![word.to_owned()]);
-    let ways = [
-        Selection { pids: Vec::from_iter(word.parse().ok()), ..none() },
-        Selection { names: own.clone(), ..none() },
-        Selection { units: own, ..none() },
-    ];
-    ways.iter().flat_map(processes::chosen).flatten().collect()
+/// Where the agents of this machine keep their bundles.
+pub fn bundle_directories() -> [PathBuf; 2] {
+    [keeper::bundles(), suture_node::bundles_of_machine()]
 }
 
-fn names(word: &str) -> BTreeSet<String> {
-    daemons::by_name(&chosen(word)).into_keys().collect()
+/// The verdicts of `suture fix` for these processes, by the package lists and advisories that are here.
+pub fn verdicts(pids: &[i32], fixes: &[Fix], supply: &Supply, voice: &dyn Voice) -> Report {
+    let mut running = software::services(&daemons::by_name(pids).into_values().flatten().collect::<Vec<_>>());
+    let scan = |services: &[&_]| Scanner::default().scan(services, supply, Data::Cached, voice);
+    judge(running.iter_mut(), fixes, scan).0
 }
 
-/// Waits for services that are starting, and returns the processes that still run a script then.
-///
-/// No event tells when a daemon has loaded its libraries, or whether a script is going to become one.
-fn await_start(word: Option<&str>) -> Result<Vec<i32>, Failure> {
-    const LOADING: Duration = Duration::from_secs(2);
-    const START_SCRIPT: Duration = Duration::from_secs(15);
-    let look = || -> Result<_, Failure> {
-        let named = word.map(chosen).filter(|pids| !pids.is_empty());
-        let is_named = named.is_some();
-        let pids = named.map_or_else(processes::all, Ok)?;
-        let is_script = |pid: &i32| scripts::runs_script(*pid) && (is_named || scripts::leads_service(*pid));
-        Ok((pids.iter().copied().filter(is_script).collect::<Vec<_>>(), pids))
-    };
-    let youngest = |pids: &[i32]| pids.iter().copied().filter_map(suture_os::process::age).min();
-    std::thread::sleep(LOADING.saturating_sub(youngest(&look()?.1).unwrap_or(LOADING)));
-    let (first, began) = (look()?.0, Instant::now());
-    let mut now = first.clone();
-    while youngest(&now).is_some_and(|age| age.max(began.elapsed()) < START_SCRIPT) {
-        std::thread::sleep(Duration::from_millis(100));
-        now = look()?.0;
+fn judge<'a>(
+    running: impl Iterator<Item = &'a mut Running>,
+    fixes: &[Fix],
+    scan: impl FnOnce(&[&Service]) -> Scanned,
+) -> (Report, Scanned) {
+    let (mut chosen, mut proofs) = (Vec::new(), Proofs::read());
+    for running in running {
+        fixes::add_raised(fixes, running);
+        chosen.push(&*running);
     }
-    // A process keeps its age when a script makes way for the daemon.
-    if now != first {
-        std::thread::sleep(LOADING);
+    let mut scanned = scan(&chosen.iter().map(|running| &running.service).collect::<Vec<_>>());
+    for record in fixes.iter().filter_map(|fix| fix.record.as_ref()) {
+        proofs.add(&record.update, &record.fates);
     }
-    Ok(now)
+    for running in &chosen {
+        proofs.apply(&mut scanned.scan, &running.service);
+    }
+    (Report::of(&scanned.scan, &chosen, fixes), scanned)
+}
+
+impl Survey {
+    /// Whether a vulnerability is open. One that the distribution defers counts if the user has named it.
+    pub fn is_open(&self) -> bool {
+        self.report.is_open()
+            || matches!(self.scope, Scope::Vulnerability(_))
+                && self.report.verdicts.iter().any(|row| row.verdict == ScanVerdict::Deferred)
+    }
+
+    /// Judges the processes anew, and returns the updates that they lack.
+    fn look(&mut self, supply: &Supply, data: Data, voice: &dyn Voice) -> Result<Vec<Update>, Failure> {
+        let fixes = fixes::read(&[], &bundle_directories(), None)?;
+        let chosen = self.running.iter_mut().filter(|running| self.scope.includes(&running.service));
+        let (mut report, Scanned { mut updates, advisories, .. }) =
+            judge(chosen, &fixes, |services| self.scanner.scan(services, supply, data, voice));
+        for pid in &self.scripts {
+            let reason = "it runs a script, of which only the interpreter is checked";
+            report.unchecked.add(Gap::new(
+                suture_os::process::name(*pid),
+                reason,
+                "check the script separately",
+            ));
+        }
+        match &self.scope {
+            Scope::Processes(_) | Scope::Daemon(_) => {}
+            Scope::Component(word) => {
+                updates.retain(|update| update.is_called(word));
+                let is_meant = |row: &Row| {
+                    row.component.is_called(word)
+                        || updates.iter().any(|update| update.holes.contains_key(&row.id))
+                };
+                let others = report.verdicts.extract_if(.., |row| !is_meant(row));
+                self.left_out = others
+                    .filter(|row| row.verdict == ScanVerdict::Open)
+                    .map(|row| row.component.name)
+                    .collect();
+            }
+            Scope::Vulnerability(word) => {
+                let ids: BTreeSet<_> = advisories.called(word).collect();
+                if ids.is_empty()
+                    && !ID_PREFIXES.iter().any(|prefix| word.to_ascii_uppercase().starts_with(prefix))
+                {
+                    return Err(unknown(word));
+                } else if ids.is_empty() {
+                    let reason = "no waiting update and no advisory for a running component names it";
+                    report.unchecked.add(Gap::new(word, reason, "check the id, or add its advisory"));
+                }
+                updates.retain(|update| update.is_called(word));
+                report.verdicts.retain(|row| {
+                    ids.contains(&row.id) || updates.iter().any(|update| update.holes.contains_key(&row.id))
+                });
+            }
+        }
+        self.report = report;
+        Ok(updates)
+    }
 }
 
 impl Request<'_> {
-    /// Lists the holes, and changes no process.
+    /// Lists the vulnerabilities, and changes no process.
     pub fn survey(&self, voice: &dyn Voice) -> Result<Survey, Failure> {
         require_root("fix")?;
         let scripts = await_start(self.target)?;
-        let (names, mut all) =
-            (self.target.map(names).unwrap_or_default(), daemons::by_name(&processes::all()?));
-        // The agent knows processes by their names, so all with that name get the patch.
-        all.retain(|name, _| names.is_empty() || names.contains(name));
-        let mut running = software::services(&all.into_values().flatten().collect::<Vec<_>>());
-        let word = self.target.filter(|_| names.is_empty());
-        if let Some(word) =
-            word.filter(|word| cves(word).is_empty() && !word.to_ascii_uppercase().starts_with("GHSA-"))
-        {
-            running.retain(|own| own.service.has(word));
-            if running.is_empty() {
-                return Err(Failure::by_target(format!("`{word}` is no running process, unit or package"))
-                    .with_code("gone")
-                    .help("`suture fix --dry-run` lists all that is exposed"));
-            }
-        }
-        let mut search = Search::default();
-        for pid in scripts {
-            let name = format!("{} ({pid})", suture_os::process::name(pid));
-            search.unchecked.add(&name, "it runs a script, of which only the interpreter is checked");
-        }
-        search.refresh(voice);
-        let mut updates = search.updates(
-            &running.iter().map(|own| &own.service).collect::<Vec<_>>(),
-            self.supply,
-            voice,
-        )?;
-        updates.retain(|update| word.is_none_or(|word| update.is_called(word)));
-        if let Some(id) =
-            word.filter(|word| updates.is_empty() && running.iter().all(|own| !own.service.has(word)))
-        {
-            search.unchecked.add(id, "no waiting update names it, so it is fixed here, not in these programs, or without a fix so far");
-        }
+        let (scope, running) = Scope::of(self.target)?;
+        let (updates, report, left_out, scanner) = Default::default();
+        let mut survey = Survey { updates, report, left_out, running, scope, scanner, scripts };
         let keeper = Keeper::read()?;
-        let updates = updates.into_iter().map(|update| self.finding(update, &running, &keeper)).collect();
-        Ok(Survey { updates, unchecked: search.unchecked, running })
+        for update in survey.look(self.supply, Data::Refreshed, voice)? {
+            let mut finding = self.finding(update, &survey.running, &keeper);
+            finding.follow(&survey.report, None);
+            if keeper.neglects(&finding.update) {
+                finding.fates.retain(|_, fate| *fate != Fate::Live);
+            }
+            for row in survey.report.verdicts.iter_mut().filter(|row| row.verdict == ScanVerdict::Open) {
+                if finding.explains(row) && !finding.fates.contains_key(&row.id) {
+                    row.next = row.next.take().map(|upgrade| {
+                        format!("run `sudo suture fix {}`, or {upgrade}", self.target.unwrap_or(&row.process))
+                    });
+                }
+            }
+            survey.updates.push(finding);
+        }
+        Ok(survey)
     }
 
     fn finding(&self, update: Update, running: &[Running], keeper: &Keeper) -> Finding {
@@ -168,7 +240,7 @@ impl Request<'_> {
         let (files, builds) =
             (concerned().filter(|own| !own.in_container).flat_map(|own| &own.service.files), update.builds());
         let packages = files
-            .filter(|file| builds.contains(&file.build))
+            .filter(|file| builds.contains(&file.build) && file.replaced_by.as_ref() != Some(&update.to))
             .filter_map(|file| Some(file.package()?.name.clone()))
             .collect();
         let mut finding = Finding { update, processes, packages, fates: Fates::new() };
@@ -201,7 +273,7 @@ impl Request<'_> {
         trust_dir::find(None).map_or(Ok(()), |directory| {
             Err(Failure::refused("this machine takes only reviewed patches")
                 .why(&format!("it has the trust root `{}`", directory.display()))
-                .help("`suture propose` makes one, and `suture fix --dry-run` lists the holes"))
+                .help("`suture propose` makes one, and `suture fix --dry-run` lists the vulnerabilities"))
         })
     }
 
@@ -220,6 +292,7 @@ impl Request<'_> {
                     voice,
                 };
                 let made = maker.make(update)?;
+                Proofs::remember(update, &made.fates)?;
                 if made.deltas.is_empty() {
                     finding.fates = made.fates;
                     continue;
@@ -241,6 +314,13 @@ impl Request<'_> {
             let refusal =
                 Keeper::locked()?.keep(&update.name(), &bundle, &finding.daemons(), self.probation, voice)?;
             finding.fates = keeper::settled(fates, refusal.as_deref());
+        }
+        survey.running = survey.scope.running()?;
+        survey.look(self.supply, Data::Cached, voice)?;
+        let unprotected =
+            Fate::Open("a process still runs the vulnerable code; `suture ps` shows its patches".to_owned());
+        for finding in &mut survey.updates {
+            finding.follow(&survey.report, Some(&unprotected));
         }
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! The short way: one command for a machine, and five for a team.
 //!
 //! ```text
-//!  fix:      processes ─► search ─► make ─► bundle ─► an agent of its own
-//!  propose:  the fleet's software ─► search ─► make ─► bundle ─► rehearse ─► sign ─► server
+//!  fix:      processes ─► scan ─► make ─► bundle ─► an agent of its own
+//!  propose:  the fleet's software ─► scan ─► make ─► bundle ─► rehearse ─► sign ─► server
 //!  approve:  server ─► page ─► make again ─► sign ─► rollout
 //! ```
 //!
@@ -11,9 +11,11 @@
 #![forbid(unsafe_code)]
 
 pub mod connection;
+mod ecosystems;
 pub mod fix;
 mod machine;
 pub mod patches;
+pub mod scan;
 pub mod team;
 
 /// How work that takes long speaks to the user.

@@ -4,11 +4,9 @@ mod evidence;
 pub(crate) mod make;
 mod recipes;
 pub(crate) mod rehearse;
-pub(crate) mod search;
 
 use std::path::{Path, PathBuf};
 
-pub use search::Unchecked;
 use suture_builder::BuildError;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
@@ -16,8 +14,8 @@ use suture_host::audit::act::INTERRUPTED;
 /// Where updates come from, and how they are built. All paths are absolute.
 #[derive(Debug, Clone, Default)]
 pub struct Supply {
-    /// A directory with advisories in OSV.
-    pub advisories: Option<PathBuf>,
+    /// Where advisories come from.
+    pub advisories: AdvisoryOrigin,
     /// A directory with what the archives lack: packages, programs, their sources, and rehearsal files.
     pub sources: Option<PathBuf>,
     /// More archives.
@@ -30,7 +28,21 @@ pub struct Supply {
     pub new_releases: bool,
 }
 
+/// Where advisories come from.
+#[derive(Debug, Clone, Default)]
+pub enum AdvisoryOrigin {
+    /// OSV's archives, and the usual directory.
+    #[default]
+    Osv,
+    /// A mirror of those archives, and the usual directory.
+    Mirror(String),
+    /// This directory alone. Nothing is downloaded.
+    Folder(PathBuf),
+}
+
 impl Supply {
+    /// The usual directory of `cache`.
+    pub const CACHE: &str = "/var/cache/suture";
     /// The usual directory of `sources`.
     pub const SOURCES: &str = "/var/lib/suture/sources";
 

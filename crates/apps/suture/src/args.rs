@@ -275,12 +275,16 @@ pub(crate) struct PsArgs {
     #[arg(long, value_name = "DIR", requires = "ProcessArgs", value_hint = ValueHint::DirPath)]
     pub(crate) symbols: Option<PathBuf>,
 
-    /// List only processes that run an old version of a package, or one that has an update
+    /// List only processes that run an old version, with the verdict for each vulnerability
     ///
-    /// Works on Debian and Ubuntu. Run `apt-get update` first, so that new versions are known.
-    /// For a patched file it downloads the update, and says how many of its CVEs the patch closes.
+    /// It uses the package lists and advisories that are here; `suture fix --dry-run` refreshes them.
+    /// It downloads waiting package updates to read their changelogs.
     #[arg(long)]
     pub(crate) outdated: bool,
+
+    /// The advisories, as for `suture fix`
+    #[arg(long, value_name = "DIR|URL", requires = "outdated", value_hint = ValueHint::DirPath, hide_short_help = true)]
+    pub(crate) advisories: Option<PathBuf>,
 
     /// A bundle, or a directory of bundles, that says what a patch is for [default: the agent's]
     #[arg(long, value_name = "PATH", requires = "outdated", value_hint = ValueHint::AnyPath)]

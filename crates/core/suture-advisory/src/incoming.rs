@@ -1,6 +1,7 @@
 //! Reads the advisories that others publish, in OSV 1 or CSAF 2.
 
 mod csaf;
+mod header;
 mod order;
 mod osv;
 
@@ -10,8 +11,9 @@ use serde_json::Value;
 use suture_case::names::VulnerabilityId;
 use suture_case::severity::{Severity, VectorV3, VectorV4};
 
+pub use header::Header;
 pub use order::compare;
-pub use osv::{Package, Standing};
+pub use osv::{Import, Package, Standing};
 
 /// The longest file that is read. Those of distributions list thousands of products.
 pub const BYTES_MAX: u64 = 64 << 20;
@@ -23,6 +25,8 @@ pub struct Published {
     pub id: String,
     /// Its CVE and GHSA ids.
     pub ids: BTreeSet<VulnerabilityId>,
+    /// All ids under which others publish it.
+    pub aliases: BTreeSet<String>,
     /// Its title.
     pub title: String,
     /// The first product that it is about.
@@ -35,6 +39,8 @@ pub struct Published {
     pub cvss_v3: Option<VectorV3>,
     /// Its worst vector of CVSS 4.0.
     pub cvss_v4: Option<VectorV4>,
+    /// The rating that its publisher gives in words.
+    pub stated_rating: Option<&'static str>,
     /// The packages, as far as a machine can match them. A withdrawn advisory has none.
     pub packages: Vec<Package>,
 }
@@ -61,7 +67,8 @@ impl Published {
 
     /// Such as `high`.
     pub fn rating(&self) -> Option<&'static str> {
-        Some(Severity::of(self.cvss_v3.as_ref(), self.cvss_v4.as_ref()).rating?.name())
+        let computed = || Some(Severity::of(self.cvss_v3.as_ref(), self.cvss_v4.as_ref()).rating?.name());
+        computed().or(self.stated_rating)
     }
 
     /// The metrics of CVSS 3.0 are those of 3.1.

@@ -309,6 +309,13 @@ impl Agent {
                 report(effects, false, format!("`{}` is tried again", bundle.file));
             }
             self.processes.values_mut().for_each(|known| drop(known.refusals.remove(&bundle.digest)));
+            // Somebody may have reverted the patch by hand.
+            let patched = self
+                .processes
+                .iter()
+                .filter(|(_, known)| known.order.is_none() && known.on_since.contains_key(&bundle.digest));
+            let pids: Vec<_> = patched.map(|(pid, _)| *pid).collect();
+            effects.extend((!pids.is_empty()).then_some(Effect::Look(pids)));
         }
     }
 

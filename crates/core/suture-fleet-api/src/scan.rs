@@ -164,9 +164,12 @@ impl Scan {
             gaps.extend(scanned.gaps.iter().cloned());
             for finding in &scanned.findings {
                 let accepted = self.names(&finding.id).find_map(|name| service.acceptance(name, now));
+                // A patch doesn't close what the version that it brings has too.
+                let is_closed = !file.raised.contains(&finding.component)
+                    && self.names(&finding.id).any(|name| is_patched(file, name));
                 let verdict = match (&finding.impact, accepted) {
                     (Impact::NotAffected(why), _) => ScanVerdict::NotAffected(why.clone()),
-                    _ if self.names(&finding.id).any(|name| is_patched(file, name)) => ScanVerdict::Patched,
+                    _ if is_closed => ScanVerdict::Patched,
                     (_, Some(acceptance)) => ScanVerdict::Accepted(acceptance.clone()),
                     (Impact::Deferred, None) => ScanVerdict::Deferred,
                     (Impact::FixedIn(_) | Impact::Unfixed, None) => ScanVerdict::Open,

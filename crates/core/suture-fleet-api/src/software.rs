@@ -42,6 +42,17 @@ pub struct Component {
     pub source: String,
 }
 
+impl Component {
+    /// Whether a word is its name, its source package, or its artifact with or without the version of Scala.
+    pub fn is_called(&self, word: &str) -> bool {
+        let artifact = self.name.rsplit(':').next().unwrap_or_default();
+        let scala = artifact.rsplit_once('_').filter(|(_, version)| version.starts_with(['2', '3']));
+        [&self.name, &self.source, artifact, scala.unwrap_or_default().0]
+            .iter()
+            .any(|name| !name.is_empty() && name.eq_ignore_ascii_case(word))
+    }
+}
+
 /// A program, a library or a jar in a process.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -52,6 +63,9 @@ pub struct LoadedFile {
     pub build: String,
     /// Its package, if it has one, and the modules, crates or artifacts that it contains.
     pub components: Vec<Component>,
+    /// The versions to which live patches in its processes have raised components.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub raised: Vec<Component>,
     /// The parts of it that could not be identified.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<Gap>,
@@ -110,6 +124,9 @@ impl LoadedFile {
 pub struct Service {
     /// Their name.
     pub name: String,
+    /// The main class of a JVM, or the file name of its main jar.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub main: String,
     /// The codename of the distribution that their packages are of.
     pub release: String,
     /// The unit or init script with which the distribution starts such a service.
@@ -131,7 +148,15 @@ impl Service {
     pub fn key_of(&self, file: &LoadedFile) -> String {
         let release = file.package().map(|_| &self.release);
         let name = if file.build.is_empty() { &file.path } else { &file.build };
-        let inputs = serde_json::json!([release, name, file.components, file.gaps, file.linked.is_some()]);
+        let inputs = serde_json::json!([
+            release,
+            name,
+            file.components,
+            file.raised,
+            file.replaced_by,
+            file.gaps,
+            file.linked.is_some()
+        ]);
         format!("{:.20}", Digest::of(inputs.to_string().as_bytes()).to_string())
     }
 
@@ -142,9 +167,16 @@ impl Service {
 
     /// Whether a word is the name of one of its components or source packages.
     pub fn has(&self, word: &str) -> bool {
-        let mut components = self.files.iter().flat_map(|file| &file.components);
-        components
-            .any(|own| own.name == word || own.source == word || own.name.rsplit(':').next() == Some(word))
+        self.files.iter().flat_map(|file| &file.components).any(|component| component.is_called(word))
+    }
+
+    /// Whether a word names the daemon itself: its process, its unit, or a part of its main class or jar.
+    pub fn is_called(&self, word: &str) -> bool {
+        let is_main = |part: &str| !part.is_empty() && part.eq_ignore_ascii_case(word);
+        self.name == word
+            || self.unit.as_ref().is_some_and(|unit| unit.name == word)
+            || self.main.split('.').chain([self.main.as_str()]).any(is_main)
+            || self.main.match_indices('-').any(|(at, _)| is_main(&self.main[..at]))
     }
 }
 

@@ -1,96 +1,243 @@
-//! Finds the updates that advisories name for Go modules, crates and jars.
+//! Matches components against advisories, and finds the version that has their fixes.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_advisory::incoming::{Published, Standing, compare};
-use suture_fleet_api::proposal::plain;
-use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
+use suture_advisory::incoming::{Import, Package, Published, Standing, compare};
+use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
+use suture_fleet_api::software::{Component, Gap, Linked, LoadedFile};
+use suture_text::page::listed;
 
-use crate::update::{Hole, Step, Target, Update};
+use crate::update::Step;
 
-/// The name of an ecosystem in OSV, if advisories are what tells of its updates.
-pub fn ecosystem(own: Ecosystem) -> Option<&'static str> {
-    match own {
-        Ecosystem::Go => Some("Go"),
-        Ecosystem::Maven => Some("Maven"),
-        Ecosystem::Cargo => Some("crates.io"),
-        Ecosystem::Debian | Ecosystem::Other => None,
-    }
+/// Ends the search for a version if advisories refer to each other's fixes in a circle.
+const HOPS_MAX: usize = 100;
+
+/// Advisories, by the packages that they name.
+#[derive(Debug, Default)]
+pub struct Advisories {
+    /// By [`Self::key`].
+    entries: BTreeMap<String, Vec<Entry>>,
+    vulnerabilities: BTreeMap<String, Vulnerability>,
 }
 
-/// What an advisory says about a vulnerability.
-pub fn hole(advisory: &Published) -> Hole {
-    let vectors = advisory
-        .cvss_v3
-        .iter()
-        .map(ToString::to_string)
-        .chain(advisory.cvss_v4.iter().map(ToString::to_string));
-    Hole {
-        title: advisory.title.clone(),
-        severity: advisory.rating().unwrap_or_default().to_owned(),
-        vectors: vectors.collect(),
-    }
+#[derive(Debug)]
+struct Entry {
+    advisory: String,
+    ids: Vec<String>,
+    package: Package,
 }
 
-/// One update for each program and each jar. It has all fixes so far, so that its patch can replace an earlier one.
-pub fn updates(files: &[&LoadedFile], advisories: &[Published]) -> Vec<Update> {
-    let mut all = BTreeMap::<String, Update>::new();
-    for file in files {
-        let mut holes = BTreeMap::new();
-        let steps: Vec<_> =
-            file.components.iter().flat_map(|own| steps(own, advisories, &mut holes)).collect();
-        if steps.is_empty() {
-            continue;
+/// What is known about one component.
+#[derive(Debug, Clone, Default)]
+pub struct Matches {
+    /// Its vulnerabilities.
+    pub findings: Vec<ComponentFinding>,
+    /// What could not be decided.
+    pub gaps: Vec<Gap>,
+    /// The step to the version with the fixes, and one for what stays open there.
+    pub steps: Vec<Step>,
+    /// The vulnerabilities that only this new version has.
+    pub introduced: BTreeSet<String>,
+    /// The items of its changelog.
+    pub log: Vec<String>,
+}
+
+/// The advisories of one package, by vulnerability. Several publishers may describe the same one.
+struct History<'a> {
+    ecosystem: &'a str,
+    entries: BTreeMap<&'a str, Vec<&'a Entry>>,
+}
+
+impl Advisories {
+    /// The same for all spellings of a name. It leaves out the group, which a jar may not record.
+    pub fn key(name: &str) -> String {
+        name.rsplit(':').next().unwrap_or_default().to_ascii_lowercase().replace('_', "-")
+    }
+
+    /// Adds an advisory.
+    pub fn insert(&mut self, advisory: Published) {
+        let ids: Vec<_> = advisory.names().into_iter().map(str::to_owned).collect();
+        for id in ids.iter().filter(|_| !advisory.packages.is_empty()) {
+            let v3 = advisory.cvss_v3.iter().map(ToString::to_string);
+            let described = Vulnerability {
+                title: format!("{:.300}", advisory.title),
+                severity: advisory.rating().unwrap_or_default().to_owned(),
+                vectors: v3.chain(advisory.cvss_v4.iter().map(ToString::to_string)).collect(),
+                // The ids of an advisory for several vulnerabilities are no aliases of each other.
+                aliases: if ids.len() == 1 { advisory.aliases.clone() } else { [advisory.id.clone()].into() },
+            };
+            self.describe(id, described);
         }
-        let subject = plain(match file.components.as_slice() {
-            [jar] if jar.ecosystem == Ecosystem::Maven => jar.name.rsplit(':').next().unwrap_or_default(),
-            _ => file.name(),
-        });
-        let update = all.entry(subject.clone()).or_insert_with(|| Update { subject, ..Update::default() });
-        update.holes.append(&mut holes);
-        update.targets.push(Target { path: file.path.clone(), build: file.build.clone(), steps });
+        for package in advisory.packages {
+            let entry = Entry { advisory: advisory.id.clone(), ids: ids.clone(), package };
+            self.entries.entry(Self::key(&entry.package.name)).or_default().push(entry);
+        }
     }
-    all.into_values().map(described).collect()
-}
 
-fn described(update: Update) -> Update {
-    let version = |step: &Step| {
-        let (name, to) = (step.from.name.rsplit(['/', ':']).next()?, step.to.as_ref()?);
-        Some(if plain(name) == update.subject { to.clone() } else { format!("{name} {to}") })
-    };
-    let to = Vec::from_iter(update.steps().filter_map(version).collect::<BTreeSet<_>>()).join(", ");
-    let log = update.holes.iter().map(|(id, hole)| format!("{id}: {}", hole.title)).collect();
-    Update { to, log, ..update }
-}
+    /// Adds to what is known about a vulnerability. The first description with a severity counts.
+    pub fn describe(&mut self, id: &str, mut described: Vulnerability) {
+        let known = self.vulnerabilities.entry(id.to_owned()).or_default();
+        if known.title.is_empty() || known.severity.is_empty() && !described.severity.is_empty() {
+            std::mem::swap(known, &mut described);
+        }
+        known.aliases.append(&mut described.aliases);
+        known.aliases.remove(id);
+    }
 
-/// The step to the first version with all published fixes, and one for what stays open there.
-fn steps(from: &Component, advisories: &[Published], holes: &mut BTreeMap<String, Hole>) -> Vec<Step> {
-    let Some(ecosystem) = ecosystem(from.ecosystem) else { return Vec::new() };
-    let standing = |at: usize, version: &str| {
-        let own =
-            advisories[at].packages.iter().filter(|own| own.name == from.name && own.ecosystem == ecosystem);
-        own.map(|own| own.standing(version)).find(|own| *own != Standing::Unaffected)
-    };
-    let open: Vec<_> = (0..advisories.len()).filter(|at| standing(*at, &from.version).is_some()).collect();
-    // The fix of one may lie on a later branch, where another is open again.
-    let next = |version: &&str| {
-        let fixes = open.iter().filter_map(|at| {
-            if let Standing::FixedIn(to) = standing(*at, version)? { Some(to) } else { None }
-        });
-        fixes.max_by(|one, other| compare(ecosystem, one, other))
-    };
-    let to = std::iter::successors(next(&from.version.as_str()), next).last();
-    let mut by_version = BTreeMap::<Option<&str>, BTreeSet<String>>::new();
-    for at in open.iter().copied() {
-        for id in advisories[at].names() {
-            by_version.entry(to.filter(|to| standing(at, to).is_none())).or_default().insert(id.to_owned());
-            if holes.get(id).is_none_or(|known| known.severity.is_empty()) {
-                holes.insert(id.to_owned(), hole(&advisories[at]));
+    /// What is published about a vulnerability.
+    pub fn vulnerability(&self, id: &str) -> Vulnerability {
+        self.vulnerabilities.get(id).cloned().unwrap_or_default()
+    }
+
+    /// The vulnerabilities that have this id or alias.
+    pub fn called<'a>(&'a self, word: &'a str) -> impl Iterator<Item = &'a String> {
+        let is_called = move |(id, known): &(&String, &Vulnerability)| {
+            known.aliases.iter().chain([*id]).any(|name| name.eq_ignore_ascii_case(word))
+        };
+        self.vulnerabilities.iter().filter(is_called).map(|(id, _)| id)
+    }
+
+    /// Judges a component of a file, and the versions to which live patches have raised it.
+    pub fn matches(&self, ecosystem: &str, component: &Component, file: &LoadedFile) -> Matches {
+        let group = |name: &str| name.split_once(':').unwrap_or_default().0.to_ascii_lowercase();
+        let (mut histories, mut matches) = (BTreeMap::new(), Matches::default());
+        for entry in self.entries.get(&Self::key(&component.name)).into_iter().flatten() {
+            let (wanted, named) = (group(&component.name), group(&entry.package.name));
+            if entry.package.may_be_of(ecosystem, &component.name)
+                && (wanted == named || wanted.is_empty() || named.is_empty())
+            {
+                let name =
+                    if component.name.starts_with(':') { &entry.package.name } else { &component.name };
+                let history =
+                    histories.entry(name).or_insert_with(|| History { ecosystem, entries: BTreeMap::new() });
+                for id in &entry.ids {
+                    history.entries.entry(id.as_str()).or_default().push(entry);
+                }
             }
         }
+        for (name, history) in histories {
+            history.judge(&Component { name: name.clone(), ..component.clone() }, file, &mut matches);
+        }
+        matches
     }
-    by_version
-        .into_iter()
-        .map(|(to, holes)| Step { from: from.clone(), to: to.map(str::to_owned), holes })
-        .collect()
+}
+
+impl History<'_> {
+    fn judge(&self, from: &Component, file: &LoadedFile, matches: &mut Matches) {
+        let mut running = self.impacts(from, &mut matches.gaps);
+        for (id, impact) in &mut running {
+            if let Some(why) =
+                self.exclusion(id, from, file.linked.as_ref()).filter(|_| !file.raised.contains(from))
+            {
+                *impact = Impact::NotAffected(why);
+            }
+        }
+        // A later version may bring code that the program doesn't link yet, so only known absences count there.
+        let later = |component: &Component, gaps: &mut Vec<Gap>| {
+            let mut impacts = self.impacts(component, gaps);
+            impacts.retain(|id, _| !matches!(running.get(id), Some(Impact::NotAffected(_))));
+            impacts
+        };
+        let mut versions = vec![(from, running.clone())];
+        for raised in file.raised.iter().filter(|raised| raised.name == from.name && *raised != from) {
+            versions.push((raised, later(raised, &mut matches.gaps)));
+        }
+        let all = versions
+            .iter()
+            .flat_map(|(component, impacts)| impacts.iter().map(move |pair| (*component, pair)));
+        let mut to = self.last_fix(all.clone().map(|(_, (_, impact))| impact));
+        let mut left = BTreeMap::new();
+        // The version with these fixes may have other vulnerabilities, or lie on a branch where one is open again.
+        for hop in 0..=HOPS_MAX {
+            let Some(version) = to.clone() else { break };
+            left = later(&Component { version, ..from.clone() }, &mut matches.gaps);
+            let Some(next) = self.last_fix(left.values()).filter(|_| hop < HOPS_MAX) else { break };
+            to = Some(next);
+        }
+        let mut steps = BTreeMap::<_, BTreeSet<_>>::new();
+        for (component, (id, impact)) in all {
+            if !matches!(impact, Impact::NotAffected(_)) {
+                steps.entry(to.clone().filter(|_| !left.contains_key(id))).or_default().insert(id.clone());
+            }
+            matches.findings.push(ComponentFinding {
+                id: id.clone(),
+                component: component.clone(),
+                impact: impact.clone(),
+            });
+        }
+        matches.introduced.extend(left.into_keys().filter(|id| !running.contains_key(id)));
+        matches.steps.extend(steps.into_iter().map(|(to, holes)| Step { from: from.clone(), to, holes }));
+    }
+
+    /// The vulnerabilities of a version, whatever a program links.
+    fn impacts(&self, component: &Component, gaps: &mut Vec<Gap>) -> BTreeMap<String, Impact> {
+        let mut all = BTreeMap::new();
+        for (id, entries) in &self.entries {
+            let mut impacts = Vec::new();
+            for entry in entries {
+                match entry.package.standing(&component.version) {
+                    Ok(Standing::Unaffected) => {}
+                    Ok(Standing::FixedIn(to)) => impacts.push(Impact::FixedIn(to.to_owned())),
+                    Ok(Standing::Unfixed) => impacts.push(Impact::Unfixed),
+                    Err(why) => gaps.push(Gap::new(
+                        &entry.advisory,
+                        format!("the advisory can't be applied to {}: {why}", component.name),
+                        "read the advisory, and correct or accept it",
+                    )),
+                }
+            }
+            if !impacts.is_empty() {
+                all.insert(
+                    (*id).to_owned(),
+                    self.last_fix(impacts.iter()).map_or(Impact::Unfixed, Impact::FixedIn),
+                );
+            }
+        }
+        all
+    }
+
+    fn last_fix<'i>(&self, impacts: impl Iterator<Item = &'i Impact>) -> Option<String> {
+        let fixes =
+            impacts.filter_map(|impact| if let Impact::FixedIn(to) = impact { Some(to) } else { None });
+        fixes.max_by(|one, other| compare(self.ecosystem, one, other).unwrap_or(Ordering::Equal)).cloned()
+    }
+
+    /// Why a program lacks the vulnerable code. An advisory that locates the code refines those that don't.
+    fn exclusion(&self, id: &str, component: &Component, linked: Option<&Linked>) -> Option<String> {
+        let applies =
+            |entry: &&&Entry| entry.package.standing(&component.version) != Ok(Standing::Unaffected);
+        let entries: Vec<_> = self.entries.get(id)?.iter().filter(applies).collect();
+        let locates = |package: &Package| !package.imports.is_empty() || !package.systems.is_empty();
+        let mut reasons = BTreeSet::new();
+        for Entry { advisory, package, .. } in entries.iter().copied().copied() {
+            if !entries.iter().any(|other| other.advisory == *advisory && locates(&other.package)) {
+                continue;
+            }
+            if package.imports.is_empty() {
+                reasons.insert(other_platform(&package.systems, "linux")?);
+            }
+            for import in &package.imports {
+                reasons.insert(absence(import, linked?)?);
+            }
+        }
+        (!reasons.is_empty()).then(|| listed(&Vec::from_iter(reasons), 2))
+    }
+}
+
+fn other_platform(affected: &[String], running: &str) -> Option<String> {
+    let is_other = |name: &String| !name.is_empty() && !name.eq_ignore_ascii_case(running);
+    (!affected.is_empty() && !running.is_empty() && affected.iter().all(is_other))
+        .then(|| format!("only builds for {} are affected", affected.join(", ")))
+}
+
+fn absence(import: &Import, linked: &Linked) -> Option<String> {
+    let Import { path, symbols, goos, goarch } = import;
+    other_platform(goos, &linked.os).or_else(|| other_platform(goarch, &linked.arch)).or_else(|| {
+        if !linked.has_package(path) {
+            return (!path.is_empty()).then(|| format!("{path} is not linked"));
+        }
+        (!symbols.is_empty() && !symbols.iter().any(|symbol| linked.has_symbol(path, symbol)))
+            .then(|| format!("no vulnerable function of {path} is linked"))
+    })
 }

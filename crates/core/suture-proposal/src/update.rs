@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use suture_bundle::Digest;
 use suture_fleet_api::proposal::plain;
+use suture_fleet_api::scan::Vulnerability;
 use suture_fleet_api::software::{Component, Ecosystem, Service};
 use suture_text::page::listed;
 
@@ -16,22 +17,14 @@ pub struct Update {
     /// The version or versions with the fixes.
     pub to: String,
     /// The vulnerabilities, by id.
-    pub holes: BTreeMap<String, Hole>,
+    pub holes: BTreeMap<String, Vulnerability>,
+    /// The known vulnerabilities that the new versions have and the running ones don't.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub introduces: BTreeMap<String, Vulnerability>,
     /// The items of its changelog.
     pub log: Vec<String>,
     /// The builds that lack it.
     pub targets: Vec<Target>,
-}
-
-/// One vulnerability.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Hole {
-    /// What its advisory or the changelog says.
-    pub title: String,
-    /// Its rating, or else the urgency of the changelog.
-    pub severity: String,
-    /// Its vectors of CVSS.
-    pub vectors: Vec<String>,
 }
 
 /// One build that lacks an update.
@@ -120,11 +113,17 @@ impl Update {
 
     /// Whether a word is its subject, one of its components, or one of its vulnerabilities.
     pub fn is_called(&self, word: &str) -> bool {
-        let components = self.steps().map(|step| &step.from.name);
-        components
-            .chain(self.holes.keys())
-            .chain([&self.subject, &self.name()])
-            .any(|own| own.eq_ignore_ascii_case(word))
+        let aliases = self.holes.values().flat_map(|vulnerability| &vulnerability.aliases);
+        self.steps().any(|step| step.from.is_called(word))
+            || aliases
+                .chain(self.holes.keys())
+                .chain([&self.subject, &self.name()])
+                .any(|name| name.eq_ignore_ascii_case(word))
+    }
+
+    /// The rank of its worst vulnerability.
+    pub fn rank(&self) -> u8 {
+        self.holes.values().map(Vulnerability::rank).max().unwrap_or_default()
     }
 
     /// The steps of all targets.

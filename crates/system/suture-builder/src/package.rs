@@ -37,7 +37,8 @@ use built::Built;
 pub use contents::contained;
 use debian::Debian;
 pub use debian::{
-    Database, Installed, News, System, Upgrade, Waiting, installed, is_newer, news, update_cves, upgrade,
+    Database, Installed, Listing, News, Offers, System, Upgrade, Waiting, installed, is_newer, is_rebuild,
+    news, update_cves,
 };
 pub use distribution::Origins;
 use distribution::{Distribution, Package};

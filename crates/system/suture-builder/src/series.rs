@@ -54,12 +54,20 @@ pub struct Series {
 /// The ids of the CVEs in a text.
 pub fn cves(text: &str) -> BTreeSet<String> {
     let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
-    let id = |rest: &str| {
-        let (year, rest) = rest.split_once('-')?;
-        let number = &rest[..digits(rest)];
-        (year.len() == 4 && digits(year) == 4 && number.len() >= 4).then(|| format!("CVE-{year}-{number}"))
+    let ids = |rest: &str| {
+        let (year, rest) = rest.split_once('-').filter(|(year, _)| year.len() == 4 && digits(year) == 4)?;
+        // Changelogs abbreviate as a shell does: `CVE-2024-{1234,1235}` or `CVE-2024-123{4,5}`.
+        let (shared, rest) = rest.split_at(digits(rest));
+        let list = rest.strip_prefix('{').and_then(|list| list.split('}').next()).unwrap_or_default();
+        let numbers = list.split(',').map(str::trim).map(|end| [shared, &end[..digits(end)]].concat());
+        Some(
+            numbers
+                .filter(|number| number.len() >= 4)
+                .map(|number| format!("CVE-{year}-{number}"))
+                .collect::<Vec<_>>(),
+        )
     };
-    text.to_ascii_uppercase().split("CVE-").skip(1).filter_map(id).collect()
+    text.to_ascii_uppercase().split("CVE-").skip(1).filter_map(ids).flatten().collect()
 }
 
 impl Patch {

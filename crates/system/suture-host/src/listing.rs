@@ -1,6 +1,7 @@
 //! Describes processes: their builds, their patches, and the updates that they lack.
 
-pub mod cves;
+mod cves;
+pub mod fixes;
 pub mod outdated;
 
 use serde::Serialize;

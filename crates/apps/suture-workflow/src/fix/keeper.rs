@@ -31,12 +31,18 @@ struct Kept {
     file: String,
     bundle: Vec<u8>,
     record: Record,
+    /// The ids of its deltas.
+    deltas: Vec<String>,
     /// Its `[[patch]]`.
     rule: Table,
 }
 
 fn path(name: &str) -> PathBuf {
     Path::new(DIRECTORY).join(name)
+}
+
+pub(super) fn bundles() -> PathBuf {
+    path("bundles")
 }
 
 fn state() -> StateDirectory {
@@ -51,18 +57,32 @@ pub(crate) fn has_patches() -> bool {
 impl Kept {
     fn read(rule: Table) -> Result<Self, Failure> {
         let file = rule.get("bundle").and_then(Value::as_str).unwrap_or_default().to_owned();
-        let place = path("bundles").join(&file);
+        let place = bundles().join(&file);
         let help =
             format!("take its [[patch]] out of {}, and run `suture revert`", path("agent.toml").display());
         let bundle = files::read_bundle(&place).map_err(|failure| failure.help(&help))?;
         let opened = Opened::read(&bundle).map_err(|why| {
             Failure::usage(format!("`{}` can't be used", place.display())).why(&why).help(help)
         })?;
-        Ok(Self { file, record: opened.record, bundle, rule })
+        let deltas = opened.facts.into_iter().map(|facts| facts.id).collect();
+        Ok(Self { file, deltas, record: opened.record, bundle, rule })
+    }
+
+    /// Names only the vulnerabilities that the patch closes.
+    fn title(&self) -> String {
+        let live = self.record.fates.iter().filter(|(_, fate)| **fate == Fate::Live);
+        let ids: Vec<_> = live.map(|(id, _)| id.clone()).collect();
+        format!("{} for {}", self.record.update.subject, suture_text::page::listed(&ids, 2))
     }
 
     fn names(&self) -> Vec<String> {
         self.rule.get("names").and_then(|names| names.clone().try_into().ok()).unwrap_or_default()
+    }
+
+    fn is_on_in(&self, pid: i32) -> bool {
+        let patches =
+            suture_host::engine::engine().examine(pid).map(|process| process.patches).unwrap_or_default();
+        patches.iter().any(|(id, state)| self.deltas.contains(id) && *state == PatchState::On)
     }
 
     fn status(&self) -> Result<BundleStatus, String> {
@@ -83,7 +103,10 @@ impl Kept {
         }
         let own: Vec<_> =
             status.processes.iter().filter(|process| names.contains(&software::name(process.pid))).collect();
-        if let Some(process) = own.iter().find(|process| !process.is_on() || process.why.is_some()) {
+        if let Some(process) = own
+            .iter()
+            .find(|process| !process.is_on() || process.why.is_some() || !self.is_on_in(process.pid))
+        {
             let why = process.why.as_deref().or(status.why.as_deref()).unwrap_or("it isn't patched yet");
             return Err(format!("{} ({}): {why}; the agent keeps trying", process.name, process.pid));
         }
@@ -142,6 +165,11 @@ impl Keeper {
         Some(settled(kept.record.fates.clone(), kept.outcome().ok()?.as_deref()))
     }
 
+    /// Whether it has the patch of an update, but no agent would apply it after a restart.
+    pub(super) fn neglects(&self, update: &Update) -> bool {
+        self.covering(update).is_some_and(|kept| kept.status().is_err())
+    }
+
     /// Gives the agent a bundle. Returns why it doesn't protect the daemons, if so.
     pub(super) fn keep(
         mut self,
@@ -161,9 +189,13 @@ impl Keeper {
         let named = earlier.iter().flat_map(Kept::names).map(|name| Daemon { name, ..Daemon::default() });
         let mut rule = rule(&file, &named.chain(daemons.iter().cloned()).collect::<Vec<_>>());
         rule.insert("probation".to_owned(), format!("{}ms", probation.as_millis()).into());
-        write(&path("bundles").join(file), 0o644, bundle)?;
+        write(&bundles().join(file), 0o644, bundle)?;
         self.patches.push(Kept::read(rule)?);
         self.store(voice)?;
+        // The agent doesn't notice a manual revert unless it looks again.
+        if let Some(kept) = earlier.filter(|kept| kept.outcome() == Ok(None)) {
+            suture_node::retry(&state(), &kept.file)?;
+        }
         Ok(self
             .patches
             .last()
@@ -177,12 +209,7 @@ impl Keeper {
         voice: &dyn Voice,
     ) -> Result<Vec<String>, Failure> {
         let is_meant = |kept: &Kept| is_meant(&kept.record.update, &kept.names());
-        let titles: Vec<_> = self
-            .patches
-            .iter()
-            .filter(|kept| is_meant(kept))
-            .map(|kept| kept.record.update.title())
-            .collect();
+        let titles: Vec<_> = self.patches.iter().filter(|kept| is_meant(kept)).map(Kept::title).collect();
         if is_dry || titles.is_empty() {
             return Ok(titles);
         }
@@ -197,14 +224,14 @@ impl Keeper {
                     .filter(|own| own.wanted == Some(Wanted::Removed))
                     .ok_or("the agent has not read its settings")?;
                 // An agent that has just started may not have seen the processes yet, so they are asked.
-                let ids: Vec<_> =
-                    Opened::read(&kept.bundle)?.facts.into_iter().map(|facts| facts.id).collect();
                 let mut all = suture_os::process::all()
                     .unwrap_or_default()
                     .into_iter()
                     .flat_map(|pid| suture_host::engine::engine().examine(pid));
                 let Some(left) = all.find(|own| {
-                    own.patches.iter().any(|(id, state)| ids.contains(id) && *state != PatchState::Absent)
+                    own.patches
+                        .iter()
+                        .any(|(id, state)| kept.deltas.contains(id) && *state != PatchState::Absent)
                 }) else {
                     return Ok(());
                 };
@@ -219,7 +246,7 @@ impl Keeper {
             suture_node::retry(&state(), &kept.file)?;
         }
         self.store(voice)?;
-        for file in gone.iter().map(|kept| path("bundles").join(&kept.file)) {
+        for file in gone.iter().map(|kept| bundles().join(&kept.file)) {
             fs::remove_file(&file).map_err(|error| files::unwritable(&file, &error))?;
         }
         if self.patches.is_empty() {

@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 use suture_authorization::{Authorization, Patch, Use, authorize};
 use suture_fleet_api::act::{Command, Steering};
 use suture_fleet_api::proposal::{ProposalSummary, ReviewPage};
-use suture_fleet_api::software::Ecosystem;
 use suture_fleet_api::view::{FleetView, RolloutState};
 use suture_host::Failure;
 use suture_host::trust::permission;
@@ -23,7 +22,7 @@ use super::member::Member;
 use super::propose::require_stageable;
 use crate::patches::Supply;
 use crate::patches::make::Maker;
-use crate::patches::search::Search;
+use crate::scan::Scanner;
 
 /// A proposal in a reviewer's hands. All that they see comes from the signed bundle.
 pub struct Review<'a> {
@@ -184,30 +183,8 @@ impl Review<'_> {
             .cloned()
             .collect();
         let update = Update { targets, ..record.update.clone() };
-        let mut search = Search::default();
-        if update.steps().any(|step| step.from.ecosystem == Ecosystem::Debian) {
-            search.refresh(voice);
-        }
-        for (step, to) in
-            update.steps().filter(|step| step.is_plain()).filter_map(|step| Some((step, step.to.as_deref()?)))
-        {
-            let is_update = match suture_proposal::advisories::ecosystem(step.from.ecosystem) {
-                Some(ecosystem) => {
-                    suture_advisory::incoming::compare(ecosystem, to, &step.from.version).is_gt()
-                }
-                None if suture_builder::is_newer(to, &step.from.version) != Some(true) => false,
-                None => {
-                    let named = search.news(&step.from, to, voice).unwrap_or_default().cves();
-                    step.holes.iter().all(|id| named.contains(id) || !self.patch.vulnerabilities.contains(id))
-                }
-            };
-            if !is_update {
-                return Err(differs(&format!(
-                    "{} {to} is not found to be a later version with these fixes",
-                    step.from.name
-                )));
-            }
-        }
+        let claimed: Vec<_> = self.patch.vulnerabilities.iter().map(String::as_str).collect();
+        Scanner::default().confirm(&update, &claimed, supply, voice).map_err(|why| differs(&why))?;
         let in_group = Nodes::of(
             &record.update,
             &self.member.server.ask(OperatorClient::software)?,

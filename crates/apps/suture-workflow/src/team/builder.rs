@@ -18,8 +18,8 @@ use super::propose::{Needs, Proposed, Terms};
 use crate::Voice;
 use crate::machine::require_root;
 use crate::patches::make::prepare_twin;
-use crate::patches::search::Search;
 use crate::patches::{failure, reason};
+use crate::scan::Scanner;
 
 /// How often it asks whether the fleet runs something new.
 const LOOK_EVERY: Duration = Duration::from_secs(30);
@@ -33,7 +33,7 @@ pub struct Builder<'a> {
     /// Whether libraries get twins too. Those of glibc and gcc take hours.
     all_twins: bool,
     voice: &'a dyn Voice,
-    search: Search,
+    search: Scanner,
     /// When it last tried each proposal, twin and system.
     tried: BTreeMap<String, Instant>,
 }
@@ -53,7 +53,7 @@ impl<'a> Builder<'a> {
         require_root("builder")?;
         Login::read(directory)
             .map_err(|failure| failure.help("`suture init` makes the builder's directory"))?;
-        Ok(Self { directory, terms, all_twins, voice, search: Search::default(), tried: BTreeMap::new() })
+        Ok(Self { directory, terms, all_twins, voice, search: Scanner::default(), tried: BTreeMap::new() })
     }
 
     /// Makes a round after each `every`, and when the fleet runs a new build. Only a signal ends it.

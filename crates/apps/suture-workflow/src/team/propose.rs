@@ -6,7 +6,8 @@ use serde::Serialize;
 use serde_json::json;
 use suture_fleet_api::act::Command;
 use suture_fleet_api::proposal::{self, Proposal, Readiness};
-use suture_fleet_api::software::{Service, SoftwareView};
+use suture_fleet_api::scan::Scan;
+use suture_fleet_api::software::{Gap, Service, SoftwareView};
 use suture_fleet_api::view::{FleetView, NodeState, RolloutState};
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
@@ -22,8 +23,9 @@ use suture_trust::{Digest, Kind, Role};
 use super::member::Member;
 use crate::machine::wait;
 use crate::patches::make::Maker;
-use crate::patches::search::Search;
-use crate::patches::{Supply, Unchecked, reason, rehearse};
+use crate::patches::{Supply, reason, rehearse};
+use crate::scan::report::Unchecked;
+use crate::scan::{Data, Scanned, Scanner};
 
 /// How long a node that has just joined may take to list its software.
 const LISTING: Duration = Duration::from_secs(15);
@@ -58,6 +60,8 @@ pub struct Needs {
     pub updates: Vec<Proposed>,
     /// What nobody can tell about.
     pub unchecked: Unchecked,
+    /// The findings for all that the fleet runs.
+    pub scan: Scan,
     pub(super) software: SoftwareView,
     /// Whether these are all updates, and not those for one name.
     is_whole: bool,
@@ -118,16 +122,15 @@ impl Proposed {
 impl Member<'_> {
     /// The updates for the daemon, package or vulnerability with this name, or all.
     pub fn needs(&self, word: Option<&str>, terms: &Terms) -> Result<Needs, Failure> {
-        self.search(word, terms, &mut Search::default())
+        self.search(word, terms, &mut Scanner::default())
     }
 
     pub(super) fn search(
         &self,
         word: Option<&str>,
         terms: &Terms,
-        search: &mut Search,
+        scanner: &mut Scanner,
     ) -> Result<Needs, Failure> {
-        search.refresh(self.voice);
         let fleet = self.server.ask(OperatorClient::fleet)?;
         let is_online = |name: &String| {
             fleet.nodes.iter().any(|own| own.node.name == *name && own.state == NodeState::Online)
@@ -139,17 +142,17 @@ impl Member<'_> {
                 .ok_or_else(String::new)
         });
         let software = complete.unwrap_or_else(|_| ask())?;
-        for node in &software.unlisted {
-            search.unchecked.add(node, "the node lists no software: it is silent, runs none of its daemons, or lacks `list_software = true`");
-        }
         let all: Vec<&Service> = software.services.iter().map(|own| &own.service).collect();
-        let is_named = |own: &&Service| {
-            word.is_some_and(|word| {
-                own.name == word || own.unit.as_ref().is_some_and(|unit| unit.name == word)
-            })
-        };
-        let named: Vec<_> = all.iter().copied().filter(is_named).collect();
-        let mut updates = search.updates(&all, &terms.supply, self.voice)?;
+        let named: Vec<_> =
+            all.iter().copied().filter(|service| word.is_some_and(|word| service.is_called(word))).collect();
+        let Scanned { scan, mut updates, .. } =
+            scanner.scan(&all, &terms.supply, Data::Refreshed, self.voice);
+        let mut unchecked =
+            Unchecked::of(&scan, if named.is_empty() { &all } else { &named }.iter().copied());
+        for node in &software.unlisted {
+            let remedy = "check that its agent and its daemons run, and that it has `list_software = true`";
+            unchecked.add(Gap::new(node, "the node lists no software", remedy));
+        }
         updates.retain(|update| {
             word.is_none_or(|word| update.is_called(word) || named.iter().any(|own| update.concerns(own)))
         });
@@ -169,12 +172,7 @@ impl Member<'_> {
                 .help(help));
         }
         let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, terms.again)).collect();
-        Ok(Needs {
-            updates,
-            unchecked: std::mem::take(&mut search.unchecked),
-            software,
-            is_whole: word.is_none(),
-        })
+        Ok(Needs { updates, unchecked, scan, software, is_whole: word.is_none() })
     }
 
     /// Tells the server of all holes first, so that none looks closed during the builds.

@@ -8,7 +8,7 @@ use clap::{Args, Subcommand, ValueHint};
 
 use super::duration;
 
-/// Close the security holes of this machine's processes, without a restart
+/// Close the vulnerabilities of this machine's processes, without a restart
 ///
 /// It lists the vulnerabilities that waiting updates fix, and asks once. Then it builds each update,
 /// applies what can go live, and watches the processes. An agent keeps the patches over restarts.
@@ -50,8 +50,9 @@ pub(crate) struct FixArgs {
 /// Which updates are built.
 #[derive(Debug, Args)]
 pub(crate) struct SearchArgs {
-    /// Advisories in OSV, for Go modules, crates and jars [default: /var/lib/suture/advisories]
-    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, hide_short_help = true)]
+    /// A mirror of OSV's archives, or a directory of advisories to use without any download [default:
+    /// OSV, and /var/lib/suture/advisories]
+    #[arg(long, value_name = "DIR|URL", value_hint = ValueHint::DirPath, hide_short_help = true)]
     pub(crate) advisories: Option<PathBuf>,
 
     /// Also build a package whose update is another upstream release
@@ -149,7 +150,8 @@ pub(crate) struct JoinArgs {
 /// Build, rehearse and sign the security updates that the fleet lacks
 ///
 /// Each update becomes a proposal, and nothing runs until another person approves it. Builds of
-/// packages use sudo. The exit code is 3 if a vulnerability gets no live patch.
+/// packages use sudo. The exit code is 3 if a vulnerability gets no live patch, and else 1 if
+/// something can't be checked.
 #[derive(Debug, Args)]
 pub(crate) struct ProposeArgs {
     /// A daemon with its libraries, a package or a CVE [default: all]

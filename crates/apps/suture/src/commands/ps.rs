@@ -1,13 +1,19 @@
 //! `suture ps`: lists processes and the patches recorded in their memory.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 use suture_host::engine::live::applied::PatchState;
 use suture_host::engine::live::explanation::explain;
-use suture_host::listing::{Process, cves, outdated, process, unreadable};
+use suture_host::listing::{Process, fixes, outdated, process, unreadable};
 use suture_host::{Failure, processes};
 use suture_process::TargetProcess;
 use suture_text::page::{Column, Look, Page, Tone};
+use suture_workflow::fix;
+use suture_workflow::patches::Supply;
+use suture_workflow::scan::report::Report;
 
+use super::short_way::{advisories, verdicts};
 use super::symbols;
 use crate::args::PsArgs;
 use crate::console::Console;
@@ -17,6 +23,8 @@ use crate::exit::Exit;
 struct Document {
     schema: u32,
     processes: Vec<Process>,
+    #[serde(flatten)]
+    report: Option<Report>,
 }
 
 pub(super) fn run(args: &PsArgs, console: &Console) -> Result<Exit, Failure> {
@@ -45,19 +53,36 @@ pub(super) fn run(args: &PsArgs, console: &Console) -> Result<Exit, Failure> {
             Err(_) => {}
         }
     }
-    if args.outdated {
-        outdated::mark(
-            &mut processes,
-            &cves::fixes(&args.bundles, suture_node::bundles_of_machine, &args.place.cases)?,
-        )?;
-        processes.retain(|process| asked || !process.outdated.is_empty());
+    let report = args.outdated.then(|| judge(&mut processes, args, console)).transpose()?;
+    if let Some(report) = report.as_ref().filter(|_| !asked) {
+        let mut vulnerable = BTreeSet::<i32>::new();
+        vulnerable.extend(
+            report
+                .verdicts
+                .iter()
+                .filter(|row| row.fixed_in.is_some() || row.next.is_some())
+                .flat_map(|row| &row.pids),
+        );
+        processes.retain(|process| !process.outdated.is_empty() || vulnerable.contains(&process.pid));
     }
-    let document = Document { schema: 1, processes };
-    console.answer(&document, |look| text(&document.processes, look))?;
+    let document = Document { schema: 1, processes, report };
+    console.answer(&document, |look| text(&document, look))?;
     Ok(if all_readable { Exit::Done } else { Exit::TargetRefused })
 }
 
-fn text(processes: &[Process], look: &Look) -> String {
+fn judge(processes: &mut [Process], args: &PsArgs, console: &Console) -> Result<Report, Failure> {
+    let supply = Supply {
+        advisories: advisories(args.advisories.as_deref())?,
+        cache: Supply::CACHE.into(),
+        ..Supply::default()
+    };
+    let fixes = fixes::read(&args.bundles, &fix::bundle_directories(), Some(&args.place.cases))?;
+    outdated::mark(processes, &fixes)?;
+    let pids: Vec<_> = processes.iter().map(|process| process.pid).collect();
+    Ok(fix::verdicts(&pids, &fixes, &supply, console))
+}
+
+fn text(Document { processes, report, .. }: &Document, look: &Look) -> String {
     const ID_DIGITS: usize = 12;
     const UNFINISHED: &str = "an operation is under way or was cut short: apply, toggle or revert again";
     let mut page = Page::new(*look);
@@ -124,6 +149,9 @@ fn text(processes: &[Process], look: &Look) -> String {
         }
     }
     page.table(&[Column::Right, Column::Name, Column::Left, Column::Left], rows);
+    if let Some(report) = report {
+        verdicts::report(&mut page, report, &|_| false);
+    }
     page.finish()
 }
 

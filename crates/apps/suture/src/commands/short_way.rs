@@ -5,14 +5,14 @@ pub(super) mod fix;
 pub(super) mod people;
 pub(super) mod propose;
 pub(super) mod setup;
+pub(super) mod verdicts;
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use suture_host::Failure;
-use suture_proposal::update::{Fate, Fates, Update};
-use suture_text::page::{INDENT, Page, Tone, listed};
-use suture_workflow::patches::Supply;
+use suture_text::page::{INDENT, Page, Tone};
+use suture_workflow::patches::{AdvisoryOrigin, Supply};
 
 use crate::args::short_way::{PlacesArgs, SearchArgs, answer};
 use crate::console::Console;
@@ -34,8 +34,16 @@ fn places(args: &PlacesArgs) -> Result<Supply, Failure> {
     Ok(Supply { sources, archives: args.archives.clone(), cache, ..Supply::default() })
 }
 
+pub(super) fn advisories(named: Option<&Path>) -> Result<AdvisoryOrigin, Failure> {
+    let Some(named) = named else { return Ok(AdvisoryOrigin::Osv) };
+    match named.to_str().filter(|url| url.starts_with("https://") || url.starts_with("http://")) {
+        Some(url) => Ok(AdvisoryOrigin::Mirror(url.to_owned())),
+        None => directory(named).map(AdvisoryOrigin::Folder),
+    }
+}
+
 fn supply(args: &SearchArgs) -> Result<Supply, Failure> {
-    let advisories = args.advisories.as_deref().map(directory).transpose()?;
+    let advisories = advisories(args.advisories.as_deref())?;
     Ok(Supply {
         advisories,
         accepted: args.accept.clone(),
@@ -65,26 +73,6 @@ fn sentence(question: &str, console: &Console) -> Option<String> {
     typed
         .take_while(|text| !text.is_empty())
         .find_map(|text| answer(&text).inspect_err(|why| console.note(why)).ok())
-}
-
-/// Lists the vulnerabilities of an update. `live` is the word for one that the patch closes.
-fn holes(page: &mut Page, update: &Update, fates: &Fates, live: &str) {
-    let mut open = std::collections::BTreeMap::<&String, Vec<String>>::new();
-    for id in update.holes.keys().chain(fates.keys().filter(|id| !update.holes.contains_key(*id))) {
-        let title = update.holes.get(id).map_or("", |hole| &hole.title);
-        let mut row = |mark: &str, tone, text: &str| {
-            page.prose(INDENT, &format!("{mark:11}"), tone, &format!("{id}: {text}"));
-        };
-        match fates.get(id) {
-            None => row("to build", Tone::Warn, title),
-            Some(Fate::Live) => row(live, Tone::Good, title),
-            Some(Fate::NotInProgram) => row("not here", Tone::Faint, "its fix changes no code that runs"),
-            Some(Fate::Open(why)) => open.entry(why).or_default().push(id.clone()),
-        }
-    }
-    for (why, ids) in open {
-        page.prose(INDENT, "stays open ", Tone::Bad, &format!("{}: {why}", listed(&ids, 8)));
-    }
 }
 
 pub(super) fn unchecked(page: &mut Page, sentences: &[String]) {

@@ -37,6 +37,7 @@ scenarios! {
     fix_outside_the_jar
     fix_packaged_jar
     people
+    scan_debian
     team_builder
     team_proposal
 }

@@ -1,52 +1,55 @@
-//! The order of versions: that of Semantic Versioning for Go and crates, and else that of Maven.
+//! The order of versions in each ecosystem. A comparison fails if it would have to guess.
+
+mod debian;
+mod maven;
 
 use std::cmp::Ordering;
 
-/// A part of a version, from the lowest kind to the highest.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Part {
-    /// Alpha to snapshot.
-    Preview(u8),
-    /// The end of the version.
-    Release,
-    ServicePack,
-    Word(String),
-    Number(u128),
-}
+const VERSION_BYTES_MAX: usize = 256;
 
 /// Orders two versions of an ecosystem of OSV. `0` comes before all others.
-pub fn compare(ecosystem: &str, one: &str, other: &str) -> Ordering {
-    let key = |version: &str| {
-        let semantic = semver::Version::parse(version.trim_start_matches('v'))
-            .ok()
-            .filter(|_| matches!(ecosystem, "Go" | "crates.io"));
-        let parts = if semantic.is_some() { Vec::new() } else { parts(version) };
-        (version != "0", semantic.map(|own| (own.major, own.minor, own.patch, own.pre)), parts)
+pub fn compare(ecosystem: &str, one: &str, other: &str) -> Option<Ordering> {
+    if one == "0" || other == "0" {
+        return Some((one != "0").cmp(&(other != "0")));
+    }
+    let is_version = |text: &str| {
+        (1..=VERSION_BYTES_MAX).contains(&text.len())
+            && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_+~:".contains(&byte))
     };
-    key(one).cmp(&key(other))
+    match ecosystem.split(':').next()? {
+        _ if !is_version(one) || !is_version(other) => None,
+        "Go" | "crates.io" => semantic(one, other),
+        "Maven" => maven::compare(one, other),
+        "Debian" => debian::compare(one, other),
+        _ => None,
+    }
 }
 
-fn parts(version: &str) -> Vec<Part> {
-    let (version, mut parts) = (version.to_ascii_lowercase(), Vec::new());
-    let words = version
-        .split(['.', '-', '_'])
-        .flat_map(|word| word.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit()));
-    let read = words.map(String::from_utf8_lossy).filter_map(|word| {
-        Some(match &*word {
-            "ga" | "final" | "release" => return None,
-            "alpha" | "a" => Part::Preview(0),
-            "beta" | "b" => Part::Preview(1),
-            "milestone" | "m" => Part::Preview(2),
-            "rc" | "cr" => Part::Preview(3),
-            "snapshot" => Part::Preview(4),
-            "sp" => Part::ServicePack,
-            word => word.parse().map_or_else(|_| Part::Word(word.to_owned()), Part::Number),
-        })
-    });
-    for part in read.chain([Part::Release]) {
-        // Zeros at the end of the numbers don't count.
-        while !matches!(part, Part::Number(_)) && parts.pop_if(|last| *last == Part::Number(0)).is_some() {}
-        parts.push(part);
+/// Advisories have versions such as `0.52` and `1.0.25.1`. Their first three numbers decide most comparisons.
+fn semantic(one: &str, other: &str) -> Option<Ordering> {
+    fn split(version: &str) -> Option<([u64; 3], Option<semver::Prerelease>)> {
+        let mut rest = version.strip_prefix('v').unwrap_or(version).split('+').next()?;
+        let mut numbers = [0; 3];
+        for (index, number) in numbers.iter_mut().enumerate() {
+            let Some(part) = (if index == 0 { Some(rest) } else { rest.strip_prefix('.') }) else { break };
+            let (digits, after) = leading_digits(part);
+            (*number, rest) = (digits.parse().ok()?, after);
+        }
+        // A commit id may begin with digits too.
+        let is_dotted = rest.is_empty() || version.contains('.');
+        let preview = if rest.is_empty() { Some("") } else { rest.strip_prefix('-') };
+        is_dotted.then(|| (numbers, preview.and_then(|text| text.parse().ok())))
     }
-    parts
+    let (one, other) = (split(one)?, split(other)?);
+    Some(if one.0 == other.0 { one.1?.cmp(&other.1?) } else { one.0.cmp(&other.0) })
+}
+
+fn leading_digits(text: &str) -> (&str, &str) {
+    text.split_at(text.bytes().take_while(u8::is_ascii_digit).count())
+}
+
+/// A key that orders numbers of any length.
+fn magnitude(digits: &str) -> (usize, &str) {
+    let digits = digits.trim_start_matches('0');
+    (digits.len(), digits)
 }

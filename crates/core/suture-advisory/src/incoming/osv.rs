@@ -1,5 +1,7 @@
 //! Reads OSV, and evaluates its ranges as its schema says.
 
+use std::cmp::Ordering;
+
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -12,9 +14,29 @@ pub struct Package {
     pub ecosystem: String,
     /// Its name there.
     pub name: String,
+    /// Where the vulnerable code is. Without an entry, it may be anywhere.
+    pub imports: Vec<Import>,
+    /// The operating systems on which a crate has the vulnerability. Without an entry, it has on all.
+    pub systems: Vec<String>,
     versions: Vec<String>,
-    /// The events of each range, sorted.
+    /// The events of each range, in any order.
     ranges: Vec<Vec<Event>>,
+}
+
+/// A vulnerable package of a Go module. An empty list stands for all.
+#[derive(Debug, Clone, Deserialize)]
+pub struct Import {
+    /// Its import path.
+    pub path: String,
+    /// Its vulnerable functions and methods.
+    #[serde(default)]
+    pub symbols: Vec<String>,
+    /// The operating systems.
+    #[serde(default)]
+    pub goos: Vec<String>,
+    /// The architectures.
+    #[serde(default)]
+    pub goarch: Vec<String>,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -47,49 +69,105 @@ impl Event {
     }
 }
 
+/// The name of an ecosystem as OSV spells it.
+pub(super) fn ecosystem(name: &str) -> String {
+    let name = name.trim();
+    let (base, release) = name.split_at(name.find(':').unwrap_or(name.len()));
+    match &*base.to_ascii_lowercase() {
+        "go" | "golang" => "Go".to_owned(),
+        // The suffix is the address of another repository.
+        "maven" => "Maven".to_owned(),
+        "crates.io" | "cargo" => "crates.io".to_owned(),
+        "debian" => format!("Debian{release}"),
+        _ => name.to_owned(),
+    }
+}
+
 impl Package {
-    /// Whether a version has the vulnerability.
-    pub fn standing(&self, version: &str) -> Standing<'_> {
-        let order = |other: &str| compare(&self.ecosystem, version, other);
-        let includes = |events: &&Vec<Event>| {
-            let mut limits =
-                events.iter().filter(|event| matches!(event, Event::Limit(_))).map(Event::version).peekable();
-            let is_before_limit =
-                limits.peek().is_none() || limits.any(|limit| limit.contains('*') || order(limit).is_lt());
-            let step = |is_in, event: &Event| match event {
-                Event::Introduced(at) if order(at).is_ge() => true,
-                Event::Fixed(at) if order(at).is_ge() => false,
-                Event::LastAffected(at) if order(at).is_gt() => false,
-                _ => is_in,
-            };
-            is_before_limit && events.iter().fold(false, step)
-        };
-        let ranges: Vec<_> = self.ranges.iter().filter(includes).collect();
-        if ranges.is_empty() && !self.versions.iter().any(|listed| order(listed).is_eq()) {
-            return Standing::Unaffected;
+    /// Whether it may be of this ecosystem. The full name of a module or a jar outweighs a misspelt ecosystem.
+    pub fn may_be_of(&self, ecosystem: &str, name: &str) -> bool {
+        ecosystem.strip_prefix(&self.ecosystem).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))
+            || self.ecosystem.is_empty()
+            || self.name == name && name.contains(['/', ':']) && !self.ecosystem.contains(':')
+    }
+
+    /// Whether a version has the vulnerability. The error says why the advisory doesn't tell.
+    pub fn standing(&self, version: &str) -> Result<Standing<'_>, String> {
+        if self.ranges.is_empty() && self.versions.is_empty() {
+            return Err("it names no versions".to_owned());
         }
-        let fixes = ranges.into_iter().filter_map(|events| {
-            events.iter().find(|event| matches!(event, Event::Fixed(at) if order(at).is_lt()))
-        });
-        fixes
-            .map(Event::version)
-            .max_by(|one, other| compare(&self.ecosystem, one, other))
-            .map_or(Standing::Unfixed, Standing::FixedIn)
+        let mut standing = Standing::Unaffected;
+        for events in &self.ranges {
+            standing = match (standing, self.in_range(events, version)?) {
+                (Standing::FixedIn(one), Standing::FixedIn(other)) if self.order(other, one)?.is_gt() => {
+                    Standing::FixedIn(other)
+                }
+                (Standing::FixedIn(_), _) | (_, Standing::Unaffected) => standing,
+                (_, next) => next,
+            };
+        }
+        if standing != Standing::Unaffected {
+            return Ok(standing);
+        }
+        let mut result = Ok(standing);
+        for listed in &self.versions {
+            match self.order(version, listed) {
+                Ok(Ordering::Equal) => return Ok(Standing::Unfixed),
+                // Beside ranges, the list only repeats them.
+                Err(why) if self.ranges.is_empty() => result = Err(why),
+                _ => {}
+            }
+        }
+        result
+    }
+
+    /// The last event that a version has passed decides.
+    fn in_range<'a>(&self, events: &'a [Event], version: &str) -> Result<Standing<'a>, String> {
+        if !events.iter().any(|event| matches!(event, Event::Introduced(_))) {
+            return Err("a range has no `introduced`".to_owned());
+        }
+        let (mut last, mut fix, mut limits) = (None::<&Event>, None, Vec::new());
+        for event in events {
+            let at = event.version();
+            if let Event::Limit(_) = event {
+                limits.push(at.contains('*') || self.order(version, at)?.is_lt());
+                continue;
+            }
+            match (event, self.order(version, at)?) {
+                (Event::Fixed(_), Ordering::Less) if self.order(at, fix.unwrap_or(at))?.is_le() => {
+                    fix = Some(at);
+                }
+                (_, Ordering::Less) | (Event::LastAffected(_), Ordering::Equal) => {}
+                _ if self.order(at, last.map_or("0", Event::version))?.is_ge() => last = Some(event),
+                _ => {}
+            }
+        }
+        let is_in =
+            matches!(last, Some(Event::Introduced(_))) && (limits.is_empty() || limits.contains(&true));
+        Ok(if is_in { fix.map_or(Standing::Unfixed, Standing::FixedIn) } else { Standing::Unaffected })
+    }
+
+    fn order(&self, one: &str, other: &str) -> Result<Ordering, String> {
+        let ecosystem = &self.ecosystem;
+        compare(ecosystem, one, other).or((one == other).then_some(Ordering::Equal)).ok_or_else(|| {
+            format!("`{one:.60}` and `{other:.60}` have no order in the ecosystem `{ecosystem:.60}`")
+        })
     }
 
     fn read(affected: &Value) -> Result<Self, String> {
-        let [ecosystem, name] = ["ecosystem", "name"].map(|key| text(&affected["package"][key]).to_owned());
-        let mut ranges = Vec::new();
-        for range in items(&affected["ranges"]).filter(|range| range["type"] != "GIT") {
-            let mut events = Vec::<Event>::deserialize(&range["events"])
-                .map_err(|error| format!("the `events` of a range can't be read: {error}"))?;
-            events.sort_by(|one, other| compare(&ecosystem, one.version(), other.version()));
-            ranges.push(events);
-        }
+        let ranges = items(&affected["ranges"])
+            .filter(|range| range["type"] != "GIT")
+            .map(|range| Vec::deserialize(&range["events"]))
+            .collect::<Result<_, _>>()
+            .map_err(|error| format!("the `events` of a range can't be read: {error}"))?;
+        let specific = &affected["ecosystem_specific"];
         Ok(Self {
-            ecosystem,
-            name,
-            versions: items(&affected["versions"]).map(|own| text(own).to_owned()).collect(),
+            ecosystem: ecosystem(text(&affected["package"]["ecosystem"])),
+            name: text(&affected["package"]["name"]).to_owned(),
+            // A list that can't be read excludes nothing.
+            imports: Vec::deserialize(&specific["imports"]).unwrap_or_default(),
+            systems: Vec::deserialize(&specific["affects"]["os"]).unwrap_or_default(),
+            versions: items(&affected["versions"]).map(|version| text(version).to_owned()).collect(),
             ranges,
         })
     }
@@ -124,11 +202,16 @@ pub(super) fn read(file: &Value) -> Result<Published, String> {
     let ids = items(&file["aliases"]).chain(items(&file["upstream"])).chain([&file["id"]]);
     let title = ["summary", "details", "id"].into_iter().find_map(|key| text(&file[key]).lines().next());
     // RustSec has notices of unmaintained crates in the same form.
-    let is_void = file["withdrawn"].is_string()
+    let is_void = !text(&file["withdrawn"]).is_empty()
         || file["affected"][0]["database_specific"]["informational"] == "unmaintained";
     let published = Published {
         id: text(&file["id"]).to_owned(),
-        ids: ids.flat_map(|id| text(id).parse()).collect(),
+        ids: ids.clone().flat_map(|id| text(id).trim_start_matches("DEBIAN-").parse()).collect(),
+        aliases: ids.map(|id| text(id).to_owned()).collect(),
+        stated_rating: match &*text(&file["database_specific"]["severity"]).to_ascii_lowercase() {
+            "moderate" => Some("medium"),
+            word => ["low", "medium", "high", "critical"].into_iter().find(|known| *known == word),
+        },
         title: title.unwrap_or_default().to_owned(),
         program: if name.is_empty() { text(&file["affected"][0]["ranges"][0]["repo"]) } else { name }
             .to_owned(),

@@ -1,73 +1,125 @@
 //! Which versions advisories call for.
 
 use serde_json::{Value, json};
-use suture_advisory::incoming::{Published, compare};
-use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
-use suture_proposal::advisories::updates;
+use suture_advisory::incoming::Published;
+use suture_fleet_api::scan::Impact;
+use suture_fleet_api::software::{Component, Ecosystem, Linked, LoadedFile};
+use suture_proposal::advisories::{Advisories, Matches};
 
-fn advisory(number: u8, events: &Value, withdrawn: Option<&str>) -> Published {
-    let affected = json!([{ "package": { "ecosystem": "Go", "name": "example.org/frames" }, "ranges": [{ "type": "SEMVER", "events": events }] }]);
-    Published::read(
-        &json!({ "id": format!("CVE-2099-000{number}"), "affected": affected, "withdrawn": withdrawn })
-            .to_string(),
-    )
-    .unwrap()
+const MODULE: &str = "example.org/frames";
+
+/// `events` is such as `introduced=0 fixed=1.2.0`.
+fn advisory(number: u8, events: &str) -> Value {
+    let events: Vec<_> = events
+        .split(' ')
+        .filter_map(|event| event.split_once('='))
+        .map(|(kind, at)| json!({ kind: at }))
+        .collect();
+    json!({ "id": format!("GO-2099-{number}"), "aliases": [format!("CVE-2099-000{number}")], "affected": [{
+        "package": { "ecosystem": "Go", "name": MODULE }, "ranges": [{ "type": "SEMVER", "events": events }],
+    }]})
+}
+
+fn index(all: &[Value]) -> Advisories {
+    let mut advisories = Advisories::default();
+    for advisory in all {
+        advisories.insert(Published::read(&advisory.to_string()).unwrap());
+    }
+    advisories
+}
+
+fn module(version: &str) -> Component {
+    Component {
+        ecosystem: Ecosystem::Go,
+        name: MODULE.into(),
+        version: version.into(),
+        source: String::new(),
+    }
+}
+
+fn matches(all: &[Value], version: &str) -> Matches {
+    index(all).matches("Go", &module(version), &LoadedFile::default())
 }
 
 #[test]
 fn an_update_goes_to_the_first_version_that_has_all_fixes() {
-    let all = [
-        advisory(
-            1,
-            &json!([{ "introduced": "1.10.0-0" }, { "fixed": "1.10.2" }, { "introduced": "0" }, { "fixed": "1.9.4" }]),
-            None,
-        ),
-        advisory(2, &json!([{ "introduced": "1.9.0" }, { "fixed": "1.10.0" }]), None),
-        advisory(3, &json!([{ "introduced": "2.0.0" }, { "last_affected": "2.1.0" }]), None),
-        advisory(4, &json!([{ "introduced": "0" }]), Some("2099-01-01T00:00:00Z")),
+    let mut all = [
+        advisory(1, "introduced=1.10.0-0 fixed=1.10.2 introduced=0 fixed=1.9.4"),
+        advisory(2, "introduced=1.9.0 fixed=1.10.0"),
+        advisory(3, "introduced=2.0.0 last_affected=2.1.0"),
+        advisory(4, "introduced=0"),
     ];
-    let steps = |version: &str| {
-        let module = Component {
-            ecosystem: Ecosystem::Go,
-            name: "example.org/frames".into(),
-            version: version.into(),
-            source: String::new(),
-        };
-        let found = updates(
-            &[&LoadedFile {
-                path: "/opt/server".into(),
-                build: "b".into(),
-                components: vec![module],
-                ..LoadedFile::default()
-            }],
-            &all,
-        );
-        found
-            .first()
-            .and_then(|own| own.steps().next())
-            .map(|step| (step.to.clone().unwrap_or_default(), step.holes.len()))
+    all[3]["withdrawn"] = json!("2099-01-01T00:00:00Z");
+    let step = |version| {
+        matches(&all, version).steps.pop().map(|step| (step.to.unwrap_or_default(), step.holes.len()))
     };
-    assert_eq!(steps("v0.0.0-20200101000000-abcdef012345"), Some(("1.9.4".into(), 1)));
-    assert_eq!(steps("v1.9.1"), Some(("1.10.2".into(), 2)));
-    assert_eq!(steps("v2.1.0+incompatible"), Some((String::new(), 1)));
-    assert_eq!([steps("v1.10.2"), steps("v2.1.1")], [None, None]);
+    // 1.9.4 would bring the second vulnerability in.
+    assert_eq!(step("v0.0.0-20200101000000-abcdef012345"), Some(("1.10.2".into(), 1)));
+    assert_eq!(step("v1.9.1"), Some(("1.10.2".into(), 2)));
+    assert_eq!(step("v2.1.0+incompatible"), Some((String::new(), 1)));
+    assert_eq!([step("v1.10.2"), step("v2.1.1")], [None, None]);
 }
 
 #[test]
-fn jars_are_in_the_order_of_maven() {
-    let rising = [
-        "0",
-        "2.0-alpha1",
-        "2.0-beta9",
-        "2.0.0.M1",
-        "2.0-rc1",
-        "2.0",
-        "2.0-sp1",
-        "2.0.v2020",
-        "2.0.1",
-        "2.9.10.8",
-        "2.10",
-    ];
-    assert!(rising.windows(2).all(|pair| compare("Maven", pair[0], pair[1]).is_lt()));
-    assert!(compare("Maven", "4.1.0.Final", "4.1").is_eq());
+fn the_version_that_a_patch_brings_is_judged_too() {
+    let all = [advisory(1, "introduced=0 fixed=1.0.2"), advisory(2, "introduced=1.0.1")];
+    assert_eq!(matches(&all, "v1.0.0").introduced, ["CVE-2099-0002".to_owned()].into());
+    let patched = LoadedFile { raised: vec![module("v1.0.2")], ..LoadedFile::default() };
+    let found = index(&all).matches("Go", &module("v1.0.0"), &patched).findings.pop().unwrap();
+    assert_eq!(
+        (&*found.id, found.component, found.impact),
+        ("CVE-2099-0002", module("v1.0.2"), Impact::Unfixed)
+    );
+}
+
+#[test]
+fn a_loose_version_is_ordered_or_reported() {
+    for (fixed, findings, gaps) in
+        [("1.8", 1, 0), ("1.0.25.1", 1, 0), ("0.52", 0, 0), ("1.0.0.beta.9", 0, 1), ("0abc123", 0, 1)]
+    {
+        let found = matches(&[advisory(1, &format!("introduced=0 fixed={fixed}"))], "v1.0.0");
+        assert_eq!((found.findings.len(), found.gaps.len()), (findings, gaps), "{fixed}");
+    }
+}
+
+#[test]
+fn code_that_is_not_linked_is_not_affected() {
+    let linked = LoadedFile {
+        linked: Some(Linked::new("linux", "amd64", &[("p", "Reader.Next")])),
+        ..LoadedFile::default()
+    };
+    for (imports, is_affected) in [
+        (json!([{ "path": "p" }]), true),
+        (json!([{ "path": "q" }, { "path": "p", "symbols": ["Open", "Reader.Next"] }]), true),
+        (json!([{ "path": "q" }]), false),
+        (json!([{ "path": "p", "symbols": ["Open"] }]), false),
+        (json!([{ "path": "p", "goos": ["windows"] }]), false),
+        (json!([{ "path": "p", "goarch": ["ppc64le"] }]), false),
+    ] {
+        // GitHub publishes the same vulnerability with a severity, and without packages.
+        let mut all = [0, 1].map(|_| advisory(1, "introduced=0 fixed=2.0.0"));
+        all[0]["affected"][0]["ecosystem_specific"] = json!({ "imports": imports });
+        all[1]["id"] = json!("GHSA-2222-3333-4444");
+        all[1]["database_specific"] = json!({ "severity": "MODERATE" });
+        let advisories = index(&all);
+        let found = advisories.matches("Go", &module("v1.0.0"), &linked);
+        assert_eq!((found.findings.len(), found.steps.len()), (1, usize::from(is_affected)), "{imports}");
+        assert_eq!(matches(&all, "v1.0.0").steps.len(), 1);
+        assert_eq!(
+            advisories.vulnerability(advisories.called("go-2099-1").next().unwrap()).severity,
+            "medium"
+        );
+    }
+}
+
+#[test]
+fn a_jar_without_a_group_matches_any() {
+    let mut jar = advisory(1, "introduced=0 fixed=2.0");
+    jar["affected"][0]["package"] = json!({ "ecosystem": "Maven", "name": "org.example:frames" });
+    let advisories = index(&[jar]);
+    let found = [":frames", "org.other:frames"].map(|name| {
+        let component = Component { name: name.into(), ..module("1.0") };
+        advisories.matches("Maven", &component, &LoadedFile::default()).steps.pop().map(|step| step.from.name)
+    });
+    assert_eq!(found, [Some("org.example:frames".to_owned()), None]);
 }

@@ -3,3 +3,4 @@
 mod advisories;
 mod files;
 mod stored;
+mod versions;

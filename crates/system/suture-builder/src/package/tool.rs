@@ -52,7 +52,7 @@ pub(super) fn attempt(watch: &Watch, command: &mut Command) -> Result<Result<Str
 /// The output of a query, whatever its exit code: tools fail if they know only a part of the answer.
 pub(super) fn query(command: &mut Command) -> Result<String, BuildError> {
     let name = command.get_program().to_string_lossy().into_owned();
-    let output = command.env("LC_ALL", "C.UTF-8").stdin(Stdio::null()).output();
+    let output = command.env("LC_ALL", "C.UTF-8").env_remove("LANGUAGE").stdin(Stdio::null()).output();
     let output = output.map_err(BuildError::doing(format!("running `{name}`")))?;
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
@@ -60,7 +60,12 @@ pub(super) fn query(command: &mut Command) -> Result<String, BuildError> {
 /// Runs a tool until it ends, or a signal comes.
 pub(super) fn output(watch: &Watch, command: &mut Command) -> Result<Output, BuildError> {
     let name = command.get_program().to_string_lossy().into_owned();
-    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).env("LC_ALL", "C.UTF-8");
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .env("LC_ALL", "C.UTF-8")
+        .env_remove("LANGUAGE");
     let output =
         watch.run(command, Child::wait_with_output).and_then(|output| watch.check().map(|()| output));
     output.map_err(|error| match error.kind() {

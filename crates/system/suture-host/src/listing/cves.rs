@@ -1,14 +1,12 @@
 //! Compares the CVEs of an update with those that the patches of a process are for.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use suture_text::page::{counted, listed};
 
 use super::Process;
-use crate::Failure;
-use crate::trust::permission;
+use super::fixes::Fix;
 
 /// What the patches of one file do about its update.
 #[derive(Debug, Serialize)]
@@ -19,58 +17,6 @@ pub(super) struct Cves {
     closed: BTreeSet<String>,
     /// The patches that no bundle or case on this machine gives an id for.
     unknown_patches: Vec<String>,
-}
-
-/// A bundle that names its vulnerabilities.
-pub struct Fix {
-    /// The id of each delta, with the build that it is for.
-    deltas: Vec<(String, String)>,
-    vulnerabilities: BTreeSet<String>,
-}
-
-/// Reads the bundles in `named` files and directories, or else those in the agent's directory.
-pub fn fixes(named: &[PathBuf], agent: impl FnOnce() -> PathBuf, cases: &Path) -> Result<Vec<Fix>, Failure> {
-    let own = named.is_empty().then(agent);
-    let mut patches = Vec::new();
-    for path in named.iter().chain(&own) {
-        if let Ok(entries) = path.read_dir() {
-            // A directory may hold bundles that can't be read. Their patches stay unknown.
-            let files = entries.flatten().map(|entry| entry.path());
-            let bundles =
-                files.filter(|file| file.extension().is_some_and(|end| end.eq_ignore_ascii_case("bundle")));
-            patches.extend(bundles.filter_map(|file| fix(&file, cases).ok()));
-        } else if own.is_none() {
-            patches.push(fix(path, cases)?);
-        }
-    }
-    patches.retain(|fix| !fix.vulnerabilities.is_empty());
-    Ok(patches)
-}
-
-fn fix(file: &Path, cases: &Path) -> Result<Fix, Failure> {
-    let patch = permission::read_patch(file)?;
-    let case = patch.case.as_ref().and_then(|id| crate::cases::classified(cases, &id.parse().ok()?).ok());
-    let of_case = case.iter().flat_map(|(case, _)| case.ids.iter().map(ToString::to_string));
-    let of_name = patch.case.iter().map(|id| id.to_ascii_uppercase()).filter(|id| id.starts_with("CVE-"));
-    let deltas = patch.facts().map(|facts| (facts.id.clone(), facts.old_build_id.clone()));
-    // The signed dossier says what the patch closes. The case may have got more ids since.
-    let signed = patch.vulnerabilities.iter().cloned().collect::<BTreeSet<_>>();
-    let vulnerabilities = if signed.is_empty() { of_case.chain(of_name).collect() } else { signed };
-    Ok(Fix { deltas: deltas.collect(), vulnerabilities })
-}
-
-impl Fix {
-    fn has(&self, patch: &str) -> bool {
-        self.deltas.iter().any(|(id, _)| id == patch)
-    }
-
-    /// A fix of a program and its library closes nothing while one of its deltas is off.
-    fn is_whole_in(&self, process: &Process) -> bool {
-        self.deltas.iter().all(|(id, build)| {
-            process.builds.iter().all(|loaded| loaded.build_id != *build)
-                || process.patches.iter().any(|patch| patch.id == *id && patch.protects())
-        })
-    }
 }
 
 impl Cves {

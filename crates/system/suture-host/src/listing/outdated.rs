@@ -8,7 +8,8 @@ use std::time::SystemTime;
 use serde::Serialize;
 
 use super::Process;
-use super::cves::{Cves, Fix};
+use super::cves::Cves;
+use super::fixes::Fix;
 use crate::Failure;
 use crate::engine::live::applied::PatchState;
 use crate::software::is_of_system;

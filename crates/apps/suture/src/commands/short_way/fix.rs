@@ -6,7 +6,7 @@ use suture_proposal::update::Fate;
 use suture_text::page::{Look, Page, Tone, clean, counted, listed};
 use suture_workflow::fix::{self, Finding, Request, Survey};
 
-use super::BUILD_TIME;
+use super::{BUILD_TIME, verdicts};
 use crate::args::short_way::FixArgs;
 use crate::commands::connection::document;
 use crate::console::Console;
@@ -54,9 +54,9 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         request.carry_out(&mut survey, console)?;
     }
     console.answer(&document(&survey), |look| text(&survey, look))?;
-    Ok(if survey.updates.iter().any(Finding::is_open) {
+    Ok(if survey.is_open() {
         Exit::NotHot
-    } else if survey.unchecked.0.is_empty() {
+    } else if survey.report.unchecked.is_empty() {
         Exit::Done
     } else {
         Exit::Failed
@@ -65,7 +65,9 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
 
 fn list(survey: &Survey, look: &Look) -> Page {
     let mut page = Page::new(*look);
-    for Finding { update, processes, fates, .. } in &survey.updates {
+    let mut findings: Vec<_> = survey.updates.iter().collect();
+    findings.sort_by_key(|finding| std::cmp::Reverse(finding.update.rank()));
+    for finding @ Finding { update, processes, fates, .. } in findings {
         let places = processes.iter().map(|(name, pids)| match pids.as_slice() {
             [pid] => format!("{name} ({pid})"),
             _ => format!("{} of {name}", pids.len()),
@@ -76,17 +78,29 @@ fn list(survey: &Survey, look: &Look) -> Page {
             update.to,
             listed(&places.collect::<Vec<_>>(), 4)
         )));
-        super::holes(&mut page, update, fates, "patched");
+        let rows: Vec<_> = survey.report.verdicts.iter().filter(|row| finding.explains(row)).collect();
+        verdicts::update(&mut page, update, fates, &rows, "patched");
     }
     page
 }
 
 fn text(survey: &Survey, look: &Look) -> String {
     let mut page = list(survey, look);
-    if survey.updates.is_empty() {
-        page.line("No security update waits for what was checked.");
+    verdicts::report(&mut page, &survey.report, &|row| {
+        survey.updates.iter().any(|finding| finding.explains(row))
+    });
+    if !survey.left_out.is_empty() {
+        let names = listed(&survey.left_out.iter().cloned().collect::<Vec<_>>(), 8);
+        page.gap();
+        page.prose(
+            0,
+            "",
+            Tone::Warn,
+            &format!(
+                "These processes also have open vulnerabilities in {names}. Name the process to include them."
+            ),
+        );
     }
-    super::unchecked(&mut page, &survey.unchecked.sentences());
     if survey.updates.iter().flat_map(|own| own.fates.values()).any(|fate| *fate == Fate::Live) {
         page.gap();
         page.prose(

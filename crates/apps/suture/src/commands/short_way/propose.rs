@@ -58,13 +58,19 @@ pub(crate) fn builder(args: &BuilderArgs, console: &Console) -> Result<Exit, Fai
 }
 
 fn answer(needs: &Needs, console: &Console) -> Result<Exit, Failure> {
-    console
-        .answer(&document(json!({ "proposals": needs.updates, "unchecked": needs.unchecked })), |look| {
-            text(needs, look)
-        })?;
+    let mut answer = json!(needs.unchecked);
+    answer["proposals"] = json!(needs.updates);
+    answer["advisories"] = json!(needs.scan.sources);
+    console.answer(&document(answer), |look| text(needs, look))?;
     let is_open =
         |own: &Proposed| own.is_due() || own.fates.values().any(|fate| matches!(fate, Fate::Open(_)));
-    Ok(if needs.updates.iter().any(is_open) { Exit::NotHot } else { Exit::Done })
+    Ok(if needs.updates.iter().any(is_open) {
+        Exit::NotHot
+    } else if needs.unchecked.is_empty() {
+        Exit::Done
+    } else {
+        Exit::Failed
+    })
 }
 
 fn text(needs: &Needs, look: &Look) -> String {
@@ -75,7 +81,7 @@ fn text(needs: &Needs, look: &Look) -> String {
     for Proposed { proposal, update, fates, rollout, .. } in &needs.updates {
         page.heading(&clean(&proposal.title));
         if proposal.progress == Readiness::Building || proposal.bundle().is_some() && !fates.is_empty() {
-            super::holes(&mut page, update, fates, "can go live");
+            super::verdicts::update(&mut page, update, fates, &[], "can go live");
         }
         match (rollout, &proposal.progress) {
             (Some(state), _) => page.prose(
@@ -93,5 +99,6 @@ fn text(needs: &Needs, look: &Look) -> String {
         }
     }
     super::unchecked(&mut page, &needs.unchecked.sentences());
+    super::verdicts::sources(&mut page, &needs.scan.sources);
     page.finish()
 }

@@ -22,6 +22,20 @@ start goserver
 eventually answers fixed
 eventually exits 0 suture fix goserver --dry-run
 
+# The verdict comes from the process, whatever the agent remembers.
+exits 0 suture revert --all
+exits 3 suture fix goserver --dry-run
+exits 0 suture fix goserver --yes --probation 1s
+answers fixed
+
+# A later advisory is about the version that the patch has brought in.
+advisory CVE-2099-0002 Go example.org/answer 1.0.1
+verdicts='[.verdicts[] | [.id, .state]] == [["CVE-2099-0002", "open"], ["CVE-2099-0001", "patched"]]'
+exits 3 suture fix goserver --dry-run --json
+json "$verdicts"
+exits 0 suture ps --outdated --pid "$PID" --json
+json "$verdicts"
+
 exits 0 suture fix --undo --yes
 answers vulnerable
 exits 3 suture fix goserver --dry-run

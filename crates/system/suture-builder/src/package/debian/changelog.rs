@@ -39,6 +39,8 @@ pub fn update_cves(
 /// The entries of a changelog that an update adds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct News {
+    /// The version of the source that the newest entry is for.
+    pub version: String,
     /// Each item in one line, with the urgency of its entry.
     pub items: Vec<(String, String)>,
 }
@@ -106,10 +108,12 @@ fn since(changelog: &str, is_newer: impl Fn(&str) -> Option<bool>) -> Option<New
                 .split_once("urgency=")
                 .and_then(|(_, own)| own.split([' ', ',']).next())
                 .unwrap_or_default();
-            found.get_or_insert_default();
-        } else if let Some(News { items }) = &mut found {
+            found.get_or_insert_with(|| News { version: version.to_owned(), items: Vec::new() });
+        } else if let Some(News { items, .. }) = &mut found {
             let begun = ["* ", "- ", "+ "].iter().find_map(|mark| line.trim().strip_prefix(mark));
             match items.last_mut().filter(|_| begun.is_none()) {
+                // A line may break after a hyphen within an id.
+                Some((text, _)) if text.ends_with('-') && !text.ends_with(" -") => text.push_str(line.trim()),
                 Some((text, _)) => text.extend([" ", line.trim()]),
                 None => items.push((begun.unwrap_or(line).trim().to_owned(), urgency.to_owned())),
             }
@@ -120,6 +124,14 @@ fn since(changelog: &str, is_newer: impl Fn(&str) -> Option<bool>) -> Option<New
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn abbreviated_and_wrapped_ids_are_found() {
+        let changelog = "p (2) stable; urgency=high\n\n  * Fix CVE-2099-{0001, 0002}, CVE-2099-000{3,4} and CVE-2099-\n    0005.\n\n\
+                         p (1) stable; urgency=low\n";
+        let found = super::since(changelog, |version| Some(version > "1")).unwrap().cves();
+        assert_eq!(found, (1..=5).map(|number| format!("CVE-2099-000{number}")).collect());
+    }
+
     #[test]
     fn only_a_changelog_that_covers_both_versions_counts() {
         let changelog = "p (3) stable; urgency=high\n\n  * CVE-2026-0003.patch (Closes: #1) CVE-2026-XXXX\n\n -- A\n\n\

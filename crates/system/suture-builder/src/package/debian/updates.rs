@@ -9,7 +9,7 @@ use crate::error::BuildError;
 use crate::package::built::aliases;
 use crate::package::tool;
 
-const USUAL_PRIORITY: i32 = 500;
+pub(super) const USUAL_PRIORITY: i32 = 500;
 
 /// The package and version of an installed file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,52 +63,9 @@ pub fn installed(files: &[PathBuf]) -> Result<BTreeMap<PathBuf, Installed>, Buil
     Ok(known.collect())
 }
 
-/// What the archives of this machine have for a version of a package, which need not be installed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Upgrade {
-    /// They don't list the package.
-    Unlisted,
-    /// Nothing newer.
-    None,
-    /// This version, and whether the security archive has it or one before it.
-    To(String, bool),
-}
-
-/// The same for each pair of a name and a version, by the current package lists.
-pub fn upgrade(packages: &[(&str, &str)]) -> Result<Vec<Upgrade>, BuildError> {
-    let policy = tool::query(
-        Command::new("apt-cache").args(["policy", "--"]).args(packages.iter().map(|(name, _)| name)),
-    )?;
-    let of_package = |(name, version): &(&str, &str)| {
-        let block = policy
-            .lines()
-            .skip_while(|line| line.strip_suffix(':') != Some(name))
-            .skip(1)
-            .take_while(|line| line.starts_with(' '));
-        let table = block.map(str::trim).skip_while(|line| *line != "Version table:").skip(1);
-        let table =
-            table.filter(|line| !line.ends_with("/dpkg/status")).map(|line| line.trim_start_matches("*** "));
-        let mut offers = newer(table, "");
-        offers.retain(|offer| offer.priority >= USUAL_PRIORITY);
-        if offers.is_empty() {
-            return Upgrade::Unlisted;
-        }
-        offers.retain(|offer| {
-            split_rebuild(offer.version).0 != split_rebuild(version).0
-                && is_newer(offer.version, version) == Some(true)
-        });
-        offers.first().map_or(Upgrade::None, |first| {
-            Upgrade::To(first.version.to_owned(), offers.iter().any(|offer| offer.is_security))
-        })
-    };
-    Ok(packages.iter().map(of_package).collect())
-}
-
 /// Compares two versions as dpkg does. `None` if one is no version.
 pub fn is_newer(version: &str, than: &str) -> Option<bool> {
-    let output =
-        Command::new("dpkg").args(["--compare-versions", "--", version, "gt", than]).output().ok()?;
-    output.status.code().filter(|code| *code < 2).map(|code| code == 0)
+    suture_advisory::incoming::compare("Debian", version, than).map(std::cmp::Ordering::is_gt)
 }
 
 /// A package without its architecture.

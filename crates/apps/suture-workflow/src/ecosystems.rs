@@ -1,0 +1,66 @@
+//! All that differs between Debian, Go, Maven and crates, behind one interface.
+//!
+//! Nodes identify components with `suture_host::software`, since only they can read their processes.
+
+mod crates;
+pub(crate) mod debian;
+mod go;
+mod maven;
+
+use std::cmp::Ordering;
+
+use suture_advisory::incoming::compare;
+use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
+use suture_proposal::advisories::{Advisories, Matches};
+
+use self::debian::Archives;
+use crate::Voice;
+
+/// What an ecosystem may consult to judge a component.
+pub(crate) struct Sources<'a> {
+    pub(crate) advisories: &'a mut Advisories,
+    pub(crate) archives: &'a mut Archives,
+    /// The codename of the distribution that the file is of.
+    pub(crate) release: &'a str,
+    pub(crate) voice: &'a dyn Voice,
+}
+
+/// One ecosystem.
+pub(crate) trait Registry: Sync {
+    /// Its name in OSV.
+    fn name(&self) -> &'static str;
+
+    /// Whether its components can't be checked without advisories.
+    fn needs_advisories(&self) -> bool {
+        true
+    }
+
+    /// Whether `to` is known to be a later version.
+    fn is_later(&self, to: &str, from: &str) -> bool {
+        compare(self.name(), to, from) == Some(Ordering::Greater)
+    }
+
+    /// The vulnerabilities of a component, and the version that fixes them.
+    fn find_fixes(&self, component: &Component, file: &LoadedFile, sources: &mut Sources<'_>) -> Matches {
+        sources.advisories.matches(self.name(), component, file)
+    }
+
+    /// What one update covers. A patch replaces the earlier one of its file, so it must have all fixes of that file.
+    fn subject<'a>(&self, _component: &'a Component, file: &'a LoadedFile) -> &'a str {
+        file.name()
+    }
+
+    /// How to get the fixed version without a live patch.
+    fn upgrade(&self, component: &Component, to: &str) -> String;
+}
+
+/// `None` for an ecosystem that only a later release knows.
+pub(crate) fn registry(ecosystem: Ecosystem) -> Option<&'static dyn Registry> {
+    match ecosystem {
+        Ecosystem::Debian => Some(&debian::Debian),
+        Ecosystem::Go => Some(&go::Go),
+        Ecosystem::Maven => Some(&maven::Maven),
+        Ecosystem::Cargo => Some(&crates::Crates),
+        Ecosystem::Other => None,
+    }
+}

@@ -1,0 +1,150 @@
+//! Debian packages. apt's archives say which fixes are available, and advisories add what changelogs leave out.
+
+mod archives;
+mod changes;
+
+use std::collections::BTreeMap;
+
+use suture_builder::{Offers, Upgrade, is_rebuild};
+use suture_fleet_api::proposal::plain;
+use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
+use suture_fleet_api::software::{Component, Gap, LoadedFile};
+use suture_proposal::advisories::Matches;
+use suture_proposal::update::Step;
+
+pub(crate) use self::archives::Archives;
+use super::{Registry, Sources};
+
+const LOG_ITEMS_MAX: usize = 200;
+/// OSV names a release by its number.
+const RELEASES: [(&str, u8); 6] =
+    [("buster", 10), ("bullseye", 11), ("bookworm", 12), ("trixie", 13), ("forky", 14), ("duke", 15)];
+
+pub(super) struct Debian;
+
+impl Registry for Debian {
+    fn name(&self) -> &'static str {
+        "Debian"
+    }
+
+    fn needs_advisories(&self) -> bool {
+        false
+    }
+
+    fn find_fixes(&self, package: &Component, file: &LoadedFile, sources: &mut Sources<'_>) -> Matches {
+        let mut matches = Matches { gaps: sources.archives.gaps(), ..Matches::default() };
+        let listing =
+            sources.archives.listing(package, sources.release).map_err(|gap| matches.gaps.push(gap)).ok();
+        let is_of_distribution = listing.as_ref().is_none_or(|listing| listing.is_of_distribution);
+        let mut impacts = BTreeMap::new();
+        if is_of_distribution {
+            impacts = advised(package, file, sources, &mut matches.gaps);
+        }
+        let upgrade = listing.and_then(|listing| listing.upgrade);
+        let newest = upgrade.as_ref().map_or(&package.version, |upgrade| &upgrade.version);
+        if let Some(installed) =
+            file.replaced_by.as_ref().filter(|installed| self.is_later(installed, newest))
+        {
+            let reason = format!("it was replaced by {} {installed}, which no archive has", package.name);
+            matches.gaps.push(Gap::new(&file.path, reason, "restart the process"));
+        }
+        if let Some(upgrade) = upgrade {
+            let waiting = Waiting { package, upgrade, is_of_distribution };
+            let holes = waiting.fixes(&impacts, sources, &mut matches);
+            let to = waiting.upgrade.version;
+            impacts.extend(holes.iter().map(|id| (id.clone(), Impact::FixedIn(to.clone()))));
+            if !holes.is_empty() {
+                matches.steps.push(Step {
+                    from: package.clone(),
+                    to: Some(to),
+                    holes: holes.into_iter().collect(),
+                });
+            }
+        }
+        let finding = |(id, impact)| ComponentFinding { id, component: package.clone(), impact };
+        Matches { findings: impacts.into_iter().map(finding).collect(), ..matches }
+    }
+
+    fn subject<'a>(&self, package: &'a Component, _file: &'a LoadedFile) -> &'a str {
+        &package.source
+    }
+
+    fn upgrade(&self, package: &Component, _to: &str) -> String {
+        format!("run `sudo apt-get install --only-upgrade {}`, and restart the process", package.name)
+    }
+}
+
+/// What Debian's advisories say about the source of a package.
+fn advised(
+    package: &Component,
+    file: &LoadedFile,
+    sources: &Sources<'_>,
+    gaps: &mut Vec<Gap>,
+) -> BTreeMap<String, Impact> {
+    let Some((_, number)) = RELEASES.iter().find(|(codename, _)| *codename == sources.release) else {
+        return BTreeMap::new();
+    };
+    let source = Component { name: package.source.clone(), ..package.clone() };
+    let mut matches = sources.advisories.matches(&format!("Debian:{number}"), &source, file);
+    gaps.append(&mut matches.gaps);
+    let of_release = |impact| if impact == Impact::Unfixed { Impact::Deferred } else { impact };
+    matches.findings.into_iter().map(|finding| (finding.id, of_release(finding.impact))).collect()
+}
+
+/// An update that a running package lacks.
+struct Waiting<'a> {
+    package: &'a Component,
+    upgrade: Upgrade,
+    is_of_distribution: bool,
+}
+
+impl Waiting<'_> {
+    /// The ids of what it fixes. If that can't be told, `matches` gets a gap.
+    fn fixes(
+        &self,
+        advised: &BTreeMap<String, Impact>,
+        sources: &mut Sources<'_>,
+        matches: &mut Matches,
+    ) -> Vec<String> {
+        let (package, to) = (self.package, &self.upgrade.version);
+        let mut gap = |reason| {
+            matches.gaps.push(Gap::new(;
+                &package.name,
+                reason,
+                "upgrade the package, and restart its processes",
+            ))
+        };
+        let (mut fixed, mut is_security) = (BTreeMap::new(), self.upgrade.is_security);
+        if is_rebuild(to, &package.version) {
+            if !is_security && Offers::embeds_others(&package.name, to) {
+                gap("it was rebuilt with newer static libraries, which may have security fixes");
+            }
+        } else if let Some(news) = sources.archives.news(package, to, sources.voice) {
+            fixed = changes::vulnerabilities(&news);
+            is_security |= changes::mention_security(&news);
+            for (id, impact) in advised {
+                if matches!(impact, Impact::FixedIn(version) if !Debian.is_later(version, &news.version)) {
+                    fixed.entry(id.clone()).or_default();
+                }
+            }
+            if fixed.is_empty() && !is_security && !self.is_of_distribution {
+                gap("its vendor has an update, and doesn't say whether that fixes vulnerabilities");
+            }
+            matches.log =
+                news.items.iter().take(LOG_ITEMS_MAX).map(|(text, _)| format!("{text:.1000}")).collect();
+        } else {
+            gap("the changelog of its update can't be read");
+        }
+        if fixed.is_empty() && is_security {
+            let title = "a security update whose CVEs are not known".to_owned();
+            fixed.insert(
+                plain(&format!("{}-{to}", package.source)),
+                Vulnerability { title, ..Vulnerability::default() },
+            );
+        }
+        for (id, described) in &fixed {
+            sources.advisories.describe(id, described.clone());
+        }
+        fixed.into_keys().collect()
+    }
+}

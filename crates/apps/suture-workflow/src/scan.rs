@@ -1,0 +1,184 @@
+//! Finds the vulnerabilities of services, and the updates that fix them.
+//!
+//! ```text
+//!  OSV's archives ─► download ─► folder ─► feeds ─┐
+//!  apt's archives ────────────────────────────────┴► each component's ecosystem ─► Scan ─► report
+//! ```
+//!
+//! Each component ends as findings from fresh data, or as a gap.
+
+mod download;
+mod feeds;
+mod folder;
+pub mod report;
+#[cfg(test)]
+mod tests;
+mod updates;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use suture_fleet_api::scan::{FileScan, Impact, Scan};
+use suture_fleet_api::software::{Component, Gap, LoadedFile, Service};
+use suture_proposal::advisories::Advisories;
+use suture_proposal::update::Update;
+
+use self::feeds::Feeds;
+use self::updates::Updates;
+use crate::Voice;
+use crate::ecosystems::debian::Archives;
+use crate::ecosystems::{Sources, registry};
+use crate::patches::Supply;
+
+/// Whether a scan first fetches package lists and advisories.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Data {
+    Refreshed,
+    Cached,
+}
+
+/// It remembers what takes long to fetch, from one scan to the next.
+#[derive(Default)]
+pub(crate) struct Scanner {
+    archives: Archives,
+}
+
+/// The result of a scan.
+pub(crate) struct Scanned {
+    pub(crate) scan: Scan,
+    /// Those of programs come before those of libraries, which take longer to build.
+    pub(crate) updates: Vec<Update>,
+    /// All that name a running component, in any version.
+    pub(crate) advisories: Advisories,
+}
+
+/// A file, with the parts of it that have to be judged.
+struct Subject<'a> {
+    file: &'a LoadedFile,
+    release: &'a str,
+    components: Vec<&'a Component>,
+    gaps: BTreeSet<Gap>,
+}
+
+impl Scanner {
+    pub(crate) fn scan(
+        &mut self,
+        services: &[&Service],
+        supply: &Supply,
+        data: Data,
+        voice: &dyn Voice,
+    ) -> Scanned {
+        let files =
+            || services.iter().flat_map(|service| service.files.iter().map(move |file| (*service, file)));
+        let packages: BTreeSet<_> = files().filter_map(|(_, file)| Some(&*file.package()?.name)).collect();
+        if !packages.is_empty() {
+            if data == Data::Refreshed {
+                self.archives.refresh(voice);
+            }
+            self.archives.look_up(packages);
+        }
+        let mut subjects = BTreeMap::new();
+        for (service, file) in files() {
+            subjects.entry(service.key_of(file)).or_insert_with(|| self.subject(file, &service.release));
+        }
+        let components = subjects.values().flat_map(|subject| &subject.components).copied();
+        let mut feeds = Feeds::read(components, supply, data, voice);
+        let mut scan = Scan { sources: feeds.sources(), gaps: feeds.unreadable.clone(), ..Scan::default() };
+        let mut updates = Updates::default();
+        for (key, Subject { file, release, components, mut gaps }) in subjects {
+            let mut findings = Vec::new();
+            for component in components {
+                let Some(registry) = registry(component.ecosystem) else {
+                    gaps.insert(Gap::new(
+                        &component.name,
+                        "only a later release knows its ecosystem",
+                        "upgrade Suture here",
+                    ));
+                    continue;
+                };
+                gaps.extend(feeds.gap(registry, &file.path));
+                let mut sources = Sources {
+                    advisories: &mut feeds.advisories,
+                    archives: &mut self.archives,
+                    release,
+                    voice,
+                };
+                let matches = registry.find_fixes(component, file, &mut sources);
+                if file.components.contains(component) {
+                    updates.add(registry.subject(component, file), file, &matches);
+                }
+                gaps.extend(matches.gaps);
+                findings.extend(matches.findings);
+            }
+            scan.files.insert(key, FileScan { findings, gaps });
+        }
+        let advisories = feeds.advisories;
+        let ids: BTreeSet<_> =
+            scan.files.values().flat_map(|file| &file.findings).map(|finding| &finding.id).collect();
+        scan.vulnerabilities = ids.into_iter().map(|id| (id.clone(), advisories.vulnerability(id))).collect();
+        Scanned { scan, updates: updates.finish(&advisories), advisories }
+    }
+
+    /// Checks for a reviewer that each step leads forward, and that a package's update has the `claimed` fixes.
+    pub(crate) fn confirm(
+        &mut self,
+        update: &Update,
+        claimed: &[&str],
+        supply: &Supply,
+        voice: &dyn Voice,
+    ) -> Result<(), String> {
+        let steps = || {
+            update.steps().filter(|step| step.is_plain()).filter_map(|step| Some((step, step.to.as_deref()?)))
+        };
+        let mut data = Data::Refreshed;
+        for (step, to) in steps() {
+            let doubt =
+                || format!("{} {to} is not found to be a later version with these fixes", step.from.name);
+            let registry =
+                registry(step.from.ecosystem).filter(|registry| registry.is_later(to, &step.from.version));
+            // The author may have advisories that the reviewer lacks, but both have the archives.
+            if registry.ok_or_else(doubt)?.needs_advisories() {
+                continue;
+            }
+            let mut open_in = |version: &str| {
+                let components = vec![Component { version: version.to_owned(), ..step.from.clone() }];
+                let files = vec![LoadedFile { components, ..LoadedFile::default() }];
+                let service = Service { release: Archives::release(), files, ..Service::default() };
+                self.scan(&[&service], supply, std::mem::replace(&mut data, Data::Cached), voice)
+                    .scan
+                    .files
+                    .into_values()
+                    .flat_map(|file| file.findings)
+                    .filter(|finding| finding.impact != Impact::Deferred)
+                    .map(|finding| finding.id)
+                    .collect::<BTreeSet<_>>()
+            };
+            let (before, after) = (open_in(&step.from.version), open_in(to));
+            let mut ids = step.holes.iter().filter(|id| claimed.contains(&id.as_str()));
+            if ids.any(|id| !before.contains(id) || after.contains(id)) {
+                return Err(doubt());
+            }
+        }
+        Ok(())
+    }
+
+    /// The distribution tracks what its packages contain, and fixes that without changing upstream's versions.
+    fn subject<'a>(&self, file: &'a LoadedFile, release: &'a str) -> Subject<'a> {
+        let is_tracked = |package: &&Component| {
+            self.archives.listing(package, release).is_ok_and(|listing| listing.is_of_distribution)
+        };
+        if let Some(package) = file.package().filter(is_tracked) {
+            return Subject { file, release, components: vec![package], gaps: BTreeSet::new() };
+        }
+        let mut gaps: BTreeSet<_> = file.gaps.iter().cloned().collect();
+        let is_blank = |component: &Component| component.name.is_empty() || component.version.is_empty();
+        if file.components.is_empty() && gaps.is_empty() || file.components.iter().any(is_blank) {
+            let reason = "no package and no record names its version";
+            gaps.insert(Gap::new(&file.path, reason, "state its version in /etc/suture/scan.toml"));
+        }
+        let is_added = |raised: &&Component| {
+            file.components.iter().all(|known| Advisories::key(&known.name) != Advisories::key(&raised.name))
+        };
+        let components = file.components.iter().chain(file.raised.iter().filter(is_added)).collect();
+        Subject { file, release, components, gaps }
+    }
+}

@@ -1,0 +1,82 @@
+//! Keeps a copy of OSV's archive for each ecosystem. A request names the ecosystem, and never a package.
+
+use std::error::Error;
+use std::fs::{self, File};
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use reqwest::StatusCode;
+use reqwest::blocking::Client;
+use reqwest::header::{ETAG, IF_NONE_MATCH};
+use suture_trust::Digest;
+
+use super::folder;
+use crate::Voice;
+use crate::machine::write;
+
+/// Where OSV publishes its archives.
+pub(super) const OSV: &str = "https://osv-vulnerabilities.storage.googleapis.com";
+const REFRESH_AFTER: Duration = Duration::from_hours(1);
+const ARCHIVE_BYTES_MAX: u64 = 4 << 30;
+
+/// The copy of one archive. Its modification time says when the server last confirmed it.
+pub(super) struct Download<'a> {
+    ecosystem: &'a str,
+    url: String,
+    pub(super) file: PathBuf,
+}
+
+impl<'a> Download<'a> {
+    pub(super) fn new(server: &str, ecosystem: &'a str, cache: &Path) -> Self {
+        let url = format!("{}/{ecosystem}/all.zip", server.trim_end_matches('/'));
+        let name = format!("advisories/{ecosystem}-{:.12}.zip", Digest::of(url.as_bytes()).to_string());
+        Self { ecosystem, url, file: cache.join(name) }
+    }
+
+    /// A failure leaves the earlier copy as it is.
+    pub(super) fn refresh(&self, voice: &dyn Voice) -> Result<(), String> {
+        let confirmed = self.file.metadata().and_then(|file| file.modified());
+        if confirmed.is_ok_and(|time| time.elapsed().is_ok_and(|age| age < REFRESH_AFTER)) {
+            return Ok(());
+        }
+        voice.step(&format!("fetching the advisories for {}", self.ecosystem));
+        // The innermost cause is the most precise, and lacks the URL with its password.
+        self.fetch().map_err(|error| cause(&*error))
+    }
+
+    fn fetch(&self) -> Result<(), Box<dyn Error>> {
+        let mut client = Client::builder().connect_timeout(Duration::from_secs(5)).user_agent("suture");
+        if self.url.starts_with("http:") {
+            // The machine may have no certificates.
+            client = client.tls_certs_only([]);
+        }
+        if reqwest::Url::parse(&self.url)?
+            .host_str()
+            .is_some_and(|host| ["localhost", "127.0.0.1", "[::1]"].contains(&host))
+        {
+            client = client.no_proxy();
+        }
+        let (mut request, tag_file) = (client.build()?.get(&self.url), self.file.with_extension("etag"));
+        if let Some(tag) = fs::read(&tag_file).ok().filter(|tag| !tag.is_empty() && self.file.exists()) {
+            request = request.header(IF_NONE_MATCH, tag);
+        }
+        let response = request.send().map_err(reqwest::Error::without_url)?;
+        match response.status() {
+            StatusCode::NOT_MODIFIED => return Ok(File::open(&self.file)?.set_modified(SystemTime::now())?),
+            StatusCode::OK => {}
+            status => return Err(format!("the server answers {status}").into()),
+        }
+        let tag = response.headers().get(ETAG).map(|tag| tag.as_bytes().to_vec()).unwrap_or_default();
+        write(&tag_file, 0o644, "")?;
+        suture_os::files::replace(&self.file, |file| {
+            io::copy(&mut response.take(ARCHIVE_BYTES_MAX), file)?;
+            folder::unzip(file.try_clone()?, &mut |_, _| {}).map_err(io::Error::other)
+        })?;
+        Ok(write(&tag_file, 0o644, tag)?)
+    }
+}
+
+fn cause(error: &dyn Error) -> String {
+    error.source().map_or_else(|| error.to_string(), cause)
+}

@@ -1,0 +1,218 @@
+//! Loads the advisories that name running components, and says whether those of an ecosystem are fresh.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use suture_advisory::incoming::{BYTES_MAX, Header, Published};
+use suture_fleet_api::scan::AdvisorySource;
+use suture_fleet_api::software::{Component, Gap};
+use suture_host::files;
+use suture_proposal::advisories::Advisories;
+
+use super::download::{Download, OSV};
+use super::{Data, folder};
+use crate::Voice;
+use crate::ecosystems::{Registry, registry};
+use crate::machine::is_root;
+use crate::patches::{AdvisoryOrigin, Supply};
+
+const FOLDER: &str = "/var/lib/suture/advisories";
+const FETCHED_DAYS_MAX: i64 = 7;
+/// A new copy of old data is stale too. Each of OSV's archives changes far more often than this.
+const ARCHIVE_UNCHANGED_DAYS_MAX: i64 = 60;
+/// Single files may be a selection for a few programs.
+const FILES_UNCHANGED_DAYS_MAX: i64 = 730;
+const UNREADABLE_MAX: usize = 100;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Form {
+    Archive,
+    Files,
+}
+
+#[derive(Default)]
+pub(super) struct Feeds {
+    pub(super) advisories: Advisories,
+    /// Any of these files may be about any component.
+    pub(super) unreadable: BTreeSet<Gap>,
+    /// The keys of the running components.
+    wanted: BTreeSet<String>,
+    by_ecosystem: BTreeMap<&'static str, Feed>,
+    folder: PathBuf,
+}
+
+#[derive(Default)]
+struct Feed {
+    /// Each archive by its path, and all single files together.
+    parts: BTreeMap<(Form, PathBuf), AdvisorySource>,
+    download_failure: Option<String>,
+}
+
+impl Feeds {
+    pub(super) fn read<'a>(
+        components: impl Iterator<Item = &'a Component>,
+        supply: &Supply,
+        data: Data,
+        voice: &dyn Voice,
+    ) -> Self {
+        let (server, folder) = match &supply.advisories {
+            AdvisoryOrigin::Osv => (Some(OSV), Path::new(FOLDER)),
+            AdvisoryOrigin::Mirror(url) => (Some(url.as_str()), Path::new(FOLDER)),
+            AdvisoryOrigin::Folder(folder) => (None, folder.as_path()),
+        };
+        let mut feeds = Self { folder: folder.to_owned(), ..Self::default() };
+        for component in components {
+            feeds.wanted.extend([&component.name, &component.source].map(|name| Advisories::key(name)));
+            feeds
+                .by_ecosystem
+                .extend(registry(component.ecosystem).map(|known| (known.name(), Feed::default())));
+        }
+        let cache =
+            files::cache(None).ok().filter(|_| !is_root() && supply.cache == Path::new(Supply::CACHE));
+        for ecosystem in feeds.by_ecosystem.keys().copied().collect::<Vec<_>>() {
+            let Some(server) = server else { break };
+            let download = Download::new(server, ecosystem, cache.as_ref().unwrap_or(&supply.cache));
+            if data == Data::Refreshed
+                && let Err(why) = download.refresh(voice)
+            {
+                voice.note(&format!("the advisories for {ecosystem} can't be downloaded: {why}"));
+                feeds.by_ecosystem.entry(ecosystem).or_default().download_failure = Some(why);
+            }
+            if files::may_exist(&download.file) {
+                feeds.read_file(&download.file, Form::Archive);
+            }
+        }
+        for file in folder::files(folder).take_while(|_| files::may_exist(folder)) {
+            match file {
+                Ok(file) if file.extension().is_some_and(|end| end.eq_ignore_ascii_case("zip")) => {
+                    feeds.read_file(&file, Form::Archive);
+                }
+                Ok(file) => feeds.read_file(&file, Form::Files),
+                Err((place, why)) => feeds.reject(&place, &why),
+            }
+        }
+        feeds
+    }
+
+    fn read_file(&mut self, path: &Path, form: Form) {
+        let modified = path.metadata().and_then(|file| file.modified()).ok();
+        let fetched = modified.and_then(|time| Timestamp::try_from(time).ok()).unwrap_or_default();
+        let read = if form == Form::Files {
+            let content = files::read_regular_up_to(path, "the advisory", BYTES_MAX);
+            content
+                .map_err(|failure| failure.in_one_line())
+                .and_then(|content| self.take(&content, (form, Path::new("")), fetched))
+        } else {
+            File::open(path).map_err(|error| error.to_string()).and_then(|file| {
+                folder::unzip(file, &mut |name, content| {
+                    if let Err(why) = self.take(content, (form, path), fetched) {
+                        self.reject(&path.join(name.trim_start_matches('/')), &why);
+                    }
+                })
+            })
+        };
+        if let Err(why) = read {
+            self.reject(path, &why);
+        }
+    }
+
+    fn take(
+        &mut self,
+        content: &[u8],
+        (form, archive): (Form, &Path),
+        fetched: Timestamp,
+    ) -> Result<(), String> {
+        let content = suture_text::unmarked(content);
+        let text = String::from_utf8_lossy(&content);
+        let header = Header::read(text.as_bytes())?;
+        // OSV's archives have records that only name commits. Somebody who adds a file expects it to count.
+        if form == Form::Files && header.matches_nothing() {
+            return Err("it names no package".to_owned());
+        }
+        if header.packages().any(|(_, name)| self.wanted.contains(&Advisories::key(name))) {
+            self.advisories.insert(Published::read(&text)?);
+        }
+        // An advisory for several ecosystems is in the archive of each, so it shows for none that its archive is here.
+        let ecosystems: BTreeSet<_> = header
+            .packages()
+            .filter_map(|(ecosystem, _)| ecosystem.split(':').next().map(str::to_owned))
+            .collect();
+        if let Ok([ecosystem]) = <[String; 1]>::try_from(Vec::from_iter(ecosystems))
+            && let Some(feed) = self.by_ecosystem.get_mut(&*ecosystem)
+        {
+            // Go's repository has the year 1 in place of a date.
+            let modified = header
+                .modified
+                .and_then(|time| time.parse().ok())
+                .filter(|time| *time > Timestamp::UNIX_EPOCH);
+            let part = feed.parts.entry((form, archive.to_owned())).or_insert(AdvisorySource {
+                ecosystem,
+                count: 0,
+                newest: None,
+                fetched,
+            });
+            (part.count, part.newest, part.fetched) =
+                (part.count + 1, part.newest.max(modified), part.fetched.max(fetched));
+        }
+        Ok(())
+    }
+
+    fn reject(&mut self, file: &Path, why: &str) {
+        let remedy = "replace it with a file in OSV or a zip archive of such files, or remove it";
+        self.unreadable.insert(if self.unreadable.len() < UNREADABLE_MAX {
+            Gap::new(file.display().to_string(), format!("the advisory can't be used: {why}"), remedy)
+        } else {
+            Gap::new("advisories", "further files can't be used", "correct the others first")
+        });
+    }
+
+    /// The number and the age of the advisories of each ecosystem in use.
+    pub(super) fn sources(&self) -> Vec<AdvisorySource> {
+        let summed = |feed: &Feed| {
+            let count = feed.parts.values().map(|part| part.count).sum();
+            Some(AdvisorySource { count, ..feed.main()?.1.clone() })
+        };
+        self.by_ecosystem.values().filter_map(summed).collect()
+    }
+
+    /// Why a file can't count as checked against the advisories of an ecosystem.
+    pub(super) fn gap(&self, registry: &dyn Registry, path: &str) -> Option<Gap> {
+        let (name, feed) = (registry.name(), self.by_ecosystem.get(registry.name()));
+        let mut reason = match feed.and_then(Feed::main) {
+            Some((form, source)) => {
+                format!("the advisories for {name} are stale: {}", staleness(form, source)?)
+            }
+            None if registry.needs_advisories() => format!("there are no advisories for {name}"),
+            None => return None,
+        };
+        if let Some(why) = feed.and_then(|feed| feed.download_failure.as_ref()) {
+            reason = format!("{reason}, and the download has failed: {why}");
+        }
+        let remedy = format!(
+            "put {OSV}/{name}/all.zip below {}, or name a mirror with --advisories",
+            self.folder.display()
+        );
+        Some(Gap::new(path, reason, remedy))
+    }
+}
+
+impl Feed {
+    /// The largest part decides, so that one new file doesn't make an old archive fresh.
+    fn main(&self) -> Option<(Form, &AdvisorySource)> {
+        let largest = self.parts.iter().max_by_key(|(_, part)| (part.count, part.fetched));
+        largest.map(|((form, _), part)| (*form, part))
+    }
+}
+
+fn staleness(form: Form, source: &AdvisorySource) -> Option<String> {
+    let days = |time: Timestamp| Timestamp::now().duration_since(time).as_hours() / 24;
+    let unchanged_max =
+        if form == Form::Files { FILES_UNCHANGED_DAYS_MAX } else { ARCHIVE_UNCHANGED_DAYS_MAX };
+    if !(0..FETCHED_DAYS_MAX).contains(&days(source.fetched)) {
+        return Some(format!("they were fetched on {}", source.fetched.strftime("%F")));
+    }
+    let newest = source.newest.filter(|newest| days(*newest) > unchanged_max)?;
+    Some(format!("the newest is of {}", newest.strftime("%F")))
+}

@@ -1,0 +1,67 @@
+//! Walks the advisories in a directory, as files and in zip archives. It passes over nothing in silence.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use rawzip::{CompressionMethod, ZipArchive};
+use suture_advisory::incoming::BYTES_MAX;
+use walkdir::{DirEntry, WalkDir};
+
+/// What databases publish beside their advisories.
+const NOTES: [&str; 7] = [".md", ".txt", ".csv", ".html", "license", "readme", "notice"];
+const INDEXES: [&str; 3] = ["index/db.json", "index/modules.json", "index/vulns.json"];
+
+fn is_aside(path: &str) -> bool {
+    let path = path.to_ascii_lowercase();
+    NOTES.iter().chain(&INDEXES).any(|ending| path.ends_with(ending)) && !path.ends_with(".json.txt")
+        || path.rsplit('/').next().is_some_and(|name| name.starts_with('.'))
+}
+
+/// The files below `top`, or the place and the reason if one can't be listed.
+pub(super) fn files(top: &Path) -> impl Iterator<Item = Result<PathBuf, (PathBuf, String)>> {
+    let counts = |entry: &DirEntry| entry.depth() == 0 || !is_aside(&entry.path().to_string_lossy());
+    let entries = WalkDir::new(top).follow_links(true).sort_by_file_name().into_iter().filter_entry(counts);
+    entries.filter_map(move |entry| match entry {
+        Ok(entry) if entry.file_type().is_dir() => None,
+        Ok(entry) if entry.file_type().is_file() => Some(Ok(entry.into_path())),
+        Ok(entry) => Some(Err((entry.into_path(), "it is not a regular file".to_owned()))),
+        // A loop leads only to files that are read anyway.
+        Err(error) => {
+            error.io_error().map(|why| Err((error.path().unwrap_or(top).to_owned(), why.to_string())))
+        }
+    })
+}
+
+/// Calls `take` with the name and the content of each advisory in an archive, one at a time.
+pub(super) fn unzip(file: File, take: &mut dyn FnMut(&str, &[u8])) -> Result<(), String> {
+    let damaged = |why: &dyn std::fmt::Display| format!("the archive is damaged: {why}");
+    let (mut buffer, mut content) = (vec![0; rawzip::RECOMMENDED_BUFFER_SIZE], Vec::new());
+    let archive = ZipArchive::from_file(file, &mut buffer).map_err(|error| damaged(&error))?;
+    let (mut directory, mut count) = (archive.entries(&mut buffer), 0);
+    while let Some(record) = directory.next_entry().map_err(|error| damaged(&error))? {
+        count += 1;
+        let name = String::from_utf8_lossy(record.file_path().as_ref()).into_owned();
+        if record.is_dir() && record.uncompressed_size_hint() == 0 {
+            continue;
+        }
+        let entry = archive.get_entry(record.wayfinder()).map_err(|error| damaged(&error))?;
+        let unpacked: Box<dyn Read> = if record.compression_method() == CompressionMethod::STORE {
+            Box::new(entry.reader())
+        } else {
+            Box::new(flate2::read::DeflateDecoder::new(entry.reader()))
+        };
+        content.clear();
+        unpacked.take(BYTES_MAX).read_to_end(&mut content).map_err(|error| damaged(&error))?;
+        let mut checksum = flate2::Crc::new();
+        checksum.update(&content);
+        if checksum.sum() != record.crc32() {
+            return Err(damaged(&format!("{name:.100} has a wrong checksum, or more than 64 MiB")));
+        }
+        // No checksum covers a name, so the content has the last word.
+        if !is_aside(&name) || suture_advisory::incoming::Header::read(&content).is_ok() {
+            take(&name, &content);
+        }
+    }
+    if count == 0 || count < archive.entries_hint() { Err(damaged(&"entries are missing")) } else { Ok(()) }
+}

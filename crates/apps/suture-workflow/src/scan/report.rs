@@ -1,0 +1,178 @@
+//! The verdicts for the processes of this machine, as `fix` and `ps` show them.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use serde::Serialize;
+use suture_fleet_api::scan::{AdvisorySource, Impact, Judged, Scan, ScanVerdict, Vulnerability};
+use suture_fleet_api::software::{Acceptance, Component, Gap, LoadedFile, Service};
+use suture_host::listing::fixes::{Fix, protecting};
+use suture_host::software::Running;
+use suture_text::page::listed;
+
+use crate::ecosystems::registry;
+
+/// All verdicts, and all that has none.
+#[derive(Debug, Default, Serialize)]
+pub struct Report {
+    /// The worst first.
+    pub verdicts: Vec<Row>,
+    /// What was not checked.
+    #[serde(flatten)]
+    pub unchecked: Unchecked,
+    /// The advisories that were consulted.
+    pub advisories: Vec<AdvisorySource>,
+}
+
+/// One vulnerability in those processes of a service that have the same verdict.
+#[derive(Debug, Serialize)]
+pub struct Row {
+    /// Its id.
+    pub id: String,
+    /// What is published about it.
+    #[serde(flatten)]
+    pub vulnerability: Vulnerability,
+    /// The verdict.
+    #[serde(flatten)]
+    pub verdict: ScanVerdict,
+    /// The name of the processes.
+    pub process: String,
+    /// Their ids.
+    pub pids: Vec<i32>,
+    /// The file that decides the verdict.
+    pub path: String,
+    /// The build-id of that file.
+    pub build: String,
+    /// The component in that file.
+    pub component: Component,
+    /// The version with the fix.
+    pub fixed_in: Option<String>,
+    /// What to do, if it is open.
+    pub next: Option<String>,
+}
+
+/// The gaps of a scan, each with its acceptance.
+#[derive(Debug, Clone, Default)]
+pub struct Unchecked(BTreeMap<Gap, Option<Acceptance>>);
+
+impl Report {
+    /// Reads each process to see which of these fixes protect it.
+    pub(crate) fn of(scan: &Scan, running: &[&Running], fixes: &[Fix]) -> Self {
+        let mut verdicts = Vec::new();
+        for Running { service, pids, .. } in running {
+            let mut rows = BTreeMap::new();
+            for pid in pids {
+                let patches = protecting(fixes, service, *pid);
+                let is_patched =
+                    |file: &LoadedFile, id: &str| patches.iter().any(|fix| fix.closes(service, file, id));
+                for (id, judged) in scan.assess(service, &is_patched, Timestamp::now()).verdicts {
+                    let row = rows
+                        .entry((id, judged.verdict.clone()))
+                        .or_insert_with(|| Row::of(scan, service, judged));
+                    row.pids.push(*pid);
+                }
+            }
+            verdicts.extend(rows.into_values());
+        }
+        verdicts.sort_by_cached_key(|row: &Row| {
+            (row.verdict.clone(), Reverse(row.vulnerability.rank()), row.id.clone())
+        });
+        let unchecked = Unchecked::of(scan, running.iter().map(|running| &running.service));
+        Self { verdicts, unchecked, advisories: scan.sources.clone() }
+    }
+
+    /// Whether a vulnerability is open in a process.
+    pub fn is_open(&self) -> bool {
+        self.verdicts.iter().any(|row| row.verdict == ScanVerdict::Open)
+    }
+}
+
+impl Row {
+    fn of(scan: &Scan, service: &Service, Judged { verdict, file, finding }: Judged<'_>) -> Self {
+        let fixed_in = if let Impact::FixedIn(to) = &finding.impact { Some(to.clone()) } else { None };
+        let next = match (registry(finding.component.ecosystem).zip(fixed_in.as_ref()), &file.replaced_by) {
+            (Some((_, to)), Some(installed)) if to == installed => {
+                "restart the process, since the fix is installed".to_owned()
+            }
+            (Some((registry, to)), _) => registry.upgrade(&finding.component, to),
+            (None, _) => {
+                "no version has a fix: mitigate it, and accept it in /etc/suture/scan.toml".to_owned()
+            }
+        };
+        Self {
+            id: finding.id.clone(),
+            vulnerability: scan.vulnerabilities.get(&finding.id).cloned().unwrap_or_default(),
+            next: (verdict == ScanVerdict::Open).then_some(next),
+            verdict,
+            process: service.name.clone(),
+            pids: Vec::new(),
+            path: file.path.clone(),
+            build: file.build.clone(),
+            component: finding.component.clone(),
+            fixed_in,
+        }
+    }
+}
+
+impl Unchecked {
+    /// A gap counts as accepted only if each service with that gap accepts it.
+    pub(crate) fn of<'a>(scan: &Scan, services: impl Iterator<Item = &'a Service>) -> Self {
+        let mut all = BTreeMap::new();
+        for (gap, accepted) in
+            services.flat_map(|service| scan.assess(service, &|_, _| false, Timestamp::now()).gaps)
+        {
+            all.entry(gap).or_insert_with(|| accepted.cloned()).take_if(|_| accepted.is_none());
+        }
+        Self(all)
+    }
+
+    pub(crate) fn add(&mut self, gap: Gap) {
+        self.0.insert(gap, None);
+    }
+
+    fn unaccepted(&self) -> impl Iterator<Item = &Gap> {
+        self.0.iter().filter(|(_, accepted)| accepted.is_none()).map(|(gap, _)| gap)
+    }
+
+    /// Whether everything was checked or is accepted.
+    pub fn is_empty(&self) -> bool {
+        self.unaccepted().next().is_none()
+    }
+
+    /// The acceptances that are in use.
+    pub fn accepted(&self) -> BTreeSet<&Acceptance> {
+        self.0.values().flatten().collect()
+    }
+
+    /// One for each reason, with its remedy.
+    pub fn sentences(&self) -> Vec<String> {
+        let mut subjects = BTreeMap::<_, Vec<_>>::new();
+        for gap in self.unaccepted() {
+            subjects.entry((&gap.reason, &gap.remedy)).or_default().push(gap.subject.clone());
+        }
+        subjects
+            .iter()
+            .map(|((reason, remedy), subjects)| format!("{}: {reason}; {remedy}", listed(subjects, 4)))
+            .collect()
+    }
+}
+
+/// The keys `unchecked`, with the subjects for each reason, and `gaps`, with all details.
+impl Serialize for Unchecked {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct Entry<'a> {
+            #[serde(flatten)]
+            gap: &'a Gap,
+            accepted: Option<&'a Acceptance>,
+        }
+        let mut unchecked = BTreeMap::<_, BTreeSet<_>>::new();
+        for gap in self.unaccepted() {
+            unchecked.entry(&gap.reason).or_default().insert(&gap.subject);
+        }
+        let gaps: Vec<_> =
+            self.0.iter().map(|(gap, accepted)| Entry { gap, accepted: accepted.as_ref() }).collect();
+        serde_json::json!({ "unchecked": unchecked, "gaps": gaps }).serialize(serializer)
+    }
+}

@@ -1,0 +1,48 @@
+//! The order of versions, beside that of the package managers.
+
+use std::cmp::Ordering;
+use std::process::Command;
+
+use suture_advisory::incoming::compare;
+
+fn order(ecosystem: &str, one: &str, other: &str) -> &'static str {
+    match compare(ecosystem, one, other).unwrap() {
+        Ordering::Less => "<",
+        Ordering::Equal => "==",
+        Ordering::Greater => ">",
+    }
+}
+
+#[test]
+fn packages_are_in_the_order_of_dpkg() {
+    let all = "1.0 1.0-0 1.00-1 1.0~rc1-1 1.0~~ 1.0a 1.0+b1 1.0.1 1.0-1+deb12u10 1.0-1+deb12u9 1.0-1~bpo12+1 1:0.1 1.0-2-1 1.10";
+    for (one, other) in all.split(' ').flat_map(|one| all.split(' ').map(move |other| (one, other))) {
+        let relation = order("Debian", one, other).replace('<', "lt").replace('>', "gt").replace("==", "eq");
+        let agrees =
+            Command::new("dpkg").args(["--compare-versions", one, &relation, other]).status().unwrap();
+        assert!(agrees.success(), "{one} {relation} {other}");
+    }
+}
+
+#[test]
+fn jars_are_in_the_order_of_maven() {
+    let endings = " .0 .1 -1 a -a1 .M1 -beta9 -beta-10 .RC1 -cr1 .Final .RELEASE -SNAPSHOT -sp1 .v2020 -jre .sec01 _2 .Final-x-1 -rc.2";
+    let all: Vec<_> = ["2", "2.0.0", "2.10"]
+        .iter()
+        .flat_map(|base| endings.split(' ').map(move |end| format!("{base}{end}")))
+        .collect();
+    let pairs = all.iter().flat_map(|one| all.iter().flat_map(move |other| [one, other]));
+    let class = "org.apache.maven.artifact.versioning.ComparableVersion";
+    let output = Command::new("java")
+        .args(["-cp", "/usr/share/java/maven3-artifact.jar", class])
+        .args(pairs)
+        .output()
+        .unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    let relations: Vec<Vec<_>> =
+        text.lines().filter_map(|line| Some(line.strip_prefix("   ")?.split(' ').collect())).collect();
+    assert!(relations.len() > all.len() * all.len());
+    for words in relations {
+        assert_eq!(order("Maven", words[0], words[2]), words[1], "{words:?}");
+    }
+}

@@ -1,0 +1,138 @@
+//! Says which vulnerabilities the patches in a process close, by the bundles that they came from.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use suture_fleet_api::software::{Component, Ecosystem, LoadedFile, Service};
+use suture_process::TargetProcess;
+use suture_proposal::bundle::{Opened, Record};
+use suture_proposal::update::Fate;
+
+use super::Process;
+use crate::engine::live::applied::PatchState;
+use crate::software::Running;
+use crate::trust::permission;
+use crate::{Failure, files};
+
+/// A bundle that names its vulnerabilities.
+pub struct Fix {
+    /// The id of each delta, with the build that it is for.
+    deltas: Vec<(String, String)>,
+    pub(super) vulnerabilities: BTreeSet<String>,
+    /// What was built, if `fix` or `propose` made it.
+    pub record: Option<Record>,
+}
+
+/// Reads the bundles in `named` files and directories, or else those in the `usual` directories.
+pub fn read(named: &[PathBuf], usual: &[PathBuf], cases: Option<&Path>) -> Result<Vec<Fix>, Failure> {
+    let mut fixes = Vec::new();
+    for path in if named.is_empty() { usual } else { named } {
+        if let Ok(entries) = path.read_dir() {
+            // A directory may hold bundles that can't be read. Their patches close nothing.
+            let paths = entries.flatten().map(|entry| entry.path());
+            let bundles =
+                paths.filter(|file| file.extension().is_some_and(|end| end.eq_ignore_ascii_case("bundle")));
+            fixes.extend(bundles.filter_map(|file| Fix::read(&file, cases).ok()));
+        } else if !named.is_empty() {
+            fixes.push(Fix::read(path, cases)?);
+        }
+    }
+    fixes.retain(|fix| !fix.vulnerabilities.is_empty());
+    Ok(fixes)
+}
+
+/// The fixes that protect a process now, as its memory shows.
+pub fn protecting<'a>(fixes: &'a [Fix], service: &Service, pid: i32) -> Vec<&'a Fix> {
+    let Some(process) = examine(fixes, service, pid) else { return Vec::new() };
+    fixes.iter().filter(|fix| fix.runs_in(&process) && fix.is_whole_in(&process)).collect()
+}
+
+/// Adds the versions that live patches have brought into the processes, which may have vulnerabilities too.
+pub fn add_raised(fixes: &[Fix], running: &mut Running) {
+    let processes: Vec<_> =
+        running.pids.iter().filter_map(|pid| examine(fixes, &running.service, *pid)).collect();
+    for file in &mut running.service.files {
+        let applied = fixes
+            .iter()
+            .filter(|fix| fix.changes(file) && processes.iter().any(|process| fix.runs_in(process)));
+        let raised: BTreeSet<_> = applied.flat_map(|fix| fix.versions_in(file)).collect();
+        file.raised = raised.into_iter().filter(|component| !file.components.contains(component)).collect();
+    }
+}
+
+fn examine(fixes: &[Fix], service: &Service, pid: i32) -> Option<Process> {
+    fixes.iter().find(|fix| service.files.iter().any(|file| fix.changes(file)))?;
+    TargetProcess::examine(pid).ok().map(|target| super::process(&target))
+}
+
+impl Fix {
+    fn read(file: &Path, cases: Option<&Path>) -> Result<Self, Failure> {
+        let patch = permission::read_patch(file)?;
+        let case =
+            patch.case.as_ref().and_then(|id| crate::cases::classified(cases?, &id.parse().ok()?).ok());
+        let of_case = case.iter().flat_map(|(case, _)| case.ids.iter().map(ToString::to_string));
+        let of_name = patch.case.iter().map(|id| id.to_ascii_uppercase()).filter(|id| id.starts_with("CVE-"));
+        let deltas = patch.facts().map(|facts| (facts.id.clone(), facts.old_build_id.clone()));
+        let record = file
+            .is_file()
+            .then(|| Opened::read(&files::read_bundle(file).ok()?).ok())
+            .flatten()
+            .map(|opened| opened.record);
+        // A dossier has only the ids of CVE and GHSA.
+        let live = record.iter().flat_map(|record| &record.fates).filter(|(_, fate)| **fate == Fate::Live);
+        // The signed bundle says what the patch closes. The case may have got more ids since.
+        let signed: BTreeSet<_> =
+            patch.vulnerabilities.iter().chain(live.map(|(id, _)| id)).cloned().collect();
+        let vulnerabilities = if signed.is_empty() { of_case.chain(of_name).collect() } else { signed };
+        Ok(Self { deltas: deltas.collect(), vulnerabilities, record })
+    }
+
+    /// Whether it has the fix of a vulnerability for a file. That of a source package is in some of its files only.
+    pub fn closes(&self, service: &Service, file: &LoadedFile, id: &str) -> bool {
+        let was_built =
+            self.record.as_ref().is_none_or(|record| record.update.builds().contains(&file.build));
+        let is_sibling = |other: &&LoadedFile| {
+            was_built
+                && file.package().zip(other.package()).is_some_and(|(one, other)| one.source == other.source)
+        };
+        self.vulnerabilities.contains(id)
+            && service.files.iter().filter(is_sibling).chain([file]).any(|file| self.changes(file))
+    }
+
+    /// A patch of a package may have only a part of its update, so it gives no version.
+    fn versions_in(&self, file: &LoadedFile) -> Vec<Component> {
+        let Some(record) = &self.record else { return Vec::new() };
+        let targets = record.update.targets.iter().filter(|target| target.build == file.build);
+        let stepped = targets
+            .flat_map(|target| &target.steps)
+            .filter(|step| step.holes.iter().any(|id| self.vulnerabilities.contains(id)))
+            .filter_map(|step| Some(Component { version: step.to.clone()?, ..step.from.clone() }));
+        // Bundles of earlier releases have only their steps.
+        let mut versions = if record.raised.is_empty() { stepped.collect() } else { record.raised.clone() };
+        versions.retain(|component| component.ecosystem != Ecosystem::Debian);
+        versions
+    }
+
+    fn changes(&self, file: &LoadedFile) -> bool {
+        self.deltas.iter().any(|(_, build)| *build == file.build)
+    }
+
+    pub(super) fn has(&self, patch: &str) -> bool {
+        self.deltas.iter().any(|(id, _)| id == patch)
+    }
+
+    fn runs_in(&self, process: &Process) -> bool {
+        process
+            .patches
+            .iter()
+            .any(|patch| self.has(&patch.id) && matches!(patch.state, PatchState::On | PatchState::Partly))
+    }
+
+    /// A fix of a program and its library closes nothing while one of its deltas is off.
+    pub(super) fn is_whole_in(&self, process: &Process) -> bool {
+        self.deltas.iter().all(|(id, build)| {
+            process.builds.iter().all(|loaded| loaded.build_id != *build)
+                || process.patches.iter().any(|patch| patch.id == *id && patch.protects())
+        })
+    }
+}
