@@ -19,7 +19,7 @@ WORK=$SCENARIO_DIRECTORY
 
 fail() {
   echo "FAILED at line ${BASH_LINENO[-2]} of ${0##*/}: $*" >&2
-  find /var/log /var/lib/suture* -maxdepth 3 -name '*.log' ! -name dpkg.log -size +0 -exec tail -v -n 15 {} + >&2 || true
+  find /var/log /var/{cache,lib}/suture* -maxdepth 3 -name '*.log' ! -name dpkg.log -size +0 -exec tail -v -n 15 {} + >&2 || true
   exit 1
 }
 trap 'fail "$BASH_COMMAND"' ERR

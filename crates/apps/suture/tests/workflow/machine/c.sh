@@ -1,4 +1,4 @@
-# A daemon in C.
+# A daemon in C, and its Debian source package.
 # shellcheck shell=bash
 
 # Usage: c_source ANSWER   Prints a daemon that answers on port 7001, or on the port in its argument.
@@ -25,3 +25,64 @@ END
 
 # Usage: c_daemon FILE ANSWER
 c_daemon() { c_source "$2" | cc -O2 -o "$1" -x c -; }
+
+# Usage: c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
+# The upstream source answers `vulnerable`. Any other answer is a patch, which is named after the CVE in the change.
+c_package() {
+  local tree=$WORK/$1/cserver-1.0 patch
+  mkdir -p "$tree"/debian/{patches,source}
+  c_source vulnerable > "$tree/server.c"
+  tar --create --gzip --mtime @1 --file "$tree/../cserver_1.0.orig.tar.gz" --directory "$tree/.." cserver-1.0/server.c
+  if [ "$2" != vulnerable ]; then
+    patch=$(grep -o 'CVE-[0-9-]*' <<< "$3").patch
+    c_source "$2" | diff -u --label a/server.c --label b/server.c "$tree/server.c" - > "$tree/debian/patches/$patch" || [ $? = 1 ]
+    echo "$patch" > "$tree/debian/patches/series"
+  fi
+  echo '3.0 (quilt)' > "$tree/debian/source/format"
+  changelog cserver "$1" "$3" > "$tree/debian/changelog"
+  printf '%s\n' 'Source: cserver' 'Section: net' 'Priority: optional' "Maintainer: $MAINTAINER" 'Rules-Requires-Root: no' '' \
+    'Package: cserver' 'Architecture: any' 'Description: test daemon' > "$tree/debian/control"
+  install /dev/stdin "$tree/debian/rules" << 'END'
+#!/usr/bin/make -f
+build build-arch:
+clean:
+	rm -rf debian/tmp debian/files
+binary binary-arch:
+	mkdir -p debian/tmp/DEBIAN debian/tmp/usr/bin debian/tmp/usr/share/doc/cserver
+	gcc -g -O2 -o debian/tmp/usr/bin/cserver server.c
+	strip debian/tmp/usr/bin/cserver
+	gzip < debian/changelog > debian/tmp/usr/share/doc/cserver/changelog.Debian.gz
+	cd debian/tmp && md5sum usr/bin/cserver > DEBIAN/md5sums
+	dpkg-gencontrol
+	dpkg-deb --root-owner-group --build debian/tmp ..
+END
+  (cd "$tree" && dpkg-source --build . && debian/rules binary) >> /var/log/c-package.log 2>&1
+  rm -r "$tree"
+}
+
+# Puts a base system for build roots into Suture's cache. mmdebstrap would need a network and a minute, so this one
+# has the files of the real machine's packages.
+cache_base_system() {
+  local base=$WORK/base package library
+  local packages=(base-files bash binutils binutils-x86-64-linux-gnu coreutils 'cpp-[0-9]*' dash diffutils dpkg dpkg-dev findutils gcc
+    'gcc-[0-9]*' grep gzip libc-bin libc6 libc6-dev libdpkg-perl 'libgcc-*' 'libperl5*' linux-libc-dev make mount patch perl-base 'perl-modules-*'
+    sed tar util-linux xz-utils)
+  mkdir -p /var/cache/suture/roots "$base"/{dev,proc,etc/apt/{preferences.d,sources.list.d}} \
+    "$base"/var/{cache/apt/archives/partial,lib/apt/lists/partial,lib/dpkg/{info,updates},log/apt}
+  mkdir -m 1777 "$base/tmp"
+  cp -a /dev/{null,urandom,zero} "$base/dev"
+  cp -a /bin /lib /lib64 /sbin "$base"
+  cp -a /etc/{dpkg,group,passwd} "$base/etc"
+  sed 'p; s/^deb /deb-src /' /etc/apt/sources.list.d/*.list > "$base/etc/apt/sources.list"
+  printf '%s\n' 'Package: build-essential' 'Status: install ok installed' 'Version: 1' 'Architecture: amd64' \
+    "Maintainer: $MAINTAINER" 'Description: preinstalled' > "$base/var/lib/dpkg/status"
+
+  for package in "${packages[@]}"; do
+    find /var/lib/dpkg/info \( -name "$package.list" -o -name "$package:amd64.list" \) -exec cat {} +
+  done | sed -E 's,^/(bin|lib|lib64|sbin)/,/usr&,' | grep ^/usr/ |
+    grep -vE '/(doc|gconv|info|share/locale|man|auto/Encode/[A-Z]{2}|Collate)/|/lto1$|lto-dump|san\.a$' > "$base.files"
+  { grep -E '/bin/|/cc1$' "$base.files" | xargs ldd 2> /dev/null || true; } | awk '$2 == "=>" { print $3 }' | sort -u |
+    while read -r library; do echo "/usr${library#/usr}" && realpath "$library"; done > "$base.libraries"
+  sort -u "$base".{files,libraries} | cut -c 2- | tar --create --file "/var/cache/suture/roots/base-$CODENAME.tar" \
+    --directory "$base" . --directory / --ignore-failed-read --no-recursion --files-from -
+}

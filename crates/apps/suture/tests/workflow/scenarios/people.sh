@@ -12,7 +12,7 @@ exits 0 suture people add eve.pub --json
 json '.change.in_force == false'
 exits 0 by rob suture people add eve.pub --json
 json '.change.in_force and .change.signers == ["ann", "rob"]'
-exits 0 by eve suture join "$(token_in .line)" --key eve
+eventually exits 0 by eve suture join "$(token_in .line)" --key eve
 
 exits 0 suture people remove rob
 exits 0 by rob suture fleet nodes

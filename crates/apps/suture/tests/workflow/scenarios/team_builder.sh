@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The builder proposes the fix for a new advisory. A refused proposal leaves the vulnerability open.
+# The builder proposes the fix for a new advisory. One approval starts its rollout.
 . "$(dirname "$0")/../machine.sh"
 
 rust_library 1.0.0 vulnerable
@@ -21,8 +21,8 @@ exits 5 suture exposure
 prints CVE-2099-0001
 exits 0 suture approve --json
 json '.proposals | length == 1'
-
-exits 0 suture approve rustserver --refuse 'Clients depend on the old answer.' --json
-json '.outcome == "refused"'
-exits 5 suture exposure CVE-2099-0001
 answers vulnerable
+
+exits 0 suture approve rustserver --yes --reason 'The daemon has no peers.'
+eventually answers fixed
+eventually exits 0 suture exposure CVE-2099-0001

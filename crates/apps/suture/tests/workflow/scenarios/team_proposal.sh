@@ -11,7 +11,17 @@ team
 exits 0 suture join "$NODE_TOKEN" --daemon rustserver --json
 json '[.daemons[].name] == ["rustserver"]'
 
-exits 0 suture propose --soak 1s --risk 'Clients may depend on the old answer.'
+# The gates of the default plan would need more measurements from before the patch.
+cat > plan.toml << 'END'
+version = 1
+[[stage]]
+count = 1
+soak = "1s"
+[[stage]]
+percent = 100
+soak = "0s"
+END
+exits 0 suture propose --plan plan.toml --risk 'Clients may depend on the old answer.'
 case=$(dirname "$(find "$HOME" -name case.toml)")
 exits 0 suture case show "${case##*/}" --cases "${case%/*}"
 prints CVE-2099-0001
@@ -22,6 +32,6 @@ answers vulnerable
 
 exits 0 by rob suture approve rustserver --yes --reason 'The daemon has no peers.' --json
 json '.outcome == "approved"'
-exits 0 suture rollout watch "$(jq --raw-output .name <<< "$OUT")" --timeout 5m
+exits 0 timeout 5m suture rollout watch "$(jq --raw-output .name <<< "$OUT")"
 answers fixed
 eventually exits 0 suture exposure
