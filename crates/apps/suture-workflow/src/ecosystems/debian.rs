@@ -108,11 +108,11 @@ impl Waiting<'_> {
     ) -> Vec<String> {
         let (package, to) = (self.package, &self.upgrade.version);
         let mut gap = |reason| {
-            matches.gaps.push(Gap::new(;
+            matches.gaps.push(Gap::new(
                 &package.name,
                 reason,
                 "upgrade the package, and restart its processes",
-            ))
+            ));
         };
         let (mut fixed, mut is_security) = (BTreeMap::new(), self.upgrade.is_security);
         if is_rebuild(to, &package.version) {
