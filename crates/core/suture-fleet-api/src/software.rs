@@ -75,6 +75,9 @@ pub struct LoadedFile {
     /// The version of its package that is on disk, if the process still runs an earlier file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replaced_by: Option<String>,
+    /// The version of the source of its package, if that differs from the version of the package.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source_version: Option<String>,
 }
 
 /// Something that could not be checked for vulnerabilities.

@@ -37,8 +37,8 @@ use built::Built;
 pub use contents::contained;
 use debian::Debian;
 pub use debian::{
-    Database, Installed, Listing, News, Offers, System, Upgrade, Waiting, installed, is_newer, is_rebuild,
-    news, update_cves,
+    Database, Installed, Listing, News, Offers, Ownership, Replaced, System, Upgrade, Waiting, installed,
+    is_newer, is_rebuild, news, update_cves,
 };
 pub use distribution::Origins;
 use distribution::{Distribution, Package};

@@ -16,6 +16,7 @@ use suture_fleet_api::exposure::Finding;
 use suture_patch::{Goal, PatchState};
 
 pub use self::engines::Engines;
+pub(crate) use self::native::config::state_directory;
 use crate::Failure;
 
 /// The engines for the processes of this machine.

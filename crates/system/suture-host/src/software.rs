@@ -1,17 +1,22 @@
 //! Finds out which packages, modules, crates and jars running processes are made of.
 
+mod debian;
+mod digests;
+mod system;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
-use suture_builder::{Database, contained};
-use suture_fleet_api::software::{Component, LoadedFile, PackagedUnit, Service};
+use suture_builder::Database;
+use suture_fleet_api::software::{LoadedFile, PackagedUnit, Service};
 use suture_os::process;
+use suture_process::TargetProcess;
 
-use crate::engine::{Module, engine, jvm};
-use crate::{files, processes};
+use self::digests::Digests;
+use self::system::System;
+use crate::{engine, files, processes};
 
 /// The suffix that the kernel adds to the path of a removed or replaced file.
 const DELETED: &str = " (deleted)";
@@ -30,25 +35,20 @@ pub struct Running {
 
 /// The services that these processes belong to. A process that can't be examined is a service without files.
 pub fn services(pids: &[i32]) -> Vec<Running> {
-    let mut systems = BTreeMap::<_, BTreeMap<_, (Vec<Module>, Vec<i32>)>>::new();
+    let mut systems = BTreeMap::<_, Vec<i32>>::new();
     for pid in pids.iter().copied() {
-        let mut modules = engine().examine(pid).map(|own| own.modules).unwrap_or_default();
-        modules.retain(|module| module.path.starts_with('/'));
-        modules.sort_by_key(|module| (!module.is_program, module.path.clone()));
-        if process::runs_a_program(pid) {
-            let key = (name(pid), modules.iter().map(|own| own.build.clone()).collect::<Vec<_>>());
-            let container = identity(&root(pid)).filter(|_| !is_of_system(pid));
-            systems.entry(container).or_default().entry(key).or_insert((modules, Vec::new())).1.push(pid);
-        }
+        systems.entry(identity(&root(pid)).filter(|_| !is_of_system(pid))).or_default().push(pid);
     }
-    systems
-        .into_iter()
-        .flat_map(|(container, groups)| of_system(container.is_some(), groups.into_values().collect()))
-        .collect()
+    let (mut digests, mut running) = (Digests::load(&engine::state_directory()), Vec::new());
+    for (container, pids) in systems {
+        let in_container = container.is_some();
+        let mut roots = pids.iter().map(|pid| if in_container { root(*pid) } else { "/".into() });
+        let top = roots.find(|top| top.exists()).unwrap_or_default();
+        running.extend(of_system(System::new(&top, &mut digests), &pids, in_container));
+    }
+    digests.save().unwrap_or_else(|error| tracing::debug!("the digests of files can't be cached: {error}"));
+    running
 }
-
-/// What Suture loads into a JVM is no part of the service. It may be of another release, so its build says nothing.
-const JVM_AGENT: &str = "/suture-agent.so";
 
 /// The name by which settings choose a process. A service may rename its processes, but not their file.
 pub fn name(pid: i32) -> String {
@@ -61,54 +61,20 @@ pub fn name(pid: i32) -> String {
     file.filter(|_| !is_command).unwrap_or(own)
 }
 
-fn of_system(in_container: bool, groups: Vec<(Vec<Module>, Vec<i32>)>) -> Vec<Running> {
-    let system =
-        groups.first().filter(|_| in_container).map_or_else(|| "/".into(), |(_, pids)| root(pids[0]));
-    // The files of a plain chroot are seen with its directory before them.
-    let outside =
-        fs::read_link(&system).unwrap_or_default().to_string_lossy().trim_end_matches('/').to_owned();
-    let inside =
-        |module: &Module| module.path.strip_prefix(&outside).unwrap_or(&module.path).replace(DELETED, "");
-    let paths: Vec<_> = groups.iter().flat_map(|(modules, _)| modules).map(inside).collect();
-    let database = Database::read(&system, &paths.iter().map(String::as_str).collect::<Vec<_>>());
-    let running = |(modules, pids): (Vec<Module>, Vec<i32>)| {
-        let file = |module: &Module| {
-            let (path, started) =
-                (inside(module), SystemTime::now() - process::age(pids[0]).unwrap_or_default());
-            let components = match database.owner(&path) {
-                _ if module.build.is_none() => Vec::new(),
-                Some(owner) if !module.path.contains(DELETED) => vec![owner.clone()],
-                Some(_) if in_container => Vec::new(),
-                Some(_) => Vec::from_iter(Database::earlier_owner(&path, started)),
-                None => recorded(pids[0], module),
-            };
-            LoadedFile {
-                path,
-                build: module.build.clone().unwrap_or_default(),
-                components,
-                ..LoadedFile::default()
-            }
-        };
-        let is_agent = |own: &LoadedFile| own.path.ends_with(JVM_AGENT) && jvm::obstacle(pids[0]).is_some();
-        let files: Vec<_> = modules.iter().map(file).filter(|own| !is_agent(own)).collect();
-        let (name, release, unit) =
-            (name(pids[0]), database.release.clone(), unit(&database, &files, pids[0]));
-        Running {
-            service: Service { name, release, unit, files, usage: usage(&pids), ..Service::default() },
-            pids,
-            in_container,
+fn of_system(mut system: System<'_>, pids: &[i32], in_container: bool) -> Vec<Running> {
+    let mut groups = BTreeMap::<Service, Vec<i32>>::new();
+    for pid in pids.iter().copied() {
+        let found = TargetProcess::examine(pid).map(|target| system.examine(&target)).unwrap_or_default();
+        let service = Service { name: name(pid), release: system.database.release.clone(), ..found };
+        if process::runs_a_program(pid) {
+            groups.entry(service).or_default().push(pid);
         }
+    }
+    let running = |(service, pids): (Service, Vec<i32>)| {
+        let unit = unit(&system.database, &service.files, pids[0]);
+        Running { service: Service { unit, usage: usage(&pids), ..service }, pids, in_container }
     };
     groups.into_iter().map(running).collect()
-}
-
-fn recorded(pid: i32, module: &Module) -> Vec<Component> {
-    let content = if module.is_program {
-        files::read(Path::new(&format!("/proc/{pid}/exe")), "the program").ok()
-    } else {
-        jvm::jar(pid, module.path.trim_end_matches(DELETED)).map(|(_, content)| content)
-    };
-    content.map(|content| contained(&content)).unwrap_or_default()
 }
 
 /// A unit of the source of its program or of one of its jars, the one with its own name first.

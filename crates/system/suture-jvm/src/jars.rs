@@ -88,6 +88,13 @@ impl Jvm {
         self.search("", &|_| vec![String::new()]).into_iter().map(|(jar, _)| jar).collect()
     }
 
+    /// The files of its jars, each with its path.
+    pub fn archives(&self) -> Vec<(String, Arc<File>)> {
+        let mut all: Vec<_> = self.files().into_iter().map(|(path, _, whole)| (path, whole.0)).collect();
+        all.sort_by(|one, other| one.0.cmp(&other.0));
+        all
+    }
+
     /// The classes in its jars that have the old code of the patch `id`.
     pub fn copies(&self, id: &str, prints: &Prints) -> Vec<(LoadedJar, String)> {
         self.search(id, &|jar| copies::find(jar, prints))
@@ -147,10 +154,16 @@ impl Jvm {
             .filter(|(_, path)| is_jar(path))
             .filter_map(|(descriptor, path)| Some((path, reopen(&descriptor)?)));
         let (mut files, mut seen, mut replaced) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
-        let listed = self
-            .class_path()
-            .into_iter()
-            .filter_map(|path| self.open(Path::new(&path)).map(|file| (path, file)));
+        let listed =
+            self.class_path().into_iter().filter_map(|path| self.open(Path::new(&path))).filter_map(|file| {
+                Some((
+                    std::fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()))
+                        .ok()?
+                        .display()
+                        .to_string(),
+                    file,
+                ))
+            });
         for (path, file) in open.chain(listed) {
             let Ok(metadata) = file.metadata() else { continue };
             let key = (metadata.dev(), metadata.ino(), metadata.ctime(), metadata.ctime_nsec());

@@ -37,6 +37,7 @@ scenarios! {
     fix_go_module
     fix_outside_the_jar
     fix_packaged_jar
+    identify_upgraded
     people
     scan_debian
     team_builder

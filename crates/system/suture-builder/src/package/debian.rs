@@ -36,7 +36,7 @@ use buildinfo::BuildInfo;
 pub use changelog::{News, news, update_cves};
 pub(super) use coverage::of_binary_update;
 pub use offers::{Listing, Offers, Upgrade, is_rebuild};
-pub use owners::Database;
+pub use owners::{Database, Ownership, Replaced};
 pub(super) use source::change as source_change;
 pub use system::System;
 pub use updates::{Installed, Waiting, installed, is_newer};

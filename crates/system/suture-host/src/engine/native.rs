@@ -1,6 +1,6 @@
 //! The engine for machine code.
 
-mod config;
+pub(super) mod config;
 mod drift;
 mod images;
 mod switch;

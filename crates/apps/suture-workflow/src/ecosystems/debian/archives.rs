@@ -29,7 +29,7 @@ pub(crate) struct Archives {
 impl Archives {
     /// The codename of this machine's release.
     pub(crate) fn release() -> String {
-        Database::read(Path::new("/"), &[]).release
+        Database::read(Path::new("/")).release
     }
 
     /// Lets apt fetch its lists. Old ones would hide an update.

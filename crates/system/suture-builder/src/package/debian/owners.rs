@@ -1,127 +1,323 @@
 //! Reads dpkg's database of this machine or of a container. No program of the container is run.
 
+mod history;
+
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::Read as _;
+use std::io::Read;
+use std::os::fd::AsRawFd as _;
 use std::path::Path;
-use std::time::SystemTime;
 
+use jiff::tz::TimeZone;
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, openat2};
 use suture_fleet_api::software::{Component, Ecosystem, PackagedUnit};
 
-use super::{control, database};
-use crate::package::built::aliases;
+use self::history::History;
+pub use self::history::Replaced;
+use super::{control, version};
+use crate::package::distribution::Package;
 
 const FILE_BYTES_MAX: u64 = 64 << 20;
+/// Debian keeps this many rotated logs.
+const OLD_LOGS: u32 = 12;
 const UNITS: [(&str, &str); 3] =
     [("/lib/systemd/system/", ".service"), ("/usr/lib/systemd/system/", ".service"), ("/etc/init.d/", "")];
 
-/// The packages of one system.
+/// The packages of one system. Each part is read when it is first needed.
 #[derive(Debug, Default)]
 pub struct Database {
     /// The codename of its release.
     pub release: String,
-    /// The packages of the files that were asked for.
-    owners: BTreeMap<String, Component>,
+    root: Option<File>,
+    is_host: bool,
+    index: OnceCell<Index>,
+    history: OnceCell<History>,
+}
+
+#[derive(Debug, Default)]
+struct Index {
+    packages: Vec<Entry>,
+    /// The original paths of diverted files, by their new paths.
+    diversions: BTreeMap<String, String>,
     /// By the name of their source package.
     units: BTreeMap<String, Vec<PackagedUnit>>,
 }
 
+#[derive(Debug)]
+struct Entry {
+    package: Package,
+    architecture: String,
+    /// The path of its lists, without their extension.
+    info: String,
+    /// The checksums of its file names, which take far less memory than the paths.
+    names: Vec<u8>,
+    /// The digests of its configuration files, such as init scripts.
+    conffiles: BTreeMap<String, String>,
+}
+
+/// Where the content of a file comes from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Ownership {
+    /// No package lists the file.
+    Unpackaged,
+    /// It is a file of this version of a package.
+    Packaged {
+        /// The package.
+        package: Component,
+        /// The version of its source, if that differs.
+        source_version: Option<String>,
+        /// The installed version, if that has replaced the file.
+        replaced_by: Option<String>,
+    },
+    /// The package with this name lists the path, but the content is of no known version.
+    Unverified(String),
+}
+
 impl Database {
-    /// Finds the packages of `files` in the system at `root`. One without dpkg has none.
-    pub fn read(root: &Path, files: &[&str]) -> Self {
-        let read = |path: &str| within(root, path).unwrap_or_default();
-        let both = files
-            .iter()
-            .flat_map(|file| aliases(Path::new(file)).map(|alias| (alias.display().to_string(), *file)));
-        let wanted: BTreeMap<String, &str> = both.collect();
-        let release = read("etc/os-release")
+    /// The database of the system at `root`. A system without dpkg has no packages.
+    pub fn read(root: &Path) -> Self {
+        let database =
+            Self { root: File::open(root).ok(), is_host: root == Path::new("/"), ..Self::default() };
+        let release = database
+            .text("etc/os-release")
             .lines()
             .find_map(|line| Some(line.strip_prefix("VERSION_CODENAME=")?.replace('"', "")));
-        let mut database = Self { release: release.unwrap_or_default(), ..Self::default() };
-        for stanza in read("var/lib/dpkg/status").split("\n\n") {
-            let field = |name: &str| {
-                stanza.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")?.split(' ').next())
-            };
-            let Some((name, version)) =
-                field("Package").filter(|name| control::is_name(name)).zip(field("Version"))
-            else {
-                continue;
-            };
-            let source = field("Source").unwrap_or(name);
-            let suffix = field("Architecture")
-                .filter(|_| field("Multi-Arch") == Some("same"))
-                .map(|own| format!(":{own}"));
-            for path in read(&format!("var/lib/dpkg/info/{name}{}.list", suffix.unwrap_or_default())).lines()
-            {
-                if let Some(file) = wanted.get(path) {
-                    let [name, version, source] = [name, version, source].map(str::to_owned);
-                    database.owners.insert(
-                        (*file).to_owned(),
-                        Component { ecosystem: Ecosystem::Debian, name, version, source },
-                    );
-                }
-                let unit = UNITS.iter().find_map(|(begin, end)| path.strip_prefix(begin)?.strip_suffix(end));
-                if let Some(unit) = unit.filter(|unit| !unit.contains(['@', '/'])) {
-                    let unit = PackagedUnit { name: unit.to_owned(), package: name.to_owned() };
-                    database.units.entry(source.to_owned()).or_default().push(unit);
-                }
-            }
+        Self { release: release.unwrap_or_default(), ..database }
+    }
+
+    /// Identifies the content that was loaded from `path`. `md5` gives its digest, if a package may have it.
+    pub fn identify(
+        &self,
+        path: &str,
+        md5: impl FnOnce() -> Option<String>,
+        replaced: Option<Replaced>,
+    ) -> Ownership {
+        let index = self.index();
+        let path = path.trim_end_matches(".dpkg-new").trim_end_matches(".dpkg-tmp");
+        let path = index.diversions.get(merged(path)).map_or(path, String::as_str);
+        let (name, mut candidates) = (name_checksum(path), Vec::new());
+        let finder = memchr::memmem::Finder::new(&name);
+        for entry in index.packages.iter().filter(|entry| finder.find(&entry.names).is_some()) {
+            let list = self.text(&format!("{}.list", entry.info));
+            // A chroot, such as that of postfix, has copies of libraries under their usual paths.
+            let listed = list.lines().filter(|listed| path.ends_with(merged(listed)));
+            candidates.extend(
+                listed.map(|listed| (entry, merged(listed) == merged(path), self.digest(entry, listed))),
+            );
         }
-        database
-    }
-
-    /// The package of a file, as it is installed now.
-    pub fn owner(&self, file: &str) -> Option<&Component> {
-        self.owners.get(file)
-    }
-
-    /// The package of a file of this machine that was replaced after `started`.
-    pub fn earlier_owner(file: &str, started: SystemTime) -> Option<Component> {
-        let package = database::owner(Path::new(file), Some(started)).ok()?;
-        Some(Component {
-            ecosystem: Ecosystem::Debian,
-            name: package.name,
-            version: package.binary_version,
-            source: package.source,
-        })
+        let digest = (!candidates.is_empty()).then(md5).flatten();
+        if let Some((entry, ..)) =
+            candidates.iter().find(|(.., listed)| digest.is_some() && *listed == digest)
+        {
+            return packaged(entry.package.clone(), None);
+        }
+        candidates.retain(|(_, is_in_place, _)| *is_in_place);
+        match candidates[..] {
+            [] => Ownership::Unpackaged,
+            [(entry, ..), ..] => replaced
+                .filter(|_| candidates.len() == 1)
+                .and_then(|replaced| self.earlier(entry, replaced))
+                .unwrap_or_else(|| Ownership::Unverified(entry.package.name.clone())),
+        }
     }
 
     /// The installed units of a source package.
     pub fn units(&self, source: &str) -> &[PackagedUnit] {
-        self.units.get(source).map_or(&[], Vec::as_slice)
+        self.index().units.get(source).map_or(&[], Vec::as_slice)
+    }
+
+    /// Opens a regular file. The links of a container must not lead out of it, and its devices and pipes are not opened.
+    pub fn open(&self, path: &str) -> Option<File> {
+        let flags = OFlag::O_PATH | OFlag::O_CLOEXEC;
+        let place = if self.is_host {
+            nix::fcntl::openat(self.root.as_ref()?, path, flags, nix::sys::stat::Mode::empty())
+        } else {
+            openat2(
+                self.root.as_ref()?,
+                path,
+                OpenHow::new().flags(flags).resolve(ResolveFlag::RESOLVE_IN_ROOT),
+            )
+        };
+        let place = File::from(place.ok()?);
+        place.metadata().ok().filter(std::fs::Metadata::is_file)?;
+        File::open(format!("/proc/self/fd/{}", place.as_raw_fd())).ok()
+    }
+
+    fn text(&self, path: &str) -> String {
+        self.open(path).map(text).unwrap_or_default()
+    }
+
+    fn digest(&self, entry: &Entry, path: &str) -> Option<String> {
+        let sums = self.text(&format!("{}.md5sums", entry.info));
+        let relative = path.trim_start_matches('/');
+        let mut lines = sums.lines().filter_map(|line| line.strip_suffix(relative)?.split_once(' '));
+        let found = lines.find(|(_, between)| matches!(between.trim_start(), "" | "*" | "/" | "./"));
+        found.map(|(digest, _)| digest.to_ascii_lowercase()).or_else(|| entry.conffiles.get(path).cloned())
+    }
+
+    fn earlier(&self, entry: &Entry, replaced: Replaced) -> Option<Ownership> {
+        let installed = &entry.package;
+        let binary =
+            self.history().version(&format!("{}:{}", installed.name, entry.architecture), replaced)?;
+        let version = version::of_source(binary, installed).filter(|_| binary != installed.binary_version)?;
+        let package = Package { version, binary_version: binary.to_owned(), ..installed.clone() };
+        Some(packaged(package, Some(installed.binary_version.clone())))
+    }
+
+    fn history(&self) -> &History {
+        self.history.get_or_init(|| {
+            let zone = self.open("etc/localtime").and_then(|file| TimeZone::tzif("local", &bytes(file)).ok());
+            let rotated =
+                (1..=OLD_LOGS).rev().map(|age| match self.open(&format!("var/log/dpkg.log.{age}.gz")) {
+                    Some(file) => text(flate2::read::GzDecoder::new(file)),
+                    None => self.text(&format!("var/log/dpkg.log.{age}")),
+                });
+            History::parse(rotated.chain([self.text("var/log/dpkg.log")]), &zone.unwrap_or(TimeZone::UTC))
+        })
+    }
+
+    fn index(&self) -> &Index {
+        self.index.get_or_init(|| {
+            let mut index = Index::default();
+            for mut entry in self.text("var/lib/dpkg/status").split("\n\n").filter_map(Entry::parse) {
+                for path in self.text(&format!("{}.list", entry.info)).lines() {
+                    entry.names.extend_from_slice(&name_checksum(path));
+                    let unit =
+                        UNITS.iter().find_map(|(begin, end)| path.strip_prefix(begin)?.strip_suffix(end));
+                    if let Some(unit) = unit.filter(|unit| !unit.contains(['@', '/'])) {
+                        let unit =
+                            PackagedUnit { name: unit.to_owned(), package: entry.package.name.clone() };
+                        index.units.entry(entry.package.source.clone()).or_default().push(unit);
+                    }
+                }
+                index.packages.push(entry);
+            }
+            for [from, to, _] in
+                self.text("var/lib/dpkg/diversions").lines().collect::<Vec<_>>().as_chunks().0
+            {
+                index.diversions.insert(merged(to).to_owned(), (*from).to_owned());
+            }
+            index
+        })
     }
 }
 
-/// The links of a container must not lead out of it, and its devices and pipes are not opened.
-fn within(root: &Path, path: &str) -> Option<String> {
-    use std::os::fd::AsRawFd as _;
-    let how = OpenHow::new().flags(OFlag::O_PATH | OFlag::O_CLOEXEC).resolve(ResolveFlag::RESOLVE_IN_ROOT);
-    let place = if root == Path::new("/") {
-        File::open(root.join(path)).ok()?
-    } else {
-        openat2(File::open(root).ok()?, path, how).ok()?.into()
-    };
+impl Entry {
+    fn parse(stanza: &str) -> Option<Self> {
+        let lines: Vec<_> = stanza.lines().collect();
+        let field = |name: &str| lines.iter().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
+        let name = field("Package").filter(|name| control::is_name(name))?;
+        let binary_version = field("Version").filter(|version| control::is_version(version))?;
+        let source = field("Source").unwrap_or(name).trim_end_matches(')');
+        let (source, version) = source.split_once(" (").unwrap_or((source, binary_version));
+        let architecture = field("Architecture").unwrap_or_default().to_owned();
+        let suffix =
+            if field("Multi-Arch") == Some("same") { format!(":{architecture}") } else { String::new() };
+        let conffiles = lines.iter().skip_while(|line| **line != "Conffiles:").skip(1);
+        let conffiles = conffiles.map_while(|line| line.strip_prefix(' ')?.split_once(' '));
+        let [name, source, version, binary_version] =
+            [name, source, version, binary_version].map(str::to_owned);
+        Some(Self {
+            info: format!("var/lib/dpkg/info/{name}{suffix}"),
+            package: Package { name, source, version, binary_version },
+            architecture,
+            names: Vec::new(),
+            conffiles: conffiles.map(|(path, digest)| (path.to_owned(), digest.to_owned())).collect(),
+        })
+    }
+}
+
+fn packaged(package: Package, replaced_by: Option<String>) -> Ownership {
+    let Package { name, source, version, binary_version } = package;
+    Ownership::Packaged {
+        source_version: (version != binary_version).then_some(version),
+        package: Component { ecosystem: Ecosystem::Debian, name, version: binary_version, source },
+        replaced_by,
+    }
+}
+
+/// `/bin` and `/lib` are links into `/usr`, and a package may list either path.
+fn merged(path: &str) -> &str {
+    path.strip_prefix("/usr").filter(|rest| rest.starts_with('/')).unwrap_or(path)
+}
+
+fn name_checksum(path: &str) -> [u8; 4] {
+    let mut checksum = flate2::Crc::new();
+    checksum.update(path.rsplit('/').next().unwrap_or(path).as_bytes());
+    checksum.sum().to_le_bytes()
+}
+
+/// A file that can't be read counts as empty, and so identifies nothing.
+fn bytes(file: impl Read) -> Vec<u8> {
     let mut bytes = Vec::new();
-    place.metadata().ok().filter(std::fs::Metadata::is_file)?;
-    File::open(format!("/proc/self/fd/{}", place.as_raw_fd()))
-        .ok()?
-        .take(FILE_BYTES_MAX)
-        .read_to_end(&mut bytes)
-        .ok()?;
-    Some(String::from_utf8_lossy(&bytes).into_owned())
+    file.take(FILE_BYTES_MAX).read_to_end(&mut bytes).map(|_| bytes).unwrap_or_default()
+}
+
+fn text(file: impl Read) -> String {
+    String::from_utf8_lossy(&bytes(file)).into_owned()
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
+
+    fn system() -> tempfile::TempDir {
+        let root = tempfile::tempdir().unwrap();
+        let status = "Package: served\nArchitecture: amd64\nSource: serve (1.0-2)\nVersion: 1.0-2+b1\n\
+                      Conffiles:\n /etc/init.d/served cc\n";
+        for (path, text) in [
+            ("lib/dpkg/status", status),
+            ("lib/dpkg/info/served.list", "/.\n/usr\n/bin/served\n/bin/unsummed\n/etc/init.d/served\n"),
+            ("lib/dpkg/info/served.md5sums", "bb  sbin/served\naa  bin/served\n"),
+            ("lib/dpkg/diversions", "/bin/served\n/bin/served.distrib\n:\n"),
+            ("log/dpkg.log.1", "1970-01-01 00:00:10 upgrade served:amd64 1.0-1 1.0-2+b1\n"),
+        ] {
+            let path = root.path().join("var").join(path);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        }
+        root
+    }
+
+    #[test]
+    fn a_version_belongs_to_content() {
+        let root = system();
+        let database = Database::read(root.path());
+        let removed = |at| Some(Replaced::At { at, modified: 0 });
+        let current = r#"1.0-2+b1 Some("1.0-2") None"#;
+        for (path, digest, replaced, expected) in [
+            ("/usr/bin/served", "aa", None, current),
+            ("/usr/bin/served", "aa", removed(10), current),
+            ("/usr/bin/served.distrib", "aa", None, current),
+            ("/jail/bin/served", "aa", None, current),
+            ("/etc/init.d/served", "cc", None, current),
+            ("/usr/bin/served", "bb", removed(10), r#"1.0-1 None Some("1.0-2+b1")"#),
+            ("/usr/bin/served", "bb", removed(20), "unverified"),
+            ("/usr/bin/served", "bb", None, "unverified"),
+            ("/usr/bin/unsummed", "aa", None, "unverified"),
+            ("/jail/bin/served", "bb", removed(10), "unpackaged"),
+        ] {
+            let found = match database.identify(path, || Some(digest.to_owned()), replaced) {
+                Ownership::Packaged { package, source_version, replaced_by } => {
+                    format!("{} {source_version:?} {replaced_by:?}", package.version)
+                }
+                Ownership::Unverified(_) => "unverified".to_owned(),
+                Ownership::Unpackaged => "unpackaged".to_owned(),
+            };
+            assert_eq!(found, expected, "{path} {digest} {replaced:?}");
+        }
+    }
 
     #[test]
     fn a_link_of_a_container_does_not_reach_the_packages_of_the_machine() {
-        let own = Database::read(Path::new("/"), &["/usr/bin/ls"]);
-        assert_eq!(own.owner("/usr/bin/ls").unwrap().name, "coreutils");
-        let container = tempfile::tempdir().unwrap();
-        std::os::unix::fs::symlink("/var", container.path().join("var")).unwrap();
-        assert_eq!(Database::read(container.path(), &["/usr/bin/ls"]).owner("/usr/bin/ls"), None);
+        let (machine, container) = (system(), tempfile::tempdir().unwrap());
+        std::os::unix::fs::symlink(machine.path().join("var"), container.path().join("var")).unwrap();
+        assert_eq!(
+            Database::read(container.path()).identify("/bin/served", || None, None),
+            Ownership::Unpackaged
+        );
     }
 }

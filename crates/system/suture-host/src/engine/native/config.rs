@@ -9,9 +9,11 @@ use suture_process::Config;
 const STATE_DIR_VARIABLE: &str = "SUTURE_STATE_DIR";
 
 pub(super) fn from_environment() -> Config {
-    Config {
-        state_directory: env::var_os(STATE_DIR_VARIABLE).map_or_else(default_state_directory, PathBuf::from),
-    }
+    Config { state_directory: state_directory() }
+}
+
+pub(crate) fn state_directory() -> PathBuf {
+    env::var_os(STATE_DIR_VARIABLE).map_or_else(default_state_directory, PathBuf::from)
 }
 
 fn default_state_directory() -> PathBuf {
