@@ -12,6 +12,8 @@ use thiserror::Error;
 /// The most that a jar may unpack to, in bytes.
 pub const UNPACKED_BYTES_MAX: u64 = 1 << 30;
 const ENTRIES_MAX: usize = 1 << 20;
+/// The limit of the JDK.
+const MANIFEST_BYTES_MAX: u64 = 16_000_000;
 const ID_BYTES: usize = 20;
 
 /// The files in `META-INF` that describe a jar, by the beginning of their names, and those that sign it, by the end.
@@ -98,6 +100,24 @@ impl<R: ReaderAt> Jar<R> {
     /// The paths of its files, ascending.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.entries.keys().map(String::as_str)
+    }
+
+    /// The length and the CRC-32 of one of its files.
+    pub fn summary(&self, name: &str) -> Option<(u64, u32)> {
+        self.entries.get(name).map(|entry| (entry.place.uncompressed_size_hint(), entry.checksum))
+    }
+
+    /// The main attributes of its manifest, by their names in lower case.
+    pub fn manifest(&self) -> Result<BTreeMap<String, String>, JarError> {
+        let name = self.names().find(|name| name.eq_ignore_ascii_case("META-INF/MANIFEST.MF"));
+        let Some(name) = name else { return Ok(BTreeMap::new()) };
+        if self.summary(name).is_some_and(|(len, _)| len > MANIFEST_BYTES_MAX) {
+            return Err(JarError::Entry { name: name.to_owned(), why: "it is too long".to_owned() });
+        }
+        let text = String::from_utf8_lossy(&self.read(name)?).replace("\r\n", "\n").replace('\r', "\n");
+        let main = text.split("\n\n").next().unwrap_or_default().replace("\n ", "");
+        let attributes = main.lines().filter_map(|line| line.split_once(':'));
+        Ok(attributes.map(|(name, value)| (name.to_ascii_lowercase(), value.trim().to_owned())).collect())
     }
 
     /// The name and the version that Maven has written into it, unless it has merged several jars.

@@ -21,6 +21,7 @@ pub struct Linked {
 
 impl Linked {
     /// Takes pairs of an import path and a symbol as Go's advisories write it, such as `Reader.Next`.
+    /// A symbol with an empty path may be of any of the packages.
     pub fn new<S: AsRef<str>>(os: &str, arch: &str, symbols: &[(S, S)]) -> Self {
         let pairs = symbols.iter().map(|(package, symbol)| (package.as_ref(), symbol.as_ref()));
         let mut names: Vec<_> = pairs.flat_map(|pair| [pair, (pair.0, "")]).collect();
@@ -43,6 +44,10 @@ impl Linked {
 
     /// Whether it may have a function or a method, inlined or not. An empty or malformed filter excludes nothing.
     pub fn has_symbol(&self, package: &str, symbol: &str) -> bool {
+        self.has(package, symbol) || self.has(package, "") && self.has("", symbol)
+    }
+
+    fn has(&self, package: &str, symbol: &str) -> bool {
         let digits = self.filter.as_bytes();
         digits.is_empty()
             || probes(package, symbol, digits.len())
