@@ -7,8 +7,10 @@ use suture_classfile::Class;
 use crate::jar::{Jar, is_class};
 use crate::names;
 
-/// Follows calls through the dependency by their declared classes and the supertypes of those. Overriding methods
-/// and reflection are not followed. `None` if a jar or a class can't be read.
+const INITIALISER: &str = "<clinit>";
+
+/// Follows calls through the dependency by their declared classes and the supertypes of those. Overriding methods,
+/// reflection and the calls of static initialisers are not followed. `None` if a jar or a class can't be read.
 pub fn calls_changed_code(jar: &[u8], [old, new]: [&[u8]; 2]) -> Option<bool> {
     let (callers, old, new) = (classes(jar)?, classes(old)?, classes(new)?);
     let used = callers.values().flat_map(names::uses_in);
@@ -30,7 +32,10 @@ pub fn calls_changed_code(jar: &[u8], [old, new]: [&[u8]; 2]) -> Option<bool> {
         if before.method(name, descriptor) != method {
             return Some(true);
         }
-        pending.extend(class.field(name, descriptor).map(|_| (owner, "<clinit>", "()V")));
+        if name == INITIALISER {
+            continue;
+        }
+        pending.extend(class.field(name, descriptor).map(|_| (owner, INITIALISER, "()V")));
         let used = method.into_iter().flat_map(|method| &method.code).flat_map(names::uses);
         pending.extend(used.map(|(_, member)| (&*member.owner, &*member.name, &*member.descriptor)));
     }

@@ -67,7 +67,7 @@ const INERT_NAMES: [&str; 17] = [
 /// How much of an update the comparison of its builds has seen.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage {
-    /// The CVEs that have patches of their own, each with what a delta would omit.
+    /// The CVEs whose part of the update is known, each with what a delta would omit.
     pub by_id: BTreeMap<String, Option<String>>,
     /// The omission for every other vulnerability, whose fix may be any part of the update.
     pub otherwise: Option<String>,

@@ -20,8 +20,13 @@ impl Series {
             };
             (id.clone(), omitted("its fix", &others.iter().filter(belongs).cloned().collect::<Vec<_>>()))
         };
+        // Both builds use the old build dependencies, so they lack a fix that comes from a newer one.
+        let rebuilds = self.news.split("\n  * ").filter(|item| item.to_lowercase().contains("rebuil"));
+        let rebuilt = rebuilds
+            .flat_map(cves)
+            .map(|id| (id, Some("its fix is a rebuild with newer dependencies".to_owned())));
         Coverage {
-            by_id: self.patches.iter().flat_map(|patch| &patch.cves).map(of_id).collect(),
+            by_id: rebuilt.chain(self.patches.iter().flat_map(|patch| &patch.cves).map(of_id)).collect(),
             otherwise: omitted("no patch names it, and the update", &others),
             changes_code: all.iter().any(|file| FileKind::of(file) == FileKind::Compiled),
         }
@@ -38,6 +43,17 @@ mod tests {
 
     fn set(words: &str) -> BTreeSet<String> {
         words.split_whitespace().map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn a_rebuild_is_no_part_of_a_patch() {
+        let series = Series::new(Path::new("/"), Vec::new())
+            .unwrap()
+            .with_changelog("web\n  * Rebuild against libz 2 (CVE-2026-0001)\n  * CVE-2026-0002");
+        assert_eq!(
+            ["CVE-2026-0001", "CVE-2026-0002"].map(|id| series.coverage().omission(id).is_some()),
+            [true, false]
+        );
     }
 
     #[test]

@@ -22,6 +22,6 @@ advisory CVE-2099-0001 Go example.org/answer 0 1.0.1
 advisory CVE-2099-0002 Go example.org/suffix 0 1.0.1
 start goserver
 
-exits 3 suture fix goserver --yes --probation 1s --json
+exits 3 suture fix goserver --advisories "$ADVISORIES" --yes --probation 1s --json
 json '.updates[0].fates | .["CVE-2099-0001"].state == "live" and (.["CVE-2099-0002"].why | contains("changes no code"))'
 answers fixed

@@ -16,7 +16,7 @@ dpkg --install libanswer-java_1.0-1_amd64.deb
 java_daemon
 start_java -cp "$WORK/server-1.0.0.jar:/usr/share/java/answer.jar" Server
 
-exits 3 suture fix java --yes --probation 1s --json
+exits 3 suture fix java --advisories "$ADVISORIES" --yes --probation 1s --json
 json '.updates[0].fates["CVE-2099-0001"].why | contains("changes usr/share/answer.conf, which")'
 answers fixed
-exits 3 suture fix java --dry-run
+exits 3 suture fix java --advisories "$ADVISORIES" --dry-run
