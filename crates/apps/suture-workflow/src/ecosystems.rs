@@ -5,16 +5,23 @@
 mod crates;
 pub(crate) mod debian;
 mod go;
+mod job;
 mod maven;
 
 use std::cmp::Ordering;
+use std::path::Path;
 
 use suture_advisory::incoming::compare;
+use suture_builder::{BuildError, Origins};
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
+use suture_host::Failure;
+use suture_host::pipeline::Subject;
 use suture_proposal::advisories::{Advisories, Matches};
 
 use self::debian::Archives;
+pub(crate) use self::job::{Job, Rehearsal, package};
 use crate::Voice;
+use crate::supply::Supply;
 
 /// What an ecosystem may consult to judge a component.
 pub(crate) struct Sources<'a> {
@@ -52,6 +59,22 @@ pub(crate) trait Registry: Sync {
 
     /// How to get the fixed version without a live patch.
     fn upgrade(&self, component: &Component, to: &str) -> String;
+
+    /// Why a step is not even tried.
+    fn obstacle(&self, job: &Job<'_>) -> Option<String>;
+
+    /// The program and the fix for the build pipeline.
+    fn request(&self, job: &Job<'_>) -> Result<Subject, Failure>;
+
+    /// The published source change, for a fix of which the pipeline has no diff.
+    fn source_change(&self, job: &Job<'_>) -> Result<Vec<u8>, BuildError> {
+        let Supply { sources, archives, .. } = job.supply;
+        let origins = Origins { directory: sources.as_deref(), archives, ..Origins::default() };
+        suture_builder::source_change(job.from, job.to, origins)
+    }
+
+    /// Puts what a rehearsal runs into `work`. With `None`, the service is installed from its packages.
+    fn rehearsal(&self, job: &Job<'_>, work: &Path) -> Result<Option<Rehearsal>, Failure>;
 }
 
 /// `None` for an ecosystem that only a later release knows.

@@ -16,6 +16,7 @@ pub mod fix;
 mod machine;
 pub mod patches;
 pub mod scan;
+mod supply;
 pub mod team;
 
 /// How work that takes long speaks to the user.

@@ -4,16 +4,19 @@ mod archives;
 mod changes;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use suture_builder::{Offers, Upgrade, is_rebuild};
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
 use suture_fleet_api::software::{Component, Gap, LoadedFile};
+use suture_host::Failure;
+use suture_host::pipeline::{PackageFix, Subject};
 use suture_proposal::advisories::Matches;
 use suture_proposal::update::Step;
 
 pub(crate) use self::archives::Archives;
-use super::{Registry, Sources};
+use super::{Job, Registry, Rehearsal, Sources};
 
 const LOG_ITEMS_MAX: usize = 200;
 /// OSV names a release by its number.
@@ -71,6 +74,25 @@ impl Registry for Debian {
 
     fn upgrade(&self, package: &Component, _to: &str) -> String {
         format!("run `sudo apt-get install --only-upgrade {}`, and restart the process", package.name)
+    }
+
+    fn obstacle(&self, job: &Job<'_>) -> Option<String> {
+        let [from, to] = [&job.from.version, job.to]
+            .map(|version| version.rsplit_once('-').map_or(version, |(upstream, _)| upstream));
+        (from != to && !job.supply.new_releases && !job.target.is_jar()).then(|| {
+            "the update is another upstream release, which seldom goes live; --new-releases tries it"
+                .to_owned()
+        })
+    }
+
+    fn request(&self, job: &Job<'_>) -> Result<Subject, Failure> {
+        let pid = job.pid(false);
+        let name = pid.is_none().then(|| format!("{}={}", job.from.name, job.from.version));
+        Ok(super::package(name, &job.target.path, pid, PackageFix::Version(job.to.to_owned()), job.supply))
+    }
+
+    fn rehearsal(&self, _: &Job<'_>, _: &Path) -> Result<Option<Rehearsal>, Failure> {
+        Ok(None)
     }
 }
 

@@ -1,8 +1,13 @@
 //! Go modules and the standard library.
 
-use suture_fleet_api::software::Component;
+use std::path::Path;
 
-use super::Registry;
+use suture_builder::ModuleChange;
+use suture_fleet_api::software::Component;
+use suture_host::Failure;
+use suture_host::pipeline::Subject;
+
+use super::{Job, Registry, Rehearsal};
 
 pub(super) struct Go;
 
@@ -17,5 +22,22 @@ impl Registry for Go {
             "stdlib" => format!("deploy a build made with Go {to}"),
             module => format!("deploy a build with {module}@v{to}"),
         }
+    }
+
+    fn obstacle(&self, job: &Job<'_>) -> Option<String> {
+        (job.from.name == "stdlib").then(|| {
+            format!("Go {} has the fix; `suture build --module std@FROM..TO --only PACKAGE` ports it", job.to)
+        })
+    }
+
+    fn request(&self, job: &Job<'_>) -> Result<Subject, Failure> {
+        job.project(|from, to| {
+            ModuleChange::new(&from.name, None, &format!("v{}", to.trim_start_matches('v')))
+        })
+        .map(Subject::Project)
+    }
+
+    fn rehearsal(&self, job: &Job<'_>, work: &Path) -> Result<Option<Rehearsal>, Failure> {
+        job.program_rehearsal(work)
     }
 }

@@ -12,9 +12,9 @@ use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::update::{Fate, Fates, Step, Target, Update};
 
 use super::evidence::{self, Evidence};
-use super::recipes::{self as ecosystems, Job};
 use super::{Supply, failure, reason};
 use crate::Voice;
+use crate::ecosystems::{self, Job};
 use crate::machine::long_way;
 
 pub(crate) struct Maker<'a> {

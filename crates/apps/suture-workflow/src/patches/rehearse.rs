@@ -15,8 +15,8 @@ use suture_rehearsal::{Settings, Summary};
 use suture_trust::{Digest, TestResult};
 
 use super::Supply;
-use super::recipes::{Job, Rehearsal};
 use crate::Voice;
+use crate::ecosystems::{Job, Rehearsal};
 use crate::machine::long_way::Suture;
 use crate::machine::{scratch, write};
 

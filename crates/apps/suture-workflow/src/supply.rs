@@ -1,0 +1,59 @@
+//! Where updates come from, and how a failure to get one is reported.
+
+use std::path::{Path, PathBuf};
+
+use suture_builder::BuildError;
+use suture_host::Failure;
+use suture_host::audit::act::INTERRUPTED;
+
+/// Where updates come from, and how they are built. All paths are absolute.
+#[derive(Debug, Clone, Default)]
+pub struct Supply {
+    /// Where advisories come from.
+    pub advisories: AdvisoryOrigin,
+    /// A directory with what the archives lack: packages, programs, their sources, and rehearsal files.
+    pub sources: Option<PathBuf>,
+    /// More archives.
+    pub archives: Vec<String>,
+    /// The names in which twins may differ from the shipped programs.
+    pub accepted: Vec<String>,
+    /// Where builds are kept.
+    pub cache: PathBuf,
+    /// Whether a package is built even if its update is another upstream release.
+    pub new_releases: bool,
+}
+
+/// Where advisories come from.
+#[derive(Debug, Clone, Default)]
+pub enum AdvisoryOrigin {
+    /// OSV's archives, and the usual directory.
+    #[default]
+    Osv,
+    /// A mirror of those archives, and the usual directory.
+    Mirror(String),
+    /// This directory alone. Nothing is downloaded.
+    Folder(PathBuf),
+}
+
+impl Supply {
+    /// The usual directory of `cache`.
+    pub const CACHE: &str = "/var/cache/suture";
+    /// The usual directory of `sources`.
+    pub const SOURCES: &str = "/var/lib/suture/sources";
+
+    /// Where the user may offer a file.
+    pub(crate) fn place(&self, name: &str) -> PathBuf {
+        self.sources.as_deref().unwrap_or(Path::new(Self::SOURCES)).join(name)
+    }
+}
+
+/// A failure as the reason why a hole stays open.
+pub(crate) fn reason(failure: &Failure) -> String {
+    let why = failure.why.as_ref().unwrap_or(&failure.what).split_whitespace().collect::<Vec<_>>().join(" ");
+    failure.help.iter().fold(format!("{why:.600}"), |why, help| format!("{why}; {help}"))
+}
+
+pub(crate) fn failure(what: &str, error: &BuildError) -> Failure {
+    let failure = Failure::unexpected(what).why(error);
+    if matches!(error, BuildError::Interrupted { .. }) { failure.with_code(INTERRUPTED) } else { failure }
+}
