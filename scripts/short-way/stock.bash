@@ -48,7 +48,7 @@ team() {
   boot_nodes
   for ((number = 1; number <= nodes; number++)); do joins $number; done
   types ann@node1 'sudo suture fix' 5 'suture propose'
-  types ann@office 'suture exposure' 1 'holes may be open'
+  types ann@office 'suture exposure' 1 'nobody has scanned'
 }
 
 proposal() {

@@ -21,6 +21,7 @@ mod exits;
 mod inputs;
 mod inventory;
 mod link;
+mod listeners;
 mod messages;
 mod metrics;
 mod observe;

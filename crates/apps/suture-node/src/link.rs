@@ -16,12 +16,11 @@ use std::time::{Duration, Instant};
 
 use suture_agent::member::Files;
 use suture_agent::{
-    FIRST_REPORT_WAIT, ServerSettings, SignalSettings, calls_for_report, is_news, reconnect_delay,
+    FIRST_REPORT_WAIT, PatchRule, ServerSettings, SignalSettings, calls_for_report, is_news, reconnect_delay,
 };
 use suture_fleet_api::exposure::ProcessGroup;
 use suture_fleet_api::node::{DesiredState, MemoryAudit, PatchReport};
 use suture_fleet_api::signal::Reading;
-use suture_fleet_api::software::Service;
 use suture_host::{Failure, files};
 use suture_rollout::Membership;
 use suture_transport::{Endpoint, NodeClient};
@@ -71,7 +70,8 @@ struct Shared {
     last_report: Option<Instant>,
     /// Whether the server has told this machine to join its pool again, because it is a clone.
     must_rejoin: bool,
-    software: Option<Vec<Service>>,
+    rules: Vec<PatchRule>,
+    software: Option<Arc<software::Software>>,
     /// How many signatures on changes of the trust root the server has.
     amendments: Option<u64>,
     problems: Problems,
@@ -127,8 +127,9 @@ impl Link {
         Ok(link)
     }
 
-    pub(crate) fn publish(&self, outbox: Outbox) {
+    pub(crate) fn publish(&self, outbox: Outbox, rules: &[PatchRule]) {
         let mut shared = self.lock();
+        rules.clone_into(&mut shared.rules);
         if shared.outbox != outbox {
             shared.is_report_due |= is_news(shared.outbox.patches.as_deref(), outbox.patches.as_deref())
                 || shared.outbox.groups != outbox.groups

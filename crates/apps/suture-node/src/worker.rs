@@ -102,9 +102,12 @@ pub fn run(print: impl FnOnce(&str) -> Result<(), Failure>) -> Result<(), Failur
             Request::Update(request) => line(&update::work(&request)),
             Request::Audit { bundles, withdrawn, pids } => line(&engine().audit(&bundles, &withdrawn, &pids)),
             Request::Search { bundles, processes } => line(&releases::search(&bundles, &processes)),
-            Request::Software(pids) => {
-                line(&software::services(&pids).iter().map(|own| &own.service).collect::<Vec<_>>())
-            }
+            Request::Software(pids) => line(
+                &software::services(&pids)
+                    .iter()
+                    .map(|running| (&running.service, &running.pids))
+                    .collect::<Vec<_>>(),
+            ),
             Request::Operate(operation) => line(&operate(&operation, ready)),
         };
         return print(&answer?);

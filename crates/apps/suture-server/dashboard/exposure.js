@@ -1,53 +1,94 @@
-// The table of vulnerabilities: in how many processes each is open, and why.
+// The table of vulnerabilities: in how many processes each is open, why, and what to do next.
 
 import { h } from "./dom.js";
 import { address, atMost, badge, card, count, time } from "./parts.js";
 
-/** @import { ExposureView, ProcessView, VulnerabilityView } from "./types.js" */
+/** @import { Child } from "./dom.js" */
+/** @import { ExposureView, ProcessView, ScanSummary, VulnerabilityView } from "./types.js" */
 
-const COLUMNS = [
-  "Vulnerability",
-  "State",
-  "Exposed",
-  "Unknown",
-  "Patched",
-  "Fixed build",
-  "Where it is open",
-];
+const COLUMNS = ["Vulnerability", "Severity", "State", "Where it is open", "Next step"];
 const REASONS_MAX = 3;
+const ROWS_MAX = 200;
 
 /** @param {ExposureView} exposure */
-export function exposureCard({ vulnerabilities, unchecked }) {
-  if (vulnerabilities.length === 0) {
-    const text = unchecked
-      ? "No security update waits for what was checked."
-      : "Nobody has searched for updates yet, so holes may be open.";
-    return card("Exposure", h("p.empty", {}, text));
-  }
-  const head = COLUMNS.map((column) => h("th", { scope: "col" }, column));
+export function exposureCard({ vulnerabilities, scan }) {
+  const rows = vulnerabilities.filter((each) => !["accepted", "not-affected"].includes(state(each)));
+  const none = scan
+    ? "No security update waits for what was checked."
+    : "The server has no scan of the fleet, so vulnerabilities may be open.";
   return card(
     "Exposure",
-    h(
-      "div.scroll",
-      { tabindex: 0, role: "group", "aria-label": "Table of vulnerabilities" },
-      h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, vulnerabilities.map(row))),
-    ),
+    scan && h("p.muted", {}, summary(scan)),
+    rows.length > 0 ? table(rows.slice(0, ROWS_MAX)) : h("p.empty", {}, none),
+    rows.length > ROWS_MAX &&
+      h("p.muted", {}, withCode(`\`suture exposure\` lists ${count(rows.length - ROWS_MAX)} more.`)),
+  );
+}
+
+/**
+ * One line for the vulnerabilities that don't count for the same reason.
+ * @type {(exposure: ExposureView, kind: "accepted" | "not_affected") => string[]}
+ */
+export function exemptions({ vulnerabilities }, kind) {
+  const all = vulnerabilities.flatMap((each) =>
+    Object.keys(each[kind] ?? {}).map((why) => ({ ...each, why })),
+  );
+  return [...Map.groupBy(all, ({ why }) => why)].map(([why, group]) => {
+    const ids = group.map(({ id }) => id);
+    return `${atMost(6, ids).join(", ")}: ${why}`;
+  });
+}
+
+/** @type {(scan: ScanSummary) => Child[]} */
+function summary({ at, sources, deferred }) {
+  const advisories = sources.flatMap((source) => [
+    ` ${source.ecosystem}: ${count(source.count)} ${source.count === 1 ? "advisory" : "advisories"}, fetched `,
+    time(source.fetched),
+    ".",
+  ]);
+  const rest = deferred > 0 && ` Deferred by the distribution: ${count(deferred)}.`;
+  return ["Scanned ", time(at), ".", ...advisories, rest];
+}
+
+/** @param {VulnerabilityView[]} rows */
+function table(rows) {
+  const head = COLUMNS.map((column) => h("th", { scope: "col" }, column));
+  return h(
+    "div.scroll",
+    { tabindex: 0, role: "group", "aria-label": "Table of vulnerabilities" },
+    h("table.exposure", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, rows.map(row))),
   );
 }
 
 /** @param {VulnerabilityView} vulnerability */
-function row({ id, title, bundles, rollouts, exposed, unknown, patched, fixed, processes }) {
+function state({ exposed, unknown, patched, fixed, accepted, not_affected }) {
+  if (exposed + unknown > 0) return exposed > 0 ? "open" : "unknown";
+  if (accepted) return "accepted";
+  if (patched + fixed > 0) return "closed";
+  return not_affected ? "not-affected" : "not-seen";
+}
+
+/** @type {(text: string) => Child[]} */
+const withCode = (text) => text.split("`").map((part, index) => (index % 2 ? h("code", {}, part) : part));
+
+/** @param {VulnerabilityView} vulnerability */
+function row(vulnerability) {
+  const { id, title, severity, next = [], bundles, rollouts, processes } = vulnerability;
+  const { exposed, unknown, patched, fixed } = vulnerability;
   const rollout = rollouts.at(-1);
   const name = rollout ? h("a", { href: address(rollout) }, id) : id;
-  const closed = patched + fixed > 0 ? "closed" : "not-seen";
-  const state = exposed > 0 ? "open" : unknown > 0 ? "unknown" : closed;
+  const counts = Object.entries({ exposed, unknown, patched, fixed }).map(
+    ([word, number]) => number > 0 && h("p.muted", {}, `${count(number)} ${word}`),
+  );
+  const steps = next.map((step) => h("p", {}, withCode(step)));
   return h(
     "tr",
     { "data-key": `${id} ${bundles[0]}` },
     h("th", { scope: "row" }, name, h("p.muted", {}, title)),
-    h("td", {}, badge(state)),
-    [exposed, unknown, patched, fixed].map((number) => h("td", {}, count(number))),
+    h("td", {}, severity ? badge(severity) : h("span.muted", {}, "Not rated")),
+    h("td", {}, badge(state(vulnerability)), counts),
     h("td", {}, reasons(processes)),
+    h("td", {}, steps),
   );
 }
 
@@ -55,8 +96,9 @@ function row({ id, title, bundles, rollouts, exposed, unknown, patched, fixed, p
 function reasons(processes) {
   const groups = [...Map.groupBy(processes, ({ why }) => why)].slice(0, REASONS_MAX);
   return groups.map(([why, group]) => {
-    const nodes = atMost(4, [...new Set(group.map(({ node }) => node))]).join(", ");
+    const places = new Set(group.map(({ node, name }) => (name ? `${node} (${name})` : node)));
+    const nodes = atMost(3, [...places]).join(", ");
     const since = group.flatMap((process) => process.since ?? []).sort()[0];
-    return h("p", {}, nodes, since ? [" since ", time(since)] : [], why && `: ${why}`);
+    return h("p", {}, nodes, since ? [" since ", time(since)] : [], why && withCode(`: ${why}`));
   });
 }

@@ -1,7 +1,7 @@
 // The view of the whole fleet, and the list of its rollouts.
 
 import { h } from "./dom.js";
-import { exposureCard } from "./exposure.js";
+import { exemptions, exposureCard } from "./exposure.js";
 import { logCard } from "./log.js";
 import { nodesCard } from "./nodes.js";
 import { address, badge, card, count, coverage, notice, standing } from "./parts.js";
@@ -59,8 +59,10 @@ export function fleetView(fleet, exposure, log, choice) {
     h("header", {}, h("h1", {}, "Fleet"), h("p.muted", {}, `Server ${fleet.leader} leads`)),
     notice("bad", "Drift", drift),
     notice("bad", "Clones", clones),
-    exposureCard(exposure),
     notice("warn", "Not checked", exposure.unchecked ?? []),
+    exposureCard(exposure),
+    notice("idle", "Accepted", [...exemptions(exposure, "accepted"), ...(exposure.scan?.accepted ?? [])]),
+    notice("idle", "Not affected", exemptions(exposure, "not_affected")),
     waiting.length > 0 && waitingCard(waiting),
     moving.length > 0 && card("Rolling out", h("ul.entries", {}, moving.map(progress))),
     h("dl.figures", {}, figures),
@@ -77,8 +79,19 @@ function progress(rollout) {
 }
 
 /** @type {(node: NodeView) => Row} */
-function row({ name, state, patches, region = "", labels = {}, groups = [], version, audit }) {
+function row({
+  name,
+  state,
+  patches,
+  region = "",
+  labels = {},
+  groups = [],
+  member_of = [],
+  version,
+  audit,
+}) {
   const pairs = Object.entries(labels).map((pair) => pair.join("="));
-  const cells = [patches.join(", "), region, pairs.join(", "), groups.join(", "), version ?? ""];
+  const allGroups = [...new Set([...groups, ...member_of])];
+  const cells = [patches.join(", "), region, pairs.join(", "), allGroups.join(", "), version ?? ""];
   return { name, state, cells, urgent: state === "silent" || Boolean(audit?.drift?.length) };
 }

@@ -17,8 +17,12 @@ const TONES = Object.entries({
   warn: [
     ...["paused", "blocked", "waiting-for-window", "unsure", "silent", "partial", "missing", "reverting"],
     ...["away", "calling-off", "called-off", "unknown", "gone", "incomplete", "to-review", "assumed"],
+    "medium",
   ],
-  bad: ["rolling-back", "rolled-back", "aborted", "fail", "revoked", "open", "exposed", "no-patch"],
+  bad: [
+    ...["rolling-back", "rolled-back", "aborted", "fail", "revoked", "open", "exposed", "no-patch"],
+    ...["critical", "high"],
+  ],
 });
 
 export const count = new Intl.NumberFormat("en").format;

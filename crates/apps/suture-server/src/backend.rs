@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use crate::web::{Backend, Parts, Reply, Route};
 use jiff::Timestamp;
+use suture_fleet::ReceivedScan;
 use suture_fleet_api::ApiError;
-use suture_fleet_api::ErrorKind::{BadInput, Unavailable};
+use suture_fleet_api::ErrorKind::{BadInput, Forbidden, Unavailable};
 use suture_fleet_api::act::{Act, Credentials};
 use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Peer, Receipt, RenewRequest};
@@ -36,6 +37,21 @@ impl Server {
         tracing::debug!(node = peer.node, "issued a certificate");
         Ok(Issued { node: peer.node, certificate })
     }
+}
+
+/// The scan, and its bytes for the database. A large one takes too long for the leader's thread.
+fn read_scan(by: &Identity, json: &[u8]) -> Result<(Vec<u8>, ReceivedScan), ApiError> {
+    if !by.may.iter().any(|command| command == "propose") {
+        return Err(Forbidden.because("only those who may `propose` upload scans; ask one of them"));
+    }
+    let scan = serde_json::from_slice(&suture_text::unmarked(json)).map_err(|error| {
+        BadInput.because(format!(
+            "can't read the scan: {:.300}; /v1/openapi.json describes it",
+            error.to_string()
+        ))
+    })?;
+    let received = ReceivedScan::new(Timestamp::now(), scan);
+    Ok((received.encode(), received))
 }
 
 impl Backend for Server {
@@ -112,6 +128,19 @@ impl Backend for Server {
             let outcome = leader.upload_statements(&by, &bundle, &statements);
             outcome.inspect_err(|error| leader.fleet.refuse(&by.name, "upload", None, error))
         })
+    }
+
+    fn upload_scan(&self, by: Identity, json: Vec<u8>) -> impl Reply<()> {
+        async move {
+            let name = by.name.clone();
+            let read = tokio::task::spawn_blocking(move || read_scan(&by, &json)).await;
+            let read = read.map_err(|error| Unavailable.because(error.to_string()))?;
+            let stored = self.engine.call(move |leader| {
+                let outcome = read.and_then(|(encoded, scan)| leader.upload_scan(&name, scan, &encoded));
+                outcome.inspect_err(|error| leader.fleet.refuse(&name, "scan", None, error))
+            });
+            stored.await
+        }
     }
 
     fn fleet(&self) -> impl Reply<FleetView> {

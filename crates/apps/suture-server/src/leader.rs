@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use crate::database::{Error as StoreError, Lease, Store};
 use jiff::Timestamp;
 use suture_audit_log::Hash;
-use suture_fleet::{Facilities, Fleet};
+use suture_fleet::{Facilities, Fleet, ReceivedScan};
 use suture_fleet_api::node::{DesiredState, Peer};
 use suture_host::audit::log_key::LogKey;
 use suture_rollout::Term;
@@ -27,6 +27,8 @@ pub(crate) use follow::Following;
 /// Another replica takes over this long after the last renewal.
 const LEASE_LIFE: Duration = Duration::from_millis(2500);
 const RENEW_EVERY: Duration = Duration::from_millis(500);
+/// The name of the last scan in the database.
+const SCAN_KEY: &str = "scan";
 
 /// What a replica keeps from one term to the next.
 pub(crate) struct Replica {
@@ -94,6 +96,9 @@ impl<'a> Leader<'a> {
         let (mut replayed, unchecked) = replica.load(lease)?;
         let stored = (replayed.journal.size(), replayed.journal.root());
         replica.restore_lost(&mut replayed, lease)?;
+        if let Some(bytes) = replica.store.get(SCAN_KEY)? {
+            replayed.fleet.restore_scan(replica.renewing(lease, || ReceivedScan::decode(&bytes))?);
+        }
         let mut leader = Self {
             fleet: replayed.fleet,
             replica,

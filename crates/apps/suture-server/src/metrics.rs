@@ -28,6 +28,8 @@ pub(crate) struct Metrics {
     rollouts: ByState,
     processes: ByBundle,
     open: Gauge,
+    unchecked: Gauge,
+    scanned: Gauge,
     pub(crate) reports: Counter,
     pub(crate) failed_notifications: Counter,
     pub(crate) batches: Histogram,
@@ -59,6 +61,9 @@ impl Metrics {
         let (processes, open) = <(ByBundle, Gauge)>::default();
         registry.register("processes", "Processes, by bundle and protection", processes.clone());
         registry.register("open_vulnerabilities", "Vulnerabilities that are open, or may be", open.clone());
+        let (unchecked, scanned) = <(Gauge, Gauge)>::default();
+        registry.register("unchecked", "Reasons why a vulnerability may be missed", unchecked.clone());
+        registry.register("scan_timestamp_seconds", "When the last scan arrived", scanned.clone());
         registry.register("reports", "Reports of nodes", reports.clone());
         registry.register(
             "failed_notifications",
@@ -78,6 +83,8 @@ impl Metrics {
             rollouts,
             processes,
             open,
+            unchecked,
+            scanned,
             reports,
             failed_notifications,
             batches,
@@ -97,6 +104,8 @@ impl Metrics {
         let _changing = self.registry.lock();
         self.processes.clear();
         self.open.set(view.vulnerabilities.iter().filter(|own| own.counts.is_open()).count() as i64);
+        self.unchecked.set(view.unchecked.as_ref().map_or(0, Vec::len) as i64);
+        self.scanned.set(view.scan.as_ref().map_or(0, |scan| scan.at.as_second()));
         // The open ones come first. Of a bundle that closes several, the worst is written last, and stays.
         for own in view.vulnerabilities.iter().rev() {
             let Some(bundle) = own.bundles.last() else { continue };

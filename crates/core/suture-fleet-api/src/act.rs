@@ -118,7 +118,7 @@ pub enum Command {
     ReportDrill(Box<Report>),
     /// Says that the fleet needs an update, and how far its patch is. It starts nothing.
     Propose(Box<Proposal>),
-    /// Says what was searched for updates. It takes the right to `propose`.
+    /// Comes from a builder of an earlier release, in place of a scan. It takes the right to `propose`.
     Search(Search),
     /// Signs a change of the trust root.
     Amend(Amendment),

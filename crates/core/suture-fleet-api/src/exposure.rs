@@ -1,11 +1,13 @@
 //! Which processes a vulnerability is open in: what nodes report about that, and what people are shown.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::AddAssign;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use crate::scan::AdvisorySource;
 
 /// Whether a process has a fix, from the worst to the best.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -79,27 +81,58 @@ impl ProcessGroup {
 /// Where vulnerabilities are open.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ExposureView {
-    /// Those that bundles on the server close, the open ones first.
+    /// Those that the last scan has found, or that bundles on the server close. The worst come first.
     pub vulnerabilities: Vec<VulnerabilityView>,
-    /// What the last search for updates leaves open. Absent if nobody has searched, or one vulnerability was asked for.
+    /// One sentence for each gap. Absent in a fleet that uses only the manual workflow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unchecked: Option<Vec<String>>,
+    /// The last scan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scan: Option<ScanSummary>,
 }
 
 impl ExposureView {
-    /// Whether it gives reason to think that the server doesn't know all holes.
-    pub fn may_miss_holes(&self) -> bool {
-        self.unchecked.as_ref().map_or(self.vulnerabilities.is_empty(), |own| !own.is_empty())
+    /// Whether a vulnerability may be open that the view doesn't show.
+    pub fn is_incomplete(&self) -> bool {
+        self.unchecked.as_ref().map_or(self.vulnerabilities.is_empty(), |gaps| !gaps.is_empty())
     }
+}
+
+/// The scan that a view rests on.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ScanSummary {
+    /// When the server received it.
+    pub at: Timestamp,
+    /// The advisories that were consulted.
+    pub sources: Vec<AdvisorySource>,
+    /// How many vulnerabilities are not listed, because the distribution has deferred their fixes.
+    pub deferred: u64,
+    /// One sentence for each gap that an operator has accepted.
+    pub accepted: Vec<String>,
 }
 
 /// One vulnerability.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct VulnerabilityView {
-    /// Its CVE or GHSA id, or else the id of its case.
+    /// Its CVE or GHSA id, or else the id of its advisory or its case.
     pub id: String,
-    /// The title of its newest bundle.
+    /// The title of its advisory, or else of its newest bundle.
     pub title: String,
+    /// Its rating, if one is published.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub severity: String,
+    /// Its other ids.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub aliases: BTreeSet<String>,
+    /// The next steps for the exposed processes. Commands are in backquotes.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub next: BTreeSet<String>,
+    /// The number of processes in which an operator has accepted it, by expiry date and reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub accepted: BTreeMap<String, u64>,
+    /// The number of processes that have an affected version without the vulnerable code, by reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub not_affected: BTreeMap<String, u64>,
     /// The SHA-256 of each bundle that closes it.
     pub bundles: Vec<String>,
     /// Their rollouts, the oldest first.

@@ -9,8 +9,9 @@ use utoipa::ToSchema;
 
 use crate::act::Act;
 use crate::exposure::ProcessGroup;
+use crate::listing::Listing;
 use crate::signal::Sample;
-use crate::software::Service;
+use crate::software::{Linked, Service};
 
 /// Asks for the first certificate of a node. It may be repeated with the same key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -143,9 +144,18 @@ pub struct NodeReport {
     /// don't send them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub processes: Option<Vec<ProcessGroup>>,
-    /// What those processes are made of. It is sent after a change, and to each new leader.
+    /// What those processes and other daemons are made of. It is sent after a change, and to each new leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub software: Option<Vec<Service>>,
+    /// It comes with `software`. Agents of older releases don't send it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub listing: Option<Box<Listing>>,
+    /// Whether the agent keeps `software` and `listing` up to date.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lists_software: bool,
+    /// The filter that the last receipt has asked for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub linked: Option<Box<Linked>>,
     /// The samples since the last receipt, the oldest first.
     pub samples: Vec<Sample>,
     /// The result of the audit that is due.
@@ -163,6 +173,9 @@ pub struct Receipt {
     /// Present while another machine reports with the same identity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cloned: Option<Remedy>,
+    /// The index in [`Listing::linked`] of a filter that the server lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wants_linked: Option<usize>,
 }
 
 /// How a machine gets an identity of its own.

@@ -1,15 +1,13 @@
 //! An update that the fleet needs, from the moment it is found until its rollout starts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::software::Service;
-
 /// What an author says about one update. It takes the place of an earlier one with its name.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Proposal {
     /// Its name, which its rollout gets too.
     pub name: String,
@@ -26,9 +24,18 @@ pub struct Proposal {
     /// Whether its author has given answers or a plan of their own.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_answered: bool,
+    /// Those of `vulnerabilities` that the patch closes in all builds. A build without a delta lacks their code.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub closed: BTreeSet<String>,
+    /// The other vulnerabilities of the update, whose fixes change no code of the builds.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub absent: BTreeSet<String>,
+    /// For a build to which only some of the vulnerabilities applied, a bit set of the others, in the order of all ids.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub skipped: BTreeMap<String, Vec<u32>>,
 }
 
-/// A search of all that a fleet runs. Each update that it has found has a proposal.
+/// All that an earlier release reports of a scan. Each update that it has found has a proposal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Search {
     /// The first digits of each build-id.
@@ -37,38 +44,12 @@ pub struct Search {
     pub unchecked: Vec<String>,
 }
 
-impl Search {
-    /// These keep it within an entry of the log.
-    const DIGITS: usize = 10;
-    const BUILDS_MAX: usize = 1500;
-    const UNCHECKED_MAX: usize = 8;
-    const SENTENCE_BYTES_MAX: usize = 400;
-
-    /// The search of these services.
-    pub fn of<'a>(services: impl Iterator<Item = &'a Service>, unchecked: &[String]) -> Self {
-        let builds: BTreeSet<_> = services.flat_map(Self::builds).collect();
-        let cut = |text: &String| text[..text.floor_char_boundary(Self::SENTENCE_BYTES_MAX)].to_owned();
-        Self {
-            builds: builds.into_iter().take(Self::BUILDS_MAX).map(str::to_owned).collect(),
-            unchecked: unchecked.iter().take(Self::UNCHECKED_MAX).map(cut).collect(),
-        }
-    }
-
-    /// Whether it has had all files of a service.
-    pub fn covers(&self, service: &Service) -> bool {
-        Self::builds(service).all(|build| self.builds.contains(build))
-    }
-
-    fn builds(service: &Service) -> impl Iterator<Item = &str> {
-        service.files.iter().map(|file| &file.build[..file.build.floor_char_boundary(Self::DIGITS)])
-    }
-}
-
 /// How far a proposal is.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Readiness {
     /// The patch is being made.
+    #[default]
     Building,
     /// The bundle with this SHA-256 waits for a reviewer.
     Ready(String),
@@ -97,6 +78,30 @@ impl Proposal {
     /// The SHA-256 of its bundle.
     pub fn bundle(&self) -> Option<&str> {
         if let Readiness::Ready(bundle) = &self.progress { Some(bundle) } else { None }
+    }
+
+    /// Whether its author knew of this vulnerability in this build.
+    pub fn covers(&self, build: &str, id: &str) -> bool {
+        let is_named = self.vulnerabilities.contains(id) || self.absent.contains(id);
+        is_named && self.builds.contains(build) && !self.skips(build, id)
+    }
+
+    /// Whether it has a vulnerability only for other builds. An advisory may have been extended to this one since.
+    pub fn skips(&self, build: &str, id: &str) -> bool {
+        self.skipped.get(build).is_some_and(|bits| {
+            let at = self.vulnerabilities.union(&self.absent).position(|other| other == id);
+            at.is_some_and(|at| bits.get(at / 32).is_none_or(|word| (word >> (at % 32)) & 1 == 1))
+        })
+    }
+
+    /// Adds a build, and notes which of the vulnerabilities apply to it.
+    pub fn add_build(&mut self, build: &str, applies: impl Fn(&str) -> bool) {
+        let ids: Vec<_> = self.vulnerabilities.union(&self.absent).collect();
+        let word =
+            |ids: &[&String]| ids.iter().rev().fold(0, |word, id| (word << 1) | u32::from(!applies(id)));
+        let bits: Vec<_> = ids.chunks(32).map(word).collect();
+        self.builds.insert(build.to_owned());
+        self.skipped.extend(bits.iter().any(|word| *word != 0).then(|| (build.to_owned(), bits)));
     }
 
     /// The server gives this label to each node that runs a build which the bundle patches.

@@ -95,6 +95,15 @@ pub enum Record {
         /// The title from its dossier.
         title: String,
     },
+    /// A scan of the fleet had other findings than the one before. The database keeps it beside the log.
+    Scanned {
+        /// The principal.
+        by: String,
+        /// The SHA-256 of its findings and gaps.
+        digest: String,
+        /// How many builds it covers.
+        builds: usize,
+    },
     /// A node has compared its memory with builds and patches.
     Audited {
         /// The node's name.
@@ -179,7 +188,9 @@ impl Record {
             Self::Acted { by, act, .. } => {
                 (by.as_str(), act.signature.as_ref().map(|signed| signed.key.clone()))
             }
-            Self::Refused { by: Some(by), .. } | Self::Uploaded { by, .. } => (by.as_str(), None),
+            Self::Refused { by: Some(by), .. } | Self::Uploaded { by, .. } | Self::Scanned { by, .. } => {
+                (by.as_str(), None)
+            }
             _ => (SERVER, None),
         };
         let json = serde_json::to_string(self).expect("all keys are strings");

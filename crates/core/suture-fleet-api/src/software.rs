@@ -208,6 +208,6 @@ pub struct SoftwareView {
 pub struct ServiceView {
     /// What runs.
     pub service: Service,
-    /// The nodes.
+    /// The nodes whose settings cover it. There are none for a daemon that no node can patch.
     pub nodes: Vec<String>,
 }

@@ -11,7 +11,7 @@ mod joining;
 mod proposals;
 mod refusals;
 mod reports;
-mod searches;
+mod scans;
 mod signers;
 mod snapshot;
 mod software;
@@ -31,17 +31,18 @@ use suture_drill::Calendar;
 use suture_fleet_api::act::{Act, Command, Steering};
 use suture_fleet_api::proposal::{Proposal, ProposalSummary, RUNS};
 use suture_fleet_api::record::{Record, RolloutRecord, cloned};
-use suture_fleet_api::software::Service;
 use suture_rollout::{Desired, Event, Input, Refusal, Rollout, Term};
 
 use crate::access::Token;
 use crate::done_acts::DoneActs;
 use crate::gated::GatedRollout;
 use crate::limits::line;
+use crate::lists::Lists;
 use crate::nodes::{Nodes, SILENCE, Standing};
 use crate::pools::Pools;
 use crate::terms::Terms;
 pub use consensus::{Assessment, BundleSource};
+pub use scans::ReceivedScan;
 pub use tick::Question;
 pub use traffic::TrafficTask;
 
@@ -97,12 +98,14 @@ pub struct Fleet {
     audit: Option<String>,
     /// The oldest first.
     proposals: Vec<ProposalSummary>,
-    last_search: Option<searches::LastSearch>,
+    /// The bundles of all proposals, also of replaced ones.
+    proposed_bundles: BTreeSet<String>,
+    scans: scans::Scans,
     /// The signatures on changes of the trust root.
     amendments: Vec<Act>,
     /// What each node has last listed.
     #[serde(skip)]
-    software: BTreeMap<String, Vec<Service>>,
+    software: Lists,
     drills: Calendar,
     signers: signers::Signers,
     traffic: traffic::Traffic,
@@ -142,9 +145,10 @@ impl Fleet {
             new_plan: None,
             audit: None,
             proposals: Vec::new(),
-            last_search: None,
+            proposed_bundles: BTreeSet::new(),
+            scans: scans::Scans::default(),
             amendments: Vec::new(),
-            software: BTreeMap::new(),
+            software: Lists::default(),
             signers: signers::Signers::default(),
             traffic: traffic::Traffic::default(),
             history: History::default(),
@@ -282,6 +286,7 @@ impl Fleet {
                 self.bundles
                     .insert(bundle.clone(), Bundle { statements: statements.clone(), title: title.clone() });
             }
+            Record::Scanned { digest, .. } => self.scans.apply(digest),
             Record::Audited { node, audit } => self.nodes.by_name.get_mut(node)?.audit = Some(audit.clone()),
             Record::Draining { node, saved } => self.traffic.begin(node, saved, self.clock),
             Record::Restored(node) => self.traffic.end(node),
@@ -367,9 +372,7 @@ impl Fleet {
                 tokens.for_each(|token| token.expires = Timestamp::MIN);
             }
             Command::Propose(proposal) => self.apply_proposal(by, proposal),
-            Command::Search(search) => {
-                self.last_search = Some(searches::LastSearch { at: self.now, search: search.clone() });
-            }
+            Command::Search(search) => self.scans.search = Some(search.clone()),
             Command::Amend(_) => self.amendments.push(act.clone()),
             Command::Audit => self.audit = Some(act.id.clone()),
         }

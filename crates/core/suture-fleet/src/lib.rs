@@ -17,6 +17,7 @@ mod fleet;
 mod gated;
 pub mod gates;
 mod limits;
+mod lists;
 mod mixing;
 mod nodes;
 mod pools;
@@ -25,5 +26,5 @@ mod terms;
 mod turns;
 
 pub use access::{Access, Roles};
-pub use fleet::{Assessment, Bundle, BundleSource, Facilities, Fleet, Question, TrafficTask};
+pub use fleet::{Assessment, Bundle, BundleSource, Facilities, Fleet, Question, ReceivedScan, TrafficTask};
 pub use mixing::{Mixed, Mixing};

@@ -122,13 +122,15 @@ fn trim_groups(memberships: &mut Vec<Membership>) {
 
 fn trim_processes(groups: &mut Vec<ProcessGroup>) {
     ProcessGroup::limit(groups);
-    for group in groups {
-        group.name = clip(&group.name, VERSION_BYTES_MAX);
-        group.pids.truncate(ProcessGroup::PIDS_MAX);
-        for finding in group.fixes.values_mut() {
-            finding.build = clip(&finding.build, NAME_BYTES_MAX);
-            finding.why = finding.why.as_deref().map(|why| clip(why, SENTENCE_BYTES_MAX));
-        }
+    groups.iter_mut().for_each(trim_group);
+}
+
+fn trim_group(group: &mut ProcessGroup) {
+    group.name = clip(&group.name, VERSION_BYTES_MAX);
+    group.pids.truncate(ProcessGroup::PIDS_MAX);
+    for finding in group.fixes.values_mut() {
+        finding.build = clip(&finding.build, NAME_BYTES_MAX);
+        finding.why = finding.why.as_deref().map(|why| clip(why, SENTENCE_BYTES_MAX));
     }
 }
 
@@ -149,6 +151,9 @@ pub(crate) fn trim(report: &mut NodeReport) {
     report.signals.truncate(SIGNALS_MAX);
     if let Some(groups) = &mut report.processes {
         trim_processes(groups);
+    }
+    if let Some(listing) = &mut report.listing {
+        listing.instances.iter_mut().for_each(|instance| trim_group(&mut instance.processes));
     }
     trim_groups(&mut report.groups);
     if let Some(audit) = &mut report.audit {

@@ -103,6 +103,11 @@ impl Machine {
             audit: self.audit.clone(),
             machine: report.and_then(|report| report.machine.clone()),
             cloned: self.cloned.clone(),
+            member_of: report
+                .iter()
+                .flat_map(|report| &report.groups)
+                .map(|seat| seat.group.clone())
+                .collect(),
         }
     }
 }

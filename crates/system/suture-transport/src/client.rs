@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use suture_fleet_api::act::{self, Act, Credentials};
 use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::node::{DesiredState, Issued, JoinRequest, NodeReport, Receipt, RenewRequest};
+use suture_fleet_api::scan::Scan;
 use suture_fleet_api::software::SoftwareView;
 use suture_fleet_api::view::{Approvals, FleetView, Identity, Info, LogLine, RolloutView, SignedPatch};
 use suture_fleet_api::{ApiError, ErrorKind};
@@ -124,7 +125,23 @@ impl OperatorClient {
 
     /// What the nodes run.
     pub fn software(&self, by: &Credentials) -> Result<SoftwareView> {
-        parse(&self.get(by, &["software"], VIEW)?)
+        let mut view: SoftwareView = parse(&self.get(by, &["software"], FILE)?)?;
+        view.share_filters();
+        Ok(view)
+    }
+
+    /// Stores a scan of the whole fleet.
+    pub fn upload_scan(&self, by: &Credentials, scan: &Scan) -> Result<()> {
+        let proof = proof(by)?;
+        match self
+            .0
+            .send(&Method::POST, &["scan"], FILE, &|request| request.headers(proof.clone()).json(scan))
+        {
+            Err(error) if error.code == ErrorKind::NotFound => {
+                Err(error.code.because("the server is of an earlier release, and takes no scans; upgrade it"))
+            }
+            answer => answer.map(drop),
+        }
     }
 
     /// The bundle of a proposal, and its statements.

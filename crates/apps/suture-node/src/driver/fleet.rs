@@ -192,7 +192,7 @@ impl Driver {
             pids: self.agent.own_processes(),
             timeout: self.settings.worker_timeout,
         });
-        fleet.link.publish(Outbox {
+        let outbox = Outbox {
             processes: fleet.member.processes(&self.agent),
             patches: fleet.member.report(&self.agent),
             groups: fleet.member.groups(),
@@ -203,7 +203,8 @@ impl Driver {
             lists_software: self.settings.list_software,
             trust: self.settings.trust.clone(),
             restarts: fleet.member.ordered_restarts(),
-        });
+        };
+        fleet.link.publish(outbox, &self.settings.patches);
         if let Some(id) = fleet.audit_due.clone().filter(|_| fleet.audit.is_none() && !fleet.is_auditing) {
             fleet.is_auditing = true;
             self.audit(id);

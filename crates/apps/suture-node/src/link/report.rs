@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::path::Path;
+use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -11,11 +12,11 @@ use suture_agent::{Sequence, report_interval};
 use suture_fleet_api::ErrorKind;
 use suture_fleet_api::node::{NodeReport, Position, Remedy};
 use suture_fleet_api::signal::Sample;
-use suture_fleet_api::software::Service;
 use suture_host::files;
 use suture_rollout::Term;
 use suture_signals::Sampler;
 
+use super::software::Software;
 use super::{Link, REQUEST_GAP, Retry};
 
 const SAMPLE_EVERY: Duration = Duration::from_secs(1);
@@ -23,6 +24,8 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(1);
 const SAMPLES_MAX: usize = 120;
 /// The least time between two writes of the server's position.
 const STORE_EVERY: Duration = Duration::from_secs(5);
+/// On a slow link, a large filter must not hold up every report.
+const FILTER_RETRY_AFTER: Duration = Duration::from_mins(5);
 const CLONED: &str = "another machine reports with the identity of this one, so neither counts as protected; \
     if this is the clone, put a token for another name into its token file";
 
@@ -44,7 +47,11 @@ struct Reporter<'a> {
     /// The number of the last receipt.
     receipt: Option<u64>,
     /// The list of software that a leader has taken, with its term and the name that the node had.
-    listed: Option<(Term, Option<String>, Vec<Service>)>,
+    listed: Option<(Term, Option<String>, Arc<Software>)>,
+    /// The filter of that list which the server has asked for.
+    wanted_filter: Option<usize>,
+    /// No filter is sent before this time.
+    next_filter: Instant,
     /// The samples without a receipt, and when they were taken.
     samples: VecDeque<(Instant, Sample)>,
 }
@@ -64,6 +71,8 @@ pub(super) fn keep(link: &Link, path: &Path) {
         seen,
         receipt: None,
         listed: None,
+        wanted_filter: None,
+        next_filter: Instant::now(),
         samples: VecDeque::new(),
     }
     .run();
@@ -88,7 +97,7 @@ impl Reporter<'_> {
             );
             follows_samples = false;
             let client = self.link.client();
-            let Some(report) = self.report() else { continue };
+            let Some((report, software)) = self.report() else { continue };
             self.store();
             let sent = Instant::now();
             let answer = client.report(&report);
@@ -97,6 +106,9 @@ impl Reporter<'_> {
             // Samples that the server refuses must not keep the rest of a report from it.
             if !answer.as_ref().is_err_and(|why| why.code != ErrorKind::BadInput) {
                 self.samples.clear();
+            }
+            if answer.is_err() && report.linked.is_some() {
+                self.next_filter = Instant::now() + FILTER_RETRY_AFTER;
             }
             sleep(REQUEST_GAP.saturating_sub(sent.elapsed()));
             pause = if let Ok(receipt) = answer {
@@ -107,10 +119,13 @@ impl Reporter<'_> {
                 shared.must_rejoin =
                     receipt.cloned.is_some_and(|remedy| shared.must_rejoin || remedy == Remedy::Rejoin);
                 let term = receipt.position.term;
-                self.listed =
-                    report.software.map(|list| (term, shared.node.clone(), list)).or(self.listed.take());
+                self.listed = software.map(|list| (term, shared.node.clone(), list)).or(self.listed.take());
                 shared.is_report_due |=
                     self.listed.take_if(|(known, node, _)| *known != term || *node != shared.node).is_some();
+                // The server ignores the list of a clone.
+                self.listed.take_if(|_| receipt.cloned.is_some());
+                self.wanted_filter = receipt.wants_linked.filter(|_| sent >= self.next_filter);
+                shared.is_report_due |= self.wanted_filter.is_some();
                 shared.last_report = Some(sent);
                 self.link.changed.notify_all();
                 // With one report for each sample, it goes out at once, and gates see harm a second sooner.
@@ -126,7 +141,8 @@ impl Reporter<'_> {
         }
     }
 
-    fn report(&mut self) -> Option<NodeReport> {
+    /// The next report, and the list of software that is in it.
+    fn report(&mut self) -> Option<(NodeReport, Option<Arc<Software>>)> {
         let mut shared = self.link.lock();
         shared.is_report_due = false;
         for (taken, signals) in shared.samples.drain(..) {
@@ -137,16 +153,24 @@ impl Reporter<'_> {
             age_ms: u32::try_from(taken.elapsed().as_millis()).unwrap_or(u32::MAX),
             ..sample.clone()
         };
-        Some(NodeReport {
+        let sent = self.listed.as_ref().map(|(.., sent)| sent);
+        let lists_software = shared.outbox.lists_software;
+        let software = shared
+            .software
+            .clone()
+            .filter(|list| lists_software && sent.is_none_or(|sent| !Arc::ptr_eq(sent, list)));
+        let report = NodeReport {
             patches: shared.outbox.patches.clone()?,
             groups: shared.outbox.groups.clone(),
             signals: Sampler::names(&shared.outbox.signals),
             processes: Some(shared.outbox.processes.clone()),
-            software: shared
-                .software
-                .as_ref()
-                .filter(|list| self.listed.as_ref().is_none_or(|(.., sent)| sent != *list))
-                .cloned(),
+            software: software.as_ref().map(|list| list.services.clone()),
+            listing: software.as_ref().map(|list| Box::new(list.listing.clone())),
+            lists_software,
+            linked: self
+                .wanted_filter
+                .take()
+                .and_then(|index| sent?.filters.get(index).cloned().map(Box::new)),
             sequence: self.sequence.take(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             machine: Some(machine()),
@@ -154,7 +178,8 @@ impl Reporter<'_> {
             seen: self.seen,
             samples: self.samples.iter().map(aged).collect(),
             audit: shared.outbox.audit.clone(),
-        })
+        };
+        Some((report, software))
     }
 
     /// A failure doesn't hold up the report.

@@ -1,53 +1,175 @@
-//! Has a worker list what the node's processes are made of, whenever their builds change.
+//! Has a worker list the software of the covered processes and of all other daemons, whenever it may have changed.
 
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::MetadataExt as _;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use suture_fleet_api::software::Service;
+use suture_agent::PatchRule;
+use suture_fleet_api::exposure::ProcessGroup;
+use suture_fleet_api::listing::{Instance, Listing};
+use suture_fleet_api::software::{Gap, Linked, Service};
 
-use super::{Link, Shared};
+use super::Link;
+use crate::listeners::Listeners;
+use crate::observe;
 use crate::worker::Request;
 use crate::workers::Workers;
 
-/// The list also has their use of memory, which changes by itself.
+/// The list also has the use of memory, which changes by itself.
 const EVERY: Duration = Duration::from_mins(10);
+const RETRY_AFTER: Duration = Duration::from_secs(30);
+const LOOK_EVERY: Duration = Duration::from_secs(3);
 const TIMEOUT: Duration = Duration::from_mins(5);
-const GAP: Duration = Duration::from_secs(2);
-/// The server refuses a report of twice this size, and with it any news of harm.
+const GAP: Duration = Duration::from_secs(1);
+/// A server of an earlier release refuses a report of twice this size, and with it any news of harm.
 const BYTES_MAX: usize = 1 << 20;
+/// A filter must fit into a report of 8 MiB.
+const FILTER_BYTES_MAX: usize = 6 << 20;
+/// The list depends on these files too.
+const INPUTS: [&str; 2] = ["/var/lib/dpkg/status", "/etc/suture/scan.toml"];
 
-fn builds(shared: &Shared) -> Option<Vec<Vec<String>>> {
-    // Before the first look at the processes, an empty list would say that nothing runs.
-    let has_looked = !shared.outbox.processes.is_empty() || shared.software.is_some();
-    (shared.outbox.lists_software && has_looked)
-        .then(|| shared.outbox.processes.iter().map(|group| group.builds.clone()).collect())
+/// The list of a node.
+#[derive(Clone, Default, PartialEq)]
+pub(super) struct Software {
+    pub(super) services: Vec<Service>,
+    pub(super) listing: Listing,
+    /// In the order of [`Listing::linked`].
+    pub(super) filters: Vec<Linked>,
+}
+
+/// A listening process that no rule names.
+struct Daemon {
+    pid: i32,
+    /// Whether a rule for all processes covers it. Reports have it only once a bundle concerns it.
+    has_rule: bool,
+}
+
+/// Changes when a group gets other builds or patches, or restarts, but not when its workers come and go.
+fn outline(groups: &[ProcessGroup]) -> Vec<ProcessGroup> {
+    let first = |group: &ProcessGroup| Vec::from_iter(group.pids.first().copied());
+    groups.iter().map(|group| ProcessGroup { count: 0, pids: first(group), ..group.clone() }).collect()
+}
+
+/// Before the agent's first look at its processes, a list would say that they don't run.
+fn awaits_inventory(groups: &[ProcessGroup], rules: &[PatchRule]) -> bool {
+    let named: Vec<_> = rules.iter().filter(|rule| rule.names_processes()).cloned().collect();
+    groups.is_empty() && !observe::covered(&named).is_ok_and(|pids| pids.is_empty())
 }
 
 pub(super) fn keep(link: &Link) {
-    let mut listed = None;
+    let (mut listeners, mut listed, mut due) = (Listeners::default(), None, Instant::now());
+    let mut seen = Vec::new();
     loop {
-        let shared = link.wait(EVERY, |shared| builds(shared) != listed);
-        listed = builds(&shared);
-        let pids = shared.outbox.processes.iter().flat_map(|group| group.pids.clone()).collect();
-        drop(shared);
-        let found = listed.is_some().then(|| list(pids)).transpose();
-        link.problem(
-            "software",
-            found.as_ref().err().map(|why| format!("the software can't be listed: {why}")),
-        );
-        if let Ok(software) = found {
-            link.change(|shared| {
-                shared.is_report_due |= shared.software != software;
-                shared.software = software;
-            });
+        let shared = link.wait(LOOK_EVERY, |shared| {
+            shared.outbox.lists_software && outline(&shared.outbox.processes) != seen
+        });
+        if !shared.outbox.lists_software {
+            continue;
         }
-        std::thread::sleep(GAP);
+        let (groups, rules) = (shared.outbox.processes.clone(), shared.rules.clone());
+        drop(shared);
+        seen = outline(&groups);
+        if awaits_inventory(&groups, &rules) {
+            continue;
+        }
+        if Instant::now() >= due {
+            listeners.forget();
+            listed = None;
+        }
+        let (daemons, leaders) = other_daemons(&mut listeners, &rules);
+        let files = INPUTS.map(|path| {
+            std::fs::metadata(path).map(|file| (file.ino(), file.ctime(), file.ctime_nsec())).ok()
+        });
+        let inputs = Some((seen.clone(), leaders, files, listeners.is_incomplete));
+        if listed != inputs {
+            let found = list(&groups, &daemons);
+            (listed, due) = (inputs, Instant::now() + if found.is_ok() { EVERY } else { RETRY_AFTER });
+            publish(link, found, listeners.is_incomplete);
+            std::thread::sleep(GAP);
+        }
     }
 }
 
-fn list(pids: Vec<i32>) -> Result<Vec<Service>, String> {
-    let mut answer = Ok(Vec::new());
-    let job = Workers::default().begin(&Request::Software(pids)).map_err(|error| error.to_string())?;
+/// Also returns the first process of each daemon, with its [`observe::exec_stamp`].
+fn other_daemons(listeners: &mut Listeners, rules: &[PatchRule]) -> (Vec<Daemon>, BTreeMap<i32, Vec<u8>>) {
+    let suture = observe::program(std::process::id().cast_signed());
+    let (mut daemons, mut leaders) = (Vec::new(), BTreeMap::new());
+    for (pid, sockets) in listeners.look() {
+        let process = observe::process(pid, Vec::new(), Vec::new());
+        let is_named =
+            rules.iter().filter(|rule| rule.may_be_for(&process)).map(PatchRule::names_processes).max();
+        if is_named != Some(true) && Some(&process.program) != suture.as_ref() {
+            daemons.push(Daemon { pid, has_rule: is_named.is_some() });
+            leaders.entry((process.program, sockets)).or_insert(pid);
+        }
+    }
+    (daemons, leaders.into_values().map(|pid| (pid, observe::exec_stamp(pid))).collect())
+}
+
+/// After a failure, the server gets the last list again, with a gap.
+fn publish(link: &Link, found: Result<Software, String>, misses_daemons: bool) {
+    let problem = found.as_ref().err().map(|why| format!("the software can't be listed: {why}"));
+    link.problem("software", problem.clone());
+    let failure = problem.map(|reason| Gap::new("the agent", reason, "see its log"));
+    let hidden = misses_daemons
+        .then(|| Gap::new("the agent", "it can't see the sockets of all processes", "run it as root"));
+    link.change(|shared| {
+        let mut software = found.unwrap_or_else(|_| shared.software.as_deref().cloned().unwrap_or_default());
+        software.listing.gaps = failure.into_iter().chain(hidden).collect();
+        if shared.software.as_deref() != Some(&software) {
+            (shared.software, shared.is_report_due) = (Some(Arc::new(software)), true);
+        }
+    });
+}
+
+fn list(groups: &[ProcessGroup], daemons: &[Daemon]) -> Result<Software, String> {
+    let covered = groups.iter().flat_map(|group| group.pids.iter().copied());
+    let pids: BTreeSet<_> = covered.chain(daemons.iter().map(|daemon| daemon.pid)).collect();
+    let mut answer: Result<Vec<(Service, Vec<i32>)>, String> = Ok(Vec::new());
+    let job = Workers::default()
+        .begin(&Request::Software(Vec::from_iter(pids)))
+        .map_err(|error| error.to_string())?;
     job.answer(TIMEOUT, |given| answer = given);
-    let fits = serde_json::to_vec(&answer).is_ok_and(|json| json.len() <= BYTES_MAX);
-    if fits { answer } else { Err("it takes more than 1 MiB; name fewer processes in [[patch]]".to_owned()) }
+    let (mut services, mut listing) = (Vec::new(), Listing::default());
+    for (index, (mut service, pids)) in answer?.into_iter().enumerate() {
+        let mut add = |is_covered, processes| {
+            listing.instances.push(Instance { service: index, is_covered, processes });
+        };
+        let mut is_reported = false;
+        for group in groups.iter().filter(|group| group.pids.iter().any(|pid| pids.contains(pid))) {
+            add(
+                true,
+                ProcessGroup {
+                    name: group.name.clone(),
+                    builds: group.builds.clone(),
+                    ..ProcessGroup::default()
+                },
+            );
+            is_reported = true;
+        }
+        let others =
+            daemons.iter().filter(|daemon| pids.contains(&daemon.pid) && !(is_reported && daemon.has_rule));
+        if let count @ 1.. = u32::try_from(others.clone().count()).unwrap_or(u32::MAX) {
+            let pids = others.map(|daemon| daemon.pid).take(ProcessGroup::PIDS_MAX).collect();
+            let builds = service.files.iter().map(|file| file.build.clone()).collect();
+            add(
+                false,
+                ProcessGroup { name: service.name.clone(), count, pids, builds, fixes: BTreeMap::new() },
+            );
+        }
+        for file in &mut service.files {
+            file.linked.take_if(|linked| !fits(linked, FILTER_BYTES_MAX));
+        }
+        services.push(service);
+    }
+    let filters = listing.take_filters(&mut services);
+    if !fits(&(&services, &listing), BYTES_MAX) {
+        return Err("the list takes more than 1 MiB".to_owned());
+    }
+    Ok(Software { services, listing, filters })
+}
+
+fn fits(value: &impl serde::Serialize, bytes_max: usize) -> bool {
+    serde_json::to_vec(value).is_ok_and(|json| json.len() <= bytes_max)
 }

@@ -134,7 +134,11 @@ impl Replica {
     }
 
     /// Keeps the lease during work that may outlast it. Otherwise two replicas could take it from each other for ever.
-    fn renewing<T: Send>(&mut self, lease: Term, work: impl FnOnce() -> T + Send) -> Result<T, Interruption> {
+    pub(super) fn renewing<T: Send>(
+        &mut self,
+        lease: Term,
+        work: impl FnOnce() -> T + Send,
+    ) -> Result<T, Interruption> {
         thread::scope(|scope| {
             let (sender, done) = channel();
             scope.spawn(move || drop(sender.send(work())));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use suture_authorization::Patch;
-use suture_fleet::Bundle;
+use suture_fleet::{Bundle, ReceivedScan};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{Forbidden, NotFound};
 use suture_fleet_api::act::{Act, Command, Credentials, Steering};
@@ -12,7 +12,7 @@ use suture_fleet_api::node::{DesiredState, Peer};
 use suture_fleet_api::view::{Approvals, Identity, RolloutView};
 use tokio::sync::watch;
 
-use super::{Leader, Replica};
+use super::{Leader, Replica, SCAN_KEY};
 use crate::bundles::{StoredBundles, database_failed, decide, merge, parse};
 
 fn may_create(identity: &Identity) -> bool {
@@ -86,6 +86,17 @@ impl Leader<'_> {
         let Replica { store, trust, bundles, .. } = &mut *self.replica;
         self.fleet.read_bundles(&mut StoredBundles { bundles, store, authority: &trust.authority });
         self.fleet.exposure(name)
+    }
+
+    pub(crate) fn upload_scan(
+        &mut self,
+        by: &str,
+        scan: ReceivedScan,
+        encoded: &[u8],
+    ) -> Result<(), ApiError> {
+        self.replica.store.put(self.lease, SCAN_KEY, encoded).map_err(|error| database_failed(&error))?;
+        self.fleet.scanned(by, scan);
+        Ok(())
     }
 
     pub(crate) fn upload_bundle(

@@ -34,6 +34,7 @@ pub(crate) fn router<B: Backend>(backend: Arc<B>) -> Router {
         .route("/v1/signers/{name}", get(operators::signer::<B>))
         .route("/v1/exposure", get(operators::exposure::<B>))
         .route("/v1/software", get(proposals::software::<B>))
+        .route("/v1/scan", post(proposals::upload_scan::<B>))
         .route("/v1/proposals/{name}", get(proposals::review::<B>))
         .route("/v1/proposals/{name}/bundle", get(proposals::bundle::<B>))
         .route("/v1/proposals/{name}/statements", get(proposals::statements::<B>))

@@ -59,6 +59,8 @@ pub trait Backend: Send + Sync + 'static {
     fn upload_bundle(&self, by: Identity, bundle: Vec<u8>) -> impl Reply<Approvals>;
     /// Adds statements to those of the bundle with this SHA-256.
     fn upload_statements(&self, by: Identity, bundle: String, statements: Vec<u8>) -> impl Reply<Approvals>;
+    /// Stores the JSON of a scan of the whole fleet, in place of the last one.
+    fn upload_scan(&self, by: Identity, scan: Vec<u8>) -> impl Reply<()>;
     /// All nodes and rollouts.
     fn fleet(&self) -> impl Reply<FleetView>;
     /// What the nodes run.

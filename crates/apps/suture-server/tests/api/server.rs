@@ -86,6 +86,9 @@ impl Backend for Echo {
     async fn upload_statements(&self, _: Identity, bundle: String, _: Vec<u8>) -> Result<Approvals> {
         Ok(Approvals { present: vec![bundle], missing: Vec::new() })
     }
+    async fn upload_scan(&self, _: Identity, _: Vec<u8>) -> Result<()> {
+        Ok(())
+    }
     async fn fleet(&self) -> Result<FleetView> {
         Ok(FleetView {
             proposals: Vec::new(),

@@ -70,8 +70,20 @@ function views() {
   }));
   const processes = names.slice(0, 10).map((node) => ({ node, since: AT, why: MARKUP }));
   const counts = { exposed: 10, unknown: 1, patched: 4989, fixed: 0 };
-  const hole = { id: "CVE-2026-0001", title: LONG, bundles: [rollout.bundle], rollouts: ["large"] };
-  const exposure = { vulnerabilities: [{ ...hole, ...counts, processes }], unchecked: [MARKUP] };
+  const open = { id: "CVE-2026-0001", title: LONG, bundles: [rollout.bundle], rollouts: ["large"] };
+  const quiet = { ...open, exposed: 0, unknown: 0, patched: 0, fixed: 0, processes: [] };
+  const vulnerabilities = [
+    { ...open, ...counts, processes, severity: "critical", next: [`\`suture approve ${LONG}\``, MARKUP] },
+    { ...quiet, id: "CVE-2026-0002", accepted: { [MARKUP]: 1 } },
+    { ...quiet, id: "CVE-2026-0003", not_affected: { "only on Windows": 2 } },
+  ];
+  const sources = [{ ecosystem: "Go", count: 4321, fetched: AT }];
+  const exposure = {
+    vulnerabilities,
+    unchecked: [MARKUP],
+    scan: { at: AT, sources, deferred: 312, accepted: [] },
+  };
+  fleet.nodes[0].member_of = ["ensemble"];
   return { fleet, rollout, exposure, log: [line(7, "first")] };
 }
 
@@ -184,6 +196,20 @@ test("the page before a scripted server", async (t) => {
     await sees(region(page, "Exposure"), MARKUP);
     await sees(region(page, "Not checked"), MARKUP);
     assert.equal(await page.locator("main img, main b").count(), 0);
+  });
+
+  await t.test("findings have their severity and next command, and fit into 1,280 pixels", async () => {
+    const exposure = region(page, "Exposure");
+    for (const text of [/^Critical$/, /^suture approve long/, "Go: 4,321 advisories", "distribution: 312"]) {
+      await sees(exposure, text);
+    }
+    assert.equal(await exposure.getByRole("rowheader").count(), 1);
+    await sees(region(page, "Accepted"), "CVE-2026-0002");
+    await sees(region(page, "Not affected"), "CVE-2026-0003: only on Windows");
+    await sees(nodes, "ensemble");
+    await page.setViewportSize({ width: 1280, height: 900 });
+    assert.ok(await exposure.getByRole("group").evaluate((box) => box.scrollWidth <= box.clientWidth));
+    await inspect(page, "findings");
   });
 
   await t.test("a waiting proposal leads to its page, whose text stays text", async () => {

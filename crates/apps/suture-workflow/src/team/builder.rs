@@ -38,8 +38,24 @@ pub struct Builder<'a> {
     tried: BTreeMap<String, Instant>,
 }
 
-fn builds(software: &SoftwareView) -> BTreeSet<String> {
-    software.services.iter().flat_map(|own| &own.service.files).map(|file| file.build.clone()).collect()
+/// The keys of all files, each with whether a node can patch it, and the nodes whose lists are missing.
+#[derive(Default)]
+struct Inputs {
+    files: BTreeSet<(String, bool)>,
+    unlisted: BTreeSet<String>,
+}
+
+impl Inputs {
+    fn of(software: &SoftwareView) -> Self {
+        let files = software.services.iter().flat_map(|view| {
+            view.service.files.iter().map(|file| (view.service.key_of(file), !view.nodes.is_empty()))
+        });
+        Self { files: files.collect(), unlisted: software.unlisted.iter().cloned().collect() }
+    }
+
+    fn has_more_than(&self, scanned: &Self) -> bool {
+        !self.files.is_subset(&scanned.files) || !scanned.unlisted.is_subset(&self.unlisted)
+    }
 }
 
 impl<'a> Builder<'a> {
@@ -56,21 +72,22 @@ impl<'a> Builder<'a> {
         Ok(Self { directory, terms, all_twins, voice, search: Scanner::default(), tried: BTreeMap::new() })
     }
 
-    /// Makes a round after each `every`, and when the fleet runs a new build. Only a signal ends it.
+    /// Makes a round after each `every`, and when the fleet runs something new. Only a signal ends it.
     pub fn run(&mut self, every: Duration) -> Failure {
-        let mut last: Option<(Instant, BTreeSet<String>)> = Some((Instant::now(), BTreeSet::new()));
+        let mut last = Some((Instant::now(), Inputs::default()));
         loop {
             let running = self
                 .member()
                 .and_then(|member| member.server.ask(OperatorClient::software))
-                .map(|own| builds(&own));
+                .map(|software| Inputs::of(&software));
             let done = running.and_then(|running| {
-                if last.as_ref().is_none_or(|(at, known)| at.elapsed() >= every || !running.is_subset(known))
+                if last
+                    .as_ref()
+                    .is_none_or(|(at, known)| at.elapsed() >= every || running.has_more_than(known))
                 {
                     last = None;
                     let began = Instant::now();
-                    self.round(Some(every))?;
-                    last = Some((began, running));
+                    last = Some((began, Inputs::of(&self.round(Some(every))?.software)));
                 }
                 Ok(())
             });
@@ -87,11 +104,14 @@ impl<'a> Builder<'a> {
     pub fn round(&mut self, limit: Option<Duration>) -> Result<Needs, Failure> {
         let member = self.member()?;
         let mut needs = member.search(None, self.terms, &mut self.search)?;
-        let key = |own: &Proposed| format!("{} {:?}", own.proposal.name, own.proposal.builds);
-        needs.updates.retain(|own| own.is_due() && self.is_due(&key(own)));
+        let key = |proposed: &Proposed, software: &SoftwareView| {
+            let Proposed { proposal, update, .. } = proposed;
+            format!("{} {:?} {}", proposal.name, update.targets, proposed.is_patchable(software))
+        };
+        needs.updates.retain(|own| own.is_due() && self.is_due(&key(own, &needs.software)));
         member.propose(&mut needs, self.terms)?;
         for own in &needs.updates {
-            self.tried.insert(key(own), Instant::now());
+            self.tried.insert(key(own, &needs.software), Instant::now());
             self.voice.step(&own.proposal.state());
         }
         for sentence in needs.unchecked.sentences() {
@@ -100,7 +120,9 @@ impl<'a> Builder<'a> {
             }
         }
         let began = Instant::now();
-        for service in needs.software.services.iter().map(|own| &own.service) {
+        for service in
+            needs.software.services.iter().filter(|view| !view.nodes.is_empty()).map(|view| &view.service)
+        {
             for file in service.files.iter().take_while(|_| limit.is_none_or(|limit| began.elapsed() < limit))
             {
                 match self.prepare(service, file) {

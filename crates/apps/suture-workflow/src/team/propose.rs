@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde_json::json;
 use suture_fleet_api::act::Command;
-use suture_fleet_api::proposal::{self, Proposal, Readiness};
+use suture_fleet_api::proposal::{Proposal, Readiness};
 use suture_fleet_api::scan::Scan;
 use suture_fleet_api::software::{Gap, Service, SoftwareView};
 use suture_fleet_api::view::{FleetView, NodeState, RolloutState};
@@ -30,7 +30,7 @@ use crate::scan::{Data, Scanned, Scanner};
 /// How long a node that has just joined may take to list its software.
 const LISTING: Duration = Duration::from_secs(15);
 /// An act must fit into one entry of the log.
-const IDS_MAX: usize = 500;
+const IDS_MAX: usize = 400;
 
 /// What the author decides.
 #[derive(Debug, Clone)]
@@ -63,8 +63,6 @@ pub struct Needs {
     /// The findings for all that the fleet runs.
     pub scan: Scan,
     pub(super) software: SoftwareView,
-    /// Whether these are all updates, and not those for one name.
-    is_whole: bool,
 }
 
 /// One update and its proposal.
@@ -84,13 +82,48 @@ pub struct Proposed {
     told: Option<Proposal>,
 }
 
+/// The proposal of an update before its builds.
+fn draft(name: String, update: &Update) -> Proposal {
+    let mut proposal = Proposal {
+        name,
+        subject: update.subject.clone(),
+        title: update.title(),
+        vulnerabilities: update.holes.keys().take(IDS_MAX).cloned().collect(),
+        ..Proposal::default()
+    };
+    for build in update.builds() {
+        let steps =
+            update.targets.iter().filter(|target| target.build == build).flat_map(|target| &target.steps);
+        proposal.add_build(&build, |id| steps.clone().any(|step| step.holes.contains(id)));
+    }
+    proposal
+}
+
 impl Proposed {
     /// Whether it has yet to be built.
     pub fn is_due(&self) -> bool {
         matches!(self.proposal.progress, Readiness::Building | Readiness::Failed(_))
     }
 
-    /// A build that an earlier patch of the update doesn't have takes a proposal with the next name.
+    /// Whether the settings of a node cover a process that lacks the update.
+    pub(super) fn is_patchable(&self, software: &SoftwareView) -> bool {
+        software.services.iter().any(|view| !view.nodes.is_empty() && self.update.concerns(&view.service))
+    }
+
+    /// Puts the results of the builds into the proposal. They hold only for the builds that were tried.
+    fn record_fates(&mut self) {
+        let Proposal { name, progress, is_answered, .. } = self.proposal.clone();
+        let mut proposal = Proposal { progress, is_answered, ..draft(name, &self.update) };
+        let ids = std::mem::take(&mut proposal.vulnerabilities).into_iter();
+        (proposal.absent, proposal.vulnerabilities) =
+            ids.partition(|id| self.fates.get(id) == Some(&Fate::NotInProgram));
+        let is_closed =
+            |id: &&String| proposal.bundle().is_some() && self.fates.get(*id) == Some(&Fate::Live);
+        proposal.closed = proposal.vulnerabilities.iter().filter(is_closed).cloned().collect();
+        self.proposal = proposal;
+    }
+
+    /// A build or a vulnerability that an earlier patch of the update doesn't have takes a proposal with the next name.
     fn of(update: Update, fleet: &FleetView, again: bool) -> Self {
         let (base, builds) = (update.name(), update.builds());
         let rollout = |name: &str| fleet.rollouts.iter().find(|own| own.name == name).map(|own| own.state);
@@ -105,16 +138,15 @@ impl Proposed {
             .into_iter()
             .chain((2..u16::MAX).map(|number| format!("{base}_{number}")))
             .find(|name| !is_taken(name));
-        let told = own.find(|own| !again && own.builds.is_superset(&builds)).cloned();
-        let proposal = told.clone().unwrap_or_else(|| Proposal {
-            name: name.unwrap_or_default(),
-            subject: update.subject.clone(),
-            title: update.title(),
-            vulnerabilities: update.holes.keys().take(IDS_MAX).cloned().collect(),
-            builds,
-            progress: Readiness::Building,
-            is_answered: false,
-        });
+        let new = draft(name.unwrap_or_default(), &update);
+        let covers = |known: &&Proposal| {
+            let has_all = |build: &String| {
+                new.vulnerabilities.iter().all(|id| known.covers(build, id) || new.skips(build, id))
+            };
+            known.builds.is_superset(&builds) && builds.iter().all(has_all)
+        };
+        let told = own.find(covers).filter(|_| !again).cloned();
+        let proposal = told.clone().unwrap_or(new);
         Self { rollout: rollout(&proposal.name), proposal, update, fates: Fates::new(), told }
     }
 }
@@ -172,26 +204,33 @@ impl Member<'_> {
                 .help(help));
         }
         let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, terms.again)).collect();
-        Ok(Needs { updates, unchecked, scan, software, is_whole: word.is_none() })
+        Ok(Needs { updates, unchecked, scan, software })
     }
 
-    /// Tells the server of all holes first, so that none looks closed during the builds.
+    /// Sends the scan first, so that the server knows all vulnerabilities during the builds.
     pub fn propose(&self, needs: &mut Needs, terms: &Terms) -> Result<(), Failure> {
-        for own in &mut needs.updates {
-            self.tell(own)?;
+        self.server.ask(|client, login| client.upload_scan(login, &needs.scan))?;
+        for proposed in &mut needs.updates {
+            if proposed.is_due() && !proposed.is_patchable(&needs.software) {
+                let why = "no node's settings cover the daemon; run `suture join` on its nodes again";
+                proposed.proposal.progress = Readiness::Failed(why.to_owned());
+            }
+            self.tell(proposed)?;
         }
-        if needs.is_whole {
-            let services = needs.software.services.iter().map(|own| &own.service);
-            let search = proposal::Search::of(services, &needs.unchecked.sentences());
-            self.server.act(Command::Search(search), "")?;
-        }
-        for own in needs.updates.iter_mut().filter(|own| own.is_due()) {
+        for own in needs
+            .updates
+            .iter_mut()
+            .filter(|proposed| proposed.is_due() && proposed.is_patchable(&needs.software))
+        {
             self.open_case(&own.update);
             own.proposal.progress = match self.prepare(own, &needs.software, terms) {
                 Err(failure) if failure.code != INTERRUPTED => Readiness::Failed(reason(&failure)),
                 progress => progress?,
             };
-            own.proposal.vulnerabilities.retain(|id| own.fates.get(id) != Some(&Fate::NotInProgram));
+            // The proposal of a quicker author stays as it is.
+            if own.told.as_ref().is_none_or(|told| told.bundle().is_none()) {
+                own.record_fates();
+            }
             self.tell(own)?;
         }
         Ok(())

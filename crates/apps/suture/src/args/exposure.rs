@@ -8,10 +8,11 @@ use super::connection::ConnectionArgs;
 ///
 /// Each process is exposed, patched live, fixed in its build, or unknown. Only what the nodes report
 /// counts, not what they were told. The exit code is 5 if a process is exposed. Otherwise it is 1 if
-/// one is unknown, or if the last search for updates has left something unchecked.
+/// one is unknown, or if something is not checked, also when a vulnerability is named. Findings that are
+/// accepted or not affected don't count. Those that the distribution has deferred count only if named.
 #[derive(Debug, Args)]
 pub(crate) struct ExposureArgs {
-    /// A CVE or GHSA id, a case, a rollout, or the beginning of a bundle's digest [default: all]
+    /// An id or alias of a vulnerability, a case, a rollout, or the beginning of a bundle's digest [default: all]
     #[arg(value_name = "VULNERABILITY")]
     pub(crate) name: Option<String>,
 

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use suture_fleet_api::exposure::{Counts, ExposureView, ProcessView, Protection, VulnerabilityView};
+use jiff::Timestamp;
+use suture_fleet_api::exposure::{
+    Counts, ExposureView, ProcessView, Protection, ScanSummary, VulnerabilityView,
+};
 use suture_host::Failure;
-use suture_text::page::{INDENT, Look, Page, Tone, clean, grouped, listed, paint};
+use suture_text::page::{INDENT, Look, Page, Tone, clean, counted, grouped, listed, paint};
 
 use super::connection::{Connection, document};
 use crate::args::exposure::ExposureArgs;
@@ -22,7 +25,7 @@ pub(super) fn run(args: &ExposureArgs, console: &Console) -> Result<Exit, Failur
     let any = |count: fn(&Counts) -> u64| view.vulnerabilities.iter().any(|own| count(&own.counts) > 0);
     Ok(if any(|counts| counts.exposed) {
         Exit::PolicyRefused
-    } else if any(|counts| counts.unknown) || view.may_miss_holes() {
+    } else if any(|counts| counts.unknown) || view.is_incomplete() {
         Exit::Failed
     } else {
         Exit::Done
@@ -30,16 +33,87 @@ pub(super) fn run(args: &ExposureArgs, console: &Console) -> Result<Exit, Failur
 }
 
 fn text(view: &ExposureView, look: &Look) -> String {
-    let mut texts: Vec<_> = view.vulnerabilities.iter().map(|own| vulnerability(own, look)).collect();
+    let is_apart = |known: &&VulnerabilityView| {
+        !known.counts.is_open() && !known.accepted.is_empty()
+            || known.counts == Counts::default() && !known.not_affected.is_empty()
+    };
+    let shown = view.vulnerabilities.iter().filter(|known| !is_apart(known));
+    let mut texts: Vec<_> = shown.map(|known| vulnerability(known, look)).collect();
     let mut page = Page::new(*look);
-    match &view.unchecked {
+    match (&view.scan, &view.unchecked) {
         _ if !texts.is_empty() => {}
-        None => page.line("nobody has searched for updates yet, so holes may be open; `suture propose` does"),
-        Some(_) => page.line("No security update waits for what was checked."),
+        (None, None) => page
+            .line("nobody has scanned the fleet yet, so vulnerabilities may be open; run `suture propose`"),
+        (None, Some(_)) => {}
+        (Some(_), _) => page.line("No security update waits for what was checked."),
     }
-    super::short_way::unchecked(&mut page, view.unchecked.as_deref().unwrap_or_default());
+    let mut accepted = by_reason(view, |known| &known.accepted);
+    accepted.extend(view.scan.iter().flat_map(|scan| scan.accepted.clone()));
+    for (heading, tone, sentences) in [
+        ("Not checked", Tone::Warn, view.unchecked.clone().unwrap_or_default()),
+        ("Accepted", Tone::Plain, accepted),
+        ("Not affected", Tone::Plain, by_reason(view, |known| &known.not_affected)),
+    ] {
+        if !sentences.is_empty() {
+            page.heading(heading);
+        }
+        for sentence in sentences {
+            page.prose(INDENT, "-", tone, &sentence);
+        }
+    }
+    if let Some(scan) = &view.scan {
+        summary(&mut page, scan);
+    }
     texts.extend(Some(page.finish()).filter(|text| !text.is_empty()));
     texts.join("\n")
+}
+
+/// One sentence for the vulnerabilities with the same reason in the same number of processes.
+fn by_reason(view: &ExposureView, reasons: fn(&VulnerabilityView) -> &BTreeMap<String, u64>) -> Vec<String> {
+    let mut ids = BTreeMap::<_, Vec<_>>::new();
+    for known in &view.vulnerabilities {
+        for reason in reasons(known) {
+            ids.entry(reason).or_default().push(known.id.as_str());
+        }
+    }
+    let sentences = ids.into_iter().map(|((reason, count), ids)| {
+        format!(
+            "{} in {} process{}: {reason}",
+            ids.join(", "),
+            grouped(*count),
+            if *count == 1 { "" } else { "es" }
+        )
+    });
+    sentences.collect()
+}
+
+fn summary(page: &mut Page, scan: &ScanSummary) {
+    page.heading(&format!("Scanned {}", age(scan.at)));
+    for source in &scan.sources {
+        let newest = source.newest.map(|at| format!(", the newest modified {}", age(at))).unwrap_or_default();
+        let noun = if source.count == 1 { "advisory" } else { "advisories" };
+        let text = format!(
+            "{}: {} {noun}, fetched {}{newest}",
+            source.ecosystem,
+            grouped(source.count),
+            age(source.fetched)
+        );
+        page.prose(INDENT, "-", Tone::Plain, &text);
+    }
+    if scan.deferred > 0 {
+        let text = format!("{} deferred: the distribution has published no fix", grouped(scan.deferred));
+        page.prose(INDENT, "-", Tone::Plain, &text);
+    }
+}
+
+fn age(at: Timestamp) -> String {
+    let age = match usize::try_from(Timestamp::now().duration_since(at).as_mins()).unwrap_or(0) {
+        0 => return "just now".to_owned(),
+        minutes @ 1..120 => counted(minutes, "minute"),
+        minutes @ 120..2880 => counted(minutes / 60, "hour"),
+        minutes => counted(minutes / 1440, "day"),
+    };
+    format!("{age} ago")
 }
 
 fn vulnerability(own: &VulnerabilityView, look: &Look) -> String {
@@ -61,8 +135,14 @@ fn vulnerability(own: &VulnerabilityView, look: &Look) -> String {
     let counts = if counts.is_empty() { String::new() } else { format!(": {}", counts.join(", ")) };
     let mut page = Page::new(*look);
     page.line(&paint(*look, &clean(&format!("{} {verdict}{counts}", own.id)), tone));
-    let rollouts = if own.rollouts.is_empty() { "no rollout".to_owned() } else { listed(&own.rollouts, 4) };
-    page.prose(INDENT, "", Tone::Faint, &format!("{} ({rollouts})", own.title));
+    let rollouts = match own.rollouts.as_slice() {
+        [] if own.bundles.is_empty() => String::new(),
+        [] => "(no rollout)".to_owned(),
+        names => format!("({})", listed(names, 4)),
+    };
+    let severity =
+        if own.severity.is_empty() { String::new() } else { clean(&format!("[{}]", own.severity)) };
+    page.prose(INDENT, &severity, Tone::Strong, &format!("{} {rollouts}", own.title));
     for (state, mark, tone) in [
         (Protection::Exposed, "exposed:", Tone::Bad),
         (Protection::Unknown, "unknown:", Tone::Warn),
@@ -81,6 +161,9 @@ fn vulnerability(own: &VulnerabilityView, look: &Look) -> String {
                 &format!("{} more lines; --json has them", lines.len() - LINES_MAX),
             );
         }
+    }
+    for next in &own.next {
+        page.prose(INDENT, "next:   ", Tone::Strong, next);
     }
     let open = own.processes.iter().filter(|process| process.state.is_open());
     if open.map(|process| u64::from(process.count)).sum::<u64>() < exposed + unknown {

@@ -136,7 +136,8 @@ fn node_row(view: &NodeView) -> Vec<Cell> {
         NodeState::Revoked => ("revoked", Tone::Warn),
         NodeState::Retired => ("retired", Tone::Faint),
     };
-    let Node { name, region, labels, groups } = view.node.clone();
+    let Node { name, region, labels, mut groups } = view.node.clone();
+    groups.extend(view.member_of.iter().cloned());
     vec![
         cell(name),
         (state.to_owned(), tone),

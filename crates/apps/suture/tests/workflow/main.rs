@@ -42,6 +42,7 @@ scenarios! {
     people
     scan_debian
     team_builder
+    team_exposure
     team_proposal
 }
 

@@ -12,6 +12,7 @@ impl Record {
             Self::Acted { act, .. } => return format!("operator.{}", act.command.name()),
             Self::Refused { .. } => "operator.refused",
             Self::Uploaded { .. } => "operator.upload",
+            Self::Scanned { .. } => "operator.scan",
             Self::Led { .. } => "server.lead",
             Self::EntriesLost(..) => "server.entries-lost",
             Self::Joined { .. } => "node.join",
@@ -42,6 +43,9 @@ impl Record {
                 format!("{by} was refused `{command}`: {why}")
             }
             Self::Refused { by: None, why, .. } => why.clone(),
+            Self::Scanned { by, builds, .. } => {
+                format!("{by} scanned {builds} build{}", if *builds == 1 { "" } else { "s" })
+            }
             Self::Runs { node, subject } => format!("{node} runs {subject}"),
             Self::Joined { node, .. } => format!("{node} joined"),
             Self::Kept(node) => format!("{} keeps the region, labels and groups that it had", node.name),

@@ -102,6 +102,7 @@ impl Fleet {
             | Record::Draining { .. }
             | Record::Kept(_)
             | Record::Runs { .. }
+            | Record::Scanned { .. }
             | Record::PoolClosed { .. }
             | Record::Alone(_)
             | Record::DrillOverdue { .. }

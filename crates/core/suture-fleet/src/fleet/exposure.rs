@@ -1,391 +1,134 @@
-//! Answers where a vulnerability is open. Only fresh reports of processes count, never orders.
+//! Answers where a vulnerability is open. Only scans, bundles and fresh reports count, never orders.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod advice;
+mod bundles;
+mod gaps;
+mod tally;
+mod verdicts;
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::NotFound;
-use suture_fleet_api::exposure::{
-    Counts, ExposureView, ProcessGroup, ProcessView, Protection, VulnerabilityView,
-};
-use suture_fleet_api::node::NodeReport;
-use suture_patch::{Fix, Part};
-use suture_rollout::{Observed, Phase};
+use suture_fleet_api::exposure::{Counts, ExposureView, ScanSummary, VulnerabilityView};
+use suture_fleet_api::scan::{self, ScanVerdict};
 
+use self::bundles::Vulnerability;
+use self::tally::{LISTED_MAX, Tally};
+use self::verdicts::Verdicts;
 use super::Fleet;
-use crate::gated::GatedRollout;
 use crate::limits::line;
-use crate::nodes::{Machine, patch_of};
 
-/// How many open processes the list of all vulnerabilities has for each.
-const LISTED_MAX: usize = 50;
-/// A shorter beginning of a digest could be meant as something else.
-const DIGITS_MIN: usize = 8;
-/// The kernel cuts the name of a process to so many bytes.
-const NAME_BYTES: usize = 15;
-const NOT_COMPARED: &str = "no rollout gives the node the bundle, so its build is not compared with it";
-
-/// A vulnerability, and the bundles that close it.
-struct Vulnerability<'a> {
-    id: &'a str,
-    remedies: Vec<Remedy<'a>>,
-}
-
-/// One bundle.
-#[derive(Clone)]
-struct Remedy<'a> {
-    digest: &'a str,
-    case: Option<&'a str>,
-    is_update: bool,
-    /// Whether it only tells where the vulnerability is, because its patch leaves that open.
-    leaves_open: bool,
-    parts: &'a [Part],
-    /// The oldest first.
-    rollouts: Vec<&'a GatedRollout>,
-    /// The other bundles that have its fix.
-    carriers: Vec<&'a str>,
-}
-
-/// The state of some processes, or of a node as a whole.
-struct Row<'a> {
-    group: Option<&'a ProcessGroup>,
-    count: u32,
-    state: Protection,
-    build: Option<&'a str>,
-    why: Option<&'a str>,
-    remedy: &'a Remedy<'a>,
-}
-
-impl<'a> Remedy<'a> {
-    /// The newest of its rollouts that is for a node.
-    fn rollout(&self, node: &str) -> Option<&'a GatedRollout> {
-        let covers = |rollout: &GatedRollout| {
-            rollout.state().members().get(node).is_some_and(|member| rollout.state().covers(member))
+impl Fleet {
+    /// Where the vulnerability with this id, alias, case, proposal, rollout or bundle is open. Without a name, all.
+    pub fn exposure(&self, name: Option<&str>) -> Result<ExposureView, ApiError> {
+        let (name, last, bundled) = (name.map(str::trim), self.scans.last.as_ref(), self.vulnerabilities());
+        let verdicts = last.map(|last| Verdicts::of(self, &last.scan, &bundled)).unwrap_or_default();
+        let mut views = self.unscanned(name, &bundled, &verdicts);
+        let mut ids =
+            name.map_or_else(|| verdicts.by_id.keys().copied().collect(), |name| self.ids_called(name));
+        let tally = |id, known| Tally::view(self, &verdicts, id, known, name.is_some());
+        let is_wanted = |known: &&Vulnerability<'_>| {
+            name.is_none_or(|name| known.is_called(name)) || ids.contains(known.id)
         };
-        self.rollouts.iter().rev().copied().find(|rollout| covers(rollout))
-    }
-
-    fn knows(&self, build: &str) -> bool {
-        self.parts.iter().any(|part| part.old == build || part.new == build)
-    }
-
-    /// What the node itself has found.
-    fn reported(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
-        let finding = group.fixes.get(self.digest)?;
-        let row = self.row(group, finding.state, Some(&finding.build));
-        Some(Row { why: row.why.or(finding.why.as_deref()), ..row })
-    }
-
-    /// What the builds tell about a bundle that the node doesn't have.
-    fn inferred(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
-        let named = |build: fn(&Part) -> &String| {
-            self.parts.iter().map(build).find(|build| group.builds.contains(build))
+        views.extend(bundled.iter().filter(is_wanted).map(|known| tally(known.id, Some(known))));
+        for view in &views {
+            ids.remove(view.id.as_str());
+        }
+        views.extend(ids.into_iter().map(|id| tally(id, None)));
+        if let Some(name) = name.filter(|_| views.is_empty()) {
+            return Err(NotFound.because(line(&format!(
+                "no scan and no bundle on the server names {name:?}, so the fleet can't tell where that is open; \
+                 `suture exposure` lists what it knows"
+            ))));
+        }
+        let is_deferred = |view: &mut VulnerabilityView| {
+            let mut all = verdicts.by_id.get(view.id.as_str()).into_iter().flatten();
+            let is_listed = name.is_some() || view.counts != Counts::default() || !view.accepted.is_empty();
+            !is_listed && all.any(|(_, verdict)| verdict.judged.verdict == ScanVerdict::Deferred)
         };
-        let carried = self.carriers.iter().filter_map(|carrier| group.fixes.get(*carrier));
-        let carried = carried.filter(|finding| !finding.state.is_open()).max();
-        let (state, build) = match (named(|part| &part.old), carried) {
-            (_, Some(finding)) => (finding.state, &finding.build),
-            (Some(old), None) => (Protection::Exposed, old),
-            (None, None) => (Protection::Fixed, named(|part| &part.new)?),
+        let deferred = views.extract_if(.., is_deferred).count() as u64;
+        self.describe_and_sort(&mut views);
+        let with_gaps = |problems: Vec<String>| {
+            problems.iter().map(|text| line(text)).chain(verdicts.gaps.sentences(false)).collect()
         };
-        Some(self.row(group, state, Some(build)))
-    }
-
-    fn row(&'a self, group: &'a ProcessGroup, state: Protection, build: Option<&'a str>) -> Row<'a> {
-        let (state, why) = match build.filter(|_| self.leaves_open) {
-            Some(build) if self.knows(build) => {
-                (Protection::Exposed, Some("it needs a restart, and the server has no full update"))
-            }
-            Some(_) => (
-                Protection::Unknown,
-                Some("it runs another build, and the server has no fix to compare that with"),
-            ),
-            None => (state, None),
-        };
-        Row { group: Some(group), count: group.count, state, build, why, remedy: self }
-    }
-
-    fn unknown(&'a self, why: &'a str) -> Row<'a> {
-        Row { group: None, count: 1, state: Protection::Unknown, build: None, why: Some(why), remedy: self }
-    }
-}
-
-impl<'a> Vulnerability<'a> {
-    fn is_called(&self, name: &str) -> bool {
-        let is = |own: &str| own.eq_ignore_ascii_case(name);
-        is(self.id)
-            || self.remedies.iter().any(|remedy| {
-                remedy.case.is_some_and(is)
-                    || remedy.rollouts.iter().any(|rollout| rollout.name == name)
-                    || name.len() >= DIGITS_MIN && remedy.digest.get(..name.len()).is_some_and(is)
-            })
-    }
-
-    /// The worst that a bundle says about a group. One that the node doesn't have, such as an attempt
-    /// that was taken back, counts only for builds that no bundle of the node is about.
-    fn of_group(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
-        let counts = |row: &Row<'_>| !row.remedy.leaves_open || !self.has_fix_for(group, row.build);
-        let reported = || self.remedies.iter().filter_map(|remedy| remedy.reported(group)).filter(counts);
-        let others = self.remedies.iter().rev().filter(|remedy| !group.fixes.contains_key(remedy.digest));
-        let inferred = others.filter_map(|remedy| remedy.inferred(group)).filter(counts);
-        let inferred = inferred.filter(|row| reported().all(|own| own.build != row.build));
-        // A process that waits for an update may have its fix as a live patch.
-        let is_patched = reported().any(|row| row.state == Protection::Patched);
-        reported()
-            .chain(inferred)
-            .filter(|row| !(is_patched && row.remedy.is_update))
-            .min_by_key(|row| row.state)
-    }
-
-    /// Whether a bundle that closes it tells about this build of a group.
-    fn has_fix_for(&self, group: &ProcessGroup, build: Option<&str>) -> bool {
-        self.remedies.iter().filter(|remedy| !remedy.leaves_open).any(|remedy| {
-            let compared = group.fixes.get(remedy.digest).map(|finding| finding.build.as_str());
-            build.is_some_and(|build| remedy.knows(build) || compared == Some(build))
+        Ok(ExposureView {
+            vulnerabilities: views,
+            unchecked: self.scan_problems().map(with_gaps),
+            scan: last.map(|last| ScanSummary {
+                at: last.at,
+                sources: last.scan.sources.clone(),
+                deferred,
+                accepted: verdicts.gaps.sentences(true),
+            }),
         })
     }
 
-    /// The names of the processes that are known to run the program, on any node.
-    fn names(&'a self, machines: impl Iterator<Item = &'a Machine>) -> BTreeSet<&'a str> {
-        let known = machines.flat_map(Machine::last_groups).filter(|group| self.of_group(group).is_some());
-        known.map(|group| group.name.as_str()).collect()
-    }
-
-    /// Whether a process that nobody has compared with the bundles may run another build of what they patch.
-    fn may_concern(&self, group: &ProcessGroup, names: &BTreeSet<&str>) -> bool {
-        let mut parts = self.remedies.iter().flat_map(|remedy| remedy.parts);
-        names.contains(group.name.as_str()) || parts.any(|part| part.program.is_none() || runs(group, part))
-    }
-
-    /// Whether a node compares a group with a bundle. One for another program doesn't count.
-    fn is_compared(&self, node: &str, group: &ProcessGroup) -> bool {
-        let is_for_it = |remedy: &Remedy<'_>| remedy.parts.iter().any(|part| runs(group, part));
-        let is_named = self.remedies.iter().any(is_for_it);
-        let mut remedies = self.remedies.iter().filter(|remedy| !is_named || is_for_it(remedy));
-        remedies.any(|remedy| remedy.rollout(node).and_then(|own| own.assigned(node)).is_some())
-    }
-
-    fn of_node(
-        &'a self,
-        machine: &'a Machine,
-        report: Option<&'a NodeReport>,
-        names: &BTreeSet<&str>,
-        rows: &mut Vec<Row<'a>>,
-    ) {
-        let node = &machine.node.name;
-        let planned = self.remedies.iter().rev().find(|remedy| remedy.rollout(node).is_some());
-        // Until a plan says which nodes it is about, each may have the hole.
-        let is_unplanned = self.remedies.iter().all(|remedy| remedy.rollouts.is_empty());
-        let possible = planned.or(self.remedies.last().filter(|_| is_unplanned));
-        // A rollout that is over takes no new members.
-        let mut rollouts = self.remedies.iter().flat_map(|remedy| &remedy.rollouts).map(|own| own.state());
-        let is_late =
-            rollouts.any(|own| !own.members().contains_key(node) && machine.node.has(&own.plan().labels));
-        let suspected = |group| {
-            self.remedies.last().filter(|_| is_unplanned || is_late || self.may_concern(group, names))
-        };
-        let Some(report) = report.filter(|_| machine.cloned.is_none()) else {
-            let remedy = possible.or_else(|| machine.last_groups().find_map(suspected));
-            let why = machine.cloned.as_deref().unwrap_or("the node doesn't report");
-            return rows.extend(remedy.map(|remedy| remedy.unknown(why)));
-        };
-        for group in report.processes.iter().flatten() {
-            let unknown = || {
-                let (remedy, why) = if group.builds.is_empty() {
-                    (possible.or_else(|| suspected(group))?, "the agent can't tell which build runs")
-                } else {
-                    (suspected(group).filter(|_| !self.is_compared(node, group))?, NOT_COMPARED)
-                };
-                Some(Row { why: Some(why), ..remedy.row(group, Protection::Unknown, None) })
-            };
-            rows.extend(self.of_group(group).or_else(unknown));
+    /// The vulnerabilities of the last scan and of proposals that a name stands for.
+    fn ids_called(&self, name: &str) -> BTreeSet<&str> {
+        let is_name = |other: &str| other.eq_ignore_ascii_case(name);
+        let mut ids = BTreeSet::new();
+        if let Some(last) = &self.scans.last {
+            let found = last.scan.vulnerabilities.keys().map(String::as_str);
+            ids.extend(found.filter(|id| last.scan.names(id).any(is_name)));
         }
-        if report.processes.is_none() {
-            let patches = self.remedies.iter().filter_map(|remedy| {
-                let patch =
-                    patch_of(report, &remedy.rollout(node)?.name).filter(|patch| patch.processes > 0)?;
-                let state = if patch.observed == Observed::On && !remedy.leaves_open {
-                    Protection::Patched
-                } else {
-                    Protection::Exposed
-                };
-                Some(Row { group: None, count: patch.processes, state, build: None, why: None, remedy })
-            });
-            rows.extend(patches.min_by_key(|row| row.state));
+        for proposal in self.proposals.iter().map(|known| &known.proposal) {
+            let named = proposal.vulnerabilities.iter().chain(&proposal.absent);
+            ids.extend(
+                named.filter(|id| proposal.name == name || is_name(id)).map(|id| self.scans.id_of(id)),
+            );
         }
-        if rows.is_empty() {
-            let is_skipped = |remedy: &Remedy<'_>| {
-                remedy.rollout(node).is_some_and(|own| own.state().members()[node].skipped)
-            };
-            let remedy = possible.filter(|remedy| !is_skipped(remedy));
-            rows.extend(remedy.map(|remedy| remedy.unknown("no process runs a build that the bundle knows")));
-        }
+        ids
     }
-}
 
-/// Whether a group has the name of the program that a part patches.
-fn runs(group: &ProcessGroup, part: &Part) -> bool {
-    let stem = group.name.split('.').next().unwrap_or_default();
-    let is_cut = group.name.len() >= NAME_BYTES;
-    part.program.as_ref().is_some_and(|program| program == stem || is_cut && program.starts_with(stem))
-}
-
-impl Fleet {
-    /// Where the vulnerability with this id, case, rollout or bundle is open. Without a name, all of them.
-    pub fn exposure(&self, name: Option<&str>) -> Result<ExposureView, ApiError> {
-        let name = name.map(str::trim);
-        let mut all = self.vulnerabilities();
-        let mut proposed = self.proposed_holes(|id, proposal| {
-            let mut remedies = all.iter().filter(|own| own.id == id).flat_map(|own| &own.remedies);
+    /// The vulnerabilities that only proposals name, while the server has no scan or only an outdated one.
+    fn unscanned(
+        &self,
+        name: Option<&str>,
+        bundled: &[Vulnerability<'_>],
+        verdicts: &Verdicts<'_>,
+    ) -> Vec<VulnerabilityView> {
+        if self.scans.last.is_some() && self.scans.search.is_none() {
+            return Vec::new();
+        }
+        let mut views = self.proposed_vulnerabilities(|id, proposal| {
+            let mut remedies =
+                bundled.iter().filter(|known| known.id == id).flat_map(|known| &known.remedies);
             // A bundle for the same vulnerability in another program tells nothing about this one.
             !remedies.any(|remedy| proposal.builds.iter().any(|build| remedy.knows(build)))
+                && !verdicts.by_id.contains_key(self.scans.id_of(id))
                 && name.is_none_or(|name| id.eq_ignore_ascii_case(name) || proposal.name == name)
         });
         if name.is_none() {
-            proposed.retain(|view| view.counts.is_open());
-            for view in &mut proposed {
+            views.retain(|view| view.counts.is_open());
+            for view in &mut views {
                 view.processes.truncate(LISTED_MAX);
             }
         }
-        if let Some(name) = name {
-            all.retain(|vulnerability| vulnerability.is_called(name));
-            if all.is_empty() && proposed.is_empty() {
-                return Err(NotFound.because(line(&format!(
-                    "no bundle on the server names {name:?}, so the fleet can't tell where that is open; \
-                     `suture exposure` lists what it knows"
-                ))));
-            }
-        }
-        let mut views: Vec<_> = all.iter().map(|own| self.vulnerability_view(own, name.is_some())).collect();
-        views.append(&mut proposed);
-        views.sort_by_key(|view| (view.counts.exposed == 0, view.counts.unknown == 0));
-        Ok(ExposureView {
-            vulnerabilities: views,
-            unchecked: name.is_none().then(|| self.unsearched()).flatten(),
-        })
+        views
     }
 
-    fn vulnerabilities<'a>(&'a self) -> Vec<Vulnerability<'a>> {
-        let mut all = BTreeMap::<_, Vec<_>>::new();
-        for (digest, bundle) in &self.bundles {
-            let fix = self.fixes.get(digest);
-            let others = self.bundles.keys().filter(|other| *other != digest);
-            let remedy = Remedy {
-                digest,
-                case: fix.and_then(|fix| fix.case.as_deref()),
-                leaves_open: false,
-                is_update: fix.is_some_and(|fix| fix.method.is_update()),
-                parts: fix.map_or(&[], |fix| &fix.parts),
-                rollouts: self.rollouts.iter().filter(|rollout| rollout.bundle() == digest).collect(),
-                carriers: others
-                    .filter(|other| self.fixes.carries(other, digest))
-                    .map(String::as_str)
-                    .collect(),
-            };
-            let ids = fix.map(Fix::vulnerabilities).unwrap_or_default();
-            // People write anything for a case that they don't have, so the title must be equal too.
-            let unnamed = ids.is_empty().then(|| (remedy.case.unwrap_or(digest), bundle.title.as_str()));
-            for key in ids.into_iter().map(|id| (id, "")).chain(unnamed) {
-                all.entry(key).or_default().push(remedy.clone());
-            }
-            for id in fix.into_iter().flat_map(|fix| &fix.left_open) {
-                all.entry((id.as_str(), "")).or_default().push(Remedy {
-                    leaves_open: true,
-                    carriers: Vec::new(),
-                    ..remedy.clone()
-                });
-            }
-        }
-        let vulnerability = |((id, _), mut remedies): (_, Vec<Remedy<'a>>)| {
-            let closing = remedies.iter().filter(|remedy| !remedy.leaves_open);
-            let closed: BTreeSet<_> = closing.flat_map(|remedy| remedy.parts).map(|part| &part.old).collect();
-            remedies.retain(|remedy| {
-                !remedy.leaves_open || remedy.parts.iter().any(|part| !closed.contains(&part.old))
-            });
-            remedies.sort_by_key(|remedy| {
-                (
-                    !remedy.leaves_open,
-                    remedy.rollouts.last().map(|rollout| rollout.created),
-                    self.awaited(remedy.digest).is_some(),
-                )
-            });
-            Vulnerability { id, remedies }
+    /// Adds what the advisories say, and puts the worst first.
+    fn describe_and_sort(&self, views: &mut [VulnerabilityView]) {
+        let unrated = scan::Vulnerability::default();
+        let published = |id: &str| {
+            self.scans.last.as_ref().and_then(|last| last.scan.vulnerabilities.get(id)).unwrap_or(&unrated)
         };
-        all.into_iter().map(vulnerability).collect()
-    }
-
-    fn vulnerability_view(&self, own: &Vulnerability<'_>, in_full: bool) -> VulnerabilityView {
-        let (mut counts, mut listed, mut rows) = (Counts::default(), Vec::new(), Vec::new());
-        let machines = self.nodes.by_name.values().filter(|machine| machine.exists());
-        let names = own.names(machines.clone());
-        for machine in machines {
-            if own.remedies.iter().all(|remedy| self.is_unconcerned(machine, remedy.digest)) {
-                continue;
-            }
-            own.of_node(machine, machine.report(self.clock), &names, &mut rows);
-            for row in rows.drain(..) {
-                counts += (row.state, row.count);
-                listed.extend((in_full || row.state.is_open()).then_some((machine, row)));
+        for view in &mut *views {
+            let known = published(&view.id);
+            (view.severity, view.aliases) = (line(&known.severity), known.aliases.clone());
+            if !known.title.is_empty() {
+                view.title = line(&known.title);
             }
         }
-        listed.sort_by_key(|(_, row)| row.state);
-        listed.truncate(if in_full { usize::MAX } else { LISTED_MAX });
-        let rollouts = own.remedies.iter().flat_map(|remedy| &remedy.rollouts);
-        let rollouts: BTreeSet<_> = rollouts.map(|rollout| (rollout.created, &rollout.name)).collect();
-        VulnerabilityView {
-            id: line(own.id),
-            title: own
-                .remedies
-                .last()
-                .map(|remedy| self.bundles[remedy.digest].title.clone())
-                .unwrap_or_default(),
-            bundles: own.remedies.iter().map(|remedy| remedy.digest.to_owned()).collect(),
-            rollouts: rollouts.into_iter().map(|(_, name)| name.clone()).collect(),
-            counts,
-            processes: listed.iter().map(|(machine, row)| self.process_view(machine, row)).collect(),
-        }
-    }
-
-    fn process_view(&self, machine: &Machine, row: &Row<'_>) -> ProcessView {
-        let (node, is_exposed) = (&machine.node.name, row.state == Protection::Exposed);
-        let rollout = row.remedy.rollout(node);
-        let since = match rollout {
-            Some(rollout) => rollout.exposed_since.get(node).copied(),
-            None => row.remedy.rollouts.first().map(|rollout| rollout.created),
-        };
-        ProcessView {
-            node: node.clone(),
-            name: row.group.map(|group| group.name.clone()),
-            count: row.count,
-            pids: row.group.map(|group| group.pids.clone()).unwrap_or_default(),
-            build: row.build.map(str::to_owned),
-            state: row.state,
-            since: since.filter(|_| is_exposed),
-            why: row
-                .why
-                .map(str::to_owned)
-                .or_else(|| self.awaited(row.remedy.digest).filter(|_| is_exposed))
-                .or_else(|| is_exposed.then(|| self.why_exposed(machine, rollout))),
-        }
-    }
-
-    fn why_exposed(&self, machine: &Machine, rollout: Option<&GatedRollout>) -> String {
-        let Some(rollout) = rollout else { return "no rollout is for this node".to_owned() };
-        let (name, state) = (&rollout.name, rollout.state());
-        let member = &state.members()[&machine.node.name];
-        let error = machine.report(self.clock).and_then(|report| patch_of(report, name)?.error.clone());
-        match (state.phase(), error) {
-            _ if member.skipped => format!("an operator has left it out of {name}"),
-            (Phase::RollingBack | Phase::RolledBack, _) if !member.is_ordered_in() => {
-                format!("{name} was rolled back")
-            }
-            (_, Some(error)) => error,
-            _ if member.is_patched() => format!("it has lost the patch of {name}"),
-            (Phase::Planned, _) => format!("{name} has not been started"),
-            (Phase::Aborted, _) => format!("{name} was aborted"),
-            _ if member.is_ordered_on() => format!("{name} is patching it"),
-            _ if member.is_ordered_in() => format!("the patch of {name} is still switched off"),
-            _ if state.is_paused() => format!("{name} is paused"),
-            _ => format!("it waits for its turn in {name}"),
-        }
+        views.sort_by_cached_key(|view| {
+            (
+                view.counts.exposed == 0,
+                !view.counts.is_open(),
+                Reverse(published(&view.id).rank()),
+                view.id.clone(),
+            )
+        });
     }
 }

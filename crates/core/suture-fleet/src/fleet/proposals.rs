@@ -1,4 +1,4 @@
-//! Keeps the updates that authors have found, labels the nodes that need them, and shows their holes as open.
+//! Keeps the updates that authors have found, and labels the nodes that need them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,6 +40,7 @@ impl Fleet {
     }
 
     pub(super) fn apply_proposal(&mut self, by: &str, proposal: &Proposal) {
+        self.proposed_bundles.extend(proposal.bundle().map(str::to_owned));
         self.proposals.retain(|known| known.proposal.name != proposal.name);
         self.proposals.push(ProposalSummary {
             proposal: proposal.clone(),
@@ -81,6 +82,7 @@ impl Fleet {
         }
         let groups = self.nodes.by_name.values().flat_map(Machine::last_groups);
         let running: BTreeSet<_> = groups.flat_map(|group| &group.builds).collect();
+        let listed = self.software.builds();
         let (mut patched, mut summaries) = (BTreeSet::new(), Vec::new());
         for known in self.proposals.iter().rev() {
             let Proposal { name, builds, progress, .. } = &known.proposal;
@@ -90,20 +92,23 @@ impl Fleet {
             let is_open = !is_started
                 && *progress != Readiness::NotNeeded
                 && runs().any(|build| !patched.contains(build));
-            summaries.extend(runs().next().map(|_| ProposalSummary { is_open, ..known.clone() }));
+            let is_current = runs().next().is_some() || builds.iter().any(|build| listed.contains(build));
+            summaries.extend(is_current.then(|| ProposalSummary { is_open, ..known.clone() }));
             patched.extend(builds.iter().filter(|_| known.proposal.bundle().is_some()));
         }
         summaries
     }
 
-    /// What a bundle without a rollout waits for, if it is that of a proposal.
-    pub(super) fn awaited(&self, bundle: &str) -> Option<String> {
+    /// The proposal of a bundle, while it waits for a reviewer.
+    pub(super) fn awaited(&self, bundle: &str) -> Option<&Proposal> {
         let found = self.proposals.iter().find(|known| known.proposal.bundle() == Some(bundle))?;
-        self.find(&found.proposal.name).is_err().then(|| found.proposal.state())
+        self.find(&found.proposal.name).is_err().then_some(&found.proposal)
     }
 
     /// The vulnerabilities of proposals for which `is_wanted` holds, where they are or may be open.
-    pub(super) fn proposed_holes(
+    ///
+    /// A builder of an earlier release reports vulnerabilities only in this way.
+    pub(super) fn proposed_vulnerabilities(
         &self,
         is_wanted: impl Fn(&str, &Proposal) -> bool,
     ) -> Vec<VulnerabilityView> {

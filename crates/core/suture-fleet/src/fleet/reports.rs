@@ -53,7 +53,7 @@ impl Fleet {
         if self.terms.is_beyond_log(report.seen) {
             self.note_loss(node, report.seen.term);
         }
-        self.software.extend(report.software.take().map(|services| (node.to_owned(), services)));
+        let wants_linked = self.take_software(node, &mut report);
         if !is_late || receipt.cloned.is_some() {
             self.reports += 1;
             self.history.add(node, self.clock, &std::mem::take(&mut report.samples));
@@ -69,7 +69,7 @@ impl Fleet {
             self.nodes.of_peer(peer)?.last = Some((self.clock, report));
             self.label_for_proposals(node);
         }
-        Ok(Receipt { position: self.terms.sealed_position(), ..receipt })
+        Ok(Receipt { position: self.terms.sealed_position(), wants_linked, ..receipt })
     }
 
     /// Makes a node known to a rollout that has to know of it.

@@ -10,5 +10,7 @@ mod nodes;
 mod operators;
 mod proposals;
 mod rollouts;
+mod scans;
+mod software;
 mod stored;
 mod world;

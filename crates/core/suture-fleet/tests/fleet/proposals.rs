@@ -3,8 +3,7 @@
 use suture_fleet::Bundle;
 use suture_fleet_api::act::Command;
 use suture_fleet_api::exposure::ProcessGroup;
-use suture_fleet_api::proposal::{Proposal, Readiness, Search};
-use suture_fleet_api::software::{LoadedFile, Service};
+use suture_fleet_api::proposal::{Proposal, Readiness};
 
 use crate::world::{World, assert_snapshot_is_replay};
 
@@ -19,7 +18,7 @@ fn proposal(progress: Readiness) -> Command {
         vulnerabilities: [ID.into()].into(),
         builds: ["a".into()].into(),
         progress,
-        is_answered: false,
+        ..Proposal::default()
     }))
 }
 
@@ -62,47 +61,13 @@ fn a_hole_is_open_before_it_has_a_patch_and_only_its_nodes_get_the_label() {
     let answered = Proposal { is_answered: true, ..*derived.clone() };
     world.act("operator", Command::Propose(answered.into())).unwrap();
     assert!(world.act("operator", Command::Propose(derived)).is_err());
-    assert!(why(&world).contains("suture approve web-2"));
+    assert!(world.fleet.exposure(None).unwrap().vulnerabilities[0].next.contains("`suture approve web-2`"));
     let view = world.fleet.view();
     assert_eq!(
         view.nodes.iter().map(|own| own.node.labels.contains_key("runs-web")).collect::<Vec<_>>(),
         [true, false]
     );
     assert!(view.proposals[0].is_open && world.fleet.desired("a").assignments.is_empty());
-    let log = world.log();
-    assert_snapshot_is_replay(log, log.len() - 1);
-}
-
-fn service(name: &str) -> Service {
-    let files = vec![LoadedFile { build: name.repeat(40), ..LoadedFile::default() }];
-    Service { name: format!("{name}-daemon"), files, ..Service::default() }
-}
-
-#[test]
-fn exposure_says_what_the_last_search_has_missed_and_when_it_is_old() {
-    let mut world = World::new(&["a", "b"]);
-    world.describe = |node, _, report| report.software = Some(vec![service(node)]);
-    world.run(1);
-    let unchecked = |world: &World| world.fleet.exposure(None).unwrap().unchecked;
-    let search = |names: &[&str], unchecked: &[String]| {
-        let services: Vec<_> = names.iter().copied().map(service).collect();
-        Command::Search(Search::of(services.iter(), unchecked))
-    };
-    assert_eq!(unchecked(&world), None);
-    assert!(world.act("reviewer", search(&["a", "b"], &[])).is_err());
-    world.act("operator", search(&["a"], &["apt has failed".into()])).unwrap();
-    assert_eq!(unchecked(&world).unwrap(), ["b-daemon: the last search doesn't cover it", "apt has failed"]);
-
-    world.act("operator", search(&["a", "b"], &[])).unwrap();
-    let entries = world.log().len();
-    world.act("operator", search(&["a", "b"], &[])).unwrap();
-    assert_eq!((unchecked(&world), world.log().len()), (Some(Vec::new()), entries));
-
-    world.pass(std::time::Duration::from_hours(25));
-    world.run(1);
-    assert!(unchecked(&world).unwrap()[0].starts_with("nobody has searched for updates since"));
-    world.act("operator", search(&["a", "b"], &[])).unwrap();
-    assert_eq!(unchecked(&world), Some(Vec::new()));
     let log = world.log();
     assert_snapshot_is_replay(log, log.len() - 1);
 }

@@ -18,7 +18,7 @@ use crate::web::caller::Caller;
 use crate::web::connections::Owner;
 
 const CSR_BYTES_MAX: usize = 8 << 10;
-const REPORT_BYTES_MAX: usize = 2 << 20;
+const REPORT_BYTES_MAX: usize = 8 << 20;
 
 /// Redeems a join token for a node's first certificate.
 #[utoipa::path(post, path = "/v1/join", security(()),

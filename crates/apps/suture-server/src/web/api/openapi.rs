@@ -19,7 +19,7 @@ use super::{events, nodes, operators, proposals};
         operators::upload_statements, operators::fleet, operators::rollout, operators::log,
         operators::signer, operators::exposure, operators::export, operators::metrics, events::events,
         proposals::software, proposals::review, proposals::bundle, proposals::statements,
-        proposals::amendments, proposals::trust,
+        proposals::amendments, proposals::trust, proposals::upload_scan,
     ),
     components(schemas(ApiError)),
     security(("token" = []), ("login" = [])),

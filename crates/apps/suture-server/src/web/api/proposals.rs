@@ -2,17 +2,26 @@
 
 use std::sync::Arc;
 
-use axum::body::Bytes;
+use axum::body::{Body, Bytes};
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use suture_fleet_api::act::Act;
 use suture_fleet_api::proposal::ReviewPage;
+use suture_fleet_api::scan::Scan;
 use suture_fleet_api::software::SoftwareView;
 
-use super::request::Operator;
+use super::request::{Operator, bytes};
 use crate::web::answer::Result;
 use crate::web::backend::Backend;
 use crate::web::caller::Caller;
+
+const SCAN_BYTES_MAX: usize = 128 << 20;
+
+/// Stores a scan of the whole fleet, in place of the last one.
+#[utoipa::path(post, path = "/v1/scan", request_body = Scan, responses((status = OK)))]
+pub(super) async fn upload_scan<B: Backend>(backend: State<Arc<B>>, by: Operator, body: Body) -> Result<()> {
+    Ok(backend.upload_scan(by.identity, bytes(body, SCAN_BYTES_MAX).await?).await?)
+}
 
 /// The packages, modules, crates and jars that the nodes run.
 #[utoipa::path(get, path = "/v1/software", responses((status = OK, body = SoftwareView)))]

@@ -135,6 +135,7 @@ mod tests {
             state: NodeState::Online,
             machine: None,
             cloned: None,
+            member_of: Vec::new(),
             version: None,
             patches: Vec::new(),
             audit,

@@ -35,3 +35,9 @@ json '.outcome == "approved"'
 exits 0 timeout 5m suture rollout watch "$(jq --raw-output .name <<< "$OUT")"
 answers fixed
 eventually exits 0 suture exposure
+
+# A later advisory with the same fixed version gets a proposal of its own, which finds its fix in the running patch.
+advisory RUSTSEC-2099-0002 crates.io answer 0.0.0-0 1.0.1
+exits 0 suture builder --once --json
+json '[.proposals[].name | endswith("_2")] == [true]'
+eventually exits 0 suture exposure RUSTSEC-2099-0002
