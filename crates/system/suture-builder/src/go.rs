@@ -1,5 +1,6 @@
 //! Gives builds of Go their link maps. A wrapper of `go` keeps what each link was made from, and changes no result.
 
+mod flags;
 pub(crate) mod modules;
 pub(crate) mod recipe;
 mod requirements;

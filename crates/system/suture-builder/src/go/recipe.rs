@@ -22,22 +22,6 @@ const VARIABLES: [&str; 9] = [
     "GOOS",
 ];
 const FLAGS: [&str; 6] = ["-asmflags", "-buildmode", "-gcflags", "-ldflags", "-tags", "-trimpath"];
-/// The options that these may pass on. Others can name a program, and the record is only as trusted as the process.
-const HARMLESS: [&str; 13] = [
-    "-B",
-    "-N",
-    "-O2",
-    "-O3",
-    "-X",
-    "-buildid",
-    "-extldflags",
-    "-g",
-    "-l",
-    "-linkmode",
-    "-s",
-    "-static",
-    "-w",
-];
 
 /// How a Go program was built.
 #[derive(Debug, Clone, Copy)]
@@ -85,7 +69,8 @@ impl<'d> Recipe<'d> {
             named.map(|(name, value)| (name, unquoted(value)))
         };
         let word = |(name, value): (&str, String)| format!("{name}={}", plain_or_quoted(&value));
-        let mut words = vec![word(("GOTOOLCHAIN", self.info.toolchain().to_owned()))];
+        let toolchain = ("GOTOOLCHAIN", self.info.toolchain().to_owned());
+        let mut words = vec![word(toolchain.clone())];
         words.extend(settings(&VARIABLES).map(word));
         words.push(format!("go build -buildvcs={}", self.info.setting("vcs").is_some()));
         words.extend((!has_own_tree).then(|| "-mod=mod".to_owned()));
@@ -99,12 +84,8 @@ impl<'d> Recipe<'d> {
             [&self.artifact().to_string_lossy(), self.info.package().unwrap_or_default()]
                 .map(plain_or_quoted);
         let command = format!("{} -o {artifact} {package}", words.join(" "));
-        let is_doubtful = |value: &str| {
-            let mut parts = value.split([' ', '\t', '\n', '\r', '=', ',', '\'', '"']);
-            value.contains('\\')
-                || parts.any(|part| part.starts_with(['-', '@']) && !HARMLESS.contains(&part))
-        };
-        match settings(&VARIABLES).chain(settings(&FLAGS)).find(|(_, value)| is_doubtful(value)) {
+        let mut recorded = settings(&VARIABLES).chain(settings(&FLAGS)).chain([toolchain]);
+        match recorded.find(|(name, value)| !super::flags::is_allowed(name, value)) {
             Some((name, _)) => Err(GoError::DoubtfulSetting { name: name.to_owned(), command }.into()),
             None => Ok(command),
         }
@@ -185,6 +166,7 @@ mod tests {
             "-ldflags=-extld=/tmp/x",
             "-ldflags=\"-extldflags @/tmp/x\"",
             "CGO_CFLAGS=-fplugin=x",
+            "CGO_CFLAGS=\"-B /tmp/x\"",
             "-ldflags=\"\\x2dextld x\"",
         ] {
             assert!(
